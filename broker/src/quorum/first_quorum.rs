@@ -52,7 +52,9 @@ pub(crate) fn first_quorum(found: Found<'_>) -> Result<Quorum, NotFormatted> {
         let mut endpoints = own.endpoints.iter();
         endpoints.any(|own| own.port == address.port)
     };
-    let has_others = configured.len() > 1 || configured.iter().any(|it| !is_own(it));
+    // Kafka's stock file has one address, which people leave as it is when they give the listener another port
+    let is_another = |address| !is_alone && !is_own(address);
+    let has_others = configured.len() > 1 || configured.iter().any(is_another);
     if voters.is_empty() && has_others {
         return match is_alone {
             true => Err(NotFormatted),
@@ -121,6 +123,8 @@ mod tests {
         assert_eq!(decide(&[], true), Ok((1, vec![1])));
         assert_eq!(decide(&[address(Some(1), 9093)], true), Ok((1, vec![1])));
         assert_eq!(decide(&[address(None, 9093)], true), Ok((1, vec![1])));
+        assert_eq!(decide(&[address(None, 9193)], true), Ok((1, vec![1])));
+        assert_eq!(decide(&[address(None, 9193)], false), Ok((1, vec![])));
         let three = [1, 2, 3].map(|id| address(Some(id), 9092 + u16::try_from(id).unwrap()));
         assert_eq!(decide(&three, true), Ok((0, vec![1, 2, 3])));
     }
