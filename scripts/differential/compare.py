@@ -13,12 +13,13 @@ PRESENCE = {"error_message", "batch_index_error_message", "cluster_id", "session
             "client_host", "directory_id", "replica_directory_id", "voter_directory_id"}
 # Only the sign: a time, a size, a counter of the broker's own.
 SIGN = {"log_append_time_ms", "finalized_features_epoch", "total_bytes", "usable_bytes", "last_timestamp", "transaction_start_time_ms", "last_fetch_timestamp",
-        "last_caught_up_timestamp", "broker_epoch", "expiry_timestamp_ms", "issue_timestamp_ms", "max_timestamp_ms"}
+        "last_caught_up_timestamp", "broker_epoch", "expiry_timestamp_ms", "issue_timestamp_ms", "max_timestamp_ms", "expiry_timestamp", "issue_timestamp",
+        "max_timestamp"}
 # Ids that a broker made: equal when both stand for the same thing.
-NAMED = {"topic_id", "member_id", "producer_id", "leader", "leader_id_text"}
+NAMED = {"topic_id", "member_id", "producer_id", "leader", "leader_id_text", "token_id", "hmac"}
 # What tells one element of a list from its neighbours.
 IDENTITIES = ("name", "topic", "topic_name", "partition_index", "partition", "index", "group_id", "key", "api_key", "member_id", "node_id", "broker_id",
-              "resource_name", "transactional_id", "feature", "user", "group", "topic_id")
+              "resource_name", "transactional_id", "feature", "user", "group", "topic_id", "token_id")
 
 
 def differences(ours, theirs, our_side, their_side):
@@ -30,14 +31,15 @@ def differences(ours, theirs, our_side, their_side):
 
 def masked(field, value, side):
     if isinstance(value, dict):
-        return {name: masked(name, inner, side) for name, inner in value.items() if name not in IGNORED}
+        is_acl = "permission_type" in value  # whose host is not the broker's
+        return {name: masked(name, inner, side) for name, inner in value.items() if is_acl or name not in IGNORED}
     if isinstance(value, list):
         return [masked(field, inner, side) for inner in value]
     if field in PRESENCE:
         return "<set>" if value not in (None, "", 0, uuid.UUID(int=0)) else value
     if field in SIGN or field == "timestamp" and not _is_of_a_client(value):
         return "<positive>" if value > 0 else value
-    if field in NAMED and value not in ("", -1, None, uuid.UUID(int=0)):
+    if field in NAMED and value not in ("", b"", -1, None, uuid.UUID(int=0)):
         return side.symbols.get(value, "<unnamed>" if field != "member_id" else _member(value))
     if field == "records" and value:
         return _records(value, side)

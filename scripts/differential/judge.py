@@ -1,5 +1,6 @@
 """Sends one request to both brokers and compares the answers; counts, and remembers what differs."""
 import collections
+import re
 import time
 
 from compare import differences
@@ -8,7 +9,8 @@ from side import NOT_YET, resolved
 # Asked again for a moment when the answers differ: a broker may still be taking up what was just changed.
 READ_ONLY = {"ListOffsets", "Metadata", "FindCoordinator", "DescribeGroups", "ListGroups", "DescribeConfigs", "DescribeLogDirs", "OffsetForLeaderEpoch", "OffsetFetch",
              "DescribeClientQuotas", "DescribeUserScramCredentials", "DescribeQuorum", "DescribeCluster", "DescribeProducers", "DescribeTransactions",
-             "ListTransactions", "ConsumerGroupDescribe", "ListConfigResources", "DescribeTopicPartitions", "ListPartitionReassignments", "Fetch"}
+             "ListTransactions", "ConsumerGroupDescribe", "ListConfigResources", "DescribeTopicPartitions", "ListPartitionReassignments", "Fetch",
+             "DescribeAcls", "DescribeDelegationToken"}
 # Changes of the cluster's metadata, which a broker takes up a moment after it has answered.
 SETTLES = {"CreateTopics", "DeleteTopics", "CreatePartitions", "IncrementalAlterConfigs", "AlterConfigs", "AlterClientQuotas", "AlterUserScramCredentials",
            "UpdateFeatures", "ElectLeaders", "AlterPartitionReassignments"}
@@ -17,6 +19,7 @@ PATIENCE_SECONDS = 15.0
 NOT_YET_SECONDS = 1.0
 PAUSE_SECONDS = 0.05
 REBALANCE_SECONDS = 60.0
+SHOWN_MAX = 3
 
 
 class Judge:
@@ -39,13 +42,21 @@ class Judge:
 
     def ask(self, api, version, request):
         """(our answer, their answer); what differs is reported."""
-        deadline = time.monotonic() + PATIENCE_SECONDS
+        has_failed = any(api == failed for failed, _, _ in self.unexplained)
+        deadline = time.monotonic() + (0 if has_failed else PATIENCE_SECONDS)
         while True:
             answers = self._answers(api, version, request)
             found = differences(*answers, self.ours, self.theirs) if None not in answers else []
             if not found or api not in READ_ONLY or time.monotonic() > deadline or self._all_known(api, found):
                 break
             time.sleep(PAUSE_SECONDS)
+        self.count(api, version, found, request)
+        if api in SETTLES:
+            time.sleep(PAUSE_SECONDS)
+        return answers
+
+    def count(self, api, version, found, request):
+        """One comparison, with the differences that it has found."""
         self.compared[api, version] += 1
         for path, ours, theirs in found:
             reason = self.known.reason(api, path)
@@ -54,9 +65,6 @@ class Judge:
             else:
                 self.unexplained.append((api, version, path))
                 self.report(api, path, f"{api} v{version} {path}: Millrace {ours!r}, Kafka {theirs!r}\n    asked: {request}")
-        if api in SETTLES:
-            time.sleep(PAUSE_SECONDS)
-        return answers
 
     def rebalances_end(self):
         """Waits until no group is in a rebalance: each broker removes who does not go on with it when its own clock says so."""
@@ -96,3 +104,26 @@ class Judge:
     def _ranges(self, side):
         answer = side.ask(18, 0, {})
         return {entry["api_key"]: (entry["min_version"], entry["max_version"]) for entry in answer["api_keys"]}
+
+
+def reporter(shown):
+    """Shows the first differences of each kind."""
+    def report(api, path, line):
+        kind = api, re.sub(r"{.*?}", "{}", path)
+        shown[kind] += 1
+        if shown[kind] <= SHOWN_MAX:
+            print(line, flush=True)
+    return report
+
+
+def summary(judge):
+    """Prints it; returns the number of differences that nothing explains."""
+    print(f"{sum(judge.compared.values())} answers compared, {len(judge.shared())} APIs, {len(judge.compared)} versions")
+    for (api, reason), count in sorted(judge.explained.items()):
+        print(f"explained, {api}, {count} times: {reason}")
+    by_path = collections.Counter((api, re.sub(r"{.*?}", "{}", path)) for api, _, path in judge.unexplained)
+    for (api, path), count in by_path.most_common():
+        print(f"differs, {api} {path}: {count} times")
+    failed = len({(api, version) for api, version, _ in judge.unexplained})
+    print(f"{len(judge.compared) - failed} passed, {failed} failed")
+    return len(judge.unexplained)

@@ -3,7 +3,6 @@ import argparse
 import collections
 import pathlib
 import random
-import re
 import sys
 import time
 
@@ -14,7 +13,7 @@ import schema
 import sequences
 from broker import Broker, fresh_directory
 from compare import Known
-from judge import Judge
+from judge import Judge, reporter, summary
 from side import Side
 from values import Maker
 
@@ -25,7 +24,6 @@ SETTINGS = {"num.partitions": 1, "group.initial.rebalance.delay.ms": 0, "group.m
             "share.coordinator.state.topic.replication.factor": 1, "share.coordinator.state.topic.min.isr": 1}
 # Would end the broker's part in its own cluster, or the connection's.
 NOT_MADE_UP = {"UnregisterBroker", "AddRaftVoter", "RemoveRaftVoter", "SaslHandshake", "SaslAuthenticate"}
-SHOWN_MAX = 3
 
 
 def main():
@@ -53,16 +51,6 @@ def main():
     sys.exit(1 if summary(judge) or ended else 0)
 
 
-def reporter(shown):
-    """Shows the first differences of each kind."""
-    def report(api, path, line):
-        kind = api, re.sub(r"{.*?}", "{}", path)
-        shown[kind] += 1
-        if shown[kind] <= SHOWN_MAX:
-            print(line, flush=True)
-    return report
-
-
 def compare_all(judge, messages, options):
     sequences.fixture(sequences.Run(judge, 0))
     ages = max(len(judge.versions(api)) for api in judge.shared())
@@ -80,19 +68,6 @@ def compare_all(judge, messages, options):
                 judge.ask(api, version, maker.request(version))
                 if api == "JoinGroup":
                     judge.rebalances_end()
-
-
-def summary(judge):
-    """Prints it; returns the number of differences that nothing explains."""
-    print(f"{sum(judge.compared.values())} answers compared, {len(judge.shared())} APIs, {len(judge.compared)} versions")
-    for (api, reason), count in sorted(judge.explained.items()):
-        print(f"explained, {api}, {count} times: {reason}")
-    by_path = collections.Counter((api, re.sub(r"{.*?}", "{}", path)) for api, _, path in judge.unexplained)
-    for (api, path), count in by_path.most_common():
-        print(f"differs, {api} {path}: {count} times")
-    failed = len({(api, version) for api, version, _ in judge.unexplained})
-    print(f"{len(judge.compared) - failed} passed, {failed} failed")
-    return len(judge.unexplained)
 
 
 main()

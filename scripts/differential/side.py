@@ -11,8 +11,8 @@ CLOSED = {"": "the connection was closed"}
 
 
 class Side:
-    def __init__(self, name, port, messages):
-        self.name, self.port, self.messages = name, port, messages
+    def __init__(self, name, port, messages, source="127.0.0.1"):
+        self.name, self.port, self.messages, self.source = name, port, messages, source
         self.variables = {}
         self.symbols = {}
         self.connection = None
@@ -26,23 +26,31 @@ class Side:
 
     def ask(self, key, version, value, patience=10.0):
         """The decoded answer; CLOSED when the broker closes instead; None for a produce that is never answered."""
-        request, response = self.messages["request", key], self.messages["response", key]
-        self.correlation += 1
-        header = struct.pack(">hhih", key, version, self.correlation, 12) + b"differential" + (b"\x00" if request.is_flexible(version) else b"")
-        body = header + request.encode(value, version)
         try:
-            connection = self._connected(patience)
-            connection.sendall(struct.pack(">i", len(body)) + body)
+            self.connected(patience).sendall(self.frame(key, version, value))
             if key == 0 and value.get("acks") == 0:
                 return None
-            answer = Reader(self._exactly(struct.unpack(">i", self._exactly(4))[0]))
+            return self.answer(key, version, self.correlation)
         except TimeoutError:
             self.close()
             return {"": f"no answer within {patience} s"}
         except OSError:
             self.close()
             return dict(CLOSED)
-        if answer.fixed(">i") != self.correlation:
+
+    def frame(self, key, version, value):
+        """The next request as it travels."""
+        request = self.messages["request", key]
+        self.correlation += 1
+        header = struct.pack(">hhih", key, version, self.correlation, 12) + b"differential" + (b"\x00" if request.is_flexible(version) else b"")
+        return framed(header + request.encode(value, version))
+
+    def next_frame(self):
+        return self._exactly(struct.unpack(">i", self._exactly(4))[0])
+
+    def answer(self, key, version, correlation):
+        response, answer = self.messages["response", key], Reader(self.next_frame())
+        if answer.fixed(">i") != correlation:
             raise ValueError(f"{self.name}: an answer to another request")
         if response.is_flexible(version) and key != API_VERSIONS:
             for _ in range(answer.varint()):
@@ -55,10 +63,13 @@ class Side:
             self.connection.close()
             self.connection = None
 
-    def _connected(self, patience):
+    def open(self, patience):
+        self.connection = socket.create_connection(("127.0.0.1", self.port), patience, (self.source, 0))
+        self.connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+    def connected(self, patience):
         if self.connection is None:
-            self.connection = socket.create_connection(("127.0.0.1", self.port), patience)
-            self.connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            self.open(patience)
         self.connection.settimeout(patience)
         return self.connection
 
@@ -70,6 +81,10 @@ class Side:
                 raise OSError("closed")
             data += piece
         return bytes(data)
+
+
+def framed(body):
+    return struct.pack(">i", len(body)) + body
 
 
 class Ref:

@@ -49,6 +49,8 @@ class Node(Process):
         self.file = cluster.directory / f"{kind}-{node_id}.properties"
         # What a new cluster of Apache Kafka would have, and is to do without.
         self.features_off: list[str] = []
+        # SCRAM users of a new cluster, as `--add-scram` takes them.
+        self.first_users: list[str] = []
         self.millrace = paths.MILLRACE
 
     @property
@@ -70,11 +72,11 @@ class Node(Process):
     def command(self) -> list[str]:
         self.write_settings()
         if self.kind == "millrace":
+            if self.first_users:
+                self._format([str(self.millrace), "storage"])
             return [*self.launcher, str(self.millrace), "start", str(self.file)]
         java = [*self.java, f"-Dlog4j2.configurationFile={self._logging()}", f"-Dkafka.logs.dir={self.data.parent}", "-cp", paths.JARS]
-        if not (self.data / "meta.properties").exists():
-            formatting = [*java, "kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", str(self.file), *self._quorum()]
-            subprocess.run(formatting, check=True, stdout=subprocess.DEVNULL)
+        self._format([*java, "kafka.tools.StorageTool"])
         return [*self.launcher, *java, "kafka.Kafka", str(self.file)]
 
     def status_at_end(self, seconds: float) -> int:
@@ -91,8 +93,14 @@ class Node(Process):
         finally:
             os.kill(self.pid, signal.SIGCONT)
 
+    def _format(self, tool: list[str]) -> None:
+        if not (self.data / "meta.properties").exists():
+            users = [option for user in self.first_users for option in ("--add-scram", user)]
+            formatting = [*tool, "format", "-t", CLUSTER_ID, "-c", str(self.file), *self._quorum(), *users]
+            subprocess.run(formatting, check=True, stdout=subprocess.DEVNULL)
+
     def _quorum(self) -> list[str]:
-        """How Apache Kafka's node is told of its quorum when it is formatted."""
+        """How the node is told of its quorum when it is formatted."""
         features = [option for name in self.features_off for option in ("--feature", f"{name}=0")]
         if VOTERS in self.settings:
             return features

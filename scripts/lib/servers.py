@@ -108,7 +108,7 @@ class Servers:
             runner.close()
 
 
-def until(what, check, seconds, *processes):
+def until(what, check, seconds, *processes, pause=0.2):
     """The first true value of `check`; fails when the time is up or one of the processes has ended."""
     deadline = time.monotonic() + seconds
     while True:
@@ -118,7 +118,7 @@ def until(what, check, seconds, *processes):
         for process in processes:
             assert process.alive(), f"{process.name} ended with {process.process.returncode} before: {what}"
         assert time.monotonic() < deadline, f"not within {seconds} s: {what} (last seen: {value!r})"
-        time.sleep(0.2)
+        time.sleep(pause)
 
 
 def main(description, parts):

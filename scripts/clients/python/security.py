@@ -43,14 +43,26 @@ def aiokafka() -> dict[str, Any]:
         if "certificate" in given:
             context.load_cert_chain(given["certificate"], given["key"])
         settings["ssl_context"] = context
+    if "token" in given:
+        settings["sasl_oauth_token_provider"] = _awaited_provider(given["token"])
     return settings
 
 
 def _provider(token: str) -> object:
-    from kafka.sasl.oauth import AbstractTokenProvider
+    from kafka.net.sasl.oauth import AbstractTokenProvider
 
     class Provider(AbstractTokenProvider):  # type: ignore[misc]
         def token(self) -> str:
+            return token
+
+    return Provider()
+
+
+def _awaited_provider(token: str) -> object:
+    from aiokafka.abc import AbstractTokenProvider
+
+    class Provider(AbstractTokenProvider):  # type: ignore[misc]
+        async def token(self) -> str:
             return token
 
     return Provider()

@@ -1,0 +1,15 @@
+"""Quotas of each kind. `rates` measures, and wants a machine with a core to spare; the other parts hold on any."""
+import quota_rates
+import quota_throttles
+import servers
+
+PARTS = {
+    "rates": quota_rates.rates,
+    "throttles": quota_throttles.throttles,
+    "precedence": quota_throttles.precedence,
+    "clients": quota_throttles.clients,
+    "silence": quota_throttles.silence,
+}
+
+if __name__ == "__main__":
+    servers.main(__doc__, PARTS)
