@@ -9,8 +9,11 @@ import signal
 from cluster import Node
 from machines import NODES, Machines
 from network import CLIENTS
+from servers import until
 
 DAY = 24 * 3600
+# Seconds that a cluster without another fault has until an effect is seen.
+PATIENCE = 40
 
 
 class Fault:
@@ -48,6 +51,7 @@ class Pause(Fault):
 
     def begin(self) -> None:
         os.kill(self.victim.pid, signal.SIGSTOP)
+        os.waitid(os.P_PID, self.victim.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
         self.used = self.victim.cpu_seconds()
 
     def end(self) -> int:
@@ -119,11 +123,16 @@ class Clock(Fault):
 
     def begin(self) -> None:
         self.file.write_text(str(self.seconds))
+        os.utime(self.file, (0, 0))
+        until("the node reads its clock", self.was_read, PATIENCE, self.victim)
+
+    def was_read(self) -> bool:
+        return self.file.stat().st_atime > 0
 
     def end(self) -> int:
-        times = self.file.stat()
+        was_read = self.was_read()
         self.file.write_text("0")
-        return int(times.st_atime_ns > times.st_mtime_ns)  # the node has read it since
+        return int(was_read)
 
 
 class Full(Fault):
@@ -170,12 +179,27 @@ class Move(Fault):
         self.cluster.place([number for number in NODES if number != self.victim.node_id])
 
     def end(self) -> int:
-        moved = sum(self.victim.node_id not in one.replicas for one in self.cluster.placed())
+        moved = until("replicas have moved", self.moved, PATIENCE)
         self.cluster.place(NODES)
         return moved
 
+    def moved(self) -> int:
+        return sum(self.victim.node_id not in one.replicas for one in self.cluster.placed())
 
-ALL: list[type[Fault]] = [Move, Kill, Pause, Isolation, Deafness, Bridge, Clock, Full, Power]
+
+class Dismissal(Fault):
+    """A controller is removed from the voters, and added again."""
+    area = "quorum"
+
+    def begin(self) -> None:
+        self.left = self.cluster.let_vote(self.victim, votes=False)
+
+    def end(self) -> int:
+        return self.cluster.let_vote(self.victim, votes=True) - self.left
+
+
+# Faults at once begin in this order and end in the opposite one: the first need a node that runs and is heard.
+ALL: list[type[Fault]] = [Move, Dismissal, Clock, Full, Kill, Pause, Isolation, Deafness, Bridge, Power]
 KINDS = {kind.__name__.lower(): kind for kind in ALL}
 
 

@@ -16,6 +16,10 @@ from machines import PERIOD, Machines
 
 # After the last fault, before the clients are asked to finish.
 REST = 2
+# Kinds of faults that every run has, however long they take.
+SEVERAL = 3
+# The clients wait most of the time; more threads would spend it looking for work.
+THRIFTY = ["GOMAXPROCS=1", "GOGC=400"]
 
 
 class Run:
@@ -54,7 +58,7 @@ class Run:
 
     def start_clients(self, bootstrap: str) -> subprocess.Popen[str]:
         options = {"bootstrap": bootstrap, "history": self.histories[0], "seed": self.options.seed, "acks": self.options.acks}
-        command = [str(paths.GO_BIN / "operate"), *(f"-{name}={value}" for name, value in options.items())]
+        command = ["env", *THRIFTY, str(paths.GO_BIN / "operate"), *(f"-{name}={value}" for name, value in options.items())]
         clients = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         assert clients.stdout
         assert clients.stdout.readline() == "ready\n", "the clients do not start"
@@ -69,13 +73,16 @@ class Run:
         """A quarter of the periods has none, so that recovery is seen."""
         end = time.monotonic() + self.options.seconds
         time.sleep(1)
-        while time.monotonic() < end:
+        kinds: set[type] = set()
+        while time.monotonic() < end or len(kinds) < min(SEVERAL, len(set(self.options.kinds))):
+            assert all(node.alive() for node in cluster.nodes), "a node has ended by itself"
             length = self.chance.uniform(*PERIOD[self.options.side])
             if self.chance.random() < 0.25:
                 time.sleep(length)
                 continue
             begun = []
             for fault in draw(self.options.kinds, cluster, self.chance):
+                kinds.add(type(fault))
                 self.faults.append(fault.what)
                 begun.append((fault, self.record.begin("fault", what=fault.what)))
                 fault.begin()

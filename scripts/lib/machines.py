@@ -8,10 +8,11 @@ import clock
 import network
 import paths
 import replicas
-from cluster import Cluster, within
+from cluster import CLUSTER_ID, Cluster, Node, within
 from disks import Disk, command
 
-NODES = [1, 2, 3]
+DIRECTORY_IDS = {1: "aGlzdG9yaWVzLW5vZGUtMQ", 2: "aGlzdG9yaWVzLW5vZGUtMg", 3: "aGlzdG9yaWVzLW5vZGUtMw"}
+NODES = list(DIRECTORY_IDS)
 # That the clients write to.
 TOPICS = ["written", "transacted", "copied"]
 # Failures are noticed within seconds, so that a short run sees what follows.
@@ -45,7 +46,7 @@ PERIOD = {"millrace": (1.5, 4.5), "kafka": (5, 12)}
 
 
 class Machines(Cluster):
-    """Nodes that find each other by the addresses of their machines. Each is broker and controller."""
+    """Nodes that find each other by the addresses of their machines. Each is broker and controller; the voters can change."""
 
     def __init__(self, kind: str, directory: pathlib.Path, disk: str, settings: dict[str, str]) -> None:
         super().__init__(directory)
@@ -56,10 +57,14 @@ class Machines(Cluster):
         self.clocks = {node_id: directory / f"clock-{node_id}" for node_id in NODES}
         self.clock_library = clock.build(directory)
         all_settings = SETTINGS | OF_KIND[kind] | settings
-        self.quorum(dict.fromkeys(NODES, kind))
-        for node in self.nodes:
+        controllers = {node_id: f"{self.host_of(node_id)}:{self.port_of(node_id) + 1}" for node_id in NODES}
+        voters = ",".join(f"{node_id}@{address}:{DIRECTORY_IDS[node_id]}" for node_id, address in controllers.items())
+        for node_id in NODES:
+            node = self.controller(kind, node_id, controller_quorum_bootstrap_servers=",".join(controllers.values()))
             node.data = self.disks[node.node_id].directory
             node.settings |= all_settings | {"log.dirs": node.data}
+            node.write_settings()
+            command(paths.MILLRACE, "storage", "format", "-t", CLUSTER_ID, "-c", node.file, "--initial-controllers", voters)
 
     @property
     def bootstrap(self) -> str:
@@ -94,8 +99,15 @@ class Machines(Cluster):
 
     def place(self, node_ids: list[int]) -> None:
         """Has replicas of all of them on these nodes, and no others."""
-        options = {"bootstrap": self.bootstrap, "topics": ",".join(TOPICS), "brokers": ",".join(map(str, node_ids))}
-        command(paths.GO_BIN / "reassign", *(f"-{name}={value}" for name, value in options.items()))
+        self._ask("reassign", topics=",".join(TOPICS), brokers=",".join(map(str, node_ids)))
+
+    def let_vote(self, node: Node, votes: bool) -> int:
+        """Makes a node a voter, or none; returns how many there are."""
+        key = {"id": node.node_id, "directory": DIRECTORY_IDS[node.node_id]}
+        return int(self._ask("voter", **key, host=node.host, port=node.port + 1, votes=votes))
+
+    def _ask(self, program: str, **options: object) -> str:
+        return command(paths.GO_BIN / program, f"-bootstrap={self.bootstrap}", *(f"-{name}={value}" for name, value in options.items()))
 
     def stop_and_compare(self) -> None:
         """Every replica is in sync, every node stops cleanly, and the replicas are equal."""

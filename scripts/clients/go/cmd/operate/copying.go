@@ -13,7 +13,7 @@ import (
 const copiers = "copiers"
 
 // copying consumes `written` and produces it again, with the offsets in the same transaction. The protocol of its group goes by the seed.
-func copying(stop context.Context, _ *rand.Rand) {
+func copying(stop context.Context, random *rand.Rand) {
 	protocol := groups[*seed%int64(len(groups))]
 	protocol.name = copiers
 	for stop.Err() == nil {
@@ -22,6 +22,7 @@ func copying(stop context.Context, _ *rand.Rand) {
 		check(err)
 		for err == nil && stop.Err() == nil {
 			err = copySome(stop, session)
+			pause(stop, random, 100*time.Millisecond)
 		}
 		session.CloseAllowingRebalance()
 	}

@@ -59,6 +59,7 @@ func (g group) member(stop context.Context, random *rand.Rand) {
 				c.save(g.name)
 			}
 			c.client.AllowRebalance()
+			pause(stop, random, 150*time.Millisecond)
 		}
 		if stop.Err() == nil && random.Intn(2) == 0 {
 			recorder.Note(history.Operation{Client: c.id, Kind: history.Lose, ID: g.name, Partitions: names([]int32{0, 1, 2, 3})})

@@ -20,7 +20,11 @@ var refusals = []error{kerr.NotEnoughReplicas, kerr.UnknownTopicOrPartition, ker
 // plain sends batches without idempotence, each once: what became of it is what the answer says. A leader is asked for as long as it was
 // one half a second ago.
 func plain(stop context.Context, random *rand.Rand) {
-	client := newClient(&link.Link{})
+	wanted := kgo.AllISRAcks()
+	if *acks == 1 {
+		wanted = kgo.LeaderAck()
+	}
+	client := newClient(&link.Link{}, kgo.RequiredAcks(wanted), kgo.DisableIdempotentWrite()) // it writes these into every request
 	defer client.Close()
 	id, next := clients.Add(1), make([]int64, partitions[written])
 	for stop.Err() == nil {
@@ -42,7 +46,7 @@ func plain(stop context.Context, random *rand.Rand) {
 			}
 		}
 		recorder.Finish(o, phase)
-		pause(stop, random, 40*time.Millisecond)
+		pause(stop, random, 60*time.Millisecond)
 	}
 }
 
@@ -84,7 +88,7 @@ func sendOnce(client *kgo.Client, partition int32, records []byte) (int64, error
 	topic := kmsg.NewProduceRequestTopic()
 	topic.Topic, topic.TopicID, topic.Partitions = written, known.Topics[0].TopicID, append(topic.Partitions, data)
 	request := kmsg.NewPtrProduceRequest()
-	request.Acks, request.TimeoutMillis, request.Topics = int16(*acks), 3000, append(request.Topics, topic)
+	request.TimeoutMillis, request.Topics = 3000, append(request.Topics, topic)
 	answered, err := client.Broker(int(leader)).Request(limited, request)
 	if err != nil {
 		return -1, err

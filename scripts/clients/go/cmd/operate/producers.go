@@ -38,7 +38,7 @@ func idempotent(stop context.Context, random *rand.Rand) {
 		p := newProducer(kgo.StopProducerOnDataLossDetected())
 		for whole := true; whole && stop.Err() == nil; {
 			whole = p.send(written, 0, anywhere(random, written, 8)...)
-			pause(stop, random, 60*time.Millisecond)
+			pause(stop, random, 120*time.Millisecond)
 		}
 		p.client.Close()
 	}

@@ -103,6 +103,7 @@ func readAlone(topic string, committed bool) worker {
 			var err error
 			for end := time.Now().Add(time.Duration(5+random.Intn(10)) * time.Second); err == nil && stop.Err() == nil && time.Now().Before(end); {
 				_, err = c.poll(stop, time.Second, 0)
+				pause(stop, random, 100*time.Millisecond)
 			}
 			client.Close()
 		}
