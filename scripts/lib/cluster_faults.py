@@ -151,7 +151,8 @@ class Full(Fault):
         self.was_full = self.disk.free_bytes() < 1 << 16
 
     def end(self) -> int:
-        self.filler.unlink()
+        with self.filler.open("wb") as emptied:
+            os.fsync(emptied.fileno())  # else a power cut may bring it back
         return int(self.was_full)
 
 

@@ -37,7 +37,8 @@ SETTINGS: dict[str, object] = {
     "group.consumer.heartbeat.interval.ms": 300,
 }
 OF_KIND: dict[str, dict[str, object]] = {
-    "millrace": {"millrace.shards": 1, "millrace.journal.bytes": 8 << 20, "millrace.disk.reserve.bytes": 16 << 20},
+    "millrace": {"millrace.shards": 1, "millrace.pin.cores": "false", "millrace.journal.bytes": 8 << 20,
+                 "millrace.disk.reserve.bytes": 16 << 20},
     # A request to its controller may take as long as a heartbeat's interval, and three JVMs beside each other are slow.
     "kafka": {"log.cleaner.enable": "false", "broker.heartbeat.interval.ms": 2000, "broker.session.timeout.ms": 6000},
 }

@@ -13,6 +13,7 @@ import (
 const copiers = "copiers"
 
 // copying consumes `written` and produces it again, with the offsets in the same transaction. The protocol of its group goes by the seed.
+// It must not hold rebalances back: the end of a transaction waits for a heartbeat or for the loss of its partitions, and would get neither.
 func copying(stop context.Context, random *rand.Rand) {
 	protocol := groups[*seed%int64(len(groups))]
 	protocol.name = copiers
@@ -24,12 +25,11 @@ func copying(stop context.Context, random *rand.Rand) {
 			err = copySome(stop, session)
 			pause(stop, random, 100*time.Millisecond)
 		}
-		session.CloseAllowingRebalance()
+		session.Close()
 	}
 }
 
 func copySome(stop context.Context, session *kgo.GroupTransactSession) error {
-	defer session.AllowRebalance()
 	limited, cancel := context.WithTimeout(stop, time.Second)
 	defer cancel()
 	fetches := session.PollRecords(limited, 200)

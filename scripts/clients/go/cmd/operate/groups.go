@@ -28,7 +28,7 @@ var groups = []group{
 }
 
 func (g group) options() []kgo.Opt {
-	options := []kgo.Opt{kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(written), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+	options := []kgo.Opt{kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(written), kgo.DisableAutoCommit(),
 		kgo.HeartbeatInterval(300 * time.Millisecond), kgo.SessionTimeout(3 * time.Second),
 		kgo.RebalanceTimeout(5 * time.Second)}
 	for _, option := range g.protocol {
@@ -42,16 +42,9 @@ func (g group) member(stop context.Context, random *rand.Rand) {
 	for stop.Err() == nil {
 		c := consumer{id: clients.Add(1)}
 		cut := &link.Link{}
-		changes := func(kind string) func(context.Context, *kgo.Client, map[string][]int32) {
-			return func(_ context.Context, client *kgo.Client, changed map[string][]int32) {
-				if len(changed[written]) > 0 && !cut.IsCut() {
-					_, generation := client.GroupMetadata()
-					recorder.Note(history.Operation{Client: c.id, Kind: kind, ID: g.name, Generation: generation, Partitions: names(changed[written])})
-				}
-			}
-		}
-		c.client = newClient(cut, append(g.options(), kgo.OnPartitionsAssigned(changes(history.Own)),
-			kgo.OnPartitionsRevoked(changes(history.Yield)), kgo.OnPartitionsLost(changes(history.Lose)))...)
+		own := &share{client: c.id, group: g.name, link: cut}
+		c.client = newClient(cut, append(g.options(), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsAssigned(own.changes(history.Own)),
+			kgo.OnPartitionsRevoked(own.changes(history.Yield)), kgo.OnPartitionsLost(own.changes(history.Lose)))...)
 		var err error
 		for end := time.Now().Add(time.Duration(4+random.Intn(12)) * time.Second); err == nil && stop.Err() == nil && time.Now().Before(end); {
 			var count int

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/clients/history"
+	"millrace/clients/link"
+)
+
+// A share is the partitions that one client of a group has, and as which member it got them.
+type share struct {
+	client     int64
+	group      string
+	link       *link.Link
+	member     string
+	partitions []int32
+}
+
+// changes writes down what the client says of its partitions. One that is told at its join that it is no member any more joins as a new
+// one, and says nothing of a loss: only its id shows it.
+func (s *share) changes(kind string) func(context.Context, *kgo.Client, map[string][]int32) {
+	return func(_ context.Context, client *kgo.Client, topics map[string][]int32) {
+		member, generation := client.GroupMetadata()
+		before, changed := slices.Clone(s.partitions), topics[written]
+		s.partitions = slices.DeleteFunc(s.partitions, func(one int32) bool { return slices.Contains(changed, one) })
+		if kind == history.Own {
+			s.partitions = append(s.partitions, changed...)
+		}
+		if member == s.member {
+			s.note(kind, generation, changed)
+			return
+		}
+		s.member = member
+		s.note(history.Lose, generation, before)
+		s.note(history.Own, generation, s.partitions)
+	}
+}
+
+func (s *share) note(kind string, generation int32, partitions []int32) {
+	if len(partitions) > 0 && !s.link.IsCut() {
+		recorder.Note(history.Operation{Client: s.client, Kind: kind, ID: s.group, Generation: generation, Partitions: names(partitions)})
+	}
+}
