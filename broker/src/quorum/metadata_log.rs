@@ -1,7 +1,7 @@
 //! The durable side of the quorum: `__cluster_metadata-0/` with its segments, snapshots and vote.
 //! Owns the files. Shell; formats are `log_batches`, `checkpoint` and `quorum_state`.
-//! Each write is durable when it returns. A failed one is final, so a full disk is noticed before it: what the next
-//! writes take is reserved.
+//! Each write is durable when it returns. A failed one is final, unless it lacked space (`when_full`). What the next
+//! batches take is reserved, so that a full disk is noticed while there is room for deletions.
 
 use std::fs::{self, File};
 use std::io;
@@ -18,6 +18,7 @@ use crate::host;
 use crate::quorum::log_batches::{self, DecodedLog, LogError};
 use crate::quorum::log_index::LogIndex;
 use crate::quorum::quorum_state::{self, QuorumStateError};
+use crate::quorum::when_full::WhenFull;
 use crate::quorum::{blocking, checkpoint, log_reader};
 
 pub(crate) const DIRECTORY: &str = "__cluster_metadata-0";
@@ -228,6 +229,7 @@ pub(crate) struct MetadataLog {
     end: i64,
     /// Since the last snapshot.
     appended_bytes: u64,
+    when_full: WhenFull,
 }
 
 impl MetadataLog {
@@ -235,6 +237,7 @@ impl MetadataLog {
     pub(crate) fn open(
         directory: &Path,
         recovered: RecoveredLog,
+        when_full: WhenFull,
     ) -> Result<Self, MetadataLogError> {
         let segments = recovered.segments;
         let last = last_of(&segments);
@@ -247,6 +250,7 @@ impl MetadataLog {
             end: end.map_or(last.first, |batch| batch.next_offset),
             appended_bytes: last.length as u64,
             segments,
+            when_full,
         })
     }
 
@@ -299,7 +303,9 @@ impl MetadataLog {
             }
             if let Some(vote) = write.vote() {
                 let directory = self.directory.clone();
-                blocking::run(move || quorum_state::store(&directory, vote)).await?;
+                self.when_full
+                    .run(move || quorum_state::store(&directory, vote))
+                    .await?;
             }
             if let Some(snapshot) = write.snapshot() {
                 self.store_snapshot(snapshot).await?;
@@ -327,7 +333,9 @@ impl MetadataLog {
         let position = length as u64;
         self.index.add(first, position, &bytes);
         let file = Arc::clone(&self.file);
-        blocking::run(move || file.write_all_at(&bytes, position)).await?;
+        self.when_full
+            .run(move || file.write_all_at(&bytes, position))
+            .await?;
         if let Some(segment) = self.segments.last_mut() {
             segment.length += count;
         }
@@ -339,12 +347,14 @@ impl MetadataLog {
     async fn store_snapshot(&mut self, snapshot: &Snapshot) -> Result<(), MetadataLogError> {
         let (directory, data) = (self.directory.clone(), snapshot.data.clone());
         let name = checkpoint::file_name(snapshot.end);
-        blocking::run(move || durable_file::replace(&directory, &name, &data)).await?;
+        self.when_full
+            .run(move || durable_file::replace(&directory, &name, &data))
+            .await?;
         self.appended_bytes = 0;
         let Segment { first, length } = last_of(&self.segments);
         if first < self.end {
             let path = segment_path(&self.directory, first);
-            blocking::run(move || cut(&path, length)).await?;
+            self.when_full.run(move || cut(&path, length)).await?;
             self.begin_segment(self.end).await?;
         }
         Ok(())
@@ -352,7 +362,7 @@ impl MetadataLog {
 
     async fn begin_segment(&mut self, first: i64) -> Result<(), MetadataLogError> {
         let (directory, path) = (self.directory.clone(), segment_path(&self.directory, first));
-        let opened = blocking::run(move || {
+        let opened = self.when_full.run(move || {
             fs::write(&path, [])?;
             durable_file::sync_directory(&directory)?;
             open_segment(&path)
@@ -386,7 +396,7 @@ impl MetadataLog {
         };
         let path = segment_path(&self.directory, place.segment);
         let position = usize::try_from(place.position).unwrap_or(usize::MAX);
-        let length = blocking::run({
+        let length = self.when_full.run({
             let path = path.clone();
             move || {
                 let log = fs::read(&path)?;
@@ -489,7 +499,7 @@ mod tests {
             let path = directory.path();
             let recovered = recover(path, NODE).unwrap();
             executor::make().unwrap().run(async {
-                let mut log = MetadataLog::open(path, recovered).unwrap();
+                let mut log = MetadataLog::open(path, recovered, WhenFull::Fail).unwrap();
                 for first in [0, 3] {
                     let batches = [batch(first), batch(first + 1), batch(first + 2)];
                     log.append(&batches).await.unwrap();

@@ -38,6 +38,7 @@ mod tests;
 mod tests_of_followers;
 mod voter_changes;
 pub(crate) mod voters;
+mod when_full;
 
 use std::collections::BTreeSet;
 use std::net::TcpListener;
@@ -168,6 +169,7 @@ fn run(options: ControlOptions, queue: ControlQueue, handle: ControlHandle, star
     };
     executor.run(async move {
         let (sender, told) = async_channel::unbounded();
+        let when_full = when_full::WhenFull::Wait(handle.clone());
         let own = OwnController {
             handle,
             told,
@@ -176,7 +178,7 @@ fn run(options: ControlOptions, queue: ControlQueue, handle: ControlHandle, star
             deleted_topics: prepared.deleted_topics(),
             sockets: Vec::new(),
         };
-        let driver = startup::start(prepared, sender);
+        let driver = startup::start(prepared, sender, when_full);
         let poke = Poke::start(|| {});
         match (driver, poke) {
             (Ok(mut driver), Ok(_poke)) => {

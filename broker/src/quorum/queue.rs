@@ -146,6 +146,10 @@ impl ControlHandle {
         Some(self.shared.leader.load(Ordering::Relaxed)).filter(|leader| *leader >= 0)
     }
 
+    pub(super) fn is_stopped(&self) -> bool {
+        self.shared.stopped.load(Ordering::Acquire)
+    }
+
     pub(super) fn stop(&self) {
         self.shared.stopped.store(true, Ordering::Release);
         self.shared.waker.wake();

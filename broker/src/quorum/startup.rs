@@ -24,6 +24,7 @@ use crate::quorum::metadata_log::{self, MetadataLog, MetadataLogError, Recovered
 use crate::quorum::peers::Peers;
 use crate::quorum::raft_driver::{Beginning, DriverError, RaftDriver, Told};
 use crate::quorum::voters::{ControlBatches, replica_key, voter};
+use crate::quorum::when_full::WhenFull;
 use crate::random::random_source;
 
 #[derive(Debug, thiserror::Error)]
@@ -161,7 +162,11 @@ fn deleted_topics<'a>(batches: impl Iterator<Item = &'a Batch>) -> BTreeSet<Uuid
 }
 
 /// Makes the node, which knows no leader yet.
-pub(crate) fn start(prepared: Prepared, tell: Sender<Told>) -> Result<RaftDriver, ControlError> {
+pub(crate) fn start(
+    prepared: Prepared,
+    tell: Sender<Told>,
+    when_full: WhenFull,
+) -> Result<RaftDriver, ControlError> {
     let own = prepared.voter();
     let Prepared {
         options,
@@ -202,7 +207,7 @@ pub(crate) fn start(prepared: Prepared, tell: Sender<Told>) -> Result<RaftDriver
     let node = node.map_err(DriverError::from)?;
     let beginning = Beginning {
         node,
-        log: MetadataLog::open(&directory, recovered)?,
+        log: MetadataLog::open(&directory, recovered, when_full)?,
         cluster_id: Arc::from(identity.cluster_id.as_str()),
         own,
         quorum,

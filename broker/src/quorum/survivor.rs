@@ -22,6 +22,7 @@ use crate::quorum::metadata_log::{self, MetadataLog, MetadataLogError, Recovered
 use crate::quorum::raft_driver::DriverError;
 use crate::quorum::startup::{ControlError, quorums};
 use crate::quorum::voters::{ControlBatches, voter};
+use crate::quorum::when_full::WhenFull;
 use crate::quorum::{ControlOptions, batches, executor, quorum_state};
 
 /// The others may have held elections that this node has not heard of, and their epochs must not come again.
@@ -112,7 +113,7 @@ impl Survivor {
         stored.map_err(MetadataLogError::Io)?;
         let executor = executor::make().map_err(|cause| ControlError::Executor { cause })?;
         executor.run(async {
-            let mut log = MetadataLog::open(&self.directory, recovered)?;
+            let mut log = MetadataLog::open(&self.directory, recovered, WhenFull::Fail)?;
             log.append(&batches).await?;
             Ok(log.close().await?)
         })

@@ -1,0 +1,76 @@
+//! What a write of the metadata log does that finds the disk full. Shell.
+//!
+//! A controller can refuse requests, but neither a vote nor what its leader sends. It is silent until there is space, as if it
+//! were frozen, and the others go on without it.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use storage::log::is_full;
+
+use crate::quorum::blocking;
+use crate::quorum::queue::ControlHandle;
+
+const RETRY: Duration = Duration::from_millis(200);
+
+#[derive(Debug)]
+pub(crate) enum WhenFull {
+    Fail,
+    /// Until there is space, or this control thread is to stop.
+    Wait(ControlHandle),
+}
+
+impl WhenFull {
+    /// Runs file system calls that may be repeated from their beginning, wherever they failed.
+    pub(super) async fn run<R: Send + 'static>(
+        &self,
+        write: impl Fn() -> io::Result<R> + Send + Sync + 'static,
+    ) -> io::Result<R> {
+        let write = Arc::new(write);
+        let mut has_told = false;
+        loop {
+            let write = Arc::clone(&write);
+            let written = blocking::run(move || write()).await;
+            let waits = matches!(self, Self::Wait(control) if !control.is_stopped());
+            if !waits || !written.as_ref().is_err_and(is_full) {
+                return written;
+            }
+            if !std::mem::replace(&mut has_told, true) {
+                tracing::error!(
+                    "no space left for the metadata log: this controller waits until there is"
+                );
+            }
+            glommio::timer::sleep(RETRY).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::ErrorKind::{Other, StorageFull};
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use super::*;
+    use crate::quorum::{channel, executor};
+
+    fn fails_once(kind: io::ErrorKind) -> impl Fn() -> io::Result<()> {
+        let has_failed = AtomicBool::new(false);
+        move || match has_failed.swap(true, Ordering::Relaxed) {
+            true => Ok(()),
+            false => Err(kind.into()),
+        }
+    }
+
+    #[test]
+    fn a_write_waits_for_space_until_the_stop_and_for_nothing_else() {
+        let (control, _queue) = channel();
+        let waiting = WhenFull::Wait(control.clone());
+        executor::make().unwrap().run(async {
+            waiting.run(fails_once(StorageFull)).await.unwrap();
+            waiting.run(fails_once(Other)).await.unwrap_err();
+            control.stop();
+            waiting.run(fails_once(StorageFull)).await.unwrap_err();
+        });
+    }
+}
