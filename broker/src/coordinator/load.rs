@@ -45,9 +45,10 @@ pub(super) async fn load<M: Coordinated>(
     let mut machine = M::new(&shard.settings, &M::coordinators(shard).at_start(shard));
     let bytes_max = shard.settings.limits.decompressed_bytes_max as usize;
     // what an earlier coordinator of this partition has appended is to be read as well
+    let epoch = partition.leader_epoch();
     let end = end_of_log(shard, partition).await;
-    let durable = partition.high_watermark().wait_for(end).await;
-    durable.map_err(|_| LoadError::Read(ErrorCode::KafkaStorageError))?;
+    let committed = partition.passes(partition.high_watermark(), end, epoch);
+    committed.await.map_err(LoadError::Read)?;
     let mut offset = partition.bounds().log_start_offset;
     let mut pieces = shard.long_work.pieces();
     while offset < partition.high_watermark().get() {

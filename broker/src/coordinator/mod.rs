@@ -36,6 +36,9 @@ use crate::shard::owners::by_owner;
 /// How long a request waits for a coordinator that is being loaded before it is sent away.
 const LOAD_WAIT: Duration = Duration::from_millis(500);
 
+/// Before a coordinator is loaded again that nobody asks for.
+const LOAD_AGAIN_AFTER: Duration = Duration::from_secs(1);
+
 /// Between two looks for an image that other shards have already.
 const IMAGE_WAIT: Duration = Duration::from_millis(1);
 
@@ -158,17 +161,39 @@ fn start<M: Coordinated>(shard: &Rc<Shard>, index: i32) {
         match loaded {
             Loaded::Active(running) => coordinators.settle(index, Entry::Active(running)),
             Loaded::Failed => coordinators.settle(index, Entry::Failed),
-            Loaded::LedElsewhere => coordinators.end(&shard, index),
+            Loaded::LedElsewhere => {
+                coordinators.end(&shard, index);
+                start_later::<M>(&shard, index);
+            }
         }
     })
     .detach();
+}
+
+/// Loads one again that has ended, if this broker still leads its partition. Perhaps nobody will ask for it, and its
+/// transactions have to end all the same.
+fn start_later<M: Coordinated>(shard: &Rc<Shard>, index: i32) {
+    let shard = Rc::clone(shard);
+    runtime::tasks::spawn(async move {
+        runtime::tasks::sleep(LOAD_AGAIN_AFTER).await;
+        if is_led_here::<M>(&shard, index) && !shard.stop.is_requested() {
+            start::<M>(&shard, index);
+        }
+    })
+    .detach();
+}
+
+fn is_led_here<M: Coordinated>(shard: &Shard, index: i32) -> bool {
+    let image = shard.image();
+    let topic = image.topic(M::TOPIC);
+    topic.is_some_and(|topic| place_at(shard, topic, index).is_some())
 }
 
 /// What became of an attempt to load.
 enum Loaded<M: Machine> {
     Active(Rc<Running<M>>),
     Failed,
-    /// Another broker coordinates this partition now.
+    /// Another broker coordinates this partition now, or this one in another epoch.
     LedElsewhere,
 }
 
@@ -184,7 +209,8 @@ async fn load_partition<M: Coordinated>(shard: &Rc<Shard>, index: i32) -> Loaded
     let epoch = partition.leader_epoch();
     let begun = clock::monotonic();
     let loaded = load::load::<M>(shard, &partition).await;
-    if !partition.is_led_here() || partition.leader_epoch() != epoch {
+    let is_in_office = partition.is_led_here() && partition.leader_epoch() == epoch;
+    if !is_in_office || !is_led_here::<M>(shard, index) {
         return Loaded::LedElsewhere;
     }
     match loaded {
@@ -328,11 +354,13 @@ impl<M: Coordinated> Coordinators<M> {
     /// The metadata says something new of a partition: if another broker leads it, its coordinator ends here. One that
     /// failed is tried again.
     fn leader_changed(&self, shard: &Rc<Shard>, index: i32) {
-        let image = shard.image();
-        let topic = image.topic(M::TOPIC);
-        let is_led_here = topic.is_some_and(|topic| place_at(shard, topic, index).is_some());
-        let has_failed = matches!(self.entries.borrow().get(&index), Some(Entry::Failed));
-        if !is_led_here || has_failed {
+        let ends = match self.entries.borrow().get(&index) {
+            Some(Entry::Active(_)) => !is_led_here::<M>(shard, index),
+            Some(Entry::Failed) => true,
+            // a load ends by itself: taken out here, a second one could run beside it
+            Some(Entry::Loading(_)) | None => false,
+        };
+        if ends {
             self.end(shard, index);
         }
     }

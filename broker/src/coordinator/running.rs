@@ -207,6 +207,7 @@ impl<M: Coordinated> Running<M> {
                 tracing::error!(%partition, ?error, "a coordinator could not write and is unloaded");
                 M::coordinators(&shard).forget(running.index, &running);
                 running.end(&shard);
+                super::start_later::<M>(&shard, running.index);
                 return Err(OUT_OF_SERVICE);
             }
             Ok(())

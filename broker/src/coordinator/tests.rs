@@ -169,6 +169,41 @@ fn records_that_another_leader_may_have_replaced_are_not_acknowledged() {
 }
 
 #[test]
+fn a_load_that_waits_for_other_replicas_ends_with_its_epoch() {
+    with_coordinator::<Transactions, _>(async |shard, running| {
+        let partition = Rc::clone(&running.partition);
+        let mut placed = PartitionImage {
+            replicas: vec![1, 2],
+            isr: vec![1, 2],
+            leader: 1,
+            leader_epoch: 1,
+            ..Default::default()
+        };
+        partition.take_up(&placed, 1, A_MINUTE);
+        partition.log().set_replicated(0);
+        let request = InitRequest {
+            transactional_id: "id".to_owned(),
+            timeout_ms: 1000,
+            expected: None,
+        };
+        let written = running.write(&shard, |all, now| all.init(&request, Some(7), now));
+        tasks::timeout(A_MOMENT, written).await.unwrap_err();
+        let loading =
+            tasks::spawn(
+                async move { super::load::load::<Transactions>(&shard, &partition).await },
+            );
+        tasks::sleep(A_MOMENT).await;
+        assert!(!loading.is_finished(), "the follower has nothing");
+        (placed.leader, placed.leader_epoch) = (2, 2);
+        running.partition.take_up(&placed, 1, A_MINUTE);
+        assert!(matches!(
+            tasks::timeout(A_MINUTE, loading).await,
+            Ok(Err(_))
+        ));
+    });
+}
+
+#[test]
 fn a_request_with_many_offsets_leaves_turns_to_others() {
     let request = CreateTopicsRequest {
         topics: vec![controller::topic("t", 5_000, 1)],

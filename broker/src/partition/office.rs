@@ -171,7 +171,7 @@ impl Partition {
     }
 
     /// Waits until one of the log's watermarks has passed what was appended in this epoch, or the epoch is over.
-    pub(super) async fn passes(
+    pub(crate) async fn passes(
         &self,
         watermark: &Watermark,
         end: i64,
