@@ -15,6 +15,7 @@ DIRECTORY_IDS = {1: "aGlzdG9yaWVzLW5vZGUtMQ", 2: "aGlzdG9yaWVzLW5vZGUtMg", 3: "a
 NODES = list(DIRECTORY_IDS)
 # That the clients write to.
 TOPICS = ["written", "transacted", "copied"]
+OF_COORDINATORS = ["__consumer_offsets", "__transaction_state"]
 # Failures are noticed within seconds, so that a short run sees what follows.
 SETTINGS: dict[str, object] = {
     "default.replication.factor": 3,
@@ -99,8 +100,8 @@ class Machines(Cluster):
         return [one for topic in TOPICS for one in replicas.all_placed(self.bootstrap, topic)]
 
     def place(self, node_ids: list[int]) -> None:
-        """Has replicas of all of them on these nodes, and no others."""
-        self._ask("reassign", topics=",".join(TOPICS), brokers=",".join(map(str, node_ids)))
+        """Has replicas of all of them, and of those of the coordinators, on these nodes, and no others."""
+        self._ask("reassign", topics=",".join(TOPICS + OF_COORDINATORS), brokers=",".join(map(str, node_ids)))
 
     def let_vote(self, node: Node, votes: bool) -> int:
         """Makes a node a voter, or none; returns how many there are."""
