@@ -34,7 +34,8 @@ class Run:
     def run(self) -> dict:
         """The judgement."""
         disk = self.chance.choice(["ext4", "xfs"])
-        with Machines(self.options.side, self.directory, disk, dict(self.options.override)) as cluster:
+        shards = {"millrace.shards": self.chance.choice(["1", "2"])}
+        with Machines(self.options.side, self.directory, disk, shards | dict(self.options.override)) as cluster:
             judgement = None
             try:
                 self.trouble(cluster)

@@ -38,8 +38,7 @@ SETTINGS: dict[str, object] = {
     "group.consumer.heartbeat.interval.ms": 300,
 }
 OF_KIND: dict[str, dict[str, object]] = {
-    "millrace": {"millrace.shards": 1, "millrace.pin.cores": "false", "millrace.journal.bytes": 8 << 20,
-                 "millrace.disk.reserve.bytes": 16 << 20},
+    "millrace": {"millrace.pin.cores": "false", "millrace.journal.bytes": 8 << 20, "millrace.disk.reserve.bytes": 16 << 20},
     # A request to its controller may take as long as a heartbeat's interval, and three JVMs beside each other are slow.
     "kafka": {"log.cleaner.enable": "false", "broker.heartbeat.interval.ms": 2000, "broker.session.timeout.ms": 6000},
 }
@@ -118,6 +117,7 @@ class Machines(Cluster):
         for node in reversed(self.nodes):
             status, _ = node.stop()
             assert status == 0, f"node {node.node_id} stopped with status {status}"
+            assert not node.said("panicked"), f"a thread of node {node.node_id} has panicked"
         for partition in partitions:
             replicas.compare(partition, {node.node_id: node.data for node in self.nodes})
 
