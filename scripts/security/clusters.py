@@ -16,14 +16,16 @@ TOPIC, PARTITIONS, EACH = "shop", 3, 30
 RIGHTS = [*(Acl("User:sam", Operation.ALL, kind, TOPIC, PREFIXED) for kind in (Kind.TOPIC, Kind.GROUP, Kind.TRANSACTIONAL_ID)),
           Acl("User:bob", Operation.CREATE, Kind.TOPIC, "bob", PREFIXED, host="127.0.0.2")]
 NOT_BY_TOKEN = 64
+# A node with long ones leaves the election to others.
+ELECTION_TIMES = ["controller.quorum.election.timeout.ms", "controller.quorum.fetch.timeout.ms"]
 QUORUM = {"topics": [{"topic_name": "__cluster_metadata", "partitions": [{}]}]}
 
 
 def of_one_kind(link: str, servers: Servers) -> str:
-    scene = started(servers, [servers.options.kind] * 3, link)
+    scene = Guarded(servers.directory, [servers.options.kind] * 3, link)
+    start(servers, scene)
     keeps_strangers_out(scene)
-    judges_forwarded(scene, "first")
-    values = transact(scene, "first")
+    values = use_everything(scene, "first")
     victim = active_controller(scene)
     victim.kill()
     values += transact(scene, "second")
@@ -35,36 +37,43 @@ def of_one_kind(link: str, servers: Servers) -> str:
 
 def mixed(servers: Servers) -> str:
     """Each kind is the active controller once, and writes what the other one reads, also at a start."""
-    scene = started(servers, ["kafka", servers.options.kind, servers.options.kind], "SASL_SSL/PLAIN")
-    kafka, values, rounds = scene.node, [], 0
-    for kafka_leads in (True, False):
-        while ((leader := active_controller(scene)) is kafka) != kafka_leads:
-            rounds += 1
-            assert rounds < 20, "one kind is never elected"
-            leader.stop(60)
-            active_controller(scene)
-            comes_back(scene, leader)
-        judges_forwarded(scene, leader.name)
-        changes_reach_all(scene, leader.name)
-        values += transact(scene, leader.name)
-    for node in scene.nodes[:2]:
-        node.stop(60)
-        comes_back(scene, node)
+    scene = Guarded(servers.directory, ["kafka", servers.options.kind, servers.options.kind], "SASL_SSL/PLAIN")
+    kafka, *others = scene.nodes
+    for node in others:
+        node.settings |= dict.fromkeys(ELECTION_TIMES, 300_000)
+    start(servers, scene)
+    assert active_controller(scene) is kafka
+    values = use_everything(scene, "first")
+    for node in reversed(scene.nodes):
+        node.kill()
+    for node in others:
+        node.settings |= dict.fromkeys(ELECTION_TIMES, 5000)
+        node.spawn()
+    active_controller(scene)
+    comes_back(scene, kafka)
+    assert active_controller(scene) in others
+    values += use_everything(scene, "second")
+    kafka.stop(60)
+    comes_back(scene, kafka)
     assert sorted(read(scene.librdkafka(SAM), TOPIC, len(values))) == sorted(values)
     assert not kafka.said("Encountered metadata"), "Apache Kafka has found fault with the metadata"
     return "ACLs, users, tokens and quotas of either kind's controller hold on all nodes; both kinds start from that log"
 
 
-def started(servers: Servers, kinds: list[str], link: str) -> Guarded:
-    scene = Guarded(servers.directory, kinds, link)
+def use_everything(scene: Guarded, label: str) -> list[bytes]:
+    judges_forwarded(scene, label)
+    changes_reach_all(scene, label)
+    return transact(scene, label)
+
+
+def start(servers: Servers, scene: Guarded) -> None:
     servers.processes += scene.nodes
     scene.start(dict(REPLICATED))
     admin = scene.caller(ADMIN)
-    soon("all brokers are in", lambda: len(admin.must("Metadata", 1, {"topics": []})["brokers"]) == len(kinds))
+    soon("all brokers are in", lambda: len(admin.must("Metadata", 1, {"topics": []})["brokers"]) == len(scene.nodes))
     acls.grant(admin, *RIGHTS)
     scene.add_scram(SAM)
     scene.caller(SAM).must("CreateTopics", 7, usual.new_topics(TOPIC, partitions=PARTITIONS, replicas=3))
-    return scene
 
 
 def keeps_strangers_out(scene: Guarded) -> None:
@@ -124,6 +133,7 @@ def transact(scene: Guarded, label: str) -> list[bytes]:
 def active_controller(scene: Guarded) -> Node:
     living = {node.node_id: node for node in scene.nodes if node.alive()}
     admin = scene.caller(ADMIN, node=next(iter(living.values())))
+    soon("a node takes logins", admin.is_served)
 
     def named(answer: Fields) -> Node | None:
         return None if errors(answer) else living.get(answer["topics"][0]["partitions"][0]["leader_id"])

@@ -1,8 +1,9 @@
-"""Who a connection is, by its certificate or its login, and whom the broker trusts."""
+"""Who a connection is, by its certificate or its login, for how long, and whom the broker trusts."""
 import ssl
 import time
 
 import acls
+import clock
 import usual
 from acls import Acl, Kind, Operation
 from caller import KEYS, PATIENCE, Caller, errors, soon
@@ -16,6 +17,7 @@ SUBJECTS = {"/O=b/CN=a": "CN=a,O=b", "/CN=a,O=b": r"CN=a\,O\=b", "/CN=node,O=Tes
 SCRAM_NAMES = ["a,b", "a=b", "a:b", "User:*", "User:admin", "Admin", "admin ", "lower"]
 UNKNOWN_TOPIC, LOGIN_FAILED = 3, 58
 DELAY_SECONDS = 0.5
+HOUR = 3600
 
 
 def is_super_user(caller: Caller) -> bool:
@@ -91,3 +93,21 @@ def replaced_stores(servers: Servers) -> str:
     soon("the new certificate is shown", lambda: scene.caller(listener="CERTIFIED").connected(PATIENCE).getpeercert(True) == renewed)
     assert earlier.is_served(), "an open connection has ended with the change"
     return "new connections get the new stores, open ones live on, and no session of a removed authority is resumed"
+
+
+def clock_jumps(servers: Servers) -> str:
+    scene, ahead = alone(servers), servers.directory / "clock"
+    scene.node.launcher = clock.command(clock.build(servers.directory), ahead)
+    lasting = scene.start().caller(ADMIN, "SECURED")
+    tokens = [Login.by_delegation(lasting.must("CreateDelegationToken", 3, usual.new_token(life_ms=HOUR * 1000))),
+              Login(OAUTHBEARER, "olga", scene.issuer.token("olga"))]
+    for token in tokens:
+        scene.wait_for_login(token)
+    ahead.write_text(str(2 * HOUR))
+    soon("tokens for an hour have expired", lambda: not any(scene.caller(token).is_served() for token in tokens))
+    assert lasting.is_served(), "a login has ended with a jump of the clock"
+    brief = scene.caller(ADMIN, "BRIEF")
+    assert brief.is_served()
+    ahead.write_text(str(-HOUR))
+    soon("a brief login ends though the clock went back", lambda: not brief.is_served())
+    return "tokens expire by the wall clock; logins last as long as they should, wherever it jumps"

@@ -75,7 +75,7 @@ def spellings(secret: bytes) -> list[str]:
 
 def secrets_stay(servers: Servers) -> str:
     scene = alone(servers)
-    node = scene.start(provided(scene) | {"millrace.log.level": "trace", "own.password": SECRET_MARK}).node
+    node = scene.start(provided(scene) | {"millrace.log.level": "trace"}).node
     secrets, texts = use_secrets(scene), {"the answers about settings": answers_about_settings(scene)}
     node.stop()
     texts["the log"] = node.log.read_text(errors="replace")

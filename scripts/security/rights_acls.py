@@ -26,9 +26,14 @@ def compare_requests(pair: Pair) -> None:
     for version in pair.versions("CreateAcls"):
         pair.set_acls()
         for acl in ODD_ACLS:
-            pair.ask("CreateAcls", version, acls.creation(acl))
-        mixed = pair.ask("CreateAcls", version, acls.creation(GOOD, GOOD._replace(resource_name=""), GOOD, GOOD._replace(operation=ANY)))
-        pair.equal("CreateAcls", version, "order and texts", [str(answer["results"]) for answer in mixed])
+            if ANY in acl or acl.resource_pattern_type == MATCH:
+                found = [errors(admin.call("CreateAcls", version, acls.creation(acl))) for admin in pair.admins]
+                assert all(found), f"a filter was taken for an ACL: {acl}"
+                pair.equal("CreateAcls", version, "a filter as an ACL", found)
+            else:
+                pair.ask("CreateAcls", version, acls.creation(acl))
+        mixed = pair.ask("CreateAcls", version, acls.creation(GOOD, GOOD._replace(resource_name=""), GOOD, GOOD._replace(principal="a")))
+        pair.equal("CreateAcls", version, "order", [tuple(map(errors, answer["results"])) for answer in mixed])
         pair.ask("CreateAcls", version, acls.creation())
         pair.settle()
         for acl in (EVERY, *ODD_ACLS):

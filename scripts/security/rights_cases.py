@@ -141,6 +141,7 @@ def new_acl(pair: Pair, number: int) -> None:
     pair.ask("CreateAcls", 3, acls.creation(stray_acl(number)))
 
 
+NAMELESS = stray_acl(0)._replace(resource_name="")
 STRAYS = acls.EVERY._replace(principal="User:stray")
 MEMBER = {"group_id": "club-stable", "generation_id": 1, "member_id": Ref("member")}
 ENDS = "ListOffsets", 7, usual.ends(*TOPICS)
@@ -228,7 +229,7 @@ ADMINISTERING = [
       for api in ("AlterConfigs", "IncrementalAlterConfigs")
       for rights, types in [("ALTER_CONFIGS one, ALTER_CONFIGS club", [TOPIC, GROUP]), ("ALTER_CONFIGS cluster", [BROKER, METRICS])]),
     Case("IncrementalAlterConfigs", "ALTER_CONFIGS cluster, CLUSTER_ACTION cluster", settings([LOGGER])),
-    Case("CreateAcls", "ALTER cluster", lambda number: acls.creation(stray_acl(number), acls.Acl("stray", 1, 1, "")), effect=STRAY_ACLS),
+    Case("CreateAcls", "ALTER cluster", lambda number: acls.creation(stray_acl(number), NAMELESS), effect=STRAY_ACLS),
     Case("DeleteAcls", "ALTER cluster", lambda number: acls.deletion(stray_acl(number)), prepare=new_acl, effect=STRAY_ACLS),
     Case("AlterClientQuotas", "ALTER_CONFIGS cluster", lambda number: usual.quota("user", "stray", "producer_byte_rate", number),
          effect=STRAY_QUOTA),
@@ -262,7 +263,7 @@ OF_BROKERS = [*LOOKING, *RECORDS_AND_GROUPS, *TRANSACTING, *ADMINISTERING]
 OF_CONTROLLERS = [
     *(Case(api, "CLUSTER_ACTION cluster", QUORUM) for api in ("Vote", "BeginQuorumEpoch", "EndQuorumEpoch", "FetchSnapshot",
                                                               "UpdateRaftVoter")),
-    *(Case(api, "CLUSTER_ACTION cluster", {"broker_id": NO_NODE, "cluster_id": "another"})
+    *(Case(api, "CLUSTER_ACTION cluster", {"broker_id": NO_NODE, "cluster_id": "another", "topics": [{"topic_id": UNKNOWN_ID}]})
       for api in ("AlterPartition", "BrokerRegistration", "BrokerHeartbeat", "AllocateProducerIds", "AssignReplicasToDirs")),
     Case("Fetch", "CLUSTER_ACTION cluster", {"cluster_id": "another"}, since(12)),
     Case("ControllerRegistration", "CLUSTER_ACTION cluster", {"controller_id": NO_NODE, "incarnation_id": UNKNOWN_ID}),

@@ -21,6 +21,7 @@ PARTS = {
     "names": identities.names,
     "refusals": identities.readable_refusals,
     "stores": identities.replaced_stores,
+    "clock": identities.clock_jumps,
     "taken-away": in_force.taken_away,
     "hidden": in_force.hidden,
     "audit": in_force.audited,
