@@ -2,13 +2,14 @@
 //! high watermark there.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 
+use foldhash::HashMap;
 use protocol::records::BatchIter;
 use runtime::tasks;
 
 use super::broker::Surroundings;
+use super::machine::Machine;
 use super::world::MachineId;
 use crate::partition::Partition;
 use crate::partition::table::PartitionId;
@@ -21,36 +22,46 @@ struct Watched {
     partition: Weak<Partition>,
     /// Everything before it was committed and compared.
     next: Cell<i64>,
-    /// Where the log ended when it was last looked at.
-    end: Cell<i64>,
+    seen: Cell<Option<Seen>>,
+}
+
+/// A replica at one moment.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Seen {
+    end: i64,
+    durable: i64,
+    high_watermark: i64,
+    /// The epoch that it leads.
+    leads: Option<i32>,
 }
 
 /// The replicas of one broker, as far as they are open.
 #[derive(Default)]
-pub(crate) struct Audit(RefCell<BTreeMap<PartitionId, Rc<Watched>>>);
+pub(crate) struct Audit(RefCell<HashMap<PartitionId, Rc<Watched>>>);
 
 impl Audit {
-    /// Looks at every partition that a shard has open; asked in every turn.
-    pub(crate) fn look(&self, around: &Surroundings, broker: MachineId, shard: &Rc<Shard>) {
+    /// Looks at every partition that a shard has open; asked after every event on its machine.
+    pub(crate) fn look(&self, around: &Surroundings, machine: &mut Machine, shard: &Rc<Shard>) {
+        let (broker, mut all) = (machine.id, self.0.borrow_mut());
+        let mut opened = Vec::new();
         for (id, partition) in shard.partitions.all_open() {
-            if partition.is_led_here() {
-                around.truth.led(broker, id, partition.leader_epoch());
-            }
-            let watched = self.0.borrow().get(&id).map(Rc::clone);
-            let is_same = |it: &Rc<Watched>| std::ptr::eq(it.partition.as_ptr(), &*partition);
-            match watched.filter(is_same) {
+            let is_same = |it: &&Rc<Watched>| std::ptr::eq(it.partition.as_ptr(), &*partition);
+            match all.get(&id).filter(is_same) {
                 Some(watched) => watched.check(around, broker, (id, &partition)),
-                None => {
-                    let watched = Rc::new(Watched {
-                        partition: Rc::downgrade(&partition),
-                        next: Cell::new(partition.log().start_offset()),
-                        end: Cell::new(0),
-                    });
-                    self.0.borrow_mut().insert(id, Rc::clone(&watched));
-                    let (around, shard) = (around.clone(), Rc::clone(shard));
-                    tasks::spawn(watched.read_along(around, broker, shard, id)).detach();
-                }
+                None => opened.push((id, partition)),
             }
+        }
+        opened.sort_by_key(|(id, _)| *id);
+        for (id, partition) in opened {
+            let watched = Rc::new(Watched {
+                partition: Rc::downgrade(&partition),
+                next: Cell::new(partition.log().start_offset()),
+                seen: Cell::default(),
+            });
+            watched.check(around, broker, (id, &partition));
+            all.insert(id, Rc::clone(&watched));
+            let reading = watched.read_along(around.clone(), broker, Rc::clone(shard), id);
+            machine.run(|| tasks::spawn(reading).detach());
         }
     }
 }
@@ -59,7 +70,23 @@ impl Watched {
     fn check(&self, around: &Surroundings, broker: MachineId, at: (PartitionId, &Partition)) {
         let (id, partition) = at;
         let end = partition.log().end_offset();
-        if self.end.replace(end) > end {
+        let seen = Seen {
+            end,
+            durable: partition.log().durable().get(),
+            high_watermark: partition.high_watermark().get(),
+            leads: partition.is_led_here().then(|| partition.leader_epoch()),
+        };
+        let before = self.seen.replace(Some(seen));
+        if before == Some(seen) {
+            return;
+        }
+        if let Some(epoch) = seen.leads {
+            around.truth.led(broker, id, epoch);
+        }
+        around.truth.change_holders(id, |holders| {
+            holders.note(broker.into(), seen.durable, seen.high_watermark);
+        });
+        if before.is_some_and(|before| before.end > end) {
             around.world.tally.count("replicas cut");
         }
         if end < self.next.get() {

@@ -9,6 +9,9 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use protocol::error_code::ErrorCode;
+use protocol::messages::assign_replicas_to_dirs_request::{
+    AssignReplicasToDirsRequest, DirectoryData,
+};
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_registration_request::{
     BrokerRegistrationRequest, Feature, Listener,
@@ -34,6 +37,7 @@ use crate::metadata::delta::{ImageChange, MetadataDelta};
 use crate::metadata::difference::change_between;
 use crate::metadata::image::ClusterImage;
 use crate::net::connection;
+use crate::quorum::observer::moved_replicas::{LOOK_AGAIN, Misplaced, misplaced};
 use crate::quorum::{
     self, AskedOfController, ControlHandle, ControlQueue, ControlRequest, ControlResponse, Envelope,
 };
@@ -90,6 +94,7 @@ pub(crate) struct Broker {
     changed: Event,
     phase: Cell<Phase>,
     shard: RefCell<Option<Rc<Shard>>>,
+    pub(crate) audit: Audit,
 }
 
 impl fmt::Debug for Broker {
@@ -119,6 +124,7 @@ impl Broker {
             changed: Event::default(),
             phase: Cell::new(Phase::Starting),
             shard: RefCell::default(),
+            audit: Audit::default(),
         });
         let hears = Rc::downgrade(&broker);
         let hear = move || {
@@ -147,6 +153,8 @@ impl Broker {
         // they hold each other until the connection ends
         let connections = std::mem::take(&mut *shard.clients.connections.borrow_mut());
         drop(connections);
+        // and so do a store and its logs
+        shard.store.abandon();
         Rc::downgrade(&shard)
     }
 
@@ -174,6 +182,7 @@ impl Broker {
         self.changed.until(is_registered).await;
         let (handle, queue) = quorum::channel();
         tasks::spawn(Rc::clone(&self).beat(epoch)).detach();
+        tasks::spawn(Rc::clone(&self).tell_of_new_disk(epoch)).detach();
         tasks::spawn(Rc::clone(&self).forward(queue)).detach();
         let shard = self.open(ring, handle, &scheduler).await;
         *self.shard.borrow_mut() = Some(Rc::clone(&shard));
@@ -262,11 +271,9 @@ impl Broker {
         let mut random = self.around.world.random.borrow_mut().fork();
         *shard.random_source.borrow_mut() = Box::new(move || random.next_u64());
         let state = Rc::downgrade(&shard);
-        let (around, id, audit) = (self.around.clone(), self.id, Audit::default());
         scheduler.add_source(move || {
             if let Some(state) = state.upgrade() {
                 mailbox.drain(&state);
-                audit.look(&around, id, &state);
             }
             mailbox.has_mail()
         });
@@ -355,6 +362,26 @@ impl Broker {
         self.changed.notify();
         if let Some(shard) = self.shard() {
             shard.stop.request();
+        }
+    }
+
+    /// Tells the controllers of the replicas that they have on a disk that was lost.
+    async fn tell_of_new_disk(self: Rc<Self>, broker_epoch: i64) {
+        let (broker_id, id) = (self.id.into(), self.identity.get().directory);
+        loop {
+            let Misplaced { there, is_last } = misplaced(&self.image.borrow(), broker_id, id);
+            if !there.is_empty() {
+                let directories = vec![DirectoryData { id, topics: there }];
+                let request = AssignReplicasToDirsRequest {
+                    broker_id,
+                    broker_epoch,
+                    directories,
+                };
+                self.ask(request, 0).await;
+            } else if is_last {
+                return;
+            }
+            tasks::sleep(LOOK_AGAIN).await;
         }
     }
 

@@ -12,18 +12,19 @@ use runtime::tasks;
 
 use super::broker::{Broker, Identity, Surroundings};
 use super::clients::consumer::Isolation;
-use super::clients::{Client, Site, consumer, idempotent, producer, transform};
+use super::clients::{Client, Site, admin, consumer, idempotent, producer, transform};
 use super::controller::{CONTROLLERS, Controller};
 use super::finale::{Finale, settle};
 use super::host::Stop;
 use super::invariants::Violation;
 use super::machine::Machine;
 use super::network::{Listeners, Weather};
-use super::plan::{Fault, Plan, Planned};
+use super::plan::{Fault, Plan, Planned, TopicPlan};
 use super::random::Random;
 use super::settings;
 use super::truth::Truth;
 use super::world::{MachineId, World};
+use crate::metadata::image::{ClusterImage, PartitionImage};
 
 /// The machine of all clients.
 pub(crate) const CLIENTS: MachineId = 100;
@@ -49,11 +50,14 @@ struct Node {
     broker: Option<Rc<Broker>>,
     /// It is started again then.
     starts_at: Option<Duration>,
+    /// Its next start is with an empty disk, if the cluster can bear that.
+    loses_disk: bool,
 }
 
 pub(crate) struct Cluster {
     around: Surroundings,
     nodes: Vec<Node>,
+    topics: Vec<TopicPlan>,
     clients: Machine,
     site: Rc<Site>,
     events: u64,
@@ -105,10 +109,11 @@ impl Cluster {
 
     fn new(plan: &Plan, world: &Rc<World>, pool: &ExtentPool) -> Self {
         let listeners = Rc::new(Listeners::default());
+        let truth = Truth::new(world);
         let around = Surroundings {
             world: Rc::clone(world),
-            controller: Controller::new(world, settings::of_controller()),
-            truth: Truth::new(world),
+            controller: Controller::new(world, &truth, settings::of_controller()),
+            truth,
             pool: pool.clone(),
             listeners: Rc::clone(&listeners),
         };
@@ -117,18 +122,20 @@ impl Cluster {
             identity: Rc::new(Cell::new(new_identity(world))),
             broker: None,
             starts_at: Some(Duration::ZERO),
+            loses_disk: false,
         };
         let nodes = (1..=plan.brokers).map(node).collect();
         let mut clients = Machine::new(CLIENTS, world, &listeners);
         let mut site = None;
         clients.start(|ring, _| {
-            let made = Site::new(ring, &around, (1..=plan.brokers).collect());
+            let made = Site::new(ring, &around, plan);
             begin_clients(&made, plan);
             site = Some(made);
         });
         Self {
             around,
             nodes,
+            topics: plan.topics.clone(),
             clients,
             site: site.unwrap(),
             events: 0,
@@ -206,13 +213,61 @@ impl Cluster {
         let Some(node) = self.nodes.get_mut(at) else {
             return;
         };
+        if let Some(broker) = &node.broker
+            && let Some(shard) = broker.shard()
+        {
+            broker.audit.look(&self.around, &mut node.machine, &shard);
+        }
         if node.broker.as_ref().is_some_and(|broker| broker.has_left()) {
             self.around.world.tally.count("brokers stopped cleanly");
             end(node, Stop::Process);
         }
     }
 
+    /// Whether Kafka's protocol promises that nothing is lost with a broker's disk: the controllers know of every earlier
+    /// loss, another replica may lead each partition, and the broker cannot become the last that may.
+    fn can_spare(&self, broker: i32, image: &ClusterImage) -> bool {
+        let is_known = |node: &Node| {
+            let registered = image.brokers.get(&node.machine.id.into());
+            registered.is_some_and(|it| it.has_online(node.identity.get().directory))
+        };
+        let is_spared = |(topic, partition): (&str, &PartitionImage)| {
+            let mut electable = partition.isr.iter().chain(&partition.elr);
+            let keeps_two = self
+                .topics
+                .iter()
+                .any(|it| it.name == topic && it.in_sync_min > 1);
+            electable.any(|id| *id != broker)
+                && (!image.is_active(broker) || (keeps_two && !partition.is_reassigned()))
+        };
+        let mut partitions = image.topics.iter().flat_map(|topic| {
+            topic
+                .partitions
+                .iter()
+                .map(|partition| (&*topic.name, partition))
+        });
+        self.nodes.iter().all(is_known) && partitions.all(is_spared)
+    }
+
+    fn lose_disk(&self, node: &Node) {
+        let (id, world) = (node.machine.id, &self.around.world);
+        if self
+            .around
+            .controller
+            .is_sure(|image| self.can_spare(id.into(), image))
+        {
+            tracing::info!("broker {id} has lost its disk");
+            world.tally.count("disks lost");
+            world.lose_letters(id);
+            node.machine.host.replace_disk();
+            node.identity.set(new_identity(world));
+        }
+    }
+
     fn start(&mut self, at: usize) {
+        if std::mem::take(&mut self.nodes[at].loses_disk) {
+            self.lose_disk(&self.nodes[at]);
+        }
         let node = &mut self.nodes[at];
         node.starts_at = None;
         if node.machine.is_running() {
@@ -256,16 +311,10 @@ impl Cluster {
                 node.starts_at = Some(until);
             }
             Fault::LoseDisk { broker } => {
-                let is_lost = self.around.controller.can_spare(*broker);
                 let node = self.node(*broker);
                 end(node, Stop::Power);
                 node.starts_at = Some(until);
-                if is_lost {
-                    world.tally.count("disks lost");
-                    world.lose_letters(*broker);
-                    node.machine.host.replace_disk();
-                    node.identity.set(new_identity(&world));
-                }
+                node.loses_disk = true;
             }
             Fault::Leave { broker } => {
                 let node = self.node(*broker);
@@ -402,6 +451,7 @@ impl Cluster {
             end(node, Stop::Process);
         }
         self.clients.stop(Stop::Process);
+        self.around.world.close_post();
     }
 }
 
@@ -425,7 +475,7 @@ fn new_identity(world: &World) -> Identity {
 fn begin_clients(site: &Rc<Site>, plan: &Plan) {
     let (made, topics) = (Rc::clone(site), plan.topics.clone());
     let (producers, consumers) = (plan.producers, plan.consumers);
-    let transforms = plan.transforms.clone();
+    let (transforms, moves) = (plan.transforms.clone(), plan.moves);
     let begin = async move {
         let admin = Client::new(&made, "admin");
         for topic in &topics {
@@ -452,6 +502,7 @@ fn begin_clients(site: &Rc<Site>, plan: &Plan) {
             let (client, name) = client(format!("transform-{group}"));
             made.spawn(&name, transform::run(client, group, is_newer));
         }
+        admin::move_replicas(&admin, moves).await;
     };
     site.spawn("admin", begin);
 }

@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use super::random::Random;
 use super::settings;
+use super::truth::Truth;
 use super::world::{MachineId, World};
 use crate::controller::first_features::first_records;
 use crate::controller::sessions::Sessions;
 use crate::controller::upkeep::Upkeep;
 use crate::controller::{ControllerSettings, Situation};
 use crate::metadata::delta::{ImageChange, MetadataDelta};
-use crate::metadata::image::{ClusterImage, LogPosition, NO_LEADER, PartitionImage};
+use crate::metadata::image::{ClusterImage, LogPosition, NO_LEADER};
 use crate::metadata::records::MetadataRecord;
 use crate::quorum::{ControlRequest, ControlResponse};
 
@@ -68,6 +69,7 @@ struct State {
 
 pub(crate) struct Controller {
     world: Rc<World>,
+    truth: Rc<Truth>,
     settings: ControllerSettings,
     state: RefCell<State>,
 }
@@ -79,7 +81,11 @@ impl fmt::Debug for Controller {
 }
 
 impl Controller {
-    pub(crate) fn new(world: &Rc<World>, settings: ControllerSettings) -> Rc<Self> {
+    pub(crate) fn new(
+        world: &Rc<World>,
+        truth: &Rc<Truth>,
+        settings: ControllerSettings,
+    ) -> Rc<Self> {
         let empty = ClusterImage::empty(Arc::from(settings::CLUSTER_ID));
         let state = State {
             log: Vec::new(),
@@ -91,6 +97,7 @@ impl Controller {
         };
         let controller = Rc::new(Self {
             world: Rc::clone(world),
+            truth: Rc::clone(truth),
             settings,
             state: RefCell::new(state),
         });
@@ -105,19 +112,10 @@ impl Controller {
         Arc::clone(&self.state.borrow().committed)
     }
 
-    /// Whether everything that was committed is on other brokers too, as far as it is decided who is in sync.
-    pub(crate) fn can_spare(&self, broker: MachineId) -> bool {
+    /// Whether something is so in what is committed, and in what is proposed.
+    pub(crate) fn is_sure(&self, is_so: impl Fn(&ClusterImage) -> bool) -> bool {
         let state = self.state.borrow();
-        let Some(active) = &state.active else {
-            return false;
-        };
-        let is_spared = |partition: &PartitionImage| {
-            let is_other = |id: &i32| *id != i32::from(broker);
-            !partition.replicas.contains(&broker.into()) || partition.isr.iter().any(is_other)
-        };
-        let images = [&*state.committed, &active.image];
-        let mut topics = images.into_iter().flat_map(|image| image.topics.iter());
-        topics.all(|topic| topic.partitions.iter().all(is_spared))
+        is_so(&state.committed) && state.active.as_ref().is_some_and(|it| is_so(&it.image))
     }
 
     /// Where a broker finds the active one, or looks for it.
@@ -234,25 +232,34 @@ impl Controller {
             (at, parked, change)
         };
         self.world.tally.metadata(&before, &change);
-        self.check(&change);
         if let Some((reply, response)) = parked.reply {
             self.world
                 .send(at, parked.from, Box::new(move || reply(Some(response))));
         }
         if !parked.records.is_empty() {
             tracing::info!("committed: {:?}", parked.records);
+            self.check();
             self.tell_followers(at);
         }
     }
 
-    fn check(&self, change: &ImageChange) {
-        for (topic, index) in &change.partitions_changed {
-            let partition = topic.partition(*index).unwrap();
-            let is_replica = |id: &i32| partition.replicas.contains(id);
-            let is_led = partition.leader == NO_LEADER || partition.isr.contains(&partition.leader);
-            if !partition.isr.iter().all(is_replica) || !is_led {
-                let detail = format!("{} {index}: {partition:?}", topic.name);
-                self.world.report("InSyncAreReplicas", detail);
+    /// Looks at every partition as it is committed now.
+    fn check(&self) {
+        let image = self.image();
+        for topic in image.topics.iter() {
+            for (index, partition) in (0..).zip(&topic.partitions) {
+                let detail = || format!("{} {index}: {partition:?}", topic.name);
+                let is_replica = |id: &i32| partition.replicas.contains(id);
+                let is_led =
+                    partition.leader == NO_LEADER || partition.isr.contains(&partition.leader);
+                if !partition.isr.iter().all(is_replica) || !is_led {
+                    self.world.report("InSyncAreReplicas", detail());
+                }
+                if !partition.isr.iter().all(|id| image.is_active(*id)) {
+                    self.world.report("InSyncAreActive", detail());
+                }
+                self.truth
+                    .change_holders((topic.id, index), |it| it.place(partition));
             }
         }
     }
@@ -326,6 +333,7 @@ impl Controller {
             state.append(&records);
             Duration::from_micros(state.random.between(ELECTION_TAKES))
         };
+        self.check();
         for parked in former.parked.drain(..) {
             if let Some((reply, _)) = parked.reply {
                 self.world

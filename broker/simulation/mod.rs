@@ -10,6 +10,7 @@ mod controller;
 #[path = "../../storage/simulation/disk/mod.rs"]
 mod disk;
 mod finale;
+mod holders;
 mod host;
 mod invariants;
 mod machine;

@@ -228,11 +228,8 @@ impl SimulatedSocket for Socket {
                 None => Err(io::ErrorKind::WouldBlock.into()),
             };
         }
-        let count = arrived.len().min(into.len());
-        for (place, byte) in into.iter_mut().zip(arrived.drain(..count)) {
-            *place = byte;
-        }
-        Ok(count)
+        arrived.make_contiguous();
+        io::Read::read(&mut *arrived, into)
     }
 
     fn poll_readable(&self, context: &mut Context<'_>) -> Poll<()> {

@@ -76,6 +76,10 @@ pub(crate) struct Plan {
     pub(crate) consumers: u64,
     /// Of each whether it speaks the newer protocol of transactions.
     pub(crate) transforms: Vec<bool>,
+    /// How often a partition is given other replicas.
+    pub(crate) moves: u64,
+    /// The longest pause of a client while no fault is about to begin, in milliseconds.
+    pub(crate) idle_ms: u64,
     pub(crate) weather: Weather,
     /// When the faults stop.
     pub(crate) end: Duration,
@@ -83,7 +87,7 @@ pub(crate) struct Plan {
 }
 
 /// The first moments, in which the cluster comes up.
-const START: Duration = Duration::from_secs(2);
+const START: Duration = Duration::from_secs(1);
 
 impl Plan {
     pub(crate) fn from_seed(seed: u64) -> Self {
@@ -106,8 +110,8 @@ impl Plan {
                 in_sync_min: 2,
             });
         }
-        let end = START + Duration::from_millis(random.between((6_000, 14_000)));
-        let faults = (0..random.between((0, 8))).map(|_| Planned {
+        let end = START + Duration::from_millis(random.between((4_000, 9_000)));
+        let faults = (0..random.between((2, 8))).map(|_| Planned {
             at: START + Duration::from_millis(random.below(millis(end - START))),
             lasts: Duration::from_millis(random.choose(&[300, 1_000, 3_000, 5_000])),
             fault: Fault::draw(random, brokers),
@@ -121,6 +125,8 @@ impl Plan {
             producers: random.between((1, 3)),
             consumers: random.between((1, 2)),
             transforms,
+            moves: random.choose(&[0, 0, 2, 6]),
+            idle_ms: if random.chance(30) { 60 } else { 900 },
             weather: Weather {
                 usual: (50, random.choose(&[200, 2_000])),
                 slow: random.choose(&[0, 20, 100]),
@@ -140,8 +146,8 @@ impl Fault {
     fn draw(random: &mut Random, brokers: MachineId) -> Self {
         let mut any = || MachineId::try_from(random.between((1, brokers.into()))).unwrap();
         let (broker, other) = (any(), any());
-        match random.below(13) {
-            12 => Self::LoseDisk { broker },
+        match random.below(14) {
+            12 | 13 => Self::LoseDisk { broker },
             0..4 => Self::Crash {
                 broker,
                 stop: random.choose(&[Stop::Process, Stop::Power]),

@@ -1,7 +1,7 @@
 //! The configuration of the simulated brokers: short times, so that a few seconds hold many failovers.
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::network::{PORT, address_of};
 use super::world::MachineId;
@@ -27,9 +27,9 @@ const COMMON: [(&str, &str); 22] = [
     ("broker.heartbeat.interval.ms", "400"),
     ("broker.session.timeout.ms", "2000"),
     ("replica.lag.time.max.ms", "1500"),
-    ("replica.fetch.wait.max.ms", "300"),
+    ("replica.fetch.wait.max.ms", "500"),
     ("replica.fetch.backoff.ms", "200"),
-    ("leader.imbalance.check.interval.seconds", "7"),
+    ("leader.imbalance.check.interval.seconds", "3"),
     ("unclean.leader.election.interval.ms", "3000"),
     ("offsets.topic.num.partitions", "2"),
     ("offsets.topic.replication.factor", "3"),
@@ -63,7 +63,13 @@ fn settings(own: &[(&str, String)]) -> Settings {
     load(&inputs, &machine).unwrap().0
 }
 
+/// Read once for all seeds.
 pub(crate) fn of_broker(id: MachineId) -> Arc<Settings> {
+    static ALL: [OnceLock<Arc<Settings>>; 256] = [const { OnceLock::new() }; 256];
+    Arc::clone(ALL[usize::from(id)].get_or_init(|| read_for_broker(id)))
+}
+
+fn read_for_broker(id: MachineId) -> Arc<Settings> {
     let own = [
         ("process.roles", "broker".to_owned()),
         ("node.id", id.to_string()),

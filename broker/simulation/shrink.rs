@@ -35,9 +35,10 @@ pub(crate) fn shrink(plan: &Plan, name: &str, pool: &ExtentPool, runs_max: usize
         }
         piece /= 2;
     }
-    let calmer: [fn(&mut Plan); 4] = [
+    let calmer: [fn(&mut Plan); 5] = [
         |plan| plan.weather = Weather::calm(),
         |plan| plan.topics.truncate(1),
+        |plan| plan.moves = 0,
         |plan| plan.consumers = 0,
         |plan| plan.producers = 1,
     ];

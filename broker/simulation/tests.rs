@@ -1,21 +1,26 @@
 //! The simulation over a bounded sample of fixed seeds. `MILLRACE_CLUSTER_SEEDS=0..10000` runs that range instead,
-//! on all cores, and `MILLRACE_CLUSTER_LOG=info` tells what happens.
+//! on all cores; `MILLRACE_CLUSTER_LOG=info` tells what happens, and `MILLRACE_CLUSTER_SHRINK=1` looks for the smallest
+//! plan that fails in the same way.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::str::FromStr as _;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::thread;
+use std::time::Duration;
 
 use runtime::extent::{ExtentPool, PoolOptions};
 
 use super::cluster::{Cluster, Report};
-use super::plan::Plan;
+use super::host::Stop;
+use super::invariants::Violation;
+use super::plan::{Fault, Plan, Planned};
 use super::seeds;
 use super::shrink::shrink;
 
-const SAMPLE: u64 = 8;
+const SAMPLE: u64 = 24;
 /// Runs that the search for a smaller plan may take.
 const SHRINKING: usize = 60;
 
@@ -34,15 +39,19 @@ fn log_if_asked() {
     }
 }
 
-/// Runs one seed; a failure is told with the smallest plan that still leads to it.
-fn run(seed: u64, pool: &ExtentPool) -> Report {
-    let plan = Plan::from_seed(seed);
-    let report = Cluster::run(&plan, pool);
-    if let Some(violation) = &report.violation {
-        let (name, detail) = (violation.name, &violation.detail);
+/// Runs one plan, and tells at once what it breaks.
+fn run(plan: &Plan, pool: &ExtentPool) -> Report {
+    let seed = plan.seed;
+    let report =
+        catch_unwind(AssertUnwindSafe(|| Cluster::run(plan, pool))).unwrap_or_else(|panic| {
+            println!("seed {seed}: NothingPanics broken");
+            resume_unwind(panic)
+        });
+    if let Some(Violation { name, detail }) = &report.violation {
         println!("seed {seed}: {name} broken: {detail}");
-        let smaller = shrink(&plan, name, pool, SHRINKING);
-        panic!("seed {seed}: {name} broken: {detail}; also by {smaller:#?}");
+        if std::env::var_os("MILLRACE_CLUSTER_SHRINK").is_some() {
+            println!("also by {:#?}", shrink(plan, name, pool, SHRINKING));
+        }
     }
     report
 }
@@ -60,7 +69,9 @@ fn run_all(seeds: &Range<u64>) -> BTreeMap<&'static str, u64> {
                 let pool = pool();
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if !seeds.contains(&seed) || reports.send(run(seed, &pool)).is_err() {
+                    if !seeds.contains(&seed)
+                        || reports.send(run(&Plan::from_seed(seed), &pool)).is_err()
+                    {
                         return;
                     }
                 }
@@ -69,6 +80,7 @@ fn run_all(seeds: &Range<u64>) -> BTreeMap<&'static str, u64> {
         drop(reports);
         for report in reported {
             *reached.entry("events").or_default() += report.events;
+            *reached.entry("violations").or_default() += u64::from(report.violation.is_some());
             for (what, count) in report.tally {
                 *reached.entry(what).or_default() += count;
             }
@@ -85,7 +97,7 @@ fn run_all(seeds: &Range<u64>) -> BTreeMap<&'static str, u64> {
 #[test]
 fn fixed_seeds_keep_every_invariant() {
     let range = std::env::var("MILLRACE_CLUSTER_SEEDS").unwrap_or_else(|_| format!("0..{SAMPLE}"));
-    run_all(&seeds::range_of(&range));
+    assert_eq!(run_all(&seeds::range_of(&range))["violations"], 0);
 }
 
 #[test]
@@ -94,7 +106,53 @@ fn a_seed_replays_exactly() {
     for seed in 0..3 {
         let plan = Plan::from_seed(seed);
         let (first, second) = (Cluster::run(&plan, &pool), Cluster::run(&plan, &pool));
-        assert!(first.events > 1_000);
+        assert!(first.events > 500);
         assert_eq!(first, second, "seed {seed}");
     }
+}
+
+/// Runs a few seeds with these faults in the place of their own: each with its beginning and its length, in milliseconds.
+fn survives(faults: &[(u64, u64, Fault)]) {
+    let planned = faults.iter().map(|(at, lasts, fault)| Planned {
+        at: Duration::from_millis(*at),
+        lasts: Duration::from_millis(*lasts),
+        fault: fault.clone(),
+    });
+    let faults: Vec<_> = planned.collect();
+    let end = faults.iter().map(|it| it.at + it.lasts).max().unwrap();
+    let pool = pool();
+    for seed in 0..6 {
+        let plan = Plan {
+            brokers: 3,
+            faults: faults.clone(),
+            end,
+            ..Plan::from_seed(seed)
+        };
+        assert_eq!(run(&plan, &pool).violation, None);
+    }
+}
+
+/// Broker 1 gets its partitions back at 3 s, from one whose disk lacks the last records.
+#[test]
+fn a_former_leader_counts_with_what_is_on_its_disk() {
+    survives(&[
+        (1_000, 600, Fault::Leave { broker: 1 }),
+        (2_995, 1_000, Fault::SlowDisk { broker: 2 }),
+    ]);
+}
+
+/// Broker 1 comes back empty while nobody leads, catches up, and is left alone before it has told of its new disk.
+#[test]
+fn a_replica_that_has_caught_up_on_a_new_disk_can_lead() {
+    let crash = |broker| Fault::Crash {
+        broker,
+        stop: Stop::Process,
+    };
+    survives(&[
+        (1_000, 6_000, Fault::LoseDisk { broker: 1 }),
+        (4_000, 3_200, crash(2)),
+        (4_000, 3_200, crash(3)),
+        (8_500, 2_000, Fault::Leave { broker: 2 }),
+        (8_500, 2_000, Fault::Leave { broker: 3 }),
+    ]);
 }

@@ -11,6 +11,7 @@ use protocol::records::BatchHeader;
 use super::clients::consumer::{Got, Positions};
 use super::clients::transform::Fate;
 use super::clients::values::{Source, Value};
+use super::holders::Holders;
 use super::world::{MachineId, World};
 use crate::partition::table::PartitionId;
 
@@ -32,6 +33,7 @@ struct PartitionTruth {
     read: BTreeMap<i64, Value>,
     /// By leader epoch.
     leaders: BTreeMap<i32, MachineId>,
+    holders: Holders,
 }
 
 pub(crate) struct Truth {
@@ -95,6 +97,17 @@ impl Truth {
                 format!("{id:?} at {base}: broker {broker} has {batch:?}, others {known:?}");
             self.world.report("CommittedIsEqual", detail);
         }
+    }
+
+    /// Something has changed in who could lead a partition, or in what they have.
+    pub(crate) fn change_holders(&self, id: PartitionId, change: impl FnOnce(&mut Holders)) {
+        self.with(id, |it| {
+            change(&mut it.holders);
+            if !it.holders.have_all() {
+                let detail = format!("{id:?}: {:?}", it.holders);
+                self.world.report("ElectableHaveAll", detail);
+            }
+        });
     }
 
     /// A broker takes itself for the leader.

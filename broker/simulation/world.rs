@@ -137,6 +137,13 @@ impl World {
         drop(lost);
     }
 
+    /// Letters hold the world, which would never be freed. A socket in one sends another when it goes.
+    pub(crate) fn close_post(&self) {
+        while self.next_letter().is_some() {
+            drop(self.post.take());
+        }
+    }
+
     fn is_cut(&self, from: MachineId, to: MachineId) -> bool {
         let dark = self.dark.borrow();
         dark.contains(&to) || (from != to && self.cuts.borrow().contains(&(from, to)))

@@ -1,6 +1,9 @@
 //! An administrator.
 
 use protocol::error_code::ErrorCode;
+use protocol::messages::alter_partition_reassignments_request::{
+    AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
+};
 use protocol::messages::create_topics_request::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
@@ -34,5 +37,32 @@ impl Client {
             }
             runtime::tasks::sleep(RETRY_PAUSE).await;
         }
+    }
+}
+
+/// Now and then gives some partition two or three replicas anywhere, whether or not its last move has ended.
+pub(crate) async fn move_replicas(client: &Client, moves: u64) {
+    for _ in 0..moves {
+        client.pause((50, 3_000)).await;
+        client.refresh().await;
+        if client.site.is_over.get() {
+            return;
+        }
+        let Some(((_, partition_index), name, _)) = client.any_partition() else {
+            continue;
+        };
+        let mut replicas: Vec<i32> = client.site.brokers.iter().copied().map(i32::from).collect();
+        replicas.sort_by_cached_key(|_| client.draw((0, 1_000)));
+        replicas.truncate(client.random.borrow_mut().choose(&[2, 3]));
+        let partitions = vec![ReassignablePartition {
+            partition_index,
+            replicas: Some(replicas),
+        }];
+        let request = AlterPartitionReassignmentsRequest {
+            timeout_ms: 3_000,
+            allow_replication_factor_change: true,
+            topics: vec![ReassignableTopic { name, partitions }],
+        };
+        client.call(client.any_broker(), &request).await;
     }
 }

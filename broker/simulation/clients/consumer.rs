@@ -219,6 +219,7 @@ impl Aborted {
 pub(crate) async fn run(client: Rc<Client>, isolation: Isolation) {
     let mut positions = Positions::default();
     while !client.site.is_over.get() {
+        client.idle().await;
         let fetched = client
             .fetch(&mut positions, isolation, 100, &|_| true)
             .await;

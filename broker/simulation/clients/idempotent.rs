@@ -80,7 +80,7 @@ pub(crate) async fn run(client: Rc<Client>) {
     let producer = client.producer_id().await;
     let mut sequences: BTreeMap<PartitionId, i32> = BTreeMap::new();
     while !client.site.is_over.get() {
-        client.pause((1, 60)).await;
+        client.idle().await;
         let Some((id, ..)) = client.any_partition() else {
             runtime::tasks::sleep(RETRY_PAUSE).await;
             client.refresh().await;

@@ -26,7 +26,7 @@ use runtime::tasks;
 use self::values::Value;
 use super::broker::Surroundings;
 use super::network::{PORT, address_of};
-use super::plan::OUTPUT;
+use super::plan::{OUTPUT, Plan};
 use super::random::Random;
 use super::world::MachineId;
 use crate::partition::table::PartitionId;
@@ -35,6 +35,8 @@ use crate::partition::table::PartitionId;
 const ANSWER_LIMIT: Duration = Duration::from_secs(3);
 /// `retry.backoff.ms`.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// Clients are busy so long before and after a fault begins.
+const BUSY: Duration = Duration::from_millis(15);
 
 /// Asks for all topics.
 pub(crate) fn all_topics() -> MetadataRequest {
@@ -69,14 +71,19 @@ pub(crate) struct Site {
     /// Clients that have not come to their end.
     pub(crate) at_work: RefCell<BTreeSet<String>>,
     writers: Cell<u16>,
+    /// In their order.
+    faults_at: Vec<Duration>,
+    idle_ms: u64,
 }
 
 impl Site {
-    pub(crate) fn new(ring: &Ring, around: &Surroundings, brokers: Vec<MachineId>) -> Rc<Self> {
+    pub(crate) fn new(ring: &Ring, around: &Surroundings, plan: &Plan) -> Rc<Self> {
         Rc::new(Self {
             ring: ring.clone(),
             around: around.clone(),
-            brokers,
+            brokers: (1..=plan.brokers).collect(),
+            faults_at: plan.faults.iter().map(|planned| planned.at).collect(),
+            idle_ms: plan.idle_ms,
             is_over: Cell::new(false),
             at_work: RefCell::default(),
             writers: Cell::default(),
@@ -105,6 +112,8 @@ pub(crate) struct Client {
     /// As the values of its records name it.
     pub(crate) writer: u16,
     numbers: Cell<u64>,
+    /// Who last answered for its group, and for its transactional id.
+    coordinators: [Cell<Option<MachineId>>; 2],
 }
 
 impl fmt::Debug for Client {
@@ -125,6 +134,7 @@ impl Client {
             topics: RefCell::default(),
             writer: site.writers.get(),
             numbers: Cell::default(),
+            coordinators: Default::default(),
         })
     }
 
@@ -144,6 +154,15 @@ impl Client {
 
     pub(crate) async fn pause(&self, millis: (u64, u64)) {
         tasks::sleep(Duration::from_millis(self.draw(millis))).await;
+    }
+
+    /// Waits before the next piece of work. Requests are what a seed costs, so they are spent where a fault meets them.
+    pub(crate) async fn idle(&self) {
+        let now = self.site.around.world.now();
+        let fault_at = self.site.faults_at.iter().find(|at| now < **at + BUSY);
+        let until_busy = fault_at.map_or(Duration::MAX, |at| at.saturating_sub(now + BUSY));
+        let idle = Duration::from_millis(self.draw((0, self.site.idle_ms)));
+        tasks::sleep(idle.min(until_busy) + Duration::from_micros(self.draw((100, 12_000)))).await;
     }
 
     /// Asks a broker. `None`: nobody knows whether it was done.

@@ -89,7 +89,7 @@ impl Client {
 pub(crate) async fn run(client: Rc<Client>, acks: Acks) {
     client.refresh().await;
     while !client.site.is_over.get() {
-        client.pause((1, 60)).await;
+        client.idle().await;
         let Some((id, name, leader)) = client.any_partition() else {
             runtime::tasks::sleep(RETRY_PAUSE).await;
             client.refresh().await;

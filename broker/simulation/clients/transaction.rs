@@ -40,6 +40,8 @@ pub(crate) enum Trouble {
     Abort,
     /// Another producer has this one's name, or took its transaction away.
     Fenced,
+    /// The producer's process ends in the middle of it.
+    Died,
 }
 
 /// The newest versions of the older protocol.
@@ -77,6 +79,9 @@ pub(crate) struct Transactional {
 impl Client {
     /// The broker that coordinates a group or a transactional id, as some broker says.
     async fn coordinator(&self, kind: Kind, key: &str) -> Option<MachineId> {
+        if let Some(known) = self.coordinators[kind as usize].take() {
+            return Some(known);
+        }
         let request = FindCoordinatorRequest {
             key: key.to_owned(),
             key_type: kind as i8,
@@ -100,6 +105,7 @@ impl Client {
             {
                 let code = ErrorCode::from_code(code_of(&answer)).unwrap();
                 if !code.is_retriable() && code != ErrorCode::ConcurrentTransactions {
+                    self.coordinators[kind as usize].set(Some(broker));
                     return (answer, code);
                 }
             }

@@ -77,16 +77,17 @@ pub(crate) async fn run(client: Rc<Client>, group: Group, is_newer: bool) {
         let transactions = Transactional::begin(&client, &name, is_newer).await;
         let mut positions = client.committed_offsets(&name).await;
         loop {
+            client.idle().await;
             match step(&client, &transactions, &name, &mut positions).await {
-                Ok(true) => {}
                 Ok(false) if client.site.is_over.get() => {
                     return truth.transformed(group, positions);
                 }
-                Ok(false) => client.pause((20, 100)).await,
+                Ok(_) => {}
                 Err(trouble) => {
                     client.site.around.world.tally.count(match trouble {
                         Trouble::Abort => "transactions that had to be aborted",
                         Trouble::Fenced => "producers fenced",
+                        Trouble::Died => "producers that died in a transaction",
                     });
                     break;
                 }
@@ -142,6 +143,10 @@ async fn step(
     transactions.commit_offsets(group, &next).await?;
     let fate = match client.draw((0, 9)) {
         0 | 1 => Fate::Aborted,
+        2 => {
+            truth.ended(&values, Fate::Aborted);
+            return Err(Trouble::Died);
+        }
         _ => Fate::Committed,
     };
     transactions.end(fate == Fate::Committed).await?;

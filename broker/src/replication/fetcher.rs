@@ -38,6 +38,8 @@ const EARLIEST: i64 = -2;
 
 /// The metadata of a new leader reaches the brokers at different times, and no record is committed meanwhile.
 const SOON: Duration = Duration::from_millis(20);
+/// Before a replica is looked at again whose disk is slow.
+const DISK_REST: Duration = Duration::from_millis(100);
 
 /// The fetchers of one shard, by leader.
 #[derive(Default)]
@@ -151,6 +153,10 @@ impl Fetcher {
                 self.rest().await;
                 continue;
             }
+            if let Some((id, log)) = self.not_durable() {
+                self.wait_for_disk(id, &log).await;
+                continue;
+            }
             let own = shard.settings.node_id;
             let registered = shard.image().brokers.get(&own).map(|broker| broker.epoch);
             let replica = ReplicaState {
@@ -183,6 +189,25 @@ impl Fetcher {
             }
         }
         Ok(())
+    }
+
+    /// A replica of the next request whose end is still on its way to the disk: it led a moment ago, or followed another.
+    fn not_durable(&self) -> Option<(PartitionId, Rc<Log>)> {
+        self.plan.borrow().to_tell().find_map(|id| {
+            let log = Rc::clone(self.followed(id)?.log());
+            (log.durable().get() < log.end_offset()).then_some((id, log))
+        })
+    }
+
+    /// If that takes long, or fails, the other partitions go on without this one.
+    async fn wait_for_disk(&self, id: PartitionId, log: &Log) {
+        let end = log.end_offset();
+        let waited = runtime::tasks::timeout(SOON, log.durable().wait_for(end)).await;
+        if !matches!(waited, Ok(Ok(()))) {
+            self.plan
+                .borrow_mut()
+                .rest(id, clock::monotonic() + DISK_REST);
+        }
     }
 
     /// Until a partition has rested, or a new one comes.

@@ -66,6 +66,11 @@ impl Plan {
         self.partitions.is_empty()
     }
 
+    /// Those whose position the next request tells.
+    pub(super) fn to_tell(&self) -> impl Iterator<Item = PartitionId> {
+        self.to_tell.iter().copied()
+    }
+
     /// The replica has more than the leader knows, or less.
     pub(super) fn moved(&mut self, id: PartitionId) {
         if self.partitions.get(&id) == Some(&Status::Fetched) {

@@ -12,7 +12,7 @@ mod follower;
 mod forward;
 mod identity;
 mod lifecycle;
-mod moved_replicas;
+pub(crate) mod moved_replicas;
 mod own;
 mod publisher;
 mod requirements;

@@ -12,10 +12,11 @@ use protocol::types::Uuid;
 use runtime::tasks;
 
 use super::view::View;
+use crate::controller::features::ELR;
 use crate::metadata::image::{ClusterImage, NO_LEADER, directories};
 use crate::metadata::records::DIRECTORIES;
 
-const LOOK_AGAIN: Duration = Duration::from_secs(2);
+pub(crate) const LOOK_AGAIN: Duration = Duration::from_secs(2);
 /// Kafka's brokers put no more into one request.
 const REPLICAS_MAX: usize = 2_250;
 
@@ -53,15 +54,15 @@ pub(super) async fn tell(view: Rc<View>, broker_epoch: i64) {
 }
 
 #[derive(Debug, PartialEq)]
-struct Misplaced {
-    there: Vec<TopicData>,
+pub(crate) struct Misplaced {
+    pub(crate) there: Vec<TopicData>,
     /// There are no others.
-    is_last: bool,
+    pub(crate) is_last: bool,
 }
 
 /// The replicas that the metadata has in a directory that this broker does not have. One whose partition has no leader is not
-/// here: its records were on the lost disk, and nobody can give them back yet.
-fn misplaced(image: &ClusterImage, node_id: i32, own: Uuid) -> Misplaced {
+/// here: its records were on the lost disk, and nobody can give them back yet. Unless it has got them back already.
+pub(crate) fn misplaced(image: &ClusterImage, node_id: i32, own: Uuid) -> Misplaced {
     let (mut there, mut count, mut is_last) = (Vec::new(), 0, true);
     if image.metadata_version() < DIRECTORIES {
         return Misplaced { there, is_last };
@@ -76,7 +77,11 @@ fn misplaced(image: &ClusterImage, node_id: i32, own: Uuid) -> Misplaced {
                 Some(_) => {}
             }
             let follows = partition.leader != NO_LEADER && partition.leader != node_id;
-            if follows && count < REPLICAS_MAX {
+            // with eligible replicas, a broker that registers without its disk leaves both sets where there are others
+            let has_caught_up = image.feature(ELR) > 0
+                && partition.replicas.len() > 1
+                && (partition.isr.contains(&node_id) || partition.elr.contains(&node_id));
+            if (follows || has_caught_up) && count < REPLICAS_MAX {
                 partitions.push(PartitionData { partition_index });
                 count += 1;
             } else {
