@@ -143,12 +143,16 @@ class Full(Fault):
         self.victim.wait_until_ready()
         self.disk = self.cluster.disks[self.victim.node_id]
         self.filler = self.disk.mount_point / "filler"
-        with self.filler.open("wb") as filler:
+        self.was_full = until("the disk is full", self.fill, PATIENCE)
+
+    def fill(self) -> bool:
+        """The node may free some space meanwhile."""
+        with self.filler.open("ab") as filler:
             for size in (1 << 20, 1 << 12):
                 with contextlib.suppress(OSError):
                     while True:
                         os.posix_fallocate(filler.fileno(), os.fstat(filler.fileno()).st_size, size)
-        self.was_full = self.disk.free_bytes() < 1 << 16
+        return self.disk.free_bytes() < 1 << 16
 
     def end(self) -> int:
         with self.filler.open("wb") as emptied:

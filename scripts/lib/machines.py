@@ -44,6 +44,8 @@ OF_KIND: dict[str, dict[str, object]] = {
 }
 # How long a fault or a rest lasts, in seconds: long enough for another leader, most of the time.
 PERIOD = {"millrace": (1.5, 4.5), "kafka": (5, 12)}
+# The exit status after SIGTERM.
+STOPPED = {"millrace": 0, "kafka": 143}
 
 
 class Machines(Cluster):
@@ -116,7 +118,7 @@ class Machines(Cluster):
         partitions = [f"{topic}-{partition}" for topic in TOPICS for partition in range(len(replicas.all_placed(self.bootstrap, topic)))]
         for node in reversed(self.nodes):
             status, _ = node.stop()
-            assert status == 0, f"node {node.node_id} stopped with status {status}"
+            assert status == STOPPED[node.kind], f"node {node.node_id} stopped with status {status}"
             assert not node.said("panicked"), f"a thread of node {node.node_id} has panicked"
         for partition in partitions:
             replicas.compare(partition, {node.node_id: node.data for node in self.nodes})

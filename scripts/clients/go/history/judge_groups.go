@@ -21,7 +21,7 @@ func (j *judge) judgeOwners() {
 			case Yield, Lose:
 				for _, held := range groups[key] {
 					if held.Client == o.Client && held.until == forever {
-						held.until, held.lost = o.Start, o.Kind == Lose
+						held.until, held.lost = o.Start, o.Kind == Lose || o.Phase != OK
 					}
 				}
 			}

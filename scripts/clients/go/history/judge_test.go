@@ -191,6 +191,9 @@ func TestAPartitionHasOneOwner(t *testing.T) {
 	judged(t, "", with([]Operation{member(1, Own), member(2, Own), member(1, Lose)}, last...)...)
 	judged(t, Shared, with([]Operation{member(1, Own), member(2, Own), member(1, Yield)}, last...)...)
 	judged(t, Shared, with([]Operation{member(1, Own), member(2, Own)}, last...)...)
+	expelled := member(1, Yield)
+	expelled.Phase = Unknown
+	judged(t, "", with([]Operation{member(1, Own), member(2, Own), expelled}, last...)...)
 }
 
 func offsets(kind string, offset int64) Operation {

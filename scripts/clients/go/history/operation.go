@@ -32,7 +32,7 @@ const (
 	Commit       = "commit" // of a transaction
 	Abort        = "abort"
 	Own          = "own"     // a member of a group is given partitions
-	Yield        = "yield"   // it gives them back, and is still a member
+	Yield        = "yield"   // it gives them back; OK when it is still a member
 	Lose         = "lose"    // it is no member any more, or died
 	SaveOffsets  = "save"    // a group's offsets are committed
 	LoadOffsets  = "load"    // and asked for

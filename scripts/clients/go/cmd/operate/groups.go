@@ -80,10 +80,15 @@ func (c *consumer) save(group string) {
 	if len(o.Offsets) == 0 {
 		return
 	}
+	commit(c.client, o, offsets)
+}
+
+// commit writes down an operation that ends well when the group's coordinator takes these offsets.
+func commit(client *kgo.Client, o history.Operation, offsets map[string]map[int32]kgo.EpochOffset) {
 	o = recorder.Begin(o)
 	limited, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	c.client.CommitOffsetsSync(limited, offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, answer *kmsg.OffsetCommitResponse, err error) {
+	client.CommitOffsetsSync(limited, offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, answer *kmsg.OffsetCommitResponse, err error) {
 		if err == nil {
 			for _, topic := range answer.Topics {
 				for _, partition := range topic.Partitions {

@@ -191,7 +191,7 @@ func committedOffsets(stop context.Context, admin *kadm.Client, group string) ma
 		return offsets
 	}
 	found.Each(func(one kadm.OffsetResponse) {
-		if one.Err == nil {
+		if one.Err == nil && one.Topic == written {
 			offsets[name(one.Topic, one.Partition)] = one.At
 		}
 	})
