@@ -14,6 +14,14 @@ from logins import Login
 KNOWN = pathlib.Path(__file__).with_name("known-differences.txt")
 
 
+class KnownHere(Known):
+    """A path begins with the situation, so that a known difference covers no more than it has to."""
+    situation = ""
+
+    def reason(self, api: str, path: str) -> str | None:
+        return super().reason(api, self.situation + path)
+
+
 class Pair(Judge):
     """`admins` stay super users, whoever asks; `who` is told with each difference."""
 
@@ -23,7 +31,7 @@ class Pair(Judge):
         self.sides = [scene.caller(ADMIN) for scene in self.scenes]
         self.who = ADMIN.user
         report = reporter(collections.Counter())
-        super().__init__(*self.sides, MESSAGES, Known(KNOWN), lambda api, path,
+        super().__init__(*self.sides, MESSAGES, KnownHere(KNOWN), lambda api, path,
                          line: report(api, path, f"{line[:1500]}\n    by: {self.who}"))
 
     def become(self, login: Login | None, listener: str = "LOGINS", source: str = "127.0.0.1", who: str = "") -> None:

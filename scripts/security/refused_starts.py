@@ -1,4 +1,5 @@
 """Settings that would leave a broker less secure than they read: it does not start, and says which."""
+from cluster import VOTERS
 from guarded import NODE, Guarded, alone
 from logins import SECRET_MARK
 from servers import Servers, until
@@ -8,7 +9,6 @@ PROVIDER = {"config.providers": "file", "config.providers.file.class": "org.apac
 CLASSES = ["authorizer.class.name", "principal.builder.class", "client.quota.callback.class", "ssl.engine.factory.class",
            "listener.name.logins.principal.builder.class", "listener.name.logins.plain.sasl.server.callback.handler.class",
            "listener.name.logins.oauthbearer.sasl.server.callback.handler.class",
-           "listener.name.nodes.plain.sasl.login.callback.handler.class",
            "listener.name.nodes.plain.sasl.login.class"]
 
 
@@ -19,10 +19,13 @@ def mistakes(scene: Guarded) -> list[tuple[str, dict]]:
     kept.write_text(f"key={SECRET_MARK}\n")
     weak = scene.authority.sign("weak", "/O=Test/CN=node", key="rsa:1024").with_name("weak.p12")
     key, keys = "delegation.token.secret.key", "sasl.oauthbearer.jwks.endpoint.url"
+    two_voters = f"{scene.node.settings[VOTERS]},2@127.0.0.1:{scene.port_of(2) + 1}"  # a node that is alone never logs in
     return [
         *(("com.example.Own", {name: "com.example.Own"}) for name in CLASSES),
         ("com.example.Own", {JAAS: f'com.example.Own required password="{SECRET_MARK}";'}),
-        ("com.example.Own", {**PROVIDER, "config.providers.file.class": "com.example.Own"}),
+        (key, {**PROVIDER, "config.providers.file.class": "com.example.Own", key: f"${{file:{kept}:key}}"}),
+        *(("com.example.Own", {VOTERS: two_voters, f"listener.name.{name}.plain.sasl.login.callback.handler.class": "com.example.Own"})
+          for name in ("controller", "nodes")),
         ("loggins", {"listener.name.loggins.sasl.enabled.mechanisms": "PLAIN"}),
         ("certifed", {"listener.name.certifed.ssl.client.auth": "required"}),
         ("GSSAPI", {"listener.name.brief.sasl.enabled.mechanisms": None}),

@@ -34,6 +34,7 @@ class Case:
     versions: range = range(100)
     prepare: Callable[[Pair, int], None] | None = None
     effect: tuple[str, int, Fields] | None = None
+    label: str = ""  # for known differences
 
 
 def since(version: int) -> range:
@@ -228,7 +229,7 @@ ADMINISTERING = [
     *(Case(api, rights, functools.partial(settings, types), effect=("DescribeConfigs", 4, settings(types)))
       for api in ("AlterConfigs", "IncrementalAlterConfigs")
       for rights, types in [("ALTER_CONFIGS one, ALTER_CONFIGS club", [TOPIC, GROUP]), ("ALTER_CONFIGS cluster", [BROKER, METRICS])]),
-    Case("IncrementalAlterConfigs", "ALTER_CONFIGS cluster, CLUSTER_ACTION cluster", settings([LOGGER])),
+    Case("IncrementalAlterConfigs", "ALTER_CONFIGS cluster, CLUSTER_ACTION cluster", settings([LOGGER]), label="loggers"),
     Case("CreateAcls", "ALTER cluster", lambda number: acls.creation(stray_acl(number), NAMELESS), effect=STRAY_ACLS),
     Case("DeleteAcls", "ALTER cluster", lambda number: acls.deletion(stray_acl(number)), prepare=new_acl, effect=STRAY_ACLS),
     Case("AlterClientQuotas", "ALTER_CONFIGS cluster", lambda number: usual.quota("user", "stray", "producer_byte_rate", number),

@@ -95,8 +95,10 @@ def try_as(pair: Pair, listener: str, case: Case, profile: Profile) -> str:
         for number in numbers.values():
             case.prepare(pair, number)
     pair.become(Login.of(USERS[profile]), listener, who=who)
+    pair.known.situation = f"{listener}/{case.label}/{','.join(right.split()[0] for right in profile.allowed)}/"
     answers = [pair.ask(case.api, version, case.request(number) if callable(case.request) else case.request)[1]
                for version, number in numbers.items()]
+    pair.known.situation = ""
     if case.effect:
         pair.become(ADMIN, who=f"the super user, after {case.api} by {who}")
         pair.ask(*case.effect)
