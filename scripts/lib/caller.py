@@ -83,6 +83,6 @@ def soon(what: str, check: Callable[[], object]) -> None:
 def errors(answer: object) -> set[int | str]:
     """The error codes anywhere in an answer, or the text that stands for a missing one."""
     if isinstance(answer, dict):
-        own = {answer[name] for name in ("", "error_code", "partition_error_code") if answer.get(name)}
+        own = {answer[name] for name in ("", "error_code", "partition_error_code", "acknowledge_error_code") if answer.get(name)}
         return own | errors(list(answer.values()))
     return set().union(*map(errors, answer)) if isinstance(answer, list) else set()

@@ -10,7 +10,6 @@ from caller import PATIENCE, Caller
 from certificates import PASSWORD, Authority
 from cluster import QUICK_JAVA, Cluster, Node
 from logins import HASHES, MECHANISMS, PLAIN, SECRET_MARK, Login
-from quorum import WITHOUT
 from servers import Servers, until
 
 ADMIN, NODE, ALICE, BOB = (Login.of(name) for name in ("admin", "node", "alice", "bob"))
@@ -28,6 +27,7 @@ SETTINGS = {
     "listener.name.secured.connections.max.reauth.ms": 3_600_000,
     "listener.name.brief.connections.max.reauth.ms": BRIEF_SECONDS * 1000,
     "group.initial.rebalance.delay.ms": 0,
+    "share.coordinator.state.topic.num.partitions": 2,
     "offsets.topic.num.partitions": 2,
     "transaction.state.log.num.partitions": 2,
 }
@@ -50,9 +50,7 @@ class Guarded(Cluster):
         for node in self.quorum(dict(enumerate(kinds, 1))):
             listeners = ",".join(f"{name}://{self.address(name, node)}" for name in LISTENERS)
             node.settings |= shared | {"listeners": listeners, "advertised.listeners": listeners}
-            if node.kind == "kafka":
-                node.features_off = WITHOUT
-            else:
+            if node.kind == "millrace":
                 node.settings["millrace.shards"] = 2
             if mechanism in HASHES:
                 node.first_users = [f"{mechanism}=[name={NODE.user},password={NODE.password}]"]

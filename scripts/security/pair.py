@@ -18,8 +18,8 @@ class KnownHere(Known):
     """A path begins with the situation, so that a known difference covers no more than it has to."""
     situation = ""
 
-    def reason(self, api: str, path: str) -> str | None:
-        return super().reason(api, self.situation + path)
+    def reason(self, api: str, path: str, *answered: object) -> str | None:
+        return super().reason(api, self.situation + path, *answered)
 
 
 class Pair(Judge):

@@ -34,6 +34,7 @@ class Case:
     versions: range = range(100)
     prepare: Callable[[Pair, int], None] | None = None
     effect: tuple[str, int, Fields] | None = None
+    begin: Callable[[Pair, int], None] | None = None  # like `prepare`, but by the user, on the same connection
     label: str = ""  # for known differences
 
 
@@ -46,7 +47,7 @@ def topic_id(name: str) -> object:
 
 
 def topics(names: list[str] = WITH_MISSING, **fields: object) -> list[Fields]:
-    return [{"name": name, "topic": name, "topic_id": topic_id(name), **fields} for name in names]
+    return [{"name": name, "topic": name, "topic_name": name, "topic_id": topic_id(name), **fields} for name in names]
 
 
 def produce(records: object, transactional_id: str | None = None) -> Fields:

@@ -7,6 +7,7 @@ import typing
 from collections.abc import Iterator
 
 import rights_cases as cases
+import rights_group_cases as group_cases
 import usual
 from acls import ALLOW, CLUSTER_NAME, DENY, LITERAL, PREFIXED, Acl, Kind, Operation
 from caller import errors
@@ -25,6 +26,7 @@ WITHOUT_CASE = {"ApiVersions", "SaslHandshake", "SaslAuthenticate", "CreateDeleg
                 "DescribeDelegationToken"}
 # Apache Kafka's controller advertises it, and answers UNKNOWN_SERVER_ERROR to everybody.
 BROKEN_AT_CONTROLLER = {"DescribeUserScramCredentials"}
+OF_BROKERS = group_cases.CASES + cases.OF_BROKERS
 NUMBERS = itertools.count(1)
 
 
@@ -48,18 +50,19 @@ def profiles(case: Case) -> list[Profile]:
     return [*choices, Profile(tuple(sorted(beside - set(rights)))), *(Profile(EVERYTHING, (right,)) for right in rights)]
 
 
-PROFILES = dict.fromkeys(profile for case in cases.OF_BROKERS + cases.OF_CONTROLLERS for profile in profiles(case))
+PROFILES = dict.fromkeys(profile for case in OF_BROKERS + cases.OF_CONTROLLERS for profile in profiles(case))
 USERS = {profile: f"user{number}" for number, profile in enumerate(PROFILES)}
 
 
 def compare(pair: Pair, only: list[str]) -> None:
     pair.set_acls(*(acl for profile in USERS for acl in profile.acls()))
     furnish(pair)
-    compare_at(pair, "LOGINS", cases.OF_BROKERS, only)
+    group_cases.furnish(pair)
+    compare_at(pair, "LOGINS", OF_BROKERS, only)
     pair.turn_to("CONTROLLER")
     # who goes to a controller directly is judged too: once more what brokers pass on, in the newest version
     passed_on = set(pair.shared()) - {case.api for case in cases.OF_CONTROLLERS} - BROKEN_AT_CONTROLLER
-    again = [dataclasses.replace(case, versions=pair.versions(case.api)[-1:]) for case in cases.OF_BROKERS if case.api in passed_on]
+    again = [dataclasses.replace(case, versions=pair.versions(case.api)[-1:]) for case in OF_BROKERS if case.api in passed_on]
     compare_at(pair, "CONTROLLER", again + cases.OF_CONTROLLERS, only)
     pair.turn_to("LOGINS")
 
@@ -79,7 +82,7 @@ def furnish(pair: Pair) -> None:
 
 def compare_at(pair: Pair, listener: str, all_cases: list[Case], only: list[str]) -> None:
     missing = set(pair.shared()) - WITHOUT_CASE - BROKEN_AT_CONTROLLER - {case.api for case in all_cases}
-    assert not missing or pair.scenes[0].node.kind == "kafka", f"served at {listener}, and without a case: {missing}"
+    assert not missing, f"served at {listener}, and without a case: {missing}"
     for case in all_cases:
         if not only or case.api in only:
             answers = {try_as(pair, listener, case, profile) for profile in profiles(case)}
@@ -96,8 +99,11 @@ def try_as(pair: Pair, listener: str, case: Case, profile: Profile) -> str:
             case.prepare(pair, number)
     pair.become(Login.of(USERS[profile]), listener, who=who)
     pair.known.situation = f"{listener}/{case.label}/{','.join(right.split()[0] for right in profile.allowed)}/"
-    answers = [pair.ask(case.api, version, case.request(number) if callable(case.request) else case.request)[1]
-               for version, number in numbers.items()]
+    answers = []
+    for version, number in numbers.items():
+        if case.begin:
+            case.begin(pair, number)
+        answers.append(pair.ask(case.api, version, case.request(number) if callable(case.request) else case.request)[1])
     pair.known.situation = ""
     if case.effect:
         pair.become(ADMIN, who=f"the super user, after {case.api} by {who}")

@@ -25,8 +25,10 @@ PARTS: dict[str, Callable[[Pair, argparse.Namespace], None]] = {
     "acls": lambda pair, _: rights_acls.compare_requests(pair),
     "many": lambda pair, _: rights_acls.compare_limits(pair),
 }
-# Members stay without heartbeats for as long as the test takes.
-SETTINGS = {"group.consumer.session.timeout.ms": 1_200_000, "group.consumer.max.session.timeout.ms": 1_200_000}
+# Members are assigned at once, and stay without heartbeats for as long as the test takes.
+TIMES = {"session.timeout": 1_200_000, "max.session.timeout": 1_200_000, "assignment.interval": 0}
+SETTINGS = {"group.streams.initial.rebalance.delay.ms": 0,
+            **{f"group.{kind}.{name}.ms": value for kind in ("consumer", "share", "streams") for name, value in TIMES.items()}}
 
 
 def main() -> None:
