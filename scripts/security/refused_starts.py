@@ -32,7 +32,7 @@ def mistakes(scene: Guarded) -> list[tuple[str, dict]]:
         ("GSSAPI", {"listener.name.brief.sasl.enabled.mechanisms": "PLAIN,GSSAPI"}),
         ("SCRAM-SHA-1", {"listener.name.brief.sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-1"}),
         *(("sasl.jaas.config", {JAAS: line}) for line in (None, NODE.jaas().rstrip(";"), NODE.jaas().replace(";", f" {SECRET_MARK};"))),
-        ("sasl.mechanism.inter.broker.protocol", {VOTERS: two_voters, "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-256"}),
+        ("SCRAM-SHA-256", {VOTERS: two_voters, "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-256"}),
         ("super.users", {"super.users": "User:node;admin"}),
         *((keys, {keys: url}) for url in (None, missing.as_uri(), empty.as_uri())),
         ("oauthbearer", {keys: None, **{f"listener.name.{name}.oauthbearer.sasl.server.callback.handler.class": None

@@ -2,6 +2,7 @@
 from caller import Caller, Fields, errors, soon
 from pair import Pair
 from rights_cases import ALL_TOPICS, TOPICS, Case, coordinators, since, subscription, topics
+from side import resolved
 
 SHARED, RESTING, STREAMING = "club-shared", "club-resting", "club-streaming"
 # When a new member gets its partitions is each broker's affair, so these have none.
@@ -52,10 +53,15 @@ def share_both_topics(admin: Caller) -> None:
     soon("the member has both topics", has_both)
 
 
+def stay_in_session(admin: Caller, request: Fields) -> None:
+    """Apache Kafka unloads the partitions of a group with its last session, and leaves out of an answer what it is still loading."""
+    soon("the partitions are loaded", lambda: len(admin.must("ShareFetch", 1, request)["responses"]) == len(TOPICS))
+
+
 def furnish(pair: Pair) -> None:
-    for admin in pair.admins:
+    for admin, side in zip(pair.admins, pair.sides, strict=True):
         share_both_topics(admin)
-    pair.ask("ShareFetch", 1, in_session(0, 0) | {"max_wait_ms": 500, "min_bytes": 1})
+        stay_in_session(admin, resolved(in_session(0, 0), side))
     set_starts(pair, 0)
     pair.ask("StreamsGroupHeartbeat", 0, streaming(STREAMING, source_topics=TOPICS))
 
