@@ -2,7 +2,8 @@
 //! Shell.
 //!
 //! The same replica may come back at any time. It begins anew then, when nothing is left of the one before: no files that a
-//! late deletion would take, and nothing in the journal that a start would replay.
+//! late deletion would take, and nothing in the journal that a start would replay. The journal lets go of a log before its
+//! files go: after a crash in between, a start would make a log without a beginning of it, and take that for damaged.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -30,6 +31,14 @@ struct Replica {
     open: Option<Removed>,
 }
 
+impl Replica {
+    fn begin_deletion(&self) {
+        if let Some(Removed::Open(partition)) = &self.open {
+            partition.log().begin_deletion();
+        }
+    }
+}
+
 impl Leaving {
     pub(crate) fn contains(&self, id: PartitionId) -> bool {
         self.replicas.borrow().contains_key(&id)
@@ -40,6 +49,14 @@ impl Leaving {
         self.gone.until(|| !self.contains(id)).await;
     }
 
+    /// Nothing more is written of a topic that is deleted: the next one may take its name at once.
+    pub(crate) fn topic_deleted(&self, topic: &TopicImage) {
+        let replicas = self.replicas.borrow();
+        for (_, replica) in replicas.range((topic.id, 0)..=(topic.id, i32::MAX)) {
+            replica.begin_deletion();
+        }
+    }
+
     /// A partition has no replica here any more.
     pub(crate) fn add(&self, shard: &Rc<Shard>, topic: &Arc<TopicImage>, index: i32) {
         let id = (topic.id, index);
@@ -47,10 +64,7 @@ impl Leaving {
             return;
         }
         let partition = shard.partitions.get(id);
-        let open = partition.map(|partition| {
-            partition.log().begin_deletion();
-            shard.partitions.remove(id)
-        });
+        let open = partition.map(|_| shard.partitions.remove(id));
         let topic = Arc::clone(topic);
         self.replicas
             .borrow_mut()
@@ -65,6 +79,10 @@ async fn delete_all(shard: Rc<Shard>) {
     let leaving = &shard.replication.leaving;
     while !leaving.replicas.borrow().is_empty() && !shard.stop.is_requested() {
         let replicas = leaving.replicas.borrow().clone();
+        // the first checkpoint makes their files whole, the second drops what the first has noted of them
+        empty_journal(&shard).await;
+        replicas.values().for_each(Replica::begin_deletion);
+        empty_journal(&shard).await;
         for (id, Replica { topic, open }) in &replicas {
             let removed = match open {
                 Some(removed) => removed.clone(),
@@ -76,11 +94,16 @@ async fn delete_all(shard: Rc<Shard>) {
             };
             delete_log(Rc::clone(&shard), Arc::clone(topic), id.1, removed).await;
         }
-        if let Err(error) = shard.store.checkpoint().await {
-            tracing::warn!("the journal still has replicas that have moved away: {error}");
-        }
+        // a full disk may have room for it only now
+        empty_journal(&shard).await;
         (leaving.replicas.borrow_mut()).retain(|id, _| !replicas.contains_key(id));
         leaving.gone.notify();
     }
     leaving.is_deleting.set(false);
+}
+
+async fn empty_journal(shard: &Shard) {
+    if let Err(error) = shard.store.checkpoint().await {
+        tracing::warn!("the journal still has replicas that have moved away: {error}");
+    }
 }

@@ -40,6 +40,9 @@ pub(crate) struct Replication {
 
 /// Takes up a new image, for the partitions that this shard owns and that have several replicas or had.
 pub(crate) fn image_changed(shard: &Rc<Shard>, before: &ClusterImage, change: &ImageChange) {
+    for topic in &change.topics_deleted {
+        shard.replication.leaving.topic_deleted(topic);
+    }
     let created = change.topics_created.iter().map(|topic| (topic, 0));
     let added = change
         .partitions_added
