@@ -96,7 +96,7 @@ pub(crate) struct Plan {
     pub(crate) seed: u64,
     pub(crate) voters: i32,
     pub(crate) spares: i32,
-    /// A bit for each server that is a Kafka voter.
+    /// A bit for each server that is a Kafka voter: with every other seed the first, and any of the rest.
     pub(crate) kafka: u64,
     /// 0: the voters stand in the configuration, at the beginning.
     pub(crate) kraft_version: i16,
@@ -123,7 +123,7 @@ impl Plan {
             seed,
             voters: r.choose(&[1, 2, 3, 3, 3, 4, 5, 5]),
             spares: r.choose(&[0, 1, 2]),
-            kafka: if seed % 2 == 1 { r.next_u64() } else { 0 },
+            kafka: if seed % 2 == 1 { r.next_u64() | 1 } else { 0 },
             kraft_version: r.choose(&[0, 1, 1, 1, 1]),
             clients: r.between((1, 4)),
             weather: Weather {

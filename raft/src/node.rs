@@ -105,7 +105,7 @@ impl Node {
     pub fn next_tick(&self) -> Duration {
         let due = match &self.role {
             Role::Leader(leader) => leader.next_due(&self.replica),
-            Role::Resigned(resigned) => resigned.due,
+            Role::Resigned(resigned) => resigned.next_due(),
             Role::Follower(follower) if self.replica.may_stand() => follower.due(),
             Role::Unattached(_) | Role::Prospective(_) | Role::Candidate(_)
                 if self.replica.may_stand() =>

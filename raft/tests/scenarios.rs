@@ -66,6 +66,7 @@ scenarios!(
     killed_leader,
     lost_disk,
     order_of_successors,
+    reminded_successor,
     removed_leader,
     restart,
     silent_followers,

@@ -21,14 +21,12 @@ fn run(seed: u64) -> Report {
     let plan = Plan::from_seed(seed);
     let report = Cluster::run(&plan, false);
     if let Some(violation) = &report.violation {
-        let smaller = shrink(&plan, violation.name, 200);
+        let (name, detail) = (violation.name, &violation.detail);
+        println!("seed {seed}: {name} broken: {detail}");
+        let smaller = shrink(&plan, name, 200);
         let traced = Cluster::run(&smaller, true);
         traced.trace.iter().for_each(|line| println!("{line}"));
-        let (name, detail) = (violation.name, &violation.detail);
-        panic!(
-            "seed {seed}: {name} broken: {detail}; shrunk to {smaller:?}: {:?}",
-            traced.violation
-        );
+        panic!("seed {seed} shrunk to {smaller:?}: {:?}", traced.violation);
     }
     report
 }

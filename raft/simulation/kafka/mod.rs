@@ -114,7 +114,10 @@ impl KafkaVoter {
                 told: BTreeSet::new(),
                 successors: Vec::new(),
             },
-            (_, Some(voted)) if voted == own => State::Candidate(voter.election(until, 1)),
+            // one that was removed since has no vote to give itself
+            (_, Some(voted)) if voted == own && voter.is_voter() => {
+                State::Candidate(voter.election(until, 1))
+            }
             (Some(_), _) => voter.follower(),
             (None, _) => State::Unattached { until },
         };

@@ -15,6 +15,9 @@ pub(crate) struct Resigned {
     /// Who should lead next, the best first.
     successors: Vec<ReplicaKey>,
     told: BTreeSet<i32>,
+    /// When the first successor is told once more. Kafka's followers refuse it until their own turns have come, and if
+    /// their logs are shorter they lose those: then nobody would stand before a whole timeout is over.
+    reminder: Option<Duration>,
     pub(crate) due: Duration,
 }
 
@@ -23,6 +26,8 @@ impl Resigned {
         Self {
             successors,
             told: BTreeSet::new(),
+            // the last turn begins at the half
+            reminder: Some(replica.now + replica.config.election_backoff_max * 3 / 4),
             due: replica.now + replica.election_timeout(),
         }
     }
@@ -31,11 +36,20 @@ impl Resigned {
         self.told.insert(voter);
     }
 
-    pub(crate) fn poll(&self, replica: &mut Replica) -> Option<Next> {
+    pub(crate) fn next_due(&self) -> Duration {
+        self.reminder.map_or(self.due, |at| at.min(self.due))
+    }
+
+    pub(crate) fn poll(&mut self, replica: &mut Replica) -> Option<Next> {
         if replica.now >= self.due {
             return Some(Next::Unattached {
                 in_next_epoch: true, // this one has been led by this node
             });
+        }
+        if self.reminder.take_if(|at| replica.now >= *at).is_some()
+            && let Some(first) = self.successors.first()
+        {
+            self.told.remove(&first.id);
         }
         let own = replica.key().id;
         let voters = replica.quorum().voters.clone();

@@ -369,7 +369,8 @@ impl Scenario {
         };
         let (mut told, mut before) = (String::new(), standings(self));
         self.settle();
-        loop {
+        for tick in 0.. {
+            assert!(tick < 10_000, "the time stands still");
             let after = standings(self);
             for (at, new) in after
                 .iter()

@@ -1,0 +1,208 @@
+//! Node 1 by itself: the test speaks for all others, and for its disk.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use raft::{
+    Answer, Batch, Call, ChangeError, Config, ControlRecord, ControlRecords, DirectoryId,
+    FetchRequest, Input, Node, Outcome, Output, Peer, Persist, Position, Quorum, RandomSource,
+    RecoveredState, ReplicaKey, Request, RoleKind, Vote, Voter, VoterChange, VoterSet,
+};
+
+/// The one that the node starts in.
+pub(crate) const EPOCH: i32 = 5;
+/// Whom every snapshot of a leader names.
+pub(crate) const SNAPSHOT_VOTERS: [i32; 2] = [1, 2];
+
+#[derive(Debug)]
+struct Plain;
+
+impl RandomSource for Plain {
+    fn next_u64(&mut self) -> u64 {
+        10_000
+    }
+}
+
+impl ControlRecords for Plain {
+    fn batch(&mut self, _: i64, _: i32, _: &[ControlRecord]) -> Bytes {
+        Bytes::new()
+    }
+
+    fn quorum_of(&self, _: &Bytes) -> Option<Quorum> {
+        Some(quorum(&SNAPSHOT_VOTERS))
+    }
+}
+
+pub(crate) fn key(id: i32) -> ReplicaKey {
+    let directory = DirectoryId(1);
+    ReplicaKey { id, directory }
+}
+
+pub(crate) fn voter(id: i32) -> Voter {
+    Voter {
+        key: key(id),
+        endpoints: Vec::new(),
+        kraft_versions: (0, 1),
+    }
+}
+
+pub(crate) fn quorum(ids: &[i32]) -> Quorum {
+    let voters = Arc::new(VoterSet::new(ids.iter().copied().map(voter)));
+    Quorum {
+        kraft_version: 1,
+        voters,
+    }
+}
+
+pub(crate) fn at(epoch: i32, offset: i64) -> Position {
+    Position { epoch, offset }
+}
+
+pub(crate) fn batch(epoch: i32, base_offset: i64, next_offset: i64) -> Batch {
+    Batch {
+        base_offset,
+        next_offset,
+        epoch,
+        kraft_version: None,
+        voters: None,
+        bytes: Bytes::new(),
+    }
+}
+
+/// A log with epoch 1 up to offset 4, and epoch 3 up to 8.
+pub(crate) fn disk(voters: &[i32]) -> RecoveredState {
+    RecoveredState {
+        vote: Vote {
+            epoch: EPOCH,
+            voted: None,
+        },
+        quorum: quorum(voters),
+        batches: vec![batch(1, 0, 4), batch(3, 4, 8)],
+        ..RecoveredState::default()
+    }
+}
+
+pub(crate) struct Lone {
+    pub(crate) node: Node,
+    now: Duration,
+    calls: Vec<Call>,
+    writes: VecDeque<Persist>,
+    /// Its last answer.
+    said: Option<Outcome>,
+    /// What is left of its last step.
+    output: Output,
+}
+
+impl Lone {
+    pub(crate) fn new(disk: RecoveredState) -> Self {
+        let (config, now) = (Config::new(voter(1)), Duration::ZERO);
+        Self {
+            node: Node::new(config, disk, Box::new(Plain), Box::new(Plain), now).unwrap(),
+            now,
+            calls: Vec::new(),
+            writes: VecDeque::new(),
+            said: None,
+            output: Output::default(),
+        }
+    }
+
+    /// One of three voters, which follows node 2.
+    pub(crate) fn follower() -> Self {
+        let mut lone = Self::new(disk(&[1, 2, 3]));
+        lone.ask(Request::BeginEpoch {
+            epoch: EPOCH,
+            leader: 2,
+            voter: None,
+        });
+        lone
+    }
+
+    /// It leads the next epoch, whose first batch ends at 11.
+    pub(crate) fn leader(voters: &[i32]) -> Self {
+        let mut lone = Self::new(disk(voters));
+        lone.wait(1_500);
+        for _election in ["pre-vote", "vote"] {
+            for id in voters.iter().skip(1).take(voters.len() / 2) {
+                lone.answer(*id, Outcome::Vote { granted: true });
+            }
+            lone.sync();
+        }
+        assert_eq!(lone.role(), RoleKind::Leader);
+        lone
+    }
+
+    pub(crate) fn role(&self) -> RoleKind {
+        self.node.standing().role
+    }
+
+    pub(crate) fn step(&mut self, input: Input) -> &Output {
+        let mut output = self.node.step(self.now, input);
+        self.calls.append(&mut output.calls);
+        self.writes.extend(output.persist.take());
+        if let Some(reply) = output.replies.pop() {
+            self.said = Some(reply.answer.outcome);
+        }
+        self.output = output;
+        &self.output
+    }
+
+    pub(crate) fn wait(&mut self, millis: u64) {
+        self.now += Duration::from_millis(millis);
+        self.step(Input::Tick);
+    }
+
+    /// Its oldest write becomes durable.
+    pub(crate) fn sync_one(&mut self) -> Option<&Output> {
+        let write = self.writes.pop_front()?;
+        Some(self.step(Input::Persisted(write.persisted())))
+    }
+
+    pub(crate) fn sync(&mut self) {
+        while self.sync_one().is_some() {}
+    }
+
+    pub(crate) fn ask(&mut self, request: Request) -> Outcome {
+        self.step(Input::Asked {
+            context: 0,
+            request,
+        });
+        self.sync();
+        self.said.take().unwrap()
+    }
+
+    pub(crate) fn fetch(&mut self, id: i32, log_end: Position) -> Outcome {
+        self.ask(Request::Fetch(FetchRequest {
+            replica: key(id),
+            epoch: self.node.standing().epoch,
+            log_end,
+            high_watermark: -1,
+            wait: Duration::ZERO,
+        }))
+    }
+
+    /// Answers the last question to a node.
+    pub(crate) fn answer(&mut self, from: i32, outcome: Outcome) -> &Output {
+        self.answer_in(self.node.standing().epoch, from, outcome)
+    }
+
+    pub(crate) fn answer_in(&mut self, epoch: i32, from: i32, outcome: Outcome) -> &Output {
+        let asked = self.calls.iter().rfind(|call| call.to == Peer::Node(from));
+        let (call, leader) = (asked.unwrap().call, None);
+        self.step(Input::Answered {
+            call,
+            answer: Answer {
+                epoch,
+                leader,
+                outcome,
+            },
+        })
+    }
+
+    /// Why a change is refused, if it is.
+    pub(crate) fn change(&mut self, change: VoterChange) -> Option<ChangeError> {
+        self.step(Input::Change { context: 0, change });
+        self.output.changes.pop()?.result.err()
+    }
+}
