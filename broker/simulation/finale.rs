@@ -38,22 +38,26 @@ pub(crate) async fn settle(site: Rc<Site>, finale: Rc<Finale>) {
     }
     wait_until_in_sync(&client, &finale).await;
     client.refresh().await;
-    write_everywhere(&client, &finale).await;
+    let last = write_everywhere(&client, &finale).await;
     for isolation in [Isolation::Uncommitted, Isolation::Committed] {
-        read_everything(&client, isolation, &finale).await;
+        read_everything(&client, isolation, &last, &finale).await;
     }
     wait_until_in_sync(&client, &finale).await;
     finale.is_done.set(true);
 }
 
-async fn read_everything(client: &Client, isolation: Isolation, finale: &Finale) {
+/// Reads past the `last` records: a leader that has just taken office does not know yet that they are committed.
+async fn read_everything(client: &Client, isolation: Isolation, last: &Positions, finale: &Finale) {
     let mut positions = Positions::default();
     loop {
         let fetched = client.fetch(&mut positions, isolation, 0, &|_| true).await;
         if isolation == Isolation::Committed {
             client.site.around.truth.read_committed(&fetched.records);
         }
-        if fetched.is_whole && !fetched.has_more {
+        let is_past = last
+            .iter()
+            .all(|(id, offset)| positions.get(id) > Some(offset));
+        if is_past && fetched.is_whole && !fetched.has_more {
             return;
         }
         finale.note(format!("{isolation:?} records behind {positions:?}"));
@@ -90,7 +94,9 @@ async fn all_in_sync(client: &Client) -> Result<(), String> {
     Ok(())
 }
 
-async fn write_everywhere(client: &Client, finale: &Finale) {
+/// Writes a record to every partition; their offsets.
+async fn write_everywhere(client: &Client, finale: &Finale) -> Positions {
+    let mut last = Positions::default();
     let topics = client.topics.borrow().clone();
     for topic in topics {
         for index in 0..topic.leaders.len() {
@@ -113,6 +119,7 @@ async fn write_everywhere(client: &Client, finale: &Finale) {
                             .around
                             .truth
                             .acknowledged(id, written.base_offset, value[0]);
+                        last.insert(id, written.base_offset);
                         break;
                     }
                 }
@@ -122,4 +129,5 @@ async fn write_everywhere(client: &Client, finale: &Finale) {
             }
         }
     }
+    last
 }

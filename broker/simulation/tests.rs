@@ -14,6 +14,7 @@ use std::time::Duration;
 use runtime::extent::{ExtentPool, PoolOptions};
 
 use super::cluster::{Cluster, Report};
+use super::controller::CONTROLLERS;
 use super::host::Stop;
 use super::invariants::Violation;
 use super::plan::{Fault, Plan, Planned};
@@ -154,5 +155,20 @@ fn a_replica_that_has_caught_up_on_a_new_disk_can_lead() {
         (4_000, 3_200, crash(3)),
         (8_500, 2_000, Fault::Leave { broker: 2 }),
         (8_500, 2_000, Fault::Leave { broker: 3 }),
+    ]);
+}
+
+/// Broker 2 falls behind and catches up, and has left when the controller hears of that.
+#[test]
+fn a_follower_that_was_refused_joins_later() {
+    let cut_from = |other| Fault::Cut {
+        one: 1,
+        other,
+        both_ways: true,
+    };
+    survives(&[
+        (1_000, 3_000, cut_from(2)),
+        (3_900, 1_200, cut_from(CONTROLLERS[0])),
+        (4_700, 1_500, Fault::Leave { broker: 2 }),
     ]);
 }

@@ -11,6 +11,7 @@ use protocol::types::Uuid;
 use runtime::extent::{ExtentPool, PoolOptions};
 use runtime::ring::{Ring, RingOptions};
 use runtime::tasks;
+use storage::log::transactions::{Marker, TransactionEnd};
 use storage::log::{Log, LogId};
 use storage::store::{Durability, Store, StoreOptions};
 
@@ -24,13 +25,15 @@ use crate::controller::tests as controller;
 use crate::controller::topics::create_topics;
 use crate::group::Groups;
 use crate::group::offset_commit::{Committer, OffsetToCommit};
-use crate::metadata::image::PartitionImage;
+use crate::metadata::delta::ImageChange;
+use crate::metadata::image::{ClusterImage, PartitionImage};
 use crate::partition::Partition;
 use crate::partition::config::log_config;
 use crate::quorum;
 use crate::shard::mailbox::{Lanes, Mailbox};
 use crate::shard::{Parts, Shard, append_order};
 use crate::txn::init::{InitOutcome, InitRequest};
+use crate::txn::markers;
 use crate::txn::transactions::Transactions;
 
 /// Longer than anything here takes that does not have to wait.
@@ -59,6 +62,17 @@ fn settings(dir: &Path) -> Arc<Settings> {
         host_name: || "box".to_owned(),
     };
     Arc::new(load(&inputs, &machine).unwrap().0)
+}
+
+/// A cluster with one topic, which has a replica on each broker.
+fn cluster_with(topic: &str, partitions: i32, brokers: i16) -> Arc<ClusterImage> {
+    let request = CreateTopicsRequest {
+        topics: vec![controller::topic(topic, partitions, brokers)],
+        ..Default::default()
+    };
+    let cluster = controller::cluster(brokers.into());
+    let records = create_topics(&cluster, &request, &controller::settings(), &mut || 7).0;
+    Arc::new(controller::apply(&cluster, &records))
 }
 
 /// Runs `body` with a shard that is alone, and the coordinator of one partition on it.
@@ -205,13 +219,7 @@ fn a_load_that_waits_for_other_replicas_ends_with_its_epoch() {
 
 #[test]
 fn a_request_with_many_offsets_leaves_turns_to_others() {
-    let request = CreateTopicsRequest {
-        topics: vec![controller::topic("t", 5_000, 1)],
-        ..Default::default()
-    };
-    let cluster = controller::cluster(1);
-    let records = create_topics(&cluster, &request, &controller::settings(), &mut || 7).0;
-    let image = controller::apply(&cluster, &records);
+    let image = cluster_with("t", 5_000, 1);
     let topic = Arc::clone(image.topic("t").unwrap());
     let offsets = (0..5_000).map(move |partition| OffsetToCommit {
         topic: Arc::clone(&topic.name),
@@ -242,5 +250,60 @@ fn a_request_with_many_offsets_leaves_turns_to_others() {
         }
         assert!(turns >= 5, "it took {turns} turns");
         assert_eq!(committing.await, Ok(vec![ErrorCode::None; 5_000]));
+    });
+}
+
+#[test]
+fn a_coordinator_that_could_not_write_is_loaded_again_unasked() {
+    let image = cluster_with(Transactions::TOPIC, 1, 1);
+    with_coordinator::<Transactions, _>(async |shard, running| {
+        shard.apply_image(image, &ImageChange::default());
+        let led_elsewhere = PartitionImage {
+            leader: 2,
+            ..Default::default()
+        };
+        running.partition.take_up(&led_elsewhere, 1, A_MOMENT);
+        let request = InitRequest {
+            transactional_id: "id".to_owned(),
+            timeout_ms: 1000,
+            expected: None,
+        };
+        let written = running.write(&shard, |all, now| all.init(&request, Some(1), now));
+        assert_eq!(written.await, Err(ErrorCode::NotCoordinator));
+        let coordinators = Transactions::coordinators(&shard);
+        let loaded = async {
+            while coordinators.all_active().is_empty() {
+                tasks::sleep(A_MOMENT).await;
+            }
+        };
+        assert!(tasks::timeout(A_MINUTE / 4, loaded).await.is_ok());
+        coordinators.end_all(&shard);
+    });
+}
+
+#[test]
+fn a_marker_counts_when_the_followers_have_it() {
+    let image = cluster_with("t", 2, 2);
+    with_coordinator::<Transactions, _>(async |shard, _| {
+        let topic = image.topic("t").unwrap();
+        let led_here = (0..2).find(|index| topic.partition(*index).unwrap().leader == 1);
+        let id = (topic.id, led_here.unwrap());
+        shard.apply_image(image, &ImageChange::default());
+        let partition = shard.partition(id).await.unwrap();
+        let marker = Marker {
+            producer_id: 7,
+            producer_epoch: 0,
+            end: TransactionEnd {
+                committed: true,
+                coordinator_epoch: 0,
+            },
+            bumps_epoch: false,
+        };
+        let written = tasks::spawn(async move { markers::write(&shard, vec![(id, marker)]).await });
+        partition.log().durable().wait_for(1).await.unwrap();
+        tasks::sleep(A_MOMENT).await;
+        assert!(!written.is_finished(), "the follower has nothing");
+        partition.log().set_replicated(1);
+        assert_eq!(written.await, [Ok(())]);
     });
 }
