@@ -296,7 +296,7 @@ impl Broker {
         let shard = Rc::downgrade(shard);
         let accept = move |socket: Rc<dyn SimulatedSocket>, peer: SocketAddr| {
             if let Some(shard) = shard.upgrade()
-                && shard.clients.counts.admit(peer.ip()).is_ok()
+                && shard.clients.counts.admit(peer.ip(), 0).is_ok()
             {
                 connection::open(&shard, Socket::simulated(socket), peer, 0);
             }

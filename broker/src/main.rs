@@ -16,6 +16,7 @@ mod net;
 mod partition;
 mod pattern;
 mod quorum;
+mod quota;
 mod random;
 mod replication;
 mod security;

@@ -22,7 +22,7 @@ use storage::store::{self, StoreOptions};
 use crate::cli::banner::{self, Started};
 use crate::config::Settings;
 use crate::config::effective::{Durability, Listener};
-use crate::config::of_listener::OfListener;
+use crate::config::listeners::SecurityProtocol;
 use crate::controller::{ControllerSettings, TopicLimits};
 use crate::host::directory::DirectoryLock;
 use crate::host::{self, Resource, cores};
@@ -37,7 +37,7 @@ use crate::partition::table::PartitionId;
 use crate::quorum::cluster_link::ClusterLink;
 use crate::quorum::observer::{Observer, ObserverOptions};
 use crate::quorum::{Control, ControlOptions, data_dirs};
-use crate::security::{self, ListenerSecurity};
+use crate::security::{self, SharedSecurity};
 use crate::shard::mailbox::Lanes;
 use crate::shard::run::{self, Assembly, ShardStart, StartReport};
 use crate::shard::{ACCEPTOR, Shard};
@@ -61,6 +61,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     raise_limits(&settings);
     leave_closed(&mut settings);
     let security = security::load(&settings.listeners, settings.layers())?;
+    check_outbound(&settings, &security)?;
     match settings.cluster.has_controller {
         true => data_dirs::check(&settings.data_dir, &settings.metadata_dir)?,
         false => data_dirs::check_joining(&settings.data_dir)?,
@@ -88,7 +89,14 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     let shards = Shards::spawn(&settings, cores.as_deref(), &lock)?;
     let mut is_to_stop = || signals.pending().next().is_some();
     let sockets = controller_sockets(&settings, &listeners)?;
-    let Some(link) = link_to_cluster(&settings, sockets, &shards.lanes, &mut is_to_stop)? else {
+    let Some(link) = link_to_cluster(
+        &settings,
+        &security,
+        sockets,
+        &shards.lanes,
+        &mut is_to_stop,
+    )?
+    else {
         tracing::info!("stopped before the start was over");
         return Ok(());
     };
@@ -155,26 +163,29 @@ fn raise_limits(settings: &Settings) {
     }
 }
 
-/// Leaves out listeners that nobody could use: those for controllers, where there is none, or where it has no key.
+/// Leaves out listeners for controllers that nobody could use: there is no controller, or one that needs no other node and
+/// lacks what would secure them.
 fn leave_closed(settings: &mut Settings) {
-    let has_controller = settings.cluster.has_controller;
-    let layers = settings.layers().clone();
-    let is_open = |listener: &Listener| {
-        if !listener.controller {
-            return true;
-        }
-        let name = &listener.endpoint.name;
-        let of_listener = OfListener::new(&layers, name);
-        let has_key = ["ssl.keystore.location", "ssl.keystore.key"]
-            .iter()
-            .any(|setting| of_listener.get(setting).is_some());
-        if has_controller && listener.protocol.has_tls() && !has_key {
-            tracing::warn!("listener {name} stays closed: it has no ssl.keystore.location");
-        }
-        let is_secured = !listener.protocol.has_tls() || has_key;
-        has_controller && is_secured && !listener.protocol.has_logins()
+    let (cluster, layers) = (settings.cluster.clone(), settings.layers().clone());
+    let can_be_secured = |listener: &Listener| {
+        let loaded = security::load_one(listener, &layers, None);
+        loaded
+            .inspect_err(|error| tracing::warn!("{error:#}; it stays closed"))
+            .is_ok()
     };
-    settings.listeners.retain(is_open);
+    settings.listeners.retain(|it| {
+        !it.controller || (cluster.has_controller && (cluster.needs_others() || can_be_secured(it)))
+    });
+}
+
+/// A node that needs others has to be able to connect to them.
+fn check_outbound(settings: &Settings, security: &SharedSecurity) -> anyhow::Result<()> {
+    let (cluster, security) = (&settings.cluster, security.load());
+    match (&security.to_controllers, &security.to_brokers) {
+        (Err(reason), _) if cluster.needs_others() => bail!("{reason}"),
+        (_, Err(reason)) if cluster.needs_others() && cluster.has_broker => bail!("{reason}"),
+        _ => Ok(()),
+    }
 }
 
 /// Binds every listener; port 0 becomes the port that was bound.
@@ -284,7 +295,7 @@ impl Shards {
     fn serve(
         self,
         link: &ClusterLink,
-        security: &Arc<[ListenerSecurity]>,
+        security: &SharedSecurity,
         background: &Background,
         recovered: RecoveryReport,
     ) -> anyhow::Result<Vec<JoinHandle<bool>>> {
@@ -377,7 +388,8 @@ fn rings(
 /// Starts the controller, if this node has one, and joins the cluster; `None` when the broker is told to stop meanwhile.
 fn link_to_cluster(
     settings: &Settings,
-    controller_sockets: Vec<TcpListener>,
+    security: &SharedSecurity,
+    controller_sockets: Vec<(usize, TcpListener)>,
     lanes: &Arc<Lanes<Shard>>,
     is_to_stop: impl FnMut() -> bool,
 ) -> anyhow::Result<Option<ClusterLink>> {
@@ -392,16 +404,24 @@ fn link_to_cluster(
         true => {
             let (control, mut own) = Control::start(control_options(settings))?;
             own.sockets = controller_sockets;
+            let is_secured = |it: &Listener| it.protocol != SecurityProtocol::Plaintext;
+            if settings.listeners.iter().any(is_secured)
+                && let Err(error) = data_dirs::keep_private(&settings.metadata_dir)
+            {
+                tracing::warn!(
+                    "other users of this machine may read the secrets in the metadata log: {error}"
+                );
+            }
             (Some(control), Some(own))
         }
         false => (None, None),
     };
-    let options = observer_options(settings);
+    let options = observer_options(settings, security);
     let observer = Observer::start(options, own, Box::new(publish), is_to_stop)?;
     Ok(observer.map(|observer| ClusterLink { observer, control }))
 }
 
-fn observer_options(settings: &Settings) -> ObserverOptions {
+fn observer_options(settings: &Settings, security: &SharedSecurity) -> ObserverOptions {
     ObserverOptions {
         node_id: settings.node_id,
         data_dir: settings.data_dir.clone(),
@@ -412,6 +432,8 @@ fn observer_options(settings: &Settings) -> ObserverOptions {
         rack: settings.rack.clone(),
         is_durable: settings.durability == Durability::Durable,
         ring: small_ring(settings),
+        security: Arc::clone(security),
+        access: settings.access.clone(),
     }
 }
 
@@ -419,11 +441,11 @@ fn observer_options(settings: &Settings) -> ObserverOptions {
 fn controller_sockets(
     settings: &Settings,
     sockets: &[TcpListener],
-) -> std::io::Result<Vec<TcpListener>> {
-    let of_listeners = settings.listeners.iter().zip(sockets);
+) -> std::io::Result<Vec<(usize, TcpListener)>> {
+    let of_listeners = settings.listeners.iter().zip(sockets).enumerate();
     of_listeners
-        .filter(|(listener, _)| listener.controller)
-        .map(|(_, socket)| socket.try_clone())
+        .filter(|(_, (listener, _))| listener.controller)
+        .map(|(index, (_, socket))| Ok((index, socket.try_clone()?)))
         .collect()
 }
 

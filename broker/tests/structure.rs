@@ -94,6 +94,7 @@ fn sources() -> impl Iterator<Item = (PathBuf, String)> {
         "broker/src",
         "protocol/src",
         "protocol/client/src",
+        "protocol/sasl/src",
         "protocol/tls/src",
         "raft/src",
         "storage/src",

@@ -106,7 +106,7 @@ impl Link {
 
     async fn use_up(&self, own: &Producer, connection: Connection) -> Result<(), LinkError> {
         let version = own.version(connection.outlet.version::<ProduceRequest>()?);
-        let Connection { outlet, inlet } = connection;
+        let Connection { outlet, inlet, .. } = connection;
         let sending = self.send_all(own, outlet, version);
         let receiving = self.receive_all(own, inlet, version);
         future::or(sending, receiving).await

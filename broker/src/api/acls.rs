@@ -1,25 +1,27 @@
-//! `DescribeAcls` (29), `CreateAcls` (30), `DeleteAcls` (31): there is no authorizer, and the
-//! answers say so as Kafka's do. Pure.
+//! `DescribeAcls` (29), `CreateAcls` (30), `DeleteAcls` (31): the first is answered from the image, the others
+//! by the controller. Shell.
 //!
 //! As in Kafka an element whose kind is 0, which means unknown, closes the connection.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_acls_request::CreateAclsRequest;
-use protocol::messages::create_acls_response::{AclCreationResult, CreateAclsResponse};
 use protocol::messages::delete_acls_request::DeleteAclsRequest;
-use protocol::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsResponse};
 use protocol::messages::describe_acls_request::DescribeAclsRequest;
 use protocol::messages::describe_acls_response::DescribeAclsResponse;
 
+use crate::api::admin::ask;
 use crate::api::{Call, CloseReason, Outcome};
+use crate::controller::acls::{creations_refused, deletions_refused};
+use crate::metadata::acl_filter::describe_acls;
+use crate::metadata::acls::UNKNOWN;
+use crate::metadata::refusal::Refusal;
 
-const UNKNOWN: i8 = 0;
 const NO_AUTHORIZER: &str = "No Authorizer is configured.";
 
-pub(crate) fn describe(call: &Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeAclsRequest = call.request()?;
     check(
-        call,
+        &call,
         [
             request.resource_type_filter,
             request.pattern_type_filter,
@@ -27,6 +29,12 @@ pub(crate) fn describe(call: &Call) -> Result<Outcome, CloseReason> {
             request.permission_type,
         ],
     )?;
+    if call.rights().are_checked() {
+        let shard = &call.connection.shard;
+        let image = shard.image();
+        shard.long_work.pieces().spend(image.acls.len()).await;
+        return Ok(call.respond(&describe_acls(&image.acls, request)));
+    }
     Ok(call.respond(&DescribeAclsResponse {
         error_code: ErrorCode::SecurityDisabled.code(),
         error_message: Some("No Authorizer is configured on the broker".to_owned()),
@@ -34,11 +42,11 @@ pub(crate) fn describe(call: &Call) -> Result<Outcome, CloseReason> {
     }))
 }
 
-pub(crate) fn create(call: &Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
     let request: CreateAclsRequest = call.request()?;
     for acl in &request.creations {
         check(
-            call,
+            &call,
             [
                 acl.resource_type,
                 acl.resource_pattern_type,
@@ -47,21 +55,20 @@ pub(crate) fn create(call: &Call) -> Result<Outcome, CloseReason> {
             ],
         )?;
     }
-    let disabled = AclCreationResult {
-        error_code: ErrorCode::SecurityDisabled.code(),
-        error_message: Some(NO_AUTHORIZER.to_owned()),
-    };
-    Ok(call.respond(&CreateAclsResponse {
-        results: vec![disabled; request.creations.len()],
-        ..Default::default()
+    Ok(call.respond(&match call.rights().are_checked() {
+        true => ask(&call, request, call.header.api_version).await?,
+        false => creations_refused(
+            &request,
+            Refusal::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER),
+        ),
     }))
 }
 
-pub(crate) fn delete(call: &Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
     let request: DeleteAclsRequest = call.request()?;
     for filter in &request.filters {
         check(
-            call,
+            &call,
             [
                 filter.resource_type_filter,
                 filter.pattern_type_filter,
@@ -70,14 +77,12 @@ pub(crate) fn delete(call: &Call) -> Result<Outcome, CloseReason> {
             ],
         )?;
     }
-    let disabled = DeleteAclsFilterResult {
-        error_code: ErrorCode::SecurityDisabled.code(),
-        error_message: Some(NO_AUTHORIZER.to_owned()),
-        ..Default::default()
-    };
-    Ok(call.respond(&DeleteAclsResponse {
-        filter_results: vec![disabled; request.filters.len()],
-        ..Default::default()
+    Ok(call.respond(&match call.rights().are_checked() {
+        true => ask(&call, request, call.header.api_version).await?,
+        false => deletions_refused(
+            &request,
+            Refusal::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER),
+        ),
     }))
 }
 

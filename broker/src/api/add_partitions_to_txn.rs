@@ -3,6 +3,7 @@
 //! Clients send one transaction, up to version 3; brokers send many, from version 4 on, also only
 //! to have partitions looked up. If a partition may not be added none is.
 
+use std::collections::HashSet;
 use std::rc::Rc;
 
 use protocol::error_code::ErrorCode;
@@ -15,22 +16,24 @@ use protocol::messages::add_partitions_to_txn_response::{
 };
 
 use crate::api::{Call, CloseReason, Outcome, transactional};
+use crate::metadata::acls::Operation::Write;
 use crate::metadata::image::{ClusterImage, is_internal_topic};
 use crate::shard::Shard;
 use crate::txn::coordinator;
 use crate::txn::partitions::PartitionsRequest;
 use crate::txn::transaction::{ProducerIdentity, Topics, TransactionVersion};
 
-const BATCHED_FROM_VERSION: i16 = 4;
+pub(super) const BATCHED_FROM_VERSION: i16 = 4;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn answer(mut call: Call) -> Result<Outcome, CloseReason> {
     let request: AddPartitionsToTxnRequest = call.request()?;
-    let shard = &call.connection.shard;
+
     let version = call.header.api_version;
     let mut response = AddPartitionsToTxnResponse::default();
     if version >= BATCHED_FROM_VERSION {
+        call.exempt();
         for transaction in request.transactions {
-            let topic_results = add(shard, &transaction, version).await;
+            let topic_results = add(&call, &transaction, version).await;
             response
                 .results_by_transaction
                 .push(AddPartitionsToTxnResult {
@@ -46,19 +49,33 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
             verify_only: false,
             topics: request.v3_and_below_topics,
         };
-        response.results_by_topic_v3_and_below = add(shard, &transaction, version).await;
+        response.results_by_topic_v3_and_below = add(&call, &transaction, version).await;
     }
     Ok(call.respond(&response))
 }
 
 async fn add(
-    shard: &Rc<Shard>,
+    call: &Call,
     transaction: &AddPartitionsToTxnTransaction,
     version: i16,
 ) -> Vec<AddPartitionsToTxnTopicResult> {
     let topics = &transaction.topics;
+    let (shard, rights) = (&call.connection.shard, call.rights());
+    let mut denied = HashSet::new();
+    if version < BATCHED_FROM_VERSION {
+        if let Err(error) = rights.transaction(Write, &transaction.transactional_id) {
+            return results(topics, |_, _| error);
+        }
+        // clients write into no internal topic
+        denied.extend(
+            topics
+                .iter()
+                .map(|topic| &*topic.name)
+                .filter(|name| is_internal_topic(name) || rights.topic(Write, name).is_err()),
+        );
+    }
     let image = shard.image();
-    let refusal = |topic: &str, index: i32| refusal(&image, version, topic, index);
+    let refusal = |topic: &str, index: i32| refusal(&image, &denied, topic, index);
     let is_refused = |topic: &AddPartitionsToTxnTopic| {
         let mut partitions = topic.partitions.iter();
         partitions.any(|index| refusal(&topic.name, *index).is_some())
@@ -129,9 +146,14 @@ async fn add_existing(
     added.map(|()| Topics::new())
 }
 
-/// Why a partition may not be added: clients write into no internal topic.
-fn refusal(image: &ClusterImage, version: i16, topic: &str, index: i32) -> Option<ErrorCode> {
-    if version < BATCHED_FROM_VERSION && is_internal_topic(topic) {
+/// Why a partition may not be added.
+fn refusal(
+    image: &ClusterImage,
+    denied: &HashSet<&str>,
+    topic: &str,
+    index: i32,
+) -> Option<ErrorCode> {
+    if denied.contains(topic) {
         return Some(ErrorCode::TopicAuthorizationFailed);
     }
     let topic = image.topic(topic);

@@ -11,10 +11,10 @@ use protocol::messages::api_versions_response::{
 };
 
 use crate::api::{Call, CloseReason, Outcome};
+use crate::client_metrics::software::names_its_software;
 use crate::metadata::image::ClusterImage;
 use crate::net::response::Response;
 
-const CLIENT_SOFTWARE_FROM_VERSION: i16 = 3;
 /// A connection remembers no longer names of its client's software.
 const SOFTWARE_BYTES_MAX: usize = 128;
 /// Older clients take a feature whose lowest level is 0 for a malformed one.
@@ -26,9 +26,7 @@ pub(crate) fn answer(call: &Call) -> Result<Outcome, CloseReason> {
         return Ok(unsupported(call));
     }
     let request: ApiVersionsRequest = call.request()?;
-    let named = is_software_name(&request.client_software_name)
-        && is_software_name(&request.client_software_version);
-    if version >= CLIENT_SOFTWARE_FROM_VERSION && !named {
+    if !names_its_software(&request, version) {
         let error_code = ErrorCode::InvalidRequest.into();
         return Ok(call.respond(&ApiVersionsResponse {
             error_code,
@@ -105,28 +103,4 @@ fn unsupported(call: &Call) -> Outcome {
     let mut header = call.header.clone();
     header.api_version = 0;
     Outcome::Respond(Response::of(ApiKey::ApiVersions, &header, &response))
-}
-
-/// KIP-511: letters, digits, dots and hyphens, with a letter or digit at both ends.
-fn is_software_name(name: &str) -> bool {
-    let inner = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'.';
-    let ends = [name.bytes().next(), name.bytes().next_back()];
-    ends.iter()
-        .all(|end| end.is_some_and(|byte| byte.is_ascii_alphanumeric()))
-        && name.bytes().all(inner)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn software_names_follow_kip_511() {
-        for good in ["a", "apache-kafka-java", "4.3.0", "x-1.b"] {
-            assert!(is_software_name(good), "{good}");
-        }
-        for bad in ["", "-a", "a.", "a b", "a\n", "\u{e9}a", "a_b"] {
-            assert!(!is_software_name(bad), "{bad}");
-        }
-    }
 }

@@ -9,10 +9,11 @@ use protocol::messages::consumer_group_describe_response::{
 };
 
 use crate::api::consumer_group_heartbeat::is_offered;
-use crate::api::describe_groups::{ALL_GROUP_OPERATIONS, ENTRIES_PER_GROUP};
+use crate::api::describe_groups::ENTRIES_PER_GROUP;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator;
 use crate::group::Groups;
+use crate::metadata::acls::Operation::Describe;
 use crate::shard::Shard;
 
 pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
@@ -22,24 +23,26 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let mut pieces = shard.long_work.pieces();
     for group_id in request.group_ids {
         pieces.spend(ENTRIES_PER_GROUP).await;
-        let described = describe(shard, group_id.clone()).await;
+        let described = describe(&call, group_id.clone()).await;
         let mut described = described.unwrap_or_else(|error| DescribedGroup {
             group_id,
             error_code: error.into(),
             ..DescribedGroup::default()
         });
         if request.include_authorized_operations && described.error_code == 0 {
-            described.authorized_operations = ALL_GROUP_OPERATIONS;
+            described.authorized_operations = call.rights().group_operations(&described.group_id);
         }
         response.groups.push(described);
     }
     Ok(call.respond(&response))
 }
 
-async fn describe(shard: &Rc<Shard>, group_id: String) -> Result<DescribedGroup, ErrorCode> {
+async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, ErrorCode> {
+    let (shard, rights) = (&call.connection.shard, call.rights());
     if !is_offered(shard) {
         return Err(ErrorCode::UnsupportedVersion);
     }
+    rights.group(Describe, &group_id)?;
     if group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
@@ -50,5 +53,23 @@ async fn describe(shard: &Rc<Shard>, group_id: String) -> Result<DescribedGroup,
         let described = groups.read(&shard, |groups| groups.describe_consumer(&group_id, &image));
         described.await
     };
-    shard.ask(place.owner, describe).await
+    let described = shard.ask(place.owner, describe).await?;
+    let assignments = described
+        .members
+        .iter()
+        .flat_map(|it| [&it.assignment, &it.target_assignment]);
+    let right = assignments
+        .flat_map(|it| &it.topic_partitions)
+        .try_for_each(|it| rights.topic(Describe, &it.topic_name));
+    Ok(match right {
+        Ok(()) => described,
+        Err(error) => DescribedGroup {
+            group_id: described.group_id,
+            error_code: error.code(),
+            error_message: Some(String::from(
+                "The client may not describe all topics of the group.",
+            )),
+            ..DescribedGroup::default()
+        },
+    })
 }

@@ -7,18 +7,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use protocol::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 
 use crate::api::member::{java_address, random_uuid};
+use crate::api::rights::Rights;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator;
 use crate::group::Groups;
 use crate::group::consumer::requests::{Heard, Sender};
 use crate::group::consumer::step::Refusal;
+use crate::metadata::acls::Operation::Describe;
 use crate::metadata::image::ClusterImage;
 use crate::pattern::Pattern;
+use crate::security::principal::Caller;
 use crate::shard::Shard;
 use crate::shard::long_work::Pieces;
 
@@ -31,12 +35,16 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     if !is_offered(shard) {
         return Ok(call.respond(&refused(ErrorCode::UnsupportedVersion, None)));
     }
+    let mut subscribed = request.subscribed_topic_names.iter().flatten();
+    if let Err(error) = subscribed.try_for_each(|name| call.rights().topic(Describe, name)) {
+        return Ok(call.respond(&refused(error, None)));
+    }
     let sender = Sender {
         client_id: call.header.client_id.clone().unwrap_or_default(),
         client_host: java_address(call.connection.peer.ip()),
         fresh_id: random_uuid(shard),
     };
-    let response = match ask(shard, request, call.header.api_version, sender).await {
+    let response = match ask(&call, request, sender).await {
         Ok(Ok(response)) => response,
         Ok(Err(refusal)) => refused(refusal.error, Some(refusal.message)),
         Err(error) => refused(error, None),
@@ -58,11 +66,15 @@ fn refused(error: ErrorCode, message: Option<String>) -> ConsumerGroupHeartbeatR
 }
 
 async fn ask(
-    shard: &Rc<Shard>,
+    call: &Call,
     request: ConsumerGroupHeartbeatRequest,
-    version: i16,
     sender: Sender,
 ) -> Result<Result<ConsumerGroupHeartbeatResponse, Refusal>, ErrorCode> {
+    let (shard, version, caller) = (
+        &call.connection.shard,
+        call.header.api_version,
+        (*call.caller).clone(),
+    );
     let place = coordinator::place_of::<Groups>(shard, &request.group_id)?;
     let hear = move |shard: Rc<Shard>| async move {
         let groups = coordinator::active::<Groups>(&shard, place.index).await?;
@@ -74,7 +86,8 @@ async fn ask(
         });
         let heard = heard.await?.map(|Heard { response, resolve }| {
             if !resolve.is_empty() {
-                let resolution = resolve_patterns(shard, place.index, request.group_id, resolve);
+                let resolution =
+                    resolve_patterns(shard, place.index, request.group_id, resolve, caller);
                 runtime::tasks::spawn(resolution).detach();
             }
             response
@@ -90,7 +103,13 @@ async fn resolve_patterns(
     index: i32,
     group_id: String,
     patterns: BTreeSet<String>,
+    caller: Caller,
 ) {
+    let rights = Rights {
+        shard: &shard,
+        caller: &caller,
+        key: ApiKey::ConsumerGroupHeartbeat,
+    };
     let image = shard.image();
     let mut pieces = shard.long_work.pieces();
     let (mut topics, mut matches) = (BTreeMap::new(), 0);
@@ -99,7 +118,7 @@ async fn resolve_patterns(
         let Ok(pattern) = Pattern::compile(&text) else {
             continue;
         };
-        let matched = matching(&pattern, &image, &mut pieces).await;
+        let matched = matching(rights, &pattern, &image, &mut pieces).await;
         matches += matched.len();
         topics.insert(text, matched);
         if matches >= MATCHES_AT_ONCE {
@@ -137,12 +156,17 @@ async fn apply_resolution(
     }
 }
 
-/// The names that a pattern matches, in order.
-async fn matching(pattern: &Pattern, image: &ClusterImage, pieces: &mut Pieces<'_>) -> Vec<String> {
+/// The names that a pattern matches and the member may describe, in order.
+async fn matching(
+    rights: Rights<'_>,
+    pattern: &Pattern,
+    image: &ClusterImage,
+    pieces: &mut Pieces<'_>,
+) -> Vec<String> {
     let mut found = Vec::new();
     for topic in image.topics.iter() {
         pieces.spend(1).await;
-        if pattern.matches(&topic.name) {
+        if pattern.matches(&topic.name) && rights.sees_topic(&topic.name) {
             found.push(topic.name.as_ref().to_owned());
         }
     }

@@ -1,66 +1,137 @@
 //! `CreateDelegationToken` (38), `RenewDelegationToken` (39), `ExpireDelegationToken` (40),
-//! `DescribeDelegationToken` (41): refused on a connection without TLS or SASL, as in Kafka. Pure.
+//! `DescribeDelegationToken` (41): who may ask for them; the controller has the rules. Shell.
+
+use std::collections::HashSet;
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_delegation_token_request::CreateDelegationTokenRequest;
 use protocol::messages::create_delegation_token_response::CreateDelegationTokenResponse;
 use protocol::messages::describe_delegation_token_request::DescribeDelegationTokenRequest;
-use protocol::messages::describe_delegation_token_response::DescribeDelegationTokenResponse;
+use protocol::messages::describe_delegation_token_response::{
+    DescribeDelegationTokenResponse, DescribedDelegationToken, DescribedDelegationTokenRenewer,
+};
 use protocol::messages::expire_delegation_token_request::ExpireDelegationTokenRequest;
 use protocol::messages::expire_delegation_token_response::ExpireDelegationTokenResponse;
+use protocol::messages::metadata::delegation_token_record::DelegationTokenRecord;
 use protocol::messages::renew_delegation_token_request::RenewDelegationTokenRequest;
 use protocol::messages::renew_delegation_token_response::RenewDelegationTokenResponse;
 
+use crate::api::admin::ask;
 use crate::api::{Call, CloseReason, Outcome};
+use crate::config::access::TokenSettings;
+use crate::controller::delegation_tokens::{naming, owner};
+use crate::metadata::acls::Operation::{CreateTokens, Describe, DescribeTokens};
+use crate::metadata::acls::Resource;
+use crate::security::delegation_token::{is_keeper, keepers};
+use crate::security::principal::{USER, kind_and_name};
 
-const REFUSED: ErrorCode = ErrorCode::DelegationTokenRequestNotAllowed;
-/// Who a client is that has not said so.
-const PRINCIPAL_TYPE: &str = "User";
-const PRINCIPAL_NAME: &str = "ANONYMOUS";
+const NOT_ALLOWED: ErrorCode = ErrorCode::DelegationTokenRequestNotAllowed;
 const NEVER: i64 = -1;
 
-pub(crate) fn create(call: &Call) -> Result<Outcome, CloseReason> {
+/// Only who has proved who it is, and not by a token.
+fn may_ask(call: &Call) -> bool {
+    let principal = &call.caller.principal;
+    !principal.is_anonymous() && !principal.has_token
+}
+
+pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
     let request: CreateDelegationTokenRequest = call.request()?;
-    let (principal_type, principal_name) =
-        match (request.owner_principal_type, request.owner_principal_name) {
-            (Some(kind), Some(name)) if !name.is_empty() => (kind, name),
-            _ => (PRINCIPAL_TYPE.to_owned(), PRINCIPAL_NAME.to_owned()),
-        };
+    let requester = &call.caller.principal;
+    let owner = owner(&request, requester);
+    let error = if !may_ask(&call) {
+        NOT_ALLOWED
+    } else if owner != *requester
+        && let Err(denied) = call
+            .rights()
+            .need(CreateTokens, Resource::User, owner.text())
+    {
+        denied
+    } else if request.renewers.iter().any(|it| it.principal_type != USER) {
+        ErrorCode::InvalidPrincipalType
+    } else {
+        return Ok(call.respond(&ask(&call, request, call.header.api_version).await?));
+    };
     Ok(call.respond(&CreateDelegationTokenResponse {
-        error_code: REFUSED.code(),
-        principal_type,
-        principal_name,
-        token_requester_principal_type: PRINCIPAL_TYPE.to_owned(),
-        token_requester_principal_name: PRINCIPAL_NAME.to_owned(),
         issue_timestamp_ms: NEVER,
         expiry_timestamp_ms: NEVER,
         max_timestamp_ms: NEVER,
-        ..Default::default()
+        ..naming(&owner, requester, error)
     }))
 }
 
-pub(crate) fn renew(call: &Call) -> Result<Outcome, CloseReason> {
-    call.check::<RenewDelegationTokenRequest>()?;
-    Ok(call.respond(&RenewDelegationTokenResponse {
-        error_code: REFUSED.code(),
-        expiry_timestamp_ms: NEVER,
-        ..Default::default()
+pub(crate) async fn renew(call: Call) -> Result<Outcome, CloseReason> {
+    let request: RenewDelegationTokenRequest = call.request()?;
+    Ok(call.respond(&match may_ask(&call) {
+        true => ask(&call, request, call.header.api_version).await?,
+        false => RenewDelegationTokenResponse {
+            error_code: NOT_ALLOWED.code(),
+            expiry_timestamp_ms: NEVER,
+            ..Default::default()
+        },
     }))
 }
 
-pub(crate) fn expire(call: &Call) -> Result<Outcome, CloseReason> {
-    call.check::<ExpireDelegationTokenRequest>()?;
-    Ok(call.respond(&ExpireDelegationTokenResponse {
-        error_code: REFUSED.code(),
-        expiry_timestamp_ms: NEVER,
-        ..Default::default()
+pub(crate) async fn expire(call: Call) -> Result<Outcome, CloseReason> {
+    let request: ExpireDelegationTokenRequest = call.request()?;
+    Ok(call.respond(&match may_ask(&call) {
+        true => ask(&call, request, call.header.api_version).await?,
+        false => ExpireDelegationTokenResponse {
+            error_code: NOT_ALLOWED.code(),
+            expiry_timestamp_ms: NEVER,
+            ..Default::default()
+        },
     }))
 }
 
 pub(crate) fn describe(call: &Call) -> Result<Outcome, CloseReason> {
-    call.check::<DescribeDelegationTokenRequest>()?;
-    Ok(call.respond(&DescribeDelegationTokenResponse {
-        error_code: REFUSED.code(),
-        ..Default::default()
-    }))
+    let request: DescribeDelegationTokenRequest = call.request()?;
+    let (shard, rights) = (&call.connection.shard, call.rights());
+    let owners: Option<HashSet<_>> = request.owners.as_ref().map(|owners| {
+        owners
+            .iter()
+            .map(|it| (&*it.principal_type, &*it.principal_name))
+            .collect()
+    });
+    let is_shown = |token: &&DelegationTokenRecord| {
+        owners
+            .as_ref()
+            .is_none_or(|owners| keepers(token).any(|it| owners.contains(&kind_and_name(it))))
+            && (is_keeper(token, &call.caller.principal)
+                || rights.has(Describe, Resource::DelegationToken, &token.token_id)
+                || rights.has(DescribeTokens, Resource::User, &token.owner))
+    };
+    let mut response = DescribeDelegationTokenResponse::default();
+    match &shard.settings.access.tokens {
+        _ if !may_ask(call) => response.error_code = NOT_ALLOWED.code(),
+        None => response.error_code = ErrorCode::DelegationTokenAuthDisabled.code(),
+        Some(settings) => {
+            let image = shard.image();
+            let shown = image.delegation_tokens.values().filter(is_shown);
+            response.tokens = shown.map(|token| described(token, settings)).collect();
+        }
+    }
+    Ok(call.respond(&response))
+}
+
+fn described(token: &DelegationTokenRecord, settings: &TokenSettings) -> DescribedDelegationToken {
+    let named = |principal: &String| {
+        let (kind, name) = kind_and_name(principal);
+        DescribedDelegationTokenRenewer {
+            principal_type: kind.to_owned(),
+            principal_name: name.to_owned(),
+        }
+    };
+    let (owner, requester) = (named(&token.owner), named(&token.requester));
+    DescribedDelegationToken {
+        principal_type: owner.principal_type,
+        principal_name: owner.principal_name,
+        token_requester_principal_type: requester.principal_type,
+        token_requester_principal_name: requester.principal_name,
+        issue_timestamp: token.issue_timestamp,
+        expiry_timestamp: token.expiration_timestamp,
+        max_timestamp: token.max_timestamp,
+        token_id: token.token_id.clone(),
+        hmac: settings.hmac(&token.token_id),
+        renewers: token.renewers.iter().map(named).collect(),
+    }
 }

@@ -8,17 +8,25 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::delete_groups_request::DeleteGroupsRequest;
 use protocol::messages::delete_groups_response::{DeletableGroupResult, DeleteGroupsResponse};
 
+use crate::api::admin::take_denied;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator;
 use crate::coordinator::long_request::{LongRequest, PART};
 use crate::group::Groups;
+use crate::metadata::acls::Operation::Delete;
 use crate::shard::Shard;
 
 /// Groups of one request that are deleted together.
 const AT_ONCE: usize = 50;
 
 pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
-    let request: DeleteGroupsRequest = call.request()?;
+    let mut request: DeleteGroupsRequest = call.request()?;
+    let denied = take_denied(&mut request.groups_names, |id| {
+        Some(DeletableGroupResult {
+            error_code: call.rights().group(Delete, id).err()?.code(),
+            group_id: id.clone(),
+        })
+    });
     let shard = &call.connection.shard;
     let names = request.groups_names.into_iter().enumerate();
     let deleting = Rc::clone(shard);
@@ -36,7 +44,11 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let mut results = runtime::tasks::for_each(names, AT_ONCE, delete).await;
     results.sort_unstable_by_key(|(place, _)| *place);
     let response = DeleteGroupsResponse {
-        results: results.into_iter().map(|(_, result)| result).collect(),
+        results: results
+            .into_iter()
+            .map(|(_, result)| result)
+            .chain(denied)
+            .collect(),
         ..Default::default()
     };
     Ok(call.respond(&response))

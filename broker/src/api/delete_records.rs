@@ -14,6 +14,7 @@ use protocol::messages::delete_records_response::{
 use runtime::tasks::for_each;
 
 use crate::api::{Call, CloseReason, Outcome};
+use crate::metadata::acls::Operation::Delete;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::owners::{by_owner, in_order, on_owners};
@@ -43,8 +44,9 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let (mut places, mut questions) = (Vec::new(), Vec::new());
     for (name, of_topic) in wanted {
         let mut partitions = Vec::with_capacity(of_topic.len());
+        let right = call.rights().topic(Delete, &name);
         for (index, offset) in of_topic {
-            match check(shard, &name, index) {
+            match right.and_then(|()| check(shard, &name, index)) {
                 Ok(id) => {
                     places.push((response.topics.len(), partitions.len()));
                     questions.push((id, offset));

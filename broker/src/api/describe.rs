@@ -2,12 +2,20 @@
 //! (48), `DescribeUserScramCredentials` (50), `DescribeCluster` (60) and `DescribeTopicPartitions`
 //! (75). The rules are pure and stand in `metadata`.
 
+use crate::api::admin::take_denied;
+use crate::metadata::acls::Operation::{Describe, DescribeConfigs};
 use crate::metadata::client_quotas::describe_client_quotas;
 use crate::metadata::scram_credentials::describe_user_scram_credentials;
+use protocol::error_code::ErrorCode;
 use protocol::messages::describe_client_quotas_request::DescribeClientQuotasRequest;
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
+use protocol::messages::describe_cluster_response::DescribeClusterResponse;
 use protocol::messages::describe_configs_request::DescribeConfigsRequest;
+use protocol::messages::describe_configs_response::{
+    DescribeConfigsResponse, DescribeConfigsResult,
+};
 use protocol::messages::describe_topic_partitions_request::DescribeTopicPartitionsRequest;
+use protocol::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponseTopic;
 use protocol::messages::describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest;
 
 use crate::api::list_in_pieces::ListInPieces;
@@ -19,6 +27,7 @@ use crate::metadata::describe_topic_partitions::describe_topic_partitions;
 use crate::metadata::image::ResourceType;
 use crate::quorum::ControlHandle;
 use crate::shard::{LOGGERS_OWNER, Shard};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 /// Each has some 40 settings, and each of these a few synonyms.
@@ -26,7 +35,21 @@ const RESOURCES_IN_A_PIECE: usize = 32;
 
 /// Loggers are the one kind of resource that is not in the image: one shard owns them.
 pub(crate) async fn configs(call: Call) -> Result<Outcome, CloseReason> {
-    let request: DescribeConfigsRequest = call.request()?;
+    let mut request: DescribeConfigsRequest = call.request()?;
+    let count = request.resources.len();
+    let results = take_denied(&mut request.resources, |it| {
+        let error = call
+            .rights()
+            .configs(DescribeConfigs, it.resource_type, &it.resource_name)
+            .err()?;
+        Some(DescribeConfigsResult {
+            error_code: error.code(),
+            error_message: Some(error.message().to_owned()),
+            resource_type: it.resource_type,
+            resource_name: it.resource_name.clone(),
+            configs: Vec::new(),
+        })
+    });
     let shard = &call.connection.shard;
     let logger = ResourceType::BrokerLogger.code();
     let mut kinds = request.resources.iter().map(|one| one.resource_type);
@@ -38,12 +61,19 @@ pub(crate) async fn configs(call: Call) -> Result<Outcome, CloseReason> {
     };
     let image = shard.image();
     let described = Described::new(&image, call.describe_context(), &loggers);
-    let mut answer = ListInPieces::begin(call.key, &call.header, request.resources.len());
+    let mut answer = ListInPieces::begin(call.key, &call.header, count, call.throttle_time_ms());
     for resources in request.resources.chunks(RESOURCES_IN_A_PIECE) {
         if resources.len() == RESOURCES_IN_A_PIECE {
             shard.long_work.next_piece().await;
         }
         answer.add(&described.answer(&request, resources), resources.len());
+    }
+    if !results.is_empty() {
+        let denied = DescribeConfigsResponse {
+            results,
+            ..Default::default()
+        };
+        answer.add(&denied, denied.results.len());
     }
     Ok(Outcome::Respond(answer.finish()))
 }
@@ -51,7 +81,19 @@ pub(crate) async fn configs(call: Call) -> Result<Outcome, CloseReason> {
 pub(crate) fn cluster(call: &Call) -> Result<Outcome, CloseReason> {
     let request: DescribeClusterRequest = call.request()?;
     let image = call.connection.shard.image();
-    Ok(call.respond(&describe_cluster(&image, &request, call.describe_context())))
+    let described = describe_cluster(&image, &request, call.describe_context());
+    Ok(with_operations(call, &request, described))
+}
+
+fn with_operations(
+    call: &Call,
+    request: &DescribeClusterRequest,
+    mut described: DescribeClusterResponse,
+) -> Outcome {
+    if request.include_cluster_authorized_operations && described.error_code == 0 {
+        described.cluster_authorized_operations = call.rights().cluster_operations();
+    }
+    call.respond(&described)
 }
 
 /// The same on a listener for the nodes of the cluster: who controls it.
@@ -66,7 +108,7 @@ pub(crate) fn controllers(call: &Call) -> Result<Outcome, CloseReason> {
     let image = shard.image();
     let version = call.header.api_version;
     let described = describe_controllers(&image, &request, version, listener, leader);
-    Ok(call.respond(&described))
+    Ok(with_operations(call, &request, described))
 }
 
 pub(crate) async fn client_quotas(call: Call) -> Result<Outcome, CloseReason> {
@@ -92,10 +134,31 @@ pub(crate) fn topic_partitions(call: &Call) -> Result<Outcome, CloseReason> {
     let partitions_max = shard.settings.limits.describe_partitions_max;
     let partitions_max = i32::try_from(partitions_max).unwrap_or(i32::MAX);
     let context = call.describe_context();
-    Ok(call.respond(&describe_topic_partitions(
-        &shard.image(),
-        &request,
-        partitions_max,
-        context,
-    )))
+    let rights = call.rights();
+    let is_seen = |name: &str| rights.sees_topic(name);
+    let mut response =
+        describe_topic_partitions(&shard.image(), &request, partitions_max, context, is_seen);
+    if response
+        .topics
+        .iter()
+        .any(|it| it.error_code == ErrorCode::InvalidRequest.code())
+    {
+        return Ok(call.respond(&response));
+    }
+    for topic in &mut response.topics {
+        topic.topic_authorized_operations =
+            rights.topic_operations(topic.name.as_deref().unwrap_or_default());
+    }
+    let first = request.cursor.map(|it| it.topic_name).unwrap_or_default();
+    let named: BTreeSet<_> = request.topics.into_iter().map(|it| it.name).collect();
+    response
+        .topics
+        .extend(named.range(first..).filter_map(|name| {
+            Some(DescribeTopicPartitionsResponseTopic {
+                error_code: rights.topic(Describe, name).err()?.code(),
+                name: Some(name.clone()),
+                ..Default::default()
+            })
+        }));
+    Ok(call.respond(&response))
 }

@@ -9,14 +9,11 @@ use protocol::messages::describe_groups_response::{DescribeGroupsResponse, Descr
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator;
 use crate::group::Groups;
+use crate::metadata::acls::Operation::Describe;
 use crate::shard::Shard;
 
 /// What it costs to describe a group, in entries of a request.
 pub(crate) const ENTRIES_PER_GROUP: usize = 10;
-
-/// What may be done with a group where nothing is forbidden: Kafka's bits of reading,
-/// deleting and describing it, and of describing and altering its settings.
-pub(crate) const ALL_GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 
 pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeGroupsRequest = call.request()?;
@@ -25,25 +22,23 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let mut pieces = shard.long_work.pieces();
     for group_id in request.groups {
         pieces.spend(ENTRIES_PER_GROUP).await;
-        let described = describe(shard, group_id.clone(), call.header.api_version).await;
+        let described = describe(&call, group_id.clone()).await;
         let mut described = described.unwrap_or_else(|error| DescribedGroup {
             group_id,
             error_code: error.into(),
             ..DescribedGroup::default()
         });
         if request.include_authorized_operations && described.error_code == 0 {
-            described.authorized_operations = ALL_GROUP_OPERATIONS;
+            described.authorized_operations = call.rights().group_operations(&described.group_id);
         }
         response.groups.push(described);
     }
     Ok(call.respond(&response))
 }
 
-async fn describe(
-    shard: &Rc<Shard>,
-    group_id: String,
-    version: i16,
-) -> Result<DescribedGroup, ErrorCode> {
+async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, ErrorCode> {
+    call.rights().group(Describe, &group_id)?;
+    let (shard, version) = (&call.connection.shard, call.header.api_version);
     let place = coordinator::place_of::<Groups>(shard, &group_id)?;
     let describe = move |shard: Rc<Shard>| async move {
         let groups = coordinator::active::<Groups>(&shard, place.index).await?;

@@ -11,6 +11,7 @@ use protocol::messages::describe_producers_response::{
 use storage::log;
 
 use crate::api::{Call, CloseReason, Outcome};
+use crate::metadata::acls::Operation::Read;
 use crate::metadata::refusal::Refusal;
 use crate::metadata::topic_names;
 use crate::partition::table::PartitionId;
@@ -30,9 +31,11 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let mut response = DescribeProducersResponse::default();
     let (mut places, mut questions) = (Vec::new(), Vec::new());
     for asked in request.topics {
-        let topic = image.topic(&asked.name);
+        let denial = call.rights().topic(Read, &asked.name).err();
+        let topic = image.topic(&asked.name).filter(|_| denial.is_none());
         let missing = topic_names::validate(&asked.name)
             .err()
+            .or_else(|| denial.map(|error| Refusal::new(error, error.message())))
             .unwrap_or_else(|| Refusal::new(ErrorCode::UnknownTopicOrPartition, UNKNOWN_TOPIC));
         let mut partitions = Vec::with_capacity(asked.partition_indexes.len());
         for index in asked.partition_indexes {

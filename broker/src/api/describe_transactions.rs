@@ -10,15 +10,16 @@ use protocol::messages::describe_transactions_response::{
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator::{active, place_of};
+use crate::metadata::acls::Operation::Describe;
 use crate::shard::Shard;
 use crate::txn::transactions::Transactions;
 
 pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeTransactionsRequest = call.request()?;
-    let shard = &call.connection.shard;
+
     let mut response = DescribeTransactionsResponse::default();
     for transactional_id in request.transactional_ids {
-        let described = describe(shard, &transactional_id).await;
+        let described = describe(&call, &transactional_id).await;
         let described = described.unwrap_or_else(|error| TransactionState {
             error_code: error.into(),
             transactional_id,
@@ -29,10 +30,9 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     Ok(call.respond(&response))
 }
 
-async fn describe(
-    shard: &Rc<Shard>,
-    transactional_id: &str,
-) -> Result<TransactionState, ErrorCode> {
+async fn describe(call: &Call, transactional_id: &str) -> Result<TransactionState, ErrorCode> {
+    let (shard, rights) = (&call.connection.shard, call.rights());
+    rights.transaction(Describe, transactional_id)?;
     if transactional_id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
@@ -45,5 +45,7 @@ async fn describe(
         });
         described.await
     };
-    shard.ask(place.owner, look).await
+    let mut described = shard.ask(place.owner, look).await?;
+    described.topics.retain(|it| rights.sees_topic(&it.topic));
+    Ok(described)
 }

@@ -12,11 +12,13 @@ use protocol::messages::find_coordinator_response::{Coordinator, FindCoordinator
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator::{internal_topic, key};
+use crate::metadata::acls::Operation::{ClusterAction, Describe};
 use crate::metadata::image::BrokerEndpoint;
 use crate::shard::Shard;
 
 const KEY_TYPE_GROUP: i8 = 0;
 const KEY_TYPE_TRANSACTION: i8 = 1;
+const KEY_TYPE_SHARE: i8 = 2;
 const BATCHED_FROM_VERSION: i16 = 4;
 
 pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
@@ -41,6 +43,20 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
 async fn find(call: &Call, key_type: i8, key: &str) -> Coordinator {
     let shard = &call.connection.shard;
     let settings = &shard.settings;
+    let right = match key_type {
+        KEY_TYPE_GROUP => call.rights().group(Describe, key),
+        KEY_TYPE_TRANSACTION => call.rights().transaction(Describe, key),
+        KEY_TYPE_SHARE => call.rights().cluster(ClusterAction),
+        _ => Ok(()),
+    };
+    if let Err(error) = right {
+        let has_text = call.header.api_version < BATCHED_FROM_VERSION;
+        return refused(
+            key,
+            error,
+            if has_text { error.message() } else { "" }.to_owned(),
+        );
+    }
     let topic = match key_type {
         KEY_TYPE_GROUP => &settings.group_offsets_topic,
         KEY_TYPE_TRANSACTION => &settings.transaction_state_topic,

@@ -12,10 +12,12 @@ use protocol::messages::incremental_alter_configs_request::{
 use protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use protocol::messages::incremental_alter_configs_response::IncrementalAlterConfigsResponse;
 
+use crate::api::admin::{ask, take_denied};
 use crate::api::{Call, CloseReason, Outcome};
 use crate::config::of_listener::{LISTENER_PREFIX, OfListener};
 use crate::controller::configs::{APPEND, DELETE, SET, SUBTRACT};
 use crate::logging;
+use crate::metadata::acls::Operation::AlterConfigs;
 use crate::metadata::image::{ConfigResource, ResourceType};
 use crate::metadata::refusal::Refusal;
 use crate::security;
@@ -23,6 +25,25 @@ use crate::shard::{LOGGERS_OWNER, Shard};
 
 pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: IncrementalAlterConfigsRequest = call.request()?;
+    let denied = take_denied(&mut request.resources, |it| {
+        let error = call
+            .rights()
+            .configs(AlterConfigs, it.resource_type, &it.resource_name)
+            .err()?;
+        Some(answered(it, Refusal::new(error, error.message())))
+    });
+    let mut response = match call.connection.is_of_controller() {
+        true => ask(&call, request, call.header.api_version).await?,
+        false => answer_as_broker(&call, request).await?,
+    };
+    response.responses.extend(denied);
+    Ok(call.respond(&response))
+}
+
+async fn answer_as_broker(
+    call: &Call,
+    mut request: IncrementalAlterConfigsRequest,
+) -> Result<IncrementalAlterConfigsResponse, CloseReason> {
     let shard = &call.connection.shard;
     let is_logger = |resource: &AlterConfigsResource| {
         resource.resource_type == ResourceType::BrokerLogger.code()
@@ -38,8 +59,7 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
         }
     }
     if !request.resources.is_empty() {
-        let altered = shard.ask_controller(request, call.header.api_version).await;
-        let altered = altered.ok_or(CloseReason::NoController)?;
+        let altered = ask(call, request, call.header.api_version).await?;
         response.responses.extend(altered.responses);
     }
     if !loggers.is_empty() {
@@ -47,7 +67,7 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
         let altered = shard.ask(LOGGERS_OWNER, alter).await;
         response.responses.extend(altered);
     }
-    Ok(call.respond(&response))
+    Ok(response)
 }
 
 /// Runs on the shard that owns the loggers.
@@ -107,13 +127,13 @@ async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Resu
         let reasons: Vec<_> = problems.iter().map(ToString::to_string).collect();
         refused(reasons.join("; "))
     })?;
-    let before = Arc::clone(&shard.clients.security.borrow());
+    let before = shard.clients.security.load_full();
     let fixed = Arc::clone(&shard.settings);
     let changed: Vec<_> = changes.iter().map(|it| it.name.clone()).collect();
     let load = move || {
-        let mut listeners = fixed.listeners.iter().zip(&*before);
+        let mut listeners = fixed.listeners.iter().zip(&before.listeners);
         listeners.try_for_each(|(listener, before)| {
-            let prefix = OfListener::new(settings.layers(), &listener.endpoint.name).prefix();
+            let prefix = OfListener::new(settings.layers(), &listener.endpoint.name).own_name("");
             if !changed.iter().any(|name| name.starts_with(&prefix)) {
                 return Ok(());
             }

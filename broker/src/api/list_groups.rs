@@ -10,6 +10,8 @@ use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator;
 use crate::group::Groups;
 use crate::group::describe::ListFilter;
+use crate::metadata::acls::Operation::Describe;
+use crate::metadata::acls::Resource;
 use crate::shard::Shard;
 
 pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
@@ -27,6 +29,12 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
             Ok(groups) => response.groups.extend(groups),
             Err(error) => response.error_code = error.into(),
         }
+    }
+    let rights = call.rights();
+    if !rights.has_on_cluster(Describe) {
+        response
+            .groups
+            .retain(|it| rights.has(Describe, Resource::Group, &it.group_id));
     }
     Ok(call.respond(&response))
 }

@@ -20,11 +20,16 @@ pub(super) struct ListInPieces {
 
 impl ListInPieces {
     /// Begins the answer to a request, with so many entries.
-    pub(super) fn begin(key: ApiKey, request: &RequestHeader, entries: usize) -> Self {
+    pub(super) fn begin(
+        key: ApiKey,
+        request: &RequestHeader,
+        entries: usize,
+        throttle_time_ms: i32,
+    ) -> Self {
         let version = request.api_version;
         let flexible = key.is_flexible(version);
         let mut front = Response::begin(key, request);
-        write_front(&mut front, flexible, entries);
+        write_front(&mut front, flexible, entries, throttle_time_ms);
         Self {
             version,
             flexible,
@@ -36,7 +41,7 @@ impl ListInPieces {
     /// Adds the entries of an answer that has only these.
     pub(super) fn add<M: Message>(&mut self, answer: &M, entries: usize) {
         let mut front = Writer::new();
-        write_front(&mut front, self.flexible, entries);
+        write_front(&mut front, self.flexible, entries, 0);
         let mut whole = Writer::new();
         answer.encode(&mut whole, self.version);
         let end = whole.len() - usize::from(self.flexible);
@@ -62,8 +67,8 @@ impl ListInPieces {
     }
 }
 
-fn write_front(writer: &mut Writer, flexible: bool, entries: usize) {
-    writer.i32(0); // the throttle time
+fn write_front(writer: &mut Writer, flexible: bool, entries: usize, throttle_time_ms: i32) {
+    writer.i32(throttle_time_ms);
     writer.array_count(flexible, Some(entries));
 }
 
@@ -94,7 +99,7 @@ mod tests {
                 correlation_id: 7,
                 client_id: None,
             };
-            let mut pieces = ListInPieces::begin(key, &header, results.len());
+            let mut pieces = ListInPieces::begin(key, &header, results.len(), 0);
             for some in results.chunks(128) {
                 pieces.add(&answer(some), some.len());
             }

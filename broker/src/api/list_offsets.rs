@@ -15,6 +15,7 @@ use protocol::types::Uuid;
 use storage::log::TimestampOffset;
 
 use crate::api::{Call, CloseReason, Outcome};
+use crate::metadata::acls::Operation::Describe;
 use crate::partition::table::PartitionId;
 use crate::partition::{Isolation, Partition};
 use crate::shard::Shard;
@@ -53,6 +54,7 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
         if topic.partitions.is_empty() {
             continue;
         }
+        let right = call.rights().topic(Describe, &topic.name);
         let id = shard.image().topic(&topic.name).map(|topic| topic.id);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         let (repeated, mut refused) = (repeated(&topic.partitions), HashSet::new());
@@ -62,7 +64,7 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
             if is_repeated && !refused.insert(index) {
                 continue; // once is enough
             }
-            match check(id, &asked, is_repeated, version) {
+            match right.and_then(|()| check(id, &asked, is_repeated, version)) {
                 Err(error) => partitions.push(answered(index, Err(error))),
                 Ok(id) => {
                     places.push((response.topics.len(), partitions.len()));

@@ -10,6 +10,8 @@ use runtime::clock;
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator::{active, partitions_by_owner};
+use crate::metadata::acls::Operation::Describe;
+use crate::metadata::acls::Resource;
 use crate::pattern::Pattern;
 use crate::shard::Shard;
 use crate::txn::describe::Filter;
@@ -41,6 +43,10 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
         Ok(listed) => response.transaction_states = listed,
         Err(error) => response.error_code = error.into(),
     }
+    response.transaction_states.retain(|it| {
+        call.rights()
+            .has(Describe, Resource::TransactionalId, &it.transactional_id)
+    });
     Ok(call.respond(&response))
 }
 

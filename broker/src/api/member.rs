@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use crate::security::principal::java_host;
 use crate::shard::Shard;
 
 /// A random UUID as Java writes it.
@@ -19,13 +20,7 @@ pub(crate) fn random_uuid(shard: &Shard) -> String {
     )
 }
 
-/// An address as Java writes it: after a slash, and without the short form of IPv6.
+/// An address as Java writes it without a host's name.
 pub(crate) fn java_address(address: IpAddr) -> String {
-    match address.to_canonical() {
-        IpAddr::V4(address) => format!("/{address}"),
-        IpAddr::V6(address) => {
-            let segments = address.segments().map(|segment| format!("{segment:x}"));
-            format!("/{}", segments.join(":"))
-        }
-    }
+    format!("/{}", java_host(address))
 }

@@ -3,15 +3,18 @@
 //! A topic that is missing and may be created is created before the answer, so the first answer
 //! already names its leader and a client need not ask again.
 
-use std::rc::Rc;
-
-use protocol::codec::Message as _;
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use protocol::messages::metadata_request::MetadataRequest;
+use protocol::messages::metadata_response::{MetadataResponse, MetadataResponseTopic};
+use protocol::types::Uuid;
 
+use crate::api::admin::ask;
+use crate::api::topics::may_create;
 use crate::api::{Call, CloseReason, Outcome};
+use crate::controller::mutation_quotas::CREATION_REFUSED_FROM_VERSION;
+use crate::metadata::acls::Operation::Describe;
+use crate::metadata::acls::{Operation, Resource};
 use crate::metadata::describe_topics::{describe_topics, missing_topics};
-use crate::shard::Shard;
 
 /// Topics that one request may create; what is beyond is answered as unknown, and asked again.
 const TOPICS_CREATED_MAX: usize = 100;
@@ -22,7 +25,7 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let request: MetadataRequest = call.request()?;
     let shard = &call.connection.shard;
     if shard.settings.topics.auto_create {
-        create_missing(shard, &request).await;
+        create_missing(&call, &request).await;
     }
     let described = match &request.topics {
         Some(topics) => topics.len(),
@@ -30,13 +33,59 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     };
     shard.long_work.pieces().spend(described).await;
     let version = call.header.api_version;
-    let response = describe_topics(&shard.image(), &request, version, call.describe_context());
+    let mut response = describe_topics(&shard.image(), &request, version, call.describe_context());
+    if response.error_code == 0 {
+        apply_rights(&call, &request, &mut response);
+    }
     Ok(call.respond(&response))
 }
 
-async fn create_missing(shard: &Rc<Shard>, request: &MetadataRequest) {
-    let image = shard.image();
+/// Of a topic that the client may not describe it hears only what it has said itself.
+fn apply_rights(call: &Call, request: &MetadataRequest, response: &mut MetadataResponse) {
+    let rights = call.rights();
+    let asked = request.topics.as_deref().unwrap_or_default();
+    let by_id = asked.iter().any(|topic| !topic.topic_id.is_zero());
+    let creates = request.allow_auto_topic_creation && rights.shard.settings.topics.auto_create;
+    response.topics.retain_mut(|topic| {
+        let Some(name) = &topic.name else { return true };
+        let right = match asked {
+            [] if rights.sees_topic(name) => Ok(()),
+            [] => return false,
+            _ if creates && topic.topic_id.is_zero() => rights
+                .topic(Describe, name)
+                .and_then(|()| may_create(rights, name)),
+            _ => rights.topic(Describe, name),
+        };
+        if let Err(error) = right {
+            let (name, topic_id) = if by_id {
+                (None, topic.topic_id)
+            } else {
+                (topic.name.take(), Uuid::ZERO)
+            };
+            *topic = MetadataResponseTopic {
+                error_code: error.code(),
+                name,
+                topic_id,
+                ..Default::default()
+            };
+        } else if request.include_topic_authorized_operations {
+            topic.topic_authorized_operations = rights.topic_operations(name);
+        }
+        true
+    });
+    if request.include_cluster_authorized_operations {
+        response.cluster_authorized_operations = rights.cluster_operations();
+    }
+}
+
+async fn create_missing(call: &Call, request: &MetadataRequest) {
+    let (image, rights) = (call.connection.shard.image(), call.rights());
     let mut missing = missing_topics(&image, request);
+    missing.retain(|name| {
+        rights.sees_topic(name)
+            && (rights.has_on_cluster(Operation::Create)
+                || rights.has(Operation::Create, Resource::Topic, name))
+    });
     missing.truncate(TOPICS_CREATED_MAX);
     if missing.is_empty() {
         return;
@@ -51,8 +100,8 @@ async fn create_missing(shard: &Rc<Shard>, request: &MetadataRequest) {
         topics: topics.collect(),
         ..Default::default()
     };
-    let newest = CreateTopicsRequest::VERSIONS.max;
-    let Some(response) = shard.ask_controller(create, newest).await else {
+    // they count for the quota of mutations, and are never refused for it
+    let Ok(response) = ask(call, create, CREATION_REFUSED_FROM_VERSION - 1).await else {
         return;
     };
     for topic in &response.topics {

@@ -8,6 +8,7 @@ pub(crate) mod acls;
 pub(crate) mod add_offsets_to_txn;
 pub(crate) mod add_partitions_to_txn;
 pub(crate) mod admin;
+mod alter_configs;
 pub(crate) mod api_versions;
 pub(crate) mod consumer_group_describe;
 pub(crate) mod consumer_group_heartbeat;
@@ -15,6 +16,7 @@ pub(crate) mod controller;
 pub(crate) mod delegation_tokens;
 pub(crate) mod delete_groups;
 pub(crate) mod delete_records;
+mod denials;
 pub(crate) mod describe;
 pub(crate) mod describe_groups;
 pub(crate) mod describe_producers;
@@ -22,6 +24,7 @@ pub(crate) mod describe_transactions;
 pub(crate) mod end_txn;
 pub(crate) mod fetch;
 pub(crate) mod find_coordinator;
+mod gate;
 pub(crate) mod heartbeat;
 pub(crate) mod incremental_alter_configs;
 pub(crate) mod init_producer_id;
@@ -40,28 +43,37 @@ pub(crate) mod offset_delete;
 pub(crate) mod offset_fetch;
 pub(crate) mod offset_for_leader_epoch;
 pub(crate) mod produce;
+pub(crate) mod rights;
 pub(crate) mod sasl;
 mod stored_batch;
 pub(crate) mod sync_group;
 mod table;
 pub(crate) mod telemetry;
+mod throttling;
+mod topics;
 mod transactional;
 pub(crate) mod txn_offset_commit;
 pub(crate) mod write_txn_markers;
 
+use std::borrow::Cow;
+use std::cell::Cell;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::Bytes;
 use protocol::api_key::ApiKey;
 use protocol::codec::{DecodeError, Reader, Request};
 use protocol::frame::RequestHeader;
 
+use self::rights::Rights;
 use crate::metadata::describe_topics::DescribeContext;
 use crate::net::connection::Connection;
 use crate::net::frames::Frame;
 use crate::net::response::Response;
+use crate::quota::client::Rates;
+use crate::security::principal::Caller;
 use crate::shard::budget::Permit;
 use crate::shard::request_memory::{Charge, DECODED_BYTES_MAX};
 
@@ -144,6 +156,8 @@ pub(crate) enum CloseReason {
 /// A request on its way through the broker.
 pub(crate) struct Call {
     pub(crate) connection: Rc<Connection>,
+    /// The connection's client, or the one for whom a broker hands the request on.
+    pub(crate) caller: Rc<Caller>,
     pub(crate) key: ApiKey,
     pub(crate) header: RequestHeader,
     pub(crate) body: Bytes,
@@ -151,11 +165,14 @@ pub(crate) struct Call {
     memory: Option<Charge>,
     /// What the decoded request may take beyond its bytes.
     decoded: Option<Permit>,
+    rates: Option<Rc<Rates>>,
+    /// For how long this request has muted its connection.
+    throttle: Cell<Duration>,
 }
 
 impl Call {
     /// A request that came within this one.
-    fn within(&self, key: ApiKey, header: RequestHeader, body: Bytes) -> Self {
+    fn within(&self, caller: Caller, key: ApiKey, header: RequestHeader, body: Bytes) -> Self {
         Self {
             connection: Rc::clone(&self.connection),
             key,
@@ -163,12 +180,23 @@ impl Call {
             body,
             memory: None,
             decoded: None,
+            caller: Rc::new(caller),
+            rates: None,
+            throttle: Cell::default(),
         }
     }
 
     /// The APIs that this connection has: those for clients, or those for the nodes of the cluster.
     pub(crate) fn served(&self) -> &'static [ApiKey] {
         served_to(&self.connection)
+    }
+
+    pub(crate) fn rights(&self) -> Rights<'_> {
+        Rights {
+            shard: &self.connection.shard,
+            caller: &self.caller,
+            key: self.key,
+        }
     }
 
     /// The body as a generated message.
@@ -208,9 +236,15 @@ impl Call {
         }
     }
 
-    /// The answer with this body.
+    /// The answer with this body, and with the throttle time if there is one.
     pub(crate) fn respond<M: protocol::codec::Message>(&self, body: &M) -> Outcome {
-        Outcome::Respond(Response::of(self.key, &self.header, body))
+        let mut body = Cow::Borrowed(body);
+        if let throttle @ 1.. = self.throttle_time_ms()
+            && let Some(told) = body.to_mut().throttle_time_ms()
+        {
+            *told = throttle;
+        }
+        Outcome::Respond(Response::of(self.key, &self.header, &*body))
     }
 }
 
@@ -232,6 +266,7 @@ pub(crate) async fn answer(
     connection: &Rc<Connection>,
     frame: Frame,
 ) -> Result<Answer, CloseReason> {
+    let frame_bytes = frame.bytes.len();
     let mut reader = Reader::new(frame.bytes);
     let header = RequestHeader::decode(&mut reader).map_err(not_a_header)?;
     let key = served(&header, connection)?;
@@ -256,17 +291,21 @@ pub(crate) async fn answer(
         let mut pieces = connection.shard.long_work.pieces();
         pieces.spend(body.len() / ENTRY_BYTES).await;
     }
-    let call = Call {
+    let mut call = Call {
         connection: Rc::clone(connection),
         key,
         header,
         body,
         memory: Some(frame.memory),
         decoded,
+        caller: connection.caller(),
+        rates: None,
+        throttle: Cell::default(),
     };
     if connection.is_of_controller() {
         return controller::answer(call).await;
     }
+    call.count_request(frame_bytes);
     table::answer(call).await
 }
 

@@ -11,6 +11,7 @@ use protocol::messages::offset_commit_response::{
     OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
 
+use crate::api::rights::Rights;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator;
 use crate::coordinator::long_request::{LongRequest, PART};
@@ -36,9 +37,13 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let mut response = OffsetCommitResponse::default();
     let image = shard.image();
     for topic in request.topics {
-        response
-            .topics
-            .extend(collect_offsets(&image, topic, version, &mut offsets));
+        response.topics.extend(collect_offsets(
+            call.rights(),
+            &image,
+            topic,
+            version,
+            &mut offsets,
+        ));
     }
     if !offsets.is_empty() {
         let count = offsets.len();
@@ -55,29 +60,32 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
 /// Collects the offsets of partitions that exist; their places in the answer are filled in later.
 /// An existing topic without partitions in the request is left out of the response.
 fn collect_offsets(
+    rights: Rights<'_>,
     image: &ClusterImage,
     topic: OffsetCommitRequestTopic,
     version: i16,
     offsets: &mut Vec<OffsetToCommit>,
 ) -> Option<OffsetCommitResponseTopic> {
-    let (known, unknown) = if version >= TOPIC_IDS_FROM_VERSION {
-        (image.topic_by_id(topic.topic_id), ErrorCode::UnknownTopicId)
+    let known = if version >= TOPIC_IDS_FROM_VERSION {
+        let known = image
+            .topic_by_id(topic.topic_id)
+            .ok_or(ErrorCode::UnknownTopicId);
+        known.and_then(|known| rights.readable(image, &known.name))
     } else {
-        let known = image.topic(&topic.name);
-        (known, ErrorCode::UnknownTopicOrPartition)
+        rights.readable(image, &topic.name)
     };
-    if known.is_some() && topic.partitions.is_empty() {
+    if known.is_ok() && topic.partitions.is_empty() {
         return None;
     }
     let mut partitions = Vec::with_capacity(topic.partitions.len());
     for partition in topic.partitions {
         let partition_index = partition.partition_index;
         let error = match known {
-            None => unknown,
-            Some(known) if known.partition(partition_index).is_none() => {
+            Err(error) => error,
+            Ok(known) if known.partition(partition_index).is_none() => {
                 ErrorCode::UnknownTopicOrPartition
             }
-            Some(known) => {
+            Ok(known) => {
                 offsets.push(OffsetToCommit {
                     topic: known.name.clone(),
                     topic_id: known.id,

@@ -10,6 +10,7 @@ use protocol::messages::offset_delete_response::{
     OffsetDeleteResponse, OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
 };
 
+use crate::api::rights::Rights;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator;
 use crate::coordinator::long_request::{LongRequest, parts};
@@ -26,7 +27,7 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let image = shard.image();
     for topic in request.topics {
         if !topic.partitions.is_empty() {
-            let answered = collect_partitions(&image, topic, &mut wanted);
+            let answered = collect_partitions(call.rights(), &image, topic, &mut wanted);
             response.topics.push(answered);
         }
     }
@@ -50,20 +51,21 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
 
 /// Collects the partitions that exist.
 fn collect_partitions(
+    rights: Rights<'_>,
     image: &ClusterImage,
     topic: OffsetDeleteRequestTopic,
     wanted: &mut OffsetsToDelete,
 ) -> OffsetDeleteResponseTopic {
-    let known = image.topic(&topic.name);
+    let known = rights.readable(image, &topic.name);
     let mut exist = Vec::new();
     let partitions = topic.partitions.iter().map(|partition| {
         let partition_index = partition.partition_index;
-        let exists = known.is_some_and(|known| known.partition(partition_index).is_some());
+        let exists = known.is_ok_and(|known| known.partition(partition_index).is_some());
         let error = if exists {
             exist.push(partition_index);
             ErrorCode::None
         } else {
-            ErrorCode::UnknownTopicOrPartition
+            known.err().unwrap_or(ErrorCode::UnknownTopicOrPartition)
         };
         OffsetDeleteResponsePartition {
             partition_index,

@@ -15,12 +15,14 @@ use protocol::messages::offset_fetch_response::{
 };
 use protocol::types::Uuid;
 
+use crate::api::rights::Rights;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator;
 use crate::coordinator::long_request::parts;
 use crate::group::Groups;
 use crate::group::offset_commit::TOPIC_IDS_FROM_VERSION;
 use crate::group::offset_fetch::{Fetcher, TopicFound, TopicWanted};
+use crate::metadata::acls::Operation::Describe;
 use crate::metadata::image::ClusterImage;
 use crate::shard::Shard;
 
@@ -35,25 +37,21 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let shard = &call.connection.shard;
     let version = call.header.api_version;
     if version < GROUPS_FROM_VERSION {
-        let response = answer_one(shard, request, version).await;
+        let response = answer_one(&call, request, version).await;
         return Ok(call.respond(&response));
     }
     let mut response = OffsetFetchResponse::default();
     let mut pieces = shard.long_work.pieces();
     for group in request.groups {
         pieces.spend(ENTRIES_PER_GROUP).await;
-        let answered = answer_group(shard, group, request.require_stable, version).await;
+        let answered = answer_group(&call, group, request.require_stable, version).await;
         response.groups.push(answered);
     }
     Ok(call.respond(&response))
 }
 
 /// The form with one group.
-async fn answer_one(
-    shard: &Rc<Shard>,
-    request: OffsetFetchRequest,
-    version: i16,
-) -> OffsetFetchResponse {
+async fn answer_one(call: &Call, request: OffsetFetchRequest, version: i16) -> OffsetFetchResponse {
     let group = OffsetFetchRequestGroup {
         group_id: request.group_id,
         topics: request
@@ -61,7 +59,7 @@ async fn answer_one(
             .map(|topics| topics.into_iter().map(batched).collect()),
         ..Default::default()
     };
-    let answered = answer_group(shard, group, request.require_stable, version).await;
+    let answered = answer_group(call, group, request.require_stable, version).await;
     let error_code = answered.error_code;
     let mut response = OffsetFetchResponse {
         topics: answered.topics.into_iter().map(single).collect(),
@@ -78,16 +76,17 @@ async fn answer_one(
 }
 
 async fn answer_group(
-    shard: &Rc<Shard>,
+    call: &Call,
     group: OffsetFetchRequestGroup,
     require_stable: bool,
     version: i16,
 ) -> OffsetFetchResponseGroup {
+    let (shard, rights) = (&call.connection.shard, call.rights());
     let image = shard.image();
     let mut unknown = Vec::new();
     let wanted = group.topics.as_ref().map(|topics| {
         let topics = topics.iter();
-        let named = topics.filter_map(|topic| named(&image, topic, version, &mut unknown));
+        let named = topics.filter_map(|topic| named(rights, &image, topic, version, &mut unknown));
         named.collect()
     });
     let fetcher = Fetcher {
@@ -101,8 +100,15 @@ async fn answer_group(
         group_id: group.group_id,
         ..Default::default()
     };
-    match fetch(shard, fetcher, wanted, image.applied.offset).await {
-        Ok(found) => {
+    let found = match rights.group(Describe, &fetcher.group_id) {
+        Ok(()) => fetch(shard, fetcher, wanted, image.applied.offset).await,
+        Err(error) => Err(error),
+    };
+    match found {
+        Ok(mut found) => {
+            if asked.is_none() {
+                found.retain(|topic| rights.sees_topic(&topic.name));
+            }
             let count = found.iter().map(|topic| topic.offsets.len()).sum();
             shard.long_work.pieces().spend(count).await;
             let found = found.into_iter().map(|found| topic_found(found, version));
@@ -164,30 +170,33 @@ fn entries(topic: &TopicWanted) -> usize {
     1 + topic.partitions.len()
 }
 
-/// The topic as the coordinator looks for it; one whose id is not known is answered at once.
+/// The topic as the coordinator looks for it; one whose id is not known, or that is denied, is answered at once.
 fn named(
+    rights: Rights<'_>,
     image: &ClusterImage,
     topic: &OffsetFetchRequestTopics,
     version: i16,
     unknown: &mut Vec<OffsetFetchResponseTopics>,
 ) -> Option<TopicWanted> {
-    let partitions = topic.partition_indexes.clone();
-    if version < TOPIC_IDS_FROM_VERSION {
-        return Some(TopicWanted {
-            name: topic.name.as_str().into(),
-            id: None,
-            partitions,
-        });
-    }
-    let Some(known) = image.topic_by_id(topic.topic_id) else {
-        unknown.push(without_offsets(topic, ErrorCode::UnknownTopicId));
-        return None;
+    let known = if version < TOPIC_IDS_FROM_VERSION {
+        Ok((topic.name.as_str().into(), None))
+    } else {
+        let known = image
+            .topic_by_id(topic.topic_id)
+            .ok_or(ErrorCode::UnknownTopicId);
+        known.map(|known| (Arc::clone(&known.name), Some(known.id)))
     };
-    Some(TopicWanted {
-        name: Arc::clone(&known.name),
-        id: Some(known.id),
-        partitions,
-    })
+    let wanted = known.and_then(|(name, id)| {
+        rights.topic(Describe, &name)?;
+        Ok(TopicWanted {
+            name,
+            id,
+            partitions: topic.partition_indexes.clone(),
+        })
+    });
+    wanted
+        .map_err(|error| unknown.push(without_offsets(topic, error)))
+        .ok()
 }
 
 fn topic_found(found: TopicFound, version: i16) -> OffsetFetchResponseTopics {

@@ -13,6 +13,7 @@ use protocol::messages::offset_for_leader_epoch_response::{
 };
 
 use crate::api::{Call, CloseReason, Outcome};
+use crate::metadata::acls::Operation::{ClusterAction, Describe};
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::owners::ask_owners;
@@ -25,13 +26,19 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let shard = &call.connection.shard;
     let mut response = OffsetForLeaderEpochResponse::default();
     let (mut places, mut questions) = (Vec::new(), Vec::new());
+    let is_node = call.rights().has_on_cluster(ClusterAction);
     for topic in request.topics {
+        let right = if is_node {
+            Ok(())
+        } else {
+            call.rights().topic(Describe, &topic.topic)
+        };
         let id = shard.image().topic(&topic.topic).map(|topic| topic.id);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for asked in topic.partitions {
-            let unknown = Err(ErrorCode::UnknownTopicOrPartition);
+            let unknown = right.and(Err(ErrorCode::UnknownTopicOrPartition));
             partitions.push(answered(asked.partition, unknown));
-            if let Some(id) = id {
+            if let (Ok(()), Some(id)) = (right, id) {
                 places.push((response.topics.len(), partitions.len() - 1));
                 questions.push(((id, asked.partition), asked));
             }

@@ -14,6 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
 use protocol::produce::{ProduceOutcome, ProducePartition, ProduceRequest};
+use protocol::records::BatchHeader;
 use protocol::records::{BatchError, ProduceRules, ValidBatch};
 use runtime::clock;
 use smallvec::SmallVec;
@@ -21,6 +22,7 @@ use storage::journal::space::append_bytes;
 use storage::log::Appended;
 
 use crate::api::{Answer, Call, CloseReason, Outcome, stored_batch};
+use crate::metadata::acls::Operation::Write;
 use crate::net::response::Response;
 use crate::partition::config::produce_rules;
 use crate::partition::table::PartitionId;
@@ -60,6 +62,10 @@ pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
     let version = call.header.api_version;
     let request = ProduceRequest::parse(std::mem::take(&mut call.body), version);
     let mut request = request.map_err(|error| call.malformed(error))?;
+    if let Err(error) = may_write_transaction(&call, &request) {
+        let denied = vec![ProduceOutcome::failed(error, None); request.partitions.len()];
+        return Ok(Answer::Ready(finish(&call, &request, &denied)));
+    }
     let shard = Rc::clone(&call.connection.shard);
     let mut outcomes: SmallVec<[_; 1]> = SmallVec::with_capacity(request.partitions.len());
     let mut faults_left = FAULTS_MAX;
@@ -115,6 +121,23 @@ pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
     Ok(Answer::Appended(Box::pin(acknowledged)))
 }
 
+/// The batches say whether there is a transaction, not the request (CVE-2018-17196).
+fn may_write_transaction(call: &Call, request: &ProduceRequest) -> Result<(), ErrorCode> {
+    let mut batches = request
+        .partitions
+        .iter()
+        .filter_map(|it| request.records_slice(it));
+    let is_transactional = |batch| BatchHeader::parse(batch).is_ok_and(|it| it.is_transactional());
+    if !call.rights().are_checked() || !batches.any(is_transactional) {
+        return Ok(());
+    }
+    let id = request.transactional_id.as_deref();
+    call.rights().transaction(
+        Write,
+        id.ok_or(ErrorCode::TransactionalIdAuthorizationFailed)?,
+    )
+}
+
 /// A partition of the request, resolved and with its batch checked.
 async fn check(
     call: &Call,
@@ -128,7 +151,12 @@ async fn check(
         return Err(ErrorCode::KafkaStorageError.into());
     }
     let image = shard.image();
-    let topic = image.resolve(request.topic_of(partition))?;
+    let topic = call.rights().resolve(
+        &call.connection.granted,
+        &image,
+        request.topic_of(partition),
+        Write,
+    )?;
     if topic.internal && call.header.client_id.as_deref() != Some(ADMIN_CLIENT_ID) {
         return Err(ErrorCode::InvalidTopicException.into());
     }
@@ -311,6 +339,6 @@ fn finish(call: &Call, request: &ProduceRequest, outcomes: &[ProduceOutcome]) ->
     }
     let version = call.header.api_version;
     Outcome::Respond(Response::written(call.key, &call.header, |writer| {
-        request.write_response(writer, version, outcomes, &[], 0);
+        request.write_response(writer, version, outcomes, &[], call.throttle_time_ms());
     }))
 }

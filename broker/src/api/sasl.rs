@@ -1,4 +1,4 @@
-//! `SaslHandshake` (17) and `SaslAuthenticate` (36) on a listener without SASL: Kafka's answers. Pure.
+//! `SaslHandshake` (17) and `SaslAuthenticate` (36) where no login is under way: Kafka's answers. Pure.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::sasl_authenticate_request::SaslAuthenticateRequest;

@@ -3,12 +3,8 @@
 use protocol::api_key::ApiKey;
 use protocol::messages::add_raft_voter_request::AddRaftVoterRequest;
 use protocol::messages::alter_client_quotas_request::AlterClientQuotasRequest;
-use protocol::messages::alter_configs_request::AlterConfigsRequest;
 use protocol::messages::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest;
 use protocol::messages::alter_user_scram_credentials_request::AlterUserScramCredentialsRequest;
-use protocol::messages::create_partitions_request::CreatePartitionsRequest;
-use protocol::messages::create_topics_request::CreateTopicsRequest;
-use protocol::messages::delete_topics_request::DeleteTopicsRequest;
 use protocol::messages::describe_quorum_request::DescribeQuorumRequest;
 use protocol::messages::elect_leaders_request::ElectLeadersRequest;
 use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
@@ -17,13 +13,13 @@ use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
 use protocol::messages::update_features_request::UpdateFeaturesRequest;
 
 use super::{
-    acls, add_offsets_to_txn, add_partitions_to_txn, api_versions, consumer_group_describe,
-    consumer_group_heartbeat, delegation_tokens, delete_groups, delete_records, describe,
-    describe_groups, describe_producers, describe_transactions, end_txn, fetch, find_coordinator,
-    heartbeat, incremental_alter_configs, init_producer_id, join_group, leave_group,
-    list_config_resources, list_groups, list_offsets, list_transactions, log_dirs, metadata,
-    offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch, produce, sasl, sync_group,
-    telemetry, txn_offset_commit, write_txn_markers,
+    acls, add_offsets_to_txn, add_partitions_to_txn, alter_configs, api_versions,
+    consumer_group_describe, consumer_group_heartbeat, delegation_tokens, delete_groups,
+    delete_records, describe, describe_groups, describe_producers, describe_transactions, end_txn,
+    fetch, find_coordinator, heartbeat, incremental_alter_configs, init_producer_id, join_group,
+    leave_group, list_config_resources, list_groups, list_offsets, list_transactions, log_dirs,
+    metadata, offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch, produce, sasl,
+    sync_group, telemetry, topics, txn_offset_commit, write_txn_markers,
 };
 use crate::api::admin::forward;
 use crate::api::{Answer, Call, CloseReason};
@@ -48,6 +44,9 @@ macro_rules! apis {
         pub(crate) const SERVED: &[ApiKey] = &[$(ApiKey::$key),*];
 
         pub(super) async fn answer(call: Call) -> Result<Answer, CloseReason> {
+            if let Some(denial) = $crate::api::gate::denial(&call)? {
+                return Ok(Answer::Ready(denial));
+            }
             match call.key {
                 $(ApiKey::$key => answer_with!($how, call, $answer),)*
                 _ => {
@@ -77,8 +76,8 @@ apis! {
     ListGroups => answered list_groups::answer;
     SaslHandshake => at_once sasl::handshake;
     ApiVersions => at_once api_versions::answer;
-    CreateTopics => answered forward::<CreateTopicsRequest>;
-    DeleteTopics => answered forward::<DeleteTopicsRequest>;
+    CreateTopics => answered topics::create;
+    DeleteTopics => answered topics::delete;
     DeleteRecords => answered delete_records::answer;
     InitProducerId => answered init_producer_id::answer;
     OffsetForLeaderEpoch => answered offset_for_leader_epoch::answer;
@@ -87,18 +86,18 @@ apis! {
     EndTxn => answered end_txn::answer;
     WriteTxnMarkers => answered write_txn_markers::answer;
     TxnOffsetCommit => answered txn_offset_commit::answer;
-    DescribeAcls => at_once acls::describe;
-    CreateAcls => at_once acls::create;
-    DeleteAcls => at_once acls::delete;
+    DescribeAcls => answered acls::describe;
+    CreateAcls => answered acls::create;
+    DeleteAcls => answered acls::delete;
     DescribeConfigs => answered describe::configs;
-    AlterConfigs => answered forward::<AlterConfigsRequest>;
+    AlterConfigs => answered alter_configs::answer;
     AlterReplicaLogDirs => at_once log_dirs::alter;
     DescribeLogDirs => answered log_dirs::describe;
     SaslAuthenticate => at_once sasl::authenticate;
-    CreatePartitions => answered forward::<CreatePartitionsRequest>;
-    CreateDelegationToken => at_once delegation_tokens::create;
-    RenewDelegationToken => at_once delegation_tokens::renew;
-    ExpireDelegationToken => at_once delegation_tokens::expire;
+    CreatePartitions => answered topics::grow;
+    CreateDelegationToken => answered delegation_tokens::create;
+    RenewDelegationToken => answered delegation_tokens::renew;
+    ExpireDelegationToken => answered delegation_tokens::expire;
     DescribeDelegationToken => at_once delegation_tokens::describe;
     DeleteGroups => answered delete_groups::answer;
     ElectLeaders => answered forward::<ElectLeadersRequest>;

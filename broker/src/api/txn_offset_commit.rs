@@ -16,6 +16,7 @@ use protocol::messages::txn_offset_commit_response::{
 };
 
 use crate::api::offset_commit::commit_in_parts;
+use crate::api::rights::Rights;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator::machine::{Decision, Transaction};
 use crate::coordinator::{Place, active, image_since, place_of};
@@ -59,7 +60,7 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     for topic in request.topics {
         response
             .topics
-            .extend(collect_offsets(&image, topic, &mut offsets));
+            .extend(collect_offsets(call.rights(), &image, topic, &mut offsets));
     }
     if !offsets.is_empty() {
         let count = offsets.len();
@@ -75,21 +76,24 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
 /// Collects the offsets of partitions that exist; their places in the answer are filled in later.
 /// A topic that exists is not told of if no partition of it was named.
 fn collect_offsets(
+    rights: Rights<'_>,
     image: &ClusterImage,
     topic: TxnOffsetCommitRequestTopic,
     offsets: &mut Vec<OffsetToCommit>,
 ) -> Option<TxnOffsetCommitResponseTopic> {
-    let known = image.topic(&topic.name);
-    if known.is_some() && topic.partitions.is_empty() {
+    let known = rights.readable(image, &topic.name);
+    if known.is_ok() && topic.partitions.is_empty() {
         return None;
     }
     let mut partitions = Vec::with_capacity(topic.partitions.len());
     for partition in topic.partitions {
         let partition_index = partition.partition_index;
-        let known = known.filter(|known| known.partition(partition_index).is_some());
         let error = match known {
-            None => ErrorCode::UnknownTopicOrPartition,
-            Some(known) => {
+            Err(error) => error,
+            Ok(known) if known.partition(partition_index).is_none() => {
+                ErrorCode::UnknownTopicOrPartition
+            }
+            Ok(known) => {
                 offsets.push(OffsetToCommit {
                     topic: known.name.clone(),
                     topic_id: known.id,

@@ -19,7 +19,8 @@ use crate::txn::markers;
 /// From this version of transactions on each marker bumps the epoch (KIP-890).
 const BUMPS_EPOCH_FROM_VERSION: i8 = 2;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn answer(mut call: Call) -> Result<Outcome, CloseReason> {
+    call.exempt();
     let request: WriteTxnMarkersRequest = call.request()?;
     let shard = &call.connection.shard;
     let image = shard.image();

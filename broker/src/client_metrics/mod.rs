@@ -3,6 +3,7 @@
 //! clients that connect are not told that they could send any, as by a Kafka without a receiver. Pure.
 
 pub(crate) mod instances;
+pub(crate) mod software;
 pub(crate) mod subscriptions;
 
 use std::cell::RefCell;

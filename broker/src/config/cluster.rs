@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use super::effective::Reader;
 use super::layers::Layers;
-use super::listeners::SecurityProtocol;
 use super::problem::Problem;
-use super::relations::{controller_names, problem, protocols};
+use super::relations::{controller_names, problem};
 use super::setting::list_elements;
 
 const VOTERS: &str = "controller.quorum.voters";
@@ -74,8 +73,7 @@ impl ClusterSettings {
             has_broker: has_broker(read),
             has_controller: has_controller(read),
             controllers: controllers(read).unwrap_or_default(),
-            controller_listener: (controller_names(read.layers).into_iter().next())
-                .unwrap_or_else(|| String::from("CONTROLLER")),
+            controller_listener: listener(read.layers),
             quorum: QuorumTimeouts::read(read),
             joins_quorum: read.bool("controller.quorum.auto.join.enable"),
             heartbeat_interval: read
@@ -88,6 +86,11 @@ impl ClusterSettings {
 }
 
 impl ClusterSettings {
+    /// Whether this node cannot serve without others.
+    pub(crate) fn needs_others(&self) -> bool {
+        !self.has_broker || !self.has_controller || self.controllers.len() > 1
+    }
+
     /// The voters are those that the configuration of each node names.
     pub(crate) fn has_static_voters(&self) -> bool {
         self.controllers.iter().any(|it| it.id.is_some())
@@ -175,17 +178,14 @@ pub(super) fn check(layers: &Layers) -> Option<Problem> {
 /// A broker speaks to the controllers as the first of their listeners says.
 fn controller_listener(layers: &Layers) -> Option<Problem> {
     let name = "controller.listener.names";
-    let names = controller_names(layers);
-    let Some(first) = names.first() else {
-        let reason = "a broker without a controller needs the name of the controllers' listener";
-        return Some(problem(layers, name, reason));
-    };
-    let mapped = protocols(layers).ok()?;
-    let protocol = mapped.iter().find(|(other, _)| other == first);
-    let (_, secured) = protocol.filter(|(_, it)| *it != SecurityProtocol::Plaintext)?;
-    let reason = format!(
-        "listener {first} asks for {}; this version speaks PLAINTEXT only to controllers",
-        secured.name()
-    );
-    Some(problem(layers, name, reason))
+    let reason = "a broker without a controller needs the name of the controllers' listener";
+    controller_names(layers)
+        .is_empty()
+        .then(|| problem(layers, name, reason))
+}
+
+/// The listener by which nodes reach the controllers.
+pub(crate) fn listener(layers: &Layers) -> String {
+    let first = controller_names(layers).into_iter().next();
+    first.unwrap_or_else(|| String::from("CONTROLLER"))
 }

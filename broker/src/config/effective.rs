@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::access::AccessSettings;
 use super::cluster::{self, ClusterSettings};
 use super::groups::GroupSettings;
 use super::internal_topics::InternalTopic;
 use super::layers::{Layers, Value};
 use super::listeners::{Endpoint, SecurityProtocol};
 use super::notices;
+use super::of_listener::OfListener;
 use super::problem::{Notice, Problem};
 use super::relations;
 use super::replication::ReplicationSettings;
@@ -78,6 +80,7 @@ pub(crate) struct Limits {
     pub(crate) journal_bytes: u64,
     pub(crate) mailbox_messages: u32,
     pub(crate) connections_max: u32,
+    pub(crate) connections_a_second_max: u32,
     pub(crate) connections_per_ip_max: u32,
     pub(crate) connections_per_ip_overrides: Vec<(String, u32)>,
     pub(crate) connection_requests_max: u32,
@@ -152,6 +155,7 @@ pub(crate) struct Settings {
     pub(crate) pin_cores: bool,
     pub(crate) durability: Durability,
     pub(crate) limits: Limits,
+    pub(crate) access: AccessSettings,
     pub(crate) sockets: SocketSettings,
     pub(crate) topics: TopicSettings,
     pub(crate) metadata_log: MetadataLogSettings,
@@ -240,6 +244,22 @@ impl Settings {
             .filter(|listener| listener.controller != self.cluster.has_broker)
     }
 
+    /// Whether a listener is for other nodes, whom the limits of the whole broker must not shut out: one for controllers, or
+    /// the one between brokers where clients have another.
+    pub(crate) fn is_for_nodes(&self, listener: &Listener) -> bool {
+        listener.controller
+            || (listener.endpoint.name == self.replication.listener
+                && self.client_listeners().count() > 1)
+    }
+
+    /// A limit that a listener has for itself.
+    pub(crate) fn limit_of(&self, listener: &Listener, name: &str) -> Option<u32> {
+        OfListener::new(&self.layers, &listener.endpoint.name)
+            .own(name)?
+            .parse()
+            .ok()
+    }
+
     /// The part that each shard has of an amount for the whole broker.
     pub(crate) fn per_shard(&self, amount: u64) -> usize {
         usize::try_from(amount / u64::from(self.shards)).unwrap_or(usize::MAX)
@@ -270,6 +290,7 @@ impl Settings {
                 _ => Durability::Durable,
             },
             limits: read.limits(),
+            access: AccessSettings::read(&layers),
             sockets: SocketSettings {
                 send_buffer_bytes: read.positive("socket.send.buffer.bytes"),
                 receive_buffer_bytes: read.positive("socket.receive.buffer.bytes"),
@@ -408,6 +429,7 @@ impl<'a> Reader<'a> {
             journal_bytes: self.u64("millrace.journal.bytes"),
             mailbox_messages: self.u32("millrace.mailbox.messages"),
             connections_max: self.u32("max.connections"),
+            connections_a_second_max: self.u32("max.connection.creation.rate"),
             connections_per_ip_max: self.u32("max.connections.per.ip"),
             connections_per_ip_overrides: relations::per_ip_overrides(
                 self.text("max.connections.per.ip.overrides"),

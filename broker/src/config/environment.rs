@@ -6,6 +6,7 @@
 //! so an unknown `KAFKA_` name is told, not refused (`notices`).
 
 use super::problem::{Notice, Place, Weight};
+use crate::logging::loggers::AUDIT;
 
 /// The identity for a new data directory, in Bitnami's images.
 pub(crate) const IDENTITY_OF_NEW_DATA: &str = "KAFKA_KRAFT_CLUSTER_ID";
@@ -41,6 +42,8 @@ pub(crate) fn assignments(variables: &[(String, String)]) -> Vec<Assignment> {
             add(1, "cluster.id".to_owned(), value, variable);
         } else if variable == "MILLRACE_LOG" {
             add(5, "millrace.log.level".to_owned(), value, variable);
+        } else if let ("KAFKA_OPTS", Some(path)) = (variable.as_str(), jaas_file(value)) {
+            add(3, "millrace.jaas.file".to_owned(), path, variable);
         } else if is_for_java(variable) || is_set_by_nobody(variable, value) {
         } else if let Some(rest) = variable.strip_prefix("KAFKA_CFG_") {
             add(2, property_name(rest), value, variable);
@@ -60,6 +63,14 @@ pub(crate) fn assignments(variables: &[(String, String)]) -> Vec<Assignment> {
         .into_iter()
         .map(|(_, assignment)| assignment)
         .collect()
+}
+
+/// Among the options for a Java process.
+fn jaas_file(options: &str) -> Option<&str> {
+    let mut options = options
+        .split_whitespace()
+        .map(|option| option.trim_matches(['"', '\'']));
+    options.find_map(|option| option.strip_prefix("-Djava.security.auth.login.config="))
 }
 
 fn property_name(upper: &str) -> String {
@@ -102,18 +113,21 @@ fn is_set_by_nobody(variable: &str, value: &str) -> bool {
         || variable.ends_with("_PORT") && value.contains("://")
 }
 
-/// The variables that have a value: an empty one is as good as none.
+/// The variables that have a value: an empty one is as good as none, but for the check of names, which it switches off.
 pub(crate) fn without_empty(variables: &[(String, String)]) -> Vec<(String, String)> {
-    let given = variables
-        .iter()
-        .filter(|(_, value)| !value.trim().is_empty());
+    let given = variables.iter().filter(|(name, value)| {
+        !value.trim().is_empty() || name.ends_with("SSL_ENDPOINT_IDENTIFICATION_ALGORITHM")
+    });
     given.cloned().collect()
 }
 
 /// Names the variables that only a Java broker would read.
 pub(crate) fn notice(variables: &[(String, String)]) -> Option<Notice> {
     let is_log_filter = log_filter(variables).is_some();
-    let names = variables.iter().map(|(variable, _)| variable);
+    let unused = variables
+        .iter()
+        .filter(|(_, value)| jaas_file(value).is_none());
+    let names = unused.map(|(variable, _)| variable);
     let names = names
         .filter(|variable| is_for_java(variable))
         .filter(|variable| !(is_log_filter && LOG_VARIABLES.contains(&variable.as_str())));
@@ -196,6 +210,7 @@ fn log_target(logger: &str) -> Option<&'static str> {
         "kafka" | "org.apache.kafka" => Some("millrace"),
         "kafka.controller" | "org.apache.kafka.controller" => Some("millrace::controller"),
         "kafka.network.RequestChannel$" | "kafka.request.logger" => Some("millrace::api"),
+        AUDIT => Some(AUDIT),
         "kafka.log" | "kafka.log.LogCleaner" => Some("millrace_storage"),
         "org.apache.kafka.raft" => Some("millrace_raft"),
         _ => None,

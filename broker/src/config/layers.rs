@@ -81,6 +81,22 @@ pub(crate) struct Layers {
 }
 
 impl Layers {
+    /// Values that are not the broker's own: the properties of a tool, the options of a JAAS module.
+    pub(crate) fn of<'a>(values: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
+        let mut layers = Self::default();
+        for (name, text) in values {
+            layers.add(
+                name,
+                Given {
+                    layer: Layer::File,
+                    text: text.to_owned(),
+                    place: Place::Dynamic,
+                },
+            );
+        }
+        layers
+    }
+
     /// Adds a value above those of weaker layers and above an earlier one of its own layer.
     pub(crate) fn add(&mut self, name: &str, given: Given) {
         let list = self.given.entry(name.to_owned()).or_default();

@@ -151,7 +151,7 @@ fn add_values(layers: &mut Layers, layer: Layer, values: &[Override]) {
     }
 }
 
-fn read_file(path: &Path) -> Result<String, ConfigError> {
+pub(crate) fn read_file(path: &Path) -> Result<String, ConfigError> {
     let unreadable = |source| ConfigError::Unreadable {
         path: path.to_owned(),
         source,

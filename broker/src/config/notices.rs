@@ -1,9 +1,12 @@
 //! Each given value against its row: what is unknown, wrong or refused, and what is accepted
 //! without its usual effect. Pure.
 
+use super::access::has_authorizer;
 use super::cluster;
 use super::effective::Listener;
 use super::layers::{Given, Layer, Layers};
+use super::listeners::SecurityProtocol;
+use super::of_listener::OfListener;
 use super::problem::{Notice, Place, Problem, Weight};
 use super::replication::SELECTORS;
 use super::setting::{Kind, Setting, Treatment, parse_integer};
@@ -105,20 +108,19 @@ fn is_default(setting: &Setting, text: &str) -> bool {
 pub(crate) fn notices(layers: &Layers, listeners: &[Listener]) -> Vec<Notice> {
     let mut notices = Vec::new();
     let has_others = cluster::has_others(layers);
-    let has_tls = listeners.iter().any(|listener| listener.protocol.has_tls());
+
     for (name, list) in layers.iter() {
         let Some(given) = list.first() else { continue };
         if given.place == Place::Dynamic {
             continue;
         }
         let found = without_usual_effect(name, given, has_others);
-        let is_of_tls = || {
-            let row = table::find_broker(name);
-            row.is_some_and(|it| it.name.starts_with("ssl.") && !is_default(it, &given.text))
-        };
         let found = found.or_else(|| {
-            let reason = || (Weight::Warning, "no listener has TLS".to_owned());
-            (!has_tls && is_of_tls()).then(reason)
+            let row = table::find_broker(name).filter(|row| !is_default(row, &given.text))?;
+            Some((
+                Weight::Warning,
+                unused_security(name, row, layers, listeners)?.to_owned(),
+            ))
         });
         if let Some((weight, reason)) = found {
             add(&mut notices, weight, reason, name, &given.place);
@@ -138,6 +140,34 @@ pub(crate) fn notices(layers: &Layers, listeners: &[Listener]) -> Vec<Notice> {
         add_unused(&mut notices, "log.dir", dir, &dirs.place);
     }
     notices
+}
+
+/// Why a setting secures nothing, if it does not.
+fn unused_security(
+    name: &str,
+    row: &Setting,
+    layers: &Layers,
+    listeners: &[Listener],
+) -> Option<&'static str> {
+    let none_has = |has: fn(SecurityProtocol) -> bool| {
+        let to_controllers = OfListener::new(layers, &cluster::listener(layers)).protocol();
+        !has(to_controllers) && !listeners.iter().any(|listener| has(listener.protocol))
+    };
+    match row.name {
+        own if own.starts_with("ssl.") && none_has(SecurityProtocol::has_tls) => {
+            Some("no listener has TLS")
+        }
+        own if own.starts_with("sasl.") && none_has(SecurityProtocol::has_logins) => {
+            Some("no listener has logins")
+        }
+        "sasl.jaas.config" if name == row.name => {
+            Some("it counts only as listener.name.LISTENER.MECHANISM.sasl.jaas.config")
+        }
+        "super.users" | "allow.everyone.if.no.acl.found" if !has_authorizer(layers) => {
+            Some("authorizer.class.name is not set: everybody may do everything")
+        }
+        _ => None,
+    }
 }
 
 fn without_usual_effect(name: &str, given: &Given, has_others: bool) -> Option<(Weight, String)> {

@@ -1,7 +1,13 @@
-//! Settings as one listener has them: `listener.name.NAME.` before a setting gives that listener its own value. Pure.
+//! Settings as one listener has them: `listener.name.NAME.` before a setting gives that listener its own value, and
+//! `listener.name.NAME.MECHANISM.` one of its ways to log in. Pure.
+
+use std::str::FromStr;
+use std::time::Duration;
 
 use super::effective::Reader;
 use super::layers::Layers;
+use super::listeners::SecurityProtocol;
+use super::relations::protocols;
 use super::setting::list_elements;
 
 /// What stands before the name of a listener.
@@ -11,83 +17,103 @@ pub(crate) const LISTENER_PREFIX: &str = "listener.name.";
 #[derive(Clone, Debug)]
 pub(crate) struct OfListener<'a> {
     layers: &'a Layers,
-    /// With the dot at its end.
-    prefix: String,
+    /// In lower case.
+    listener: String,
+    /// Each with the dot at its end, the strongest first; one at least.
+    prefixes: Vec<String>,
 }
 
 impl<'a> OfListener<'a> {
     pub(crate) fn new(layers: &'a Layers, listener: &str) -> Self {
-        let prefix = format!("{LISTENER_PREFIX}{}.", listener.to_ascii_lowercase());
-        Self { layers, prefix }
+        let listener = listener.to_ascii_lowercase();
+        let prefixes = vec![format!("{LISTENER_PREFIX}{listener}.")];
+        Self {
+            layers,
+            listener,
+            prefixes,
+        }
     }
 
-    /// What the names of its own settings begin with.
-    pub(crate) fn prefix(self) -> String {
-        self.prefix
+    /// A client has the same settings, without anything before them.
+    pub(crate) fn of_client(layers: &'a Layers) -> Self {
+        Self {
+            layers,
+            listener: String::new(),
+            prefixes: vec![String::new()],
+        }
     }
 
-    /// The text that was given for this listener alone, perhaps an empty one.
+    pub(crate) fn of_mechanism(&self, mechanism: &str) -> Self {
+        let mut narrower = self.clone();
+        if !self.listener.is_empty() {
+            narrower
+                .prefixes
+                .insert(0, self.own_name(&mechanism.to_ascii_lowercase()) + ".");
+        }
+        narrower
+    }
+
+    pub(crate) fn listener(&self) -> &str {
+        &self.listener
+    }
+
+    /// PLAINTEXT for a listener that the map does not name.
+    pub(crate) fn protocol(&self) -> SecurityProtocol {
+        let mut mapped = protocols(self.layers).into_iter().flatten();
+        let own = mapped.find(|(name, _)| name.eq_ignore_ascii_case(&self.listener));
+        own.map_or(SecurityProtocol::Plaintext, |(_, protocol)| protocol)
+    }
+
+    /// The name under which a setting is given for this listener, or this mechanism, alone.
+    pub(crate) fn own_name(&self, name: &str) -> String {
+        format!("{}{name}", self.prefixes[0])
+    }
+
+    /// The text that was given under that name, perhaps an empty one.
     pub(crate) fn own(&self, name: &str) -> Option<&'a str> {
-        let own = format!("{}{name}", self.prefix);
-        self.layers.given(&own).first().map(|it| it.text.trim())
+        self.layers
+            .given(&self.own_name(name))
+            .first()
+            .map(|it| it.text.trim())
     }
 
     /// The value that counts for this listener: its own, or that of all. An empty text is no value.
     pub(crate) fn get(&self, name: &str) -> Option<&'a str> {
-        let layers = self.layers;
-        let text = self
-            .own(name)
-            .unwrap_or_else(|| Reader { layers }.text(name));
-        Some(text).filter(|text| !text.is_empty())
+        Some(self.text(name)).filter(|text| !text.is_empty())
     }
 
     pub(crate) fn text(&self, name: &str) -> &'a str {
-        self.get(name).unwrap_or_default()
+        let layers = self.layers;
+        Reader { layers }.text(&self.name_of(name))
     }
 
     pub(crate) fn list(&self, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
         list_elements(self.text(name))
     }
 
-    /// The name under which the value that counts was given: what a message should name.
-    pub(crate) fn name_of(&self, name: &str) -> String {
-        match self.own(name) {
-            Some(_) => format!("{}{name}", self.prefix),
-            None => name.to_owned(),
+    /// 0 where the type has no such number.
+    pub(crate) fn number<T: FromStr + Default>(&self, name: &str) -> T {
+        self.text(name).parse().unwrap_or_default()
+    }
+
+    pub(crate) fn millis(&self, name: &str) -> Duration {
+        Duration::from_millis(self.number(name))
+    }
+
+    /// Of a message before the login; there are two names for it.
+    pub(crate) fn login_bytes_max(&self) -> usize {
+        let (layers, own) = (self.layers, "millrace.unauthenticated.request.bytes");
+        match layers.is_given(own) {
+            true => Reader { layers }.i32(own).unsigned_abs() as usize,
+            false => self.number("sasl.server.max.receive.size"),
         }
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use super::super::layers::{Given, Layer};
-    use super::super::problem::Place;
-    use super::*;
-
-    #[test]
-    fn a_listener_has_its_own_value_or_that_of_all() {
-        let mut layers = Layers::default();
-        for (name, text) in [
-            ("ssl.client.auth", "requested"),
-            ("listener.name.inside.ssl.client.auth", " required "),
-            ("listener.name.inside.ssl.keystore.location", ""),
-            ("ssl.keystore.location", "/all"),
-        ] {
-            let place = Place::CommandLine("--override");
-            let (layer, text) = (Layer::File, text.to_owned());
-            layers.add(name, Given { layer, text, place });
-        }
-        let [inside, outside] = ["INSIDE", "Outside"].map(|name| OfListener::new(&layers, name));
-        assert_eq!(inside.text("ssl.client.auth"), "required");
-        assert_eq!(outside.text("ssl.client.auth"), "requested");
-        assert_eq!(inside.get("ssl.keystore.location"), None);
-        assert_eq!(outside.text("ssl.keystore.location"), "/all");
-        assert_eq!(inside.text("ssl.enabled.protocols"), "TLSv1.2,TLSv1.3");
-        assert_eq!(inside.get("ssl.keystore.password"), None);
-        assert_eq!(
-            inside.name_of("ssl.client.auth"),
-            "listener.name.inside.ssl.client.auth"
-        );
-        assert_eq!(outside.name_of("ssl.client.auth"), "ssl.client.auth");
+    /// The name under which the value that counts was given: what a message should name.
+    pub(crate) fn name_of(&self, name: &str) -> String {
+        let mut names = self.prefixes.iter().map(|prefix| format!("{prefix}{name}"));
+        names
+            .find(|own| self.layers.is_given(own))
+            .unwrap_or_else(|| name.to_owned())
     }
 }

@@ -1,14 +1,17 @@
 //! Values that stand elsewhere: `${env:NAME}`, `${file:/path:name}` and `${dir:/path:file}`, as Kafka's
 //! own three configuration providers read them. Pure; variables and files are parameters.
 //!
-//! As in Kafka, a reference that leads nowhere stays in the text, and the value's own check tells it.
+//! As in Kafka, a reference that leads nowhere stays in the text, and the value's own check tells it. A password has no such
+//! check, and would be the reference itself: there it stops the start.
 
-use std::path::Path;
+use std::path::{Component, Path};
 
 use super::layers::Layers;
 use super::problem::Problem;
 use super::properties;
-use super::setting::list_elements;
+use super::setting::{Treatment, list_elements};
+use super::table;
+use crate::pattern::Pattern;
 
 /// Where a provider finds values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +32,7 @@ pub(crate) struct Sources<'a> {
 /// Puts the values that references mean in their place.
 ///
 /// # Errors
-/// The values that refer to a provider which is not one of Kafka's own.
+/// The values that refer to a provider which is not one of Kafka's own, and the passwords that are not found.
 pub(crate) fn resolve(layers: &mut Layers, sources: &Sources<'_>) -> Result<(), Vec<Problem>> {
     let text = |name: &str| Some(layers.value_of(name)?.text.trim().to_owned());
     let names = text("config.providers").unwrap_or_default();
@@ -38,29 +41,29 @@ pub(crate) fn resolve(layers: &mut Layers, sources: &Sources<'_>) -> Result<(), 
             (
                 name.to_owned(),
                 provider(text(&format!("config.providers.{name}.class"))),
+                Allowed {
+                    paths: text(&format!("config.providers.{name}.param.allowed.paths")),
+                    variables: text(&format!("config.providers.{name}.param.allowlist.pattern")),
+                },
             )
         })
         .collect();
     let mut problems = Vec::new();
     layers.for_each(|name, given| {
-        let (text, complete) = replaced(&given.text, |reference| {
-            let (_, provider) = providers
-                .iter()
-                .find(|(name, _)| name == reference.provider)?;
-            Some(sources.value(*provider, reference))
+        let is_secret = table::find_broker(name).is_some_and(|it| it.is_sensitive() && it.treatment == Treatment::Honoured);
+        let mut refusal = None;
+        given.text = replaced(&given.text, |reference| {
+            let (_, provider, allowed) = providers.iter().find(|(name, ..)| name == reference.provider)?;
+            let value = sources.value(*provider, allowed, reference);
+            if *provider == Provider::Unavailable {
+                refusal = Some(String::from("refused: its value comes from a Java class, which cannot be loaded; there is no JVM in this process"));
+            } else if is_secret && value.is_none() {
+                let Reference { provider, path, key } = reference;
+                refusal = Some(format!("the provider {provider} does not have, or may not read, {:?}", Path::new(path).join(key)));
+            }
+            value
         });
-        given.text = text;
-        if !complete {
-            problems.push(Problem {
-                place: Some(given.place.clone()),
-                name: name.to_owned(),
-                value: None,
-                reason:
-                    "refused: its value comes from a Java class, which cannot be loaded; there \
-                         is no JVM in this process"
-                        .to_owned(),
-            });
-        }
+        problems.extend(refusal.map(|reason| Problem { place: Some(given.place.clone()), name: name.to_owned(), value: None, reason }));
     });
     if problems.is_empty() {
         Ok(())
@@ -85,37 +88,56 @@ struct Reference<'a> {
     key: &'a str,
 }
 
-/// What a provider says to a reference.
-enum Answer {
-    Value(String),
-    Nothing,
-    Unavailable,
+/// What a provider may read; everything where nothing is said.
+struct Allowed {
+    paths: Option<String>,
+    variables: Option<String>,
+}
+
+impl Allowed {
+    fn has_path(&self, path: &Path) -> bool {
+        let goes_up = path.components().any(|part| part == Component::ParentDir);
+        let paths = self.paths.as_deref().filter(|paths| !paths.is_empty());
+        paths.is_none_or(|paths| !goes_up && list_elements(paths).any(|it| path.starts_with(it)))
+    }
+
+    fn has_variable(&self, name: &str) -> bool {
+        self.variables
+            .as_ref()
+            .is_none_or(|text| Pattern::compile(text).is_ok_and(|it| it.matches(name)))
+    }
 }
 
 impl Sources<'_> {
-    fn value(&self, provider: Provider, reference: Reference<'_>) -> Answer {
+    fn value(
+        &self,
+        provider: Provider,
+        allowed: &Allowed,
+        reference: Reference<'_>,
+    ) -> Option<String> {
         let path = Path::new(reference.path);
-        let value = match provider {
-            Provider::Unavailable => return Answer::Unavailable,
+        let file = |path: &Path| allowed.has_path(path).then(|| (self.file)(path)).flatten();
+        match provider {
+            Provider::Unavailable => None,
             Provider::Environment => {
                 let mut variables = self.variables.iter();
-                let found = variables.find(|(name, _)| name == reference.key);
+                let found =
+                    variables.find(|(name, _)| name == reference.key && allowed.has_variable(name));
                 found.map(|(_, value)| value.clone())
             }
-            Provider::File => (self.file)(path).and_then(|text| {
+            Provider::File => file(path).and_then(|text| {
                 let mut properties = properties::parse(&text).into_iter().rev();
                 let found = properties.find(|property| property.name == reference.key);
                 found.map(|property| property.value)
             }),
-            Provider::Directory => (self.file)(&path.join(reference.key)),
-        };
-        value.map_or(Answer::Nothing, Answer::Value)
+            Provider::Directory => file(&path.join(reference.key)),
+        }
     }
 }
 
-/// The text with its references replaced, and whether every provider that it names can be asked.
-fn replaced<'a>(text: &'a str, value: impl Fn(Reference<'a>) -> Option<Answer>) -> (String, bool) {
-    let (mut plain, mut rest, mut complete) = (String::new(), text, true);
+/// The text with its references replaced, as far as they have a value.
+fn replaced<'a>(text: &'a str, mut value: impl FnMut(Reference<'a>) -> Option<String>) -> String {
+    let (mut plain, mut rest) = (String::new(), text);
     while let Some((before, after)) = rest.split_once("${") {
         plain.push_str(before);
         let reference = after.split_once('}').and_then(|(inner, behind)| {
@@ -130,19 +152,18 @@ fn replaced<'a>(text: &'a str, value: impl Fn(Reference<'a>) -> Option<Answer>) 
         });
         let answer = reference.and_then(|(reference, behind)| Some((value(reference)?, behind)));
         match answer {
-            Some((Answer::Value(value), behind)) => {
+            Some((value, behind)) => {
                 plain.push_str(&value);
                 rest = behind;
             }
-            answer => {
-                complete &= !matches!(answer, Some((Answer::Unavailable, _)));
+            None => {
                 plain.push_str("${");
                 rest = after;
             }
         }
     }
     plain.push_str(rest);
-    (plain, complete)
+    plain
 }
 
 #[cfg(test)]
@@ -155,6 +176,10 @@ mod tests {
 
     /// The value of `broker.rack` after everything was resolved.
     fn rack(text: &str) -> Result<String, Vec<Problem>> {
+        resolved("broker.rack", text)
+    }
+
+    fn resolved(setting: &str, text: &str) -> Result<String, Vec<Problem>> {
         let mut layers = Layers::default();
         let values = [
             ("config.providers", "env,files,dir,own".to_owned()),
@@ -171,7 +196,11 @@ mod tests {
                 format!("{CLASSES}.DirectoryConfigProvider"),
             ),
             ("config.providers.own.class", "org.example.Vault".to_owned()),
-            ("broker.rack", text.to_owned()),
+            (
+                "config.providers.dir.param.allowed.paths",
+                "/run/secrets".to_owned(),
+            ),
+            (setting, text.to_owned()),
         ];
         for (name, text) in values {
             let (layer, place) = (Layer::File, Place::CommandLine("--override"));
@@ -186,7 +215,22 @@ mod tests {
             },
         };
         resolve(&mut layers, &sources)?;
-        Ok(layers.value_of("broker.rack").unwrap().text.to_owned())
+        Ok(layers.value_of(setting).unwrap().text.to_owned())
+    }
+
+    #[test]
+    fn a_password_that_is_not_found_or_not_allowed_is_refused() {
+        assert_eq!(
+            resolved("ssl.key.password", "${dir:/run/secrets:zone}"),
+            Ok("c".to_owned())
+        );
+        for text in [
+            "${env:NONE}",
+            "${dir:/etc:rack.properties}",
+            "${dir:/run/secrets:/etc/rack.properties}",
+        ] {
+            assert!(resolved("ssl.key.password", text).is_err(), "{text}");
+        }
     }
 
     #[test]

@@ -1,7 +1,6 @@
 //! Values against each other: identity, directories, listeners; `cluster` has the quorum's. Pure.
-//!
-//! What a listener asks for and this version does not have is refused here, with the reason, rather than ignored.
 
+use super::access;
 use super::cluster;
 use super::effective::{Listener, Machine, Reader};
 use super::layers::{Layers, Source};
@@ -27,6 +26,7 @@ pub(crate) fn check(layers: &Layers, problems: &mut Vec<Problem>) {
         identity(layers),
         cluster_id(layers),
         cluster::check(layers),
+        access::check(layers),
         directories(layers),
         request_memory(layers),
         ip_overrides(layers),
@@ -275,8 +275,7 @@ fn check_endpoints(
     }
 }
 
-/// A controller listener that the map does not name is PLAINTEXT, as in Kafka. One with logins is not opened, so that
-/// this is no reason to refuse it.
+/// A controller listener that the map does not name is PLAINTEXT, as in Kafka.
 fn protocol_of(
     name: &str,
     protocols: &[(String, SecurityProtocol)],
@@ -287,10 +286,6 @@ fn protocol_of(
         .find(|(other, _)| other == name)
         .map(|(_, protocol)| *protocol);
     match mapped {
-        Some(secured) if secured.has_logins() && !controller => Err(format!(
-            "listener {name} asks for {}; logins are not in this version",
-            secured.name()
-        )),
         Some(protocol) => Ok(protocol),
         None if controller => Ok(SecurityProtocol::Plaintext),
         None => Err(format!(
@@ -327,8 +322,10 @@ fn check_inter_broker(layers: &Layers, listeners: &[Listener], problems: &mut Ve
     let (name, read) = ("inter.broker.listener.name", Reader { layers });
     if !layers.is_given(name) {
         let protocol = "security.inter.broker.protocol";
-        if read.text(protocol) != "PLAINTEXT" {
-            let reason = "this version speaks PLAINTEXT only, TLS and SASL come in a later one";
+        let wanted = read.text(protocol);
+        let is_there = listeners.iter().any(|it| it.endpoint.name == wanted);
+        if wanted != "PLAINTEXT" && !is_there && cluster::has_broker(&read) {
+            let reason = "no listener has this name; add one, or set inter.broker.listener.name";
             problems.push(problem(layers, protocol, reason));
         }
         return;
@@ -342,11 +339,7 @@ fn check_inter_broker(layers: &Layers, listeners: &[Listener], problems: &mut Ve
     }
     let wanted = read.text(name).to_ascii_uppercase();
     let served = |listener: &&Listener| !listener.controller && listener.endpoint.name == wanted;
-    let is_secured = |it: &Listener| it.protocol != SecurityProtocol::Plaintext && served(&it);
-    if cluster::has_others(layers) && listeners.iter().any(is_secured) {
-        let reason = "brokers speak PLAINTEXT only among themselves in this version";
-        problems.push(problem(layers, name, reason));
-    }
+
     if !wanted.is_empty() && !listeners.is_empty() && !listeners.iter().any(|l| served(&l)) {
         problems.push(problem(
             layers,

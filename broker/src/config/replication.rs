@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::effective::Reader;
+use super::layers::Layers;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ReplicationSettings {
@@ -33,11 +34,8 @@ pub(super) const SELECTORS: [&str; 2] =
 
 impl ReplicationSettings {
     pub(super) fn read(read: &Reader<'_>) -> Self {
-        let named = read.optional("inter.broker.listener.name");
         Self {
-            listener: named
-                .unwrap_or_else(|| read.text("security.inter.broker.protocol").to_owned())
-                .to_ascii_uppercase(),
+            listener: listener(read.layers),
             lag_max: read.duration("replica.lag.time.max.ms"),
             fetch_wait_max: read.duration("replica.fetch.wait.max.ms"),
             fetch_bytes_min: read.i32("replica.fetch.min.bytes"),
@@ -49,5 +47,14 @@ impl ReplicationSettings {
             leader_rate: read.u64("leader.replication.throttled.rate"),
             follower_rate: read.u64("follower.replication.throttled.rate"),
         }
+    }
+}
+
+/// The listener by which brokers reach each other.
+pub(crate) fn listener(layers: &Layers) -> String {
+    let read = Reader { layers };
+    match read.text("inter.broker.listener.name") {
+        "" => read.text("security.inter.broker.protocol").to_owned(),
+        name => name.to_ascii_uppercase(),
     }
 }

@@ -60,24 +60,22 @@ fn of_listener(name: &str) -> Option<&'static Setting> {
         before.is_some_and(|before| before.len() > 1 && before.ends_with('.'))
     };
     let found = broker().filter(is_own).max_by_key(|row| row.name.len())?;
-    if LIMITS_OF_LISTENERS.contains(&found.name) {
-        return Some(&LISTENER_LIMIT);
-    }
-    let is_of_security = found.name.starts_with("ssl.")
+
+    let is_of_listeners = found.name.starts_with("ssl.")
         || found.name.starts_with("sasl.")
-        || ["connections.max.reauth.ms", "principal.builder.class"].contains(&found.name);
-    is_of_security.then_some(found)
+        || OF_LISTENERS.contains(&found.name);
+    is_of_listeners.then_some(found)
 }
 
-const LIMITS_OF_LISTENERS: [&str; 3] = [
+/// Beside those of TLS and SASL.
+const OF_LISTENERS: [&str; 6] = [
+    "connection.failed.authentication.delay.ms",
+    "connections.max.reauth.ms",
+    "principal.builder.class",
     "max.connections",
     "max.connection.creation.rate",
     "num.network.threads",
 ];
-const LISTENER_LIMIT: Setting = family(
-    LISTENER_PREFIX,
-    Treatment::Later("limits of single listeners are not in this version"),
-);
 
 /// The row of a topic setting, or of a removed name.
 pub(crate) fn find_topic(name: &str) -> Option<&'static Setting> {

@@ -1,5 +1,4 @@
-//! `AlterClientQuotas`: limits of users, client ids and addresses, stored and not enforced yet, which
-//! each change tells in the log. Owns which entities and values there are. Pure but for that line.
+//! `AlterClientQuotas`: limits of users, client ids and addresses. Owns which entities and values there are. Pure.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -18,6 +17,9 @@ use crate::metadata::client_quotas::{CLIENT_ID, IP, QuotaEntity, USER, quota_rec
 use crate::metadata::image::ClusterImage;
 use crate::metadata::records::MetadataRecord;
 use crate::metadata::refusal::Refusal;
+use crate::quota::limits::{
+    CONNECTIONS, FETCHED_BYTES, MUTATIONS, PRODUCED_BYTES, REQUEST_PERCENTAGE,
+};
 
 /// What a quota counts in.
 #[derive(Clone, Copy)]
@@ -36,12 +38,12 @@ const INT: Unit = Unit::Whole {
     name: "INTEGER",
 };
 const OF_CLIENTS: [(&str, Unit); 4] = [
-    ("producer_byte_rate", LONG),
-    ("consumer_byte_rate", LONG),
-    ("request_percentage", Unit::Any),
-    ("controller_mutation_rate", Unit::Any),
+    (PRODUCED_BYTES, LONG),
+    (FETCHED_BYTES, LONG),
+    (REQUEST_PERCENTAGE, Unit::Any),
+    (MUTATIONS, Unit::Any),
 ];
-const OF_ADDRESSES: [(&str, Unit); 1] = [("connection_creation_rate", INT)];
+const OF_ADDRESSES: [(&str, Unit); 1] = [(CONNECTIONS, INT)];
 
 /// Further from a whole number than this is fractional.
 const FRACTION: f64 = 1e-6;
@@ -64,10 +66,7 @@ pub(crate) fn alter_client_quotas(
             [entry] => alter_entity(image, &entity, &entry.ops),
             _ => Err(repeated(&entity)),
         };
-        if let (Ok([_, ..]), false) = (altered.as_deref(), request.validate_only) {
-            let entity = text_of(&entity);
-            tracing::warn!("the quotas of {entity} are stored, but not enforced in this version");
-        }
+
         let refusal = push_or_refuse(&mut records, altered);
         let parts = entity
             .into_iter()

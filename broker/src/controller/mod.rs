@@ -2,12 +2,14 @@
 //! Owns nothing at run time; `control` appends the records and parks the answer until they are
 //! committed. Pure throughout: the random source, the time and who is alive are parameters.
 
+pub(crate) mod acls;
 pub(crate) mod alter_partition;
 pub(crate) mod broker_changes;
 mod client_metrics_configs;
 pub(crate) mod client_quotas;
 pub(crate) mod configs;
 pub(crate) mod create_partitions;
+pub(crate) mod delegation_tokens;
 pub(crate) mod delete_topics;
 pub(crate) mod elections;
 pub(crate) mod features;
@@ -15,6 +17,7 @@ pub(crate) mod first_features;
 mod group_configs;
 pub(crate) mod heartbeats;
 pub(crate) mod legacy_configs;
+pub(crate) mod mutation_quotas;
 mod partition_change;
 pub(crate) mod placement;
 pub(crate) mod producer_ids;

@@ -1,10 +1,10 @@
 //! `AlterUserScramCredentials`: what users prove their passwords with, stored.
-//! Owns the checks and the keys that are derived from a salted password (RFC 5802). Pure.
+//! Owns the checks. Pure.
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
-use hmac::{Hmac, Mac};
+use sasl::scram::{ITERATIONS, Scram};
+
 use protocol::error_code::ErrorCode;
 use protocol::messages::alter_user_scram_credentials_request::{
     AlterUserScramCredentialsRequest, ScramCredentialUpsertion,
@@ -14,23 +14,12 @@ use protocol::messages::alter_user_scram_credentials_response::{
 };
 use protocol::messages::metadata::remove_user_scram_credential_record::RemoveUserScramCredentialRecord;
 use protocol::messages::metadata::user_scram_credential_record::UserScramCredentialRecord;
-use sha2::{Digest, Sha256, Sha512};
 
 use crate::controller::Outcome;
 use crate::controller::configs::push_or_refuse;
 use crate::metadata::image::ClusterImage;
 use crate::metadata::records::MetadataRecord;
 use crate::metadata::refusal::Refusal;
-
-const ITERATIONS_MIN: i32 = 4_096;
-const ITERATIONS_MAX: i32 = 16_384;
-
-/// The two mechanisms, with Kafka's numbers.
-#[derive(Clone, Copy)]
-enum Mechanism {
-    Sha256 = 1,
-    Sha512 = 2,
-}
 
 pub(crate) fn alter_user_scram_credentials(
     image: &ClusterImage,
@@ -77,7 +66,7 @@ pub(crate) fn alter_user_scram_credentials(
 
 fn delete(image: &ClusterImage, user: &str, mechanism: i8) -> Result<Vec<MetadataRecord>, Refusal> {
     check(user, mechanism)?;
-    if !image.scram_credentials.contains(user, mechanism) {
+    if image.scram_credentials.get(user, mechanism).is_none() {
         return Err(Refusal::new(
             ErrorCode::ResourceNotFound,
             "Attempt to delete a user credential that does not exist",
@@ -96,61 +85,39 @@ fn delete(image: &ClusterImage, user: &str, mechanism: i8) -> Result<Vec<Metadat
 pub(crate) fn upsert(wanted: &ScramCredentialUpsertion) -> Result<Vec<MetadataRecord>, Refusal> {
     let mechanism = check(&wanted.name, wanted.mechanism)?;
     let unacceptable = |text: &str| Err(Refusal::new(ErrorCode::UnacceptableCredential, text));
-    if wanted.iterations < ITERATIONS_MIN {
+    if wanted.iterations < *ITERATIONS.start() {
         return unacceptable("Too few iterations");
     }
-    if wanted.iterations > ITERATIONS_MAX {
+    if wanted.iterations > *ITERATIONS.end() {
         return unacceptable("Too many iterations");
     }
     if wanted.salted_password.is_empty() {
         // Kafka returns the same generic error
         return Err(Refusal::silent(ErrorCode::UnknownServerError));
     }
-    let (stored_key, server_key) = match mechanism {
-        Mechanism::Sha256 => {
-            let of = |text: &[u8]| hmac::<Hmac<Sha256>>(&wanted.salted_password, text);
-            (
-                Sha256::digest(of(b"Client Key")).to_vec(),
-                of(b"Server Key"),
-            )
-        }
-        Mechanism::Sha512 => {
-            let of = |text: &[u8]| hmac::<Hmac<Sha512>>(&wanted.salted_password, text);
-            (
-                Sha512::digest(of(b"Client Key")).to_vec(),
-                of(b"Server Key"),
-            )
-        }
-    };
+    let credential = mechanism.credential(
+        &wanted.salted_password,
+        wanted.salt.clone(),
+        wanted.iterations,
+    );
     let record = UserScramCredentialRecord {
         name: wanted.name.clone(),
         mechanism: wanted.mechanism,
-        salt: wanted.salt.clone(),
-        stored_key: Bytes::from(stored_key),
-        server_key: Bytes::from(server_key),
+        salt: credential.salt,
+        stored_key: credential.stored_key,
+        server_key: credential.server_key,
         iterations: wanted.iterations,
     };
     Ok(vec![record.into()])
 }
 
-fn check(user: &str, mechanism: i8) -> Result<Mechanism, Refusal> {
+fn check(user: &str, mechanism: i8) -> Result<Scram, Refusal> {
     if user.is_empty() {
         let text = "Username must not be empty";
         return Err(Refusal::new(ErrorCode::UnacceptableCredential, text));
     }
-    let known = [Mechanism::Sha256, Mechanism::Sha512];
-    known
-        .into_iter()
-        .find(|known| *known as i8 == mechanism)
-        .ok_or_else(|| {
-            let text = "Unknown SCRAM mechanism";
-            Refusal::new(ErrorCode::UnsupportedSaslMechanism, text)
-        })
-}
-
-#[expect(clippy::expect_used, reason = "a key of any length is one")]
-fn hmac<M: Mac + hmac::digest::KeyInit>(key: &[u8], text: &[u8]) -> Vec<u8> {
-    let mut mac = <M as Mac>::new_from_slice(key).expect("any key length");
-    mac.update(text);
-    mac.finalize().into_bytes().to_vec()
+    Scram::from_code(mechanism).ok_or_else(|| {
+        let text = "Unknown SCRAM mechanism";
+        Refusal::new(ErrorCode::UnsupportedSaslMechanism, text)
+    })
 }

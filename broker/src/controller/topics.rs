@@ -135,7 +135,7 @@ fn create_topic(
 ) -> Result<NewTopic, Refusal> {
     check_name(image, colliding, &topic.name)?;
     let configs = check_configs(topic)?;
-    let id = new_topic_id(random);
+    let id = new_id(random);
     let replicas = if topic.assignments.is_empty() {
         automatic_replicas(image, topic, settings, random)?
     } else {
@@ -276,7 +276,7 @@ fn manual_replicas(image: &ClusterImage, topic: &CreatableTopic) -> Result<Vec<V
 }
 
 /// A version-4 id; those whose text begins with a dash are left out, for command lines' sake.
-fn new_topic_id(random: Random<'_>) -> Uuid {
+pub(super) fn new_id(random: Random<'_>) -> Uuid {
     loop {
         let bits = (u128::from(random()) << 64) | u128::from(random());
         let version_4 = (bits & !(0xf << 76) & !(0x3 << 62)) | (0x4 << 76) | (0x2 << 62);

@@ -105,7 +105,7 @@ fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
             control: quorum::channel().0,
             own_controller: None,
             fenced: Arc::default(),
-            security: Arc::default(),
+            security: crate::security::load(&[], &Default::default()).unwrap(),
         };
         let shard = Rc::new(Shard::new(0, settings, parts));
         let id = LogId {

@@ -10,7 +10,9 @@ pub(crate) mod ports;
 pub(crate) mod resolver;
 mod system;
 
-pub(crate) use system::{Resource, is_ignored, pin_to_core, raise, reserve, work_in_batches};
+pub(crate) use system::{
+    Resource, is_ignored, pin_to_core, raise, reserve, thread_time, work_in_batches,
+};
 
 /// Descriptors that the broker asks for: connections, and three files for each open partition.
 pub(crate) const DESCRIPTORS_WANTED: u64 = 65_536;

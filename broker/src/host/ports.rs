@@ -135,6 +135,6 @@ mod tests {
             2: 0100007F:2385 00000000:0000 0A 00000000:00000000 00:00000000 00000000 0 0 4713 1\n\
             cut off\n";
         assert_eq!(listening_inodes(table, 9092), [4711]);
-        assert_eq!(listening_inodes("", 9092), []);
+        assert!(listening_inodes("", 9092).is_empty());
     }
 }

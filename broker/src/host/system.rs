@@ -12,6 +12,7 @@ use std::mem::MaybeUninit;
 use std::os::fd::AsRawFd as _;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
+use std::time::Duration;
 
 /// A resource of the process with a soft and a hard limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -212,6 +213,18 @@ pub(crate) fn volume(path: &Path) -> io::Result<Volume> {
         total_bytes: stats.f_blocks.saturating_mul(stats.f_frsize),
         usable_bytes: stats.f_bavail.saturating_mul(stats.f_frsize),
     })
+}
+
+/// The CPU time that this thread has taken.
+pub(crate) fn thread_time() -> Duration {
+    let mut time = libc::timespec {
+        tv_sec: 0,
+        tv_nsec: 0,
+    };
+    // SAFETY: `time` is writable. Every Linux has this clock.
+    unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time) };
+    Duration::from_secs(time.tv_sec.unsigned_abs())
+        + Duration::from_nanos(time.tv_nsec.unsigned_abs())
 }
 
 #[cfg(test)]

@@ -12,9 +12,12 @@ use protocol::error_code::ErrorCode;
 use crate::metadata::refusal::Refusal;
 
 pub(crate) const ROOT: &str = "root";
+/// Of what the authorizer decides, by the name that it has in Kafka.
+pub(crate) const AUDIT: &str = "kafka.authorizer.logger";
 
 /// The parts of the program that can be told apart.
-const NAMES: [&str; 16] = [
+const NAMES: [&str; 17] = [
+    AUDIT,
     "millrace",
     "millrace::api",
     "millrace::config",

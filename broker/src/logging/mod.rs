@@ -5,6 +5,7 @@
 //! dropped and counted, and the count is written when there is room again. Lines go to standard
 //! output, where container tools and test harnesses look for Kafka's.
 
+pub(crate) mod line_limit;
 pub(crate) mod loggers;
 
 use std::fmt::{self, Write as _};

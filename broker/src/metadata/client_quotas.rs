@@ -1,6 +1,4 @@
 //! Client quotas as the image holds them, and the `DescribeClientQuotas` answer. Pure.
-//!
-//! They are stored and described; nothing is throttled by them yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -35,6 +33,15 @@ pub(crate) struct ClientQuotasImage {
 }
 
 impl ClientQuotasImage {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.entities.is_empty()
+    }
+
+    /// Whether no record lies between the two.
+    pub(crate) fn is(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.entities, &other.entities)
+    }
+
     pub(crate) fn value(&self, entity: &QuotaEntity, key: &str) -> Option<f64> {
         self.entities.get(entity)?.get(key).copied()
     }

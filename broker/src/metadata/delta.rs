@@ -171,12 +171,8 @@ impl MetadataDelta {
                 let controllers = Arc::make_mut(&mut self.image.controllers);
                 controllers.insert(record.controller_id, record.clone());
             }
-            MetadataRecord::AccessControlEntry(record) => {
-                Arc::make_mut(&mut self.image.acls).insert(record.id, record.clone());
-            }
-            MetadataRecord::RemoveAccessControlEntry(record) => {
-                Arc::make_mut(&mut self.image.acls).remove(&record.id);
-            }
+            MetadataRecord::AccessControlEntry(record) => self.image.acls.add(record),
+            MetadataRecord::RemoveAccessControlEntry(record) => self.image.acls.remove(record.id),
             MetadataRecord::DelegationToken(record) => {
                 let tokens = Arc::make_mut(&mut self.image.delegation_tokens);
                 tokens.insert(record.token_id.clone(), record.clone());

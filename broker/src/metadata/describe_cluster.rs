@@ -6,7 +6,7 @@ use protocol::messages::describe_cluster_response::{
     DescribeClusterBroker, DescribeClusterResponse,
 };
 
-use crate::metadata::describe_topics::{ALL_CLUSTER_OPERATIONS, DescribeContext, controller_id};
+use crate::metadata::describe_topics::{DescribeContext, controller_id};
 use crate::metadata::image::{ClusterImage, NO_LEADER};
 use crate::metadata::refusal::Refusal;
 
@@ -36,17 +36,13 @@ pub(crate) fn describe_cluster(
             is_fenced: broker.fenced,
         })
     });
-    let mut response = DescribeClusterResponse {
+    DescribeClusterResponse {
         endpoint_type: BROKER_ENDPOINTS,
         cluster_id: image.cluster_id.to_string(),
         controller_id: controller_id(image, context.node_id),
         brokers: brokers.collect(),
         ..Default::default()
-    };
-    if request.include_cluster_authorized_operations {
-        response.cluster_authorized_operations = ALL_CLUSTER_OPERATIONS;
     }
-    response
 }
 
 /// The answer of a controller's listener: the controllers that have registered there, and which of them leads.
@@ -72,17 +68,13 @@ pub(crate) fn describe_controllers(
     });
     let brokers: Vec<DescribeClusterBroker> = described.collect();
     let leader = leader.filter(|id| brokers.iter().any(|node| node.broker_id == *id));
-    let mut response = DescribeClusterResponse {
+    DescribeClusterResponse {
         endpoint_type: CONTROLLER_ENDPOINTS,
         cluster_id: image.cluster_id.to_string(),
         controller_id: leader.unwrap_or(NO_LEADER),
         brokers,
         ..Default::default()
-    };
-    if request.include_cluster_authorized_operations {
-        response.cluster_authorized_operations = ALL_CLUSTER_OPERATIONS;
     }
-    response
 }
 
 fn check_endpoints(asked: i8, here: i8, version: i16) -> Result<(), Refusal> {

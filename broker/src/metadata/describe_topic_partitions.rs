@@ -10,18 +10,19 @@ use protocol::messages::describe_topic_partitions_response::{
     DescribeTopicPartitionsResponseTopic,
 };
 
-use crate::metadata::describe_topics::{ALL_TOPIC_OPERATIONS, DescribeContext, offline_replicas};
+use crate::metadata::describe_topics::{DescribeContext, offline_replicas};
 use crate::metadata::image::{
     ClusterImage, NO_LEADER, PartitionImage, TopicImage, is_internal_topic,
 };
 use crate::metadata::topic_names;
 
-/// `limit_max` is the broker's own bound of partitions in one answer.
+/// `limit_max` is the broker's own bound of partitions in one answer. Topics that the client may not see are left out.
 pub(crate) fn describe_topic_partitions(
     image: &ClusterImage,
     request: &DescribeTopicPartitionsRequest,
     limit_max: i32,
     context: DescribeContext<'_>,
+    is_seen: impl Fn(&str) -> bool,
 ) -> DescribeTopicPartitionsResponse {
     let mut response = DescribeTopicPartitionsResponse::default();
     let cursor = request.cursor.as_ref();
@@ -36,7 +37,10 @@ pub(crate) fn describe_topic_partitions(
     };
     let limit = request.response_partition_limit.min(limit_max).max(1);
     let mut left = usize::try_from(limit).unwrap_or(1);
-    for name in names(image, request).range(from_topic..) {
+    for name in names(image, request)
+        .range(from_topic..)
+        .filter(|name| is_seen(name))
+    {
         if left == 0 {
             response.next_cursor = Some(Cursor {
                 topic_name: (*name).to_owned(),
@@ -148,7 +152,7 @@ fn known(
         topic_id: topic.id,
         is_internal: topic.internal,
         partitions,
-        topic_authorized_operations: ALL_TOPIC_OPERATIONS,
+
         ..Default::default()
     }
 }
@@ -162,7 +166,7 @@ fn unknown(name: &str) -> DescribeTopicPartitionsResponseTopic {
         error_code: code.code(),
         name: Some(name.to_owned()),
         is_internal: is_internal_topic(name),
-        topic_authorized_operations: ALL_TOPIC_OPERATIONS,
+
         ..Default::default()
     }
 }

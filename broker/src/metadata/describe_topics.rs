@@ -18,13 +18,6 @@ use crate::metadata::image::{
 };
 use crate::metadata::topic_names;
 
-/// All operations on a topic, as there is no one to forbid any: Kafka's bits of read, write,
-/// create, delete, alter, describe, describe configs, alter configs.
-pub(super) const ALL_TOPIC_OPERATIONS: i32 = 0b1101_1111_1000;
-/// Likewise on the cluster: create, alter, describe, cluster action, both config operations,
-/// idempotent write.
-pub(super) const ALL_CLUSTER_OPERATIONS: i32 = 0b1_1111_1010_0000;
-
 /// Who asks where.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DescribeContext<'a> {
@@ -80,24 +73,13 @@ pub(crate) fn describe_topics(
             .collect(),
         Some(topics) => asked_for(image, topics, version, context),
     };
-    let mut response = MetadataResponse {
+    MetadataResponse {
         brokers: brokers(image, context.listener),
         cluster_id: Some(image.cluster_id.to_string()),
         controller_id: controller_id(image, context.node_id),
         topics,
         ..Default::default()
-    };
-    if request.include_topic_authorized_operations {
-        for topic in &mut response.topics {
-            if topic.name.is_some() {
-                topic.topic_authorized_operations = ALL_TOPIC_OPERATIONS;
-            }
-        }
     }
-    if request.include_cluster_authorized_operations {
-        response.cluster_authorized_operations = ALL_CLUSTER_OPERATIONS;
-    }
-    response
 }
 
 /// Ids in a request are for version 12 and later; a topic must be named one way or the other.

@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
-use protocol::messages::metadata::access_control_entry_record::AccessControlEntryRecord;
 use protocol::messages::metadata::delegation_token_record::DelegationTokenRecord;
 use protocol::messages::metadata::register_controller_record::RegisterControllerRecord;
 use protocol::types::Uuid;
 
+use crate::metadata::acls::AclsImage;
 use crate::metadata::buckets::BucketMap;
 use crate::metadata::client_quotas::ClientQuotasImage;
 use crate::metadata::scram_credentials::ScramCredentialsImage;
@@ -68,8 +68,7 @@ pub(crate) struct ClusterImage {
     pub(crate) kraft_version: i16,
     pub(crate) client_quotas: ClientQuotasImage,
     pub(crate) scram_credentials: ScramCredentialsImage,
-    /// Kept for the nodes that know what to do with them; nothing is forbidden or granted by them here.
-    pub(crate) acls: Arc<BTreeMap<Uuid, AccessControlEntryRecord>>,
+    pub(crate) acls: AclsImage,
     pub(crate) delegation_tokens: Arc<BTreeMap<String, DelegationTokenRecord>>,
     pub(crate) next_producer_id: i64,
     pub(crate) applied: LogPosition,
@@ -87,7 +86,7 @@ impl ClusterImage {
             kraft_version: 0,
             client_quotas: ClientQuotasImage::default(),
             scram_credentials: ScramCredentialsImage::default(),
-            acls: Arc::default(),
+            acls: AclsImage::default(),
             delegation_tokens: Arc::default(),
             next_producer_id: 0,
             applied: LogPosition::START,

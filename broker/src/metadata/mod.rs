@@ -1,6 +1,8 @@
 //! The cluster's metadata as every shard sees it: the image, what changes it, what describes it.
 //! All pure; the log of the records and the thread that owns it are in `control`.
 
+pub(crate) mod acl_filter;
+pub(crate) mod acls;
 mod buckets;
 pub(crate) mod client_quotas;
 pub(crate) mod config_catalog;

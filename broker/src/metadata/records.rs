@@ -110,6 +110,7 @@ fn version_at(metadata_version: i16, levels: &[i16]) -> (i16, u32) {
 /// Levels of `metadata.version` that records depend on.
 const OLDEST: i16 = 7;
 const MIGRATION: i16 = 8;
+pub(crate) const DELEGATION_TOKENS: i16 = 14;
 pub(crate) const CONTROLLER_REGISTRATION: i16 = 15;
 pub(crate) const DIRECTORIES: i16 = 17;
 pub(crate) const ELIGIBLE_LEADERS: i16 = 23;

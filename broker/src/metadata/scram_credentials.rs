@@ -2,10 +2,8 @@
 //! tells mechanisms and iterations only. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest;
 use protocol::messages::describe_user_scram_credentials_response::{
@@ -13,27 +11,10 @@ use protocol::messages::describe_user_scram_credentials_response::{
 };
 use protocol::messages::metadata::remove_user_scram_credential_record::RemoveUserScramCredentialRecord;
 use protocol::messages::metadata::user_scram_credential_record::UserScramCredentialRecord;
+use sasl::scram::Credential as ScramCredential;
 
 use crate::metadata::records::MetadataRecord;
 use crate::metadata::refusal::Refusal;
-
-/// What proves that a user knows the password, without being it.
-#[derive(Clone, PartialEq, Eq)]
-pub(crate) struct ScramCredential {
-    pub(crate) salt: Bytes,
-    pub(crate) stored_key: Bytes,
-    pub(crate) server_key: Bytes,
-    pub(crate) iterations: i32,
-}
-
-impl fmt::Debug for ScramCredential {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter
-            .debug_struct("ScramCredential")
-            .field("iterations", &self.iterations)
-            .finish_non_exhaustive()
-    }
-}
 
 /// By user, then by Kafka's number of the mechanism; a user without any is absent.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -42,10 +23,8 @@ pub(crate) struct ScramCredentialsImage {
 }
 
 impl ScramCredentialsImage {
-    pub(crate) fn contains(&self, user: &str, mechanism: i8) -> bool {
-        self.users
-            .get(user)
-            .is_some_and(|credentials| credentials.contains_key(&mechanism))
+    pub(crate) fn get(&self, user: &str, mechanism: i8) -> Option<&ScramCredential> {
+        self.users.get(user)?.get(&mechanism)
     }
 
     pub(super) fn set(&mut self, record: &UserScramCredentialRecord) {

@@ -43,7 +43,9 @@ pub(crate) fn image_records(image: &ClusterImage) -> Vec<MetadataRecord> {
         };
         records.push(record.into());
     }
-    records.extend(image.acls.values().cloned().map(Into::into));
+    let mut acls: Vec<_> = image.acls.iter().collect();
+    acls.sort_unstable_by_key(|acl| acl.id);
+    records.extend(acls.into_iter().cloned().map(Into::into));
     records.extend(image.scram_credentials.records());
     records.extend(image.delegation_tokens.values().cloned().map(Into::into));
     records

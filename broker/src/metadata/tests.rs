@@ -146,19 +146,6 @@ fn a_leader_without_the_listener_is_not_available_there() {
     assert_eq!(partition(6).offline_replicas, [1]);
 }
 
-#[test]
-fn operations_are_shown_when_they_are_asked_for() {
-    let (image, catalog) = (image(), ConfigCatalog::default());
-    let mut request = metadata(Some(vec![named("c")]));
-    let response = describe_topics(&image, &request, 8, context(&catalog, "PLAINTEXT"));
-    assert_eq!(response.cluster_authorized_operations, i32::MIN);
-    request.include_topic_authorized_operations = true;
-    request.include_cluster_authorized_operations = true;
-    let response = describe_topics(&image, &request, 8, context(&catalog, "PLAINTEXT"));
-    assert_eq!(response.cluster_authorized_operations, 8096);
-    assert_eq!(response.topics[0].topic_authorized_operations, 3576);
-}
-
 fn page(limit: i32, cursor: Option<(&str, i32)>, names: &[&str]) -> (Vec<(String, i32)>, String) {
     let (image, catalog) = (image(), ConfigCatalog::default());
     let request = DescribeTopicPartitionsRequest {
@@ -174,8 +161,13 @@ fn page(limit: i32, cursor: Option<(&str, i32)>, names: &[&str]) -> (Vec<(String
             partition_index,
         }),
     };
-    let response =
-        describe_topic_partitions(&image, &request, 2000, context(&catalog, "PLAINTEXT"));
+    let response = describe_topic_partitions(
+        &image,
+        &request,
+        2000,
+        context(&catalog, "PLAINTEXT"),
+        |_| true,
+    );
     let mut listed = Vec::new();
     for topic in response.topics {
         let name = topic.name.unwrap_or_default();

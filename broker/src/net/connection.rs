@@ -4,8 +4,9 @@
 //! the socket and asks `api::answer`, which returns as soon as the next request may be read; the
 //! writer awaits the answers in request order. Bad bytes close this connection and no other.
 
-use std::cell::{Cell, OnceCell, RefCell};
+use std::cell::{Cell, RefCell};
 use std::net::{Shutdown, SocketAddr, TcpStream};
+use std::pin::pin;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
@@ -16,23 +17,36 @@ use runtime::tasks;
 use tls::RecordError;
 
 use crate::api::controller::look_for;
+use crate::api::rights::Granted;
 use crate::api::{self, Outcome};
 use crate::net::close_log;
 use crate::net::frames::{FrameError, FrameReader};
 use crate::net::handshake::{self, HandshakeFailure, Secured};
 use crate::net::inlet::{Inlet, ReceiveError};
+use crate::net::login::Login;
 use crate::net::outbox::Outbox;
 use crate::net::outlet::Outlet;
 use crate::net::response::Response;
 use crate::net::silence::silence;
 use crate::quorum::dead_broker::HeardBroker;
-use crate::security::principal::Principal;
+use crate::quota::client::Quotas;
+use crate::security::ListenerSecurity;
+use crate::security::audit::one_line;
+use crate::security::login::Failure;
+use crate::security::principal::{Caller, Principal};
 use crate::shard::Shard;
 
 /// While others wait for the memory that a request holds, what is awaited of it must come within this time, plus its
 /// time at the slowest rate.
 const REQUEST_TIME: Duration = Duration::from_secs(30);
 const REQUEST_BYTES_PER_SECOND_MIN: u64 = 64 * 1024;
+
+/// The next look at the connections after this time closes one that has not logged in.
+const LOGIN_TIME: Duration = Duration::from_secs(25);
+/// How often a muted connection looks whether it is to end.
+const MUTED_STEP: Duration = Duration::from_millis(500);
+/// Who is muted for longer counts as idle: it may be gone long before it is read again.
+const MUTED_ACTIVE_MAX: Duration = Duration::from_secs(600);
 
 /// A client connection and what the broker knows of it.
 pub(crate) struct Connection {
@@ -44,8 +58,12 @@ pub(crate) struct Connection {
     pub(crate) client_software: RefCell<(String, String)>,
     /// The broker whose heartbeats come on it.
     pub(crate) heard_broker: Cell<Option<HeardBroker>>,
-    /// Who it belongs to, once that is known.
-    principal: OnceCell<Principal>,
+    /// Anonymous until a certificate or a login says who it is.
+    caller: RefCell<Rc<Caller>>,
+    /// When the login that is under way must be complete.
+    login_due: Cell<Option<Duration>>,
+    pub(crate) granted: Granted,
+    pub(crate) quotas: Quotas,
     /// What was wrong with the records that the client has sent.
     fault: Cell<Option<RecordError>>,
     socket: Socket,
@@ -65,8 +83,34 @@ impl Connection {
         self.shard.settings.listeners[self.listener].controller
     }
 
-    pub(crate) fn principal(&self) -> &Principal {
-        self.principal.get().unwrap_or(&Principal::ANONYMOUS)
+    pub(crate) fn caller(&self) -> Rc<Caller> {
+        Rc::clone(&self.caller.borrow())
+    }
+
+    pub(super) fn belongs_to(&self, principal: Principal) {
+        tracing::debug!(peer = %self.peer, "connection of {}", one_line(&principal));
+        self.caller
+            .replace(Rc::new(Caller::new(principal, self.peer.ip())));
+        self.login_due.set(None);
+    }
+
+    pub(super) fn awaits_login(&self) {
+        self.login_due
+            .update(|due| due.or_else(|| Some(clock::monotonic() + LOGIN_TIME)));
+    }
+
+    /// Waits while a quota mutes it; false when it has ended meanwhile.
+    async fn rest(&self) -> bool {
+        let active_until = clock::monotonic() + MUTED_ACTIVE_MAX;
+        while let Some(left) = self.quotas.muted_for() {
+            if self.has_ended() || self.shard.stop.is_requested() {
+                return false;
+            }
+            self.active_at
+                .set(active_until.min(clock::monotonic() + left));
+            tasks::sleep(left.min(MUTED_STEP)).await;
+        }
+        true
     }
 
     /// Makes both tasks end; what is already queued may still be sent by the kernel.
@@ -122,6 +166,9 @@ impl Connection {
         if memory_is_stuck && self.request_due.get().is_some_and(|due| now > due) {
             return Some("its request makes no progress, and others wait for memory");
         }
+        if self.login_due.get().is_some_and(|due| now > due) {
+            return Some("its login takes too long");
+        }
         let is_idle = idle_max.is_some_and(|idle_max| self.is_silent_for(idle_max, now));
         is_idle.then_some("it was idle for connections.max.idle.ms")
     }
@@ -149,6 +196,8 @@ enum ConnectionError {
     Handshake(#[from] HandshakeFailure),
     #[error("ssl.principal.mapping.rules has no rule for the name in its certificate")]
     NoUser,
+    #[error(transparent)]
+    Login(#[from] Failure),
 }
 
 /// Serves a socket that another shard has accepted.
@@ -157,7 +206,7 @@ pub(crate) fn take_over(shard: &Rc<Shard>, stream: TcpStream, peer: SocketAddr, 
         Ok(socket) => open(shard, socket, peer, listener),
         Err(error) => {
             tracing::debug!(%peer, %error, "connection ended");
-            shard.release_connection(peer.ip());
+            shard.release_connection(peer.ip(), listener);
         }
     }
 }
@@ -170,7 +219,10 @@ pub(crate) fn open(shard: &Rc<Shard>, socket: Socket, peer: SocketAddr, listener
         listener,
         client_software: RefCell::default(),
         heard_broker: Cell::new(None),
-        principal: OnceCell::new(),
+        caller: RefCell::new(Rc::new(Caller::new(Principal::anonymous(), peer.ip()))),
+        login_due: Cell::new(None),
+        granted: Granted::default(),
+        quotas: Quotas::default(),
         fault: Cell::new(None),
         socket,
         active_at: Cell::new(clock::monotonic()),
@@ -191,29 +243,33 @@ async fn serve(connection: Rc<Connection>) {
     if shard.stop.is_requested() {
         connection.stop_reading(); // accepted before the stop, handed over after it
     }
-    if let Some((inlet, outlet)) = secure(&connection).await {
-        serve_requests(&connection, inlet, outlet).await;
+    let security = shard.clients.security.load().listeners[connection.listener].clone();
+    if security.logins.is_some() {
+        connection.awaits_login();
+    }
+    if let Some((inlet, outlet)) = secure(&connection, &security).await {
+        serve_requests(&connection, inlet, outlet, security.logins.map(Login::new)).await;
     }
     connection.shut_down();
     if let Some(broker) = connection.heard_broker.take() {
         look_for(&shard, broker);
     }
     shard.clients.connections.borrow_mut().remove(registered);
-    shard.release_connection(connection.peer.ip());
+    shard.release_connection(connection.peer.ip(), connection.listener);
 }
 
 /// The two halves of a connection, when it may send requests.
-async fn secure(connection: &Rc<Connection>) -> Option<(Inlet, Outlet)> {
+async fn secure(
+    connection: &Rc<Connection>,
+    security: &ListenerSecurity,
+) -> Option<(Inlet, Outlet)> {
     let (shard, socket) = (&connection.shard, &connection.socket);
-    let tls = shard.clients.security.borrow()[connection.listener]
-        .tls
-        .clone();
-    let Some(server) = tls else {
+    let Some(server) = &security.tls else {
         let inlet = Inlet::clear(&shard.ring, socket);
         return Some((inlet, Outlet::Clear(socket.clone())));
     };
     // in a box: the connections without TLS are small
-    let secured = match Box::pin(handshake::secure(shard, socket, &server)).await {
+    let secured = match Box::pin(handshake::secure(shard, socket, server)).await {
         Ok(secured) => secured,
         Err(error) => {
             log_end(connection, &error.into());
@@ -225,25 +281,34 @@ async fn secure(connection: &Rc<Connection>) -> Option<(Inlet, Outlet)> {
         outlet,
         certificate,
     } = secured;
-    if let Some(certificate) = certificate.and_then(|chain| chain.into_iter().next()) {
-        let Some(name) = server.user_of(&certificate) else {
+    // where there are logins a certificate names nobody
+    if security.logins.is_none() {
+        let Some(user) = server.user_of(certificate.as_deref()) else {
             log_end(connection, &ConnectionError::NoUser);
             return None;
         };
-        let is_first = connection.principal.set(Principal::named(name));
-        debug_assert_eq!(is_first, Ok(()), "a connection has one handshake");
+        connection.belongs_to(user);
     }
-    let (peer, user) = (connection.peer, connection.principal());
-    tracing::debug!(%peer, "connection of {user}");
     Some((inlet, outlet))
 }
 
-async fn serve_requests(connection: &Rc<Connection>, inlet: Inlet, outlet: Outlet) {
+async fn serve_requests(
+    connection: &Rc<Connection>,
+    inlet: Inlet,
+    outlet: Outlet,
+    login: Option<Box<Login>>,
+) {
     let answers_max = connection.shard.settings.limits.connection_requests_max as usize;
     let (reader_end, writer_end) = Outbox::pair(answers_max);
-    let writer = write_answers(Rc::clone(connection), writer_end, outlet);
-    let writer = tasks::spawn_finisher(writer);
-    let ended = read_requests(connection, inlet, &reader_end).await;
+    let of_writer = Rc::clone(connection);
+    let writer = tasks::spawn_finisher(async move {
+        let writing = pin!(write_answers(&of_writer, writer_end, outlet));
+        of_writer.quotas.timed(writing).await;
+    });
+    let ended = connection
+        .quotas
+        .timed(pin!(read_requests(connection, inlet, login, &reader_end)))
+        .await;
     if let Err(ConnectionError::Frame(FrameError::Receive(ReceiveError::Record(fault)))) = &ended {
         connection.fault.set(Some(*fault));
     }
@@ -258,15 +323,39 @@ async fn serve_requests(connection: &Rc<Connection>, inlet: Inlet, outlet: Outle
 async fn read_requests(
     connection: &Rc<Connection>,
     inlet: Inlet,
+    mut login: Option<Box<Login>>,
     outbox: &Outbox,
 ) -> Result<(), ConnectionError> {
     let shard = &connection.shard;
     let bytes_max = shard.settings.limits.request_bytes_max as usize;
     let mut frames = FrameReader::new(shard, inlet, bytes_max);
-    while outbox.has_room().await {
-        let Some(frame) = frames.next(|bytes| connection.awaits(bytes)).await? else {
-            return Ok(());
+    let is_muted = || connection.quotas.muted_for().is_some();
+    while outbox.has_room().await && (!is_muted() || connection.rest().await) {
+        frames.login_bytes_max = login.as_ref().and_then(|login| login.bytes_max());
+        let frame = match (
+            frames.next(|bytes| connection.awaits(bytes)).await,
+            &mut login,
+        ) {
+            (Ok(None), _) => break,
+            (Ok(Some(frame)), Some(login)) if !login.passes(&frame) => {
+                match Box::pin(login.take(connection, frame, outbox)).await? {
+                    Some(request) => request,
+                    None => continue,
+                }
+            }
+            (Ok(Some(frame)), _) => frame,
+            (Err(FrameError::Length(error)), Some(login)) if login.bytes_max().is_some() => {
+                return Err(login
+                    .refuse(Failure::delayed(&error.to_string(), None), outbox)
+                    .await
+                    .into());
+            }
+            (Err(error), _) => return Err(error.into()),
         };
+        // the answer to a fetch may have muted it while this one was awaited
+        if is_muted() && !connection.rest().await {
+            break;
+        }
         if !api::overlaps_produces(&frame) && !outbox.produces_are_done().await {
             return Ok(());
         }
@@ -276,7 +365,7 @@ async fn read_requests(
     Ok(())
 }
 
-async fn write_answers(connection: Rc<Connection>, outbox: Outbox, mut outlet: Outlet) {
+async fn write_answers(connection: &Connection, outbox: Outbox, mut outlet: Outlet) {
     let mut next = outbox.next().await;
     while let Some(outcome) = next {
         next = match outcome {
@@ -290,7 +379,7 @@ async fn write_answers(connection: Rc<Connection>, outbox: Outbox, mut outlet: O
             }
             Outcome::Silence => None,
             Outcome::Close(reason) => {
-                log_end(&connection, &reason.into());
+                log_end(connection, &reason.into());
                 break;
             }
         };
@@ -300,6 +389,9 @@ async fn write_answers(connection: Rc<Connection>, outbox: Outbox, mut outlet: O
     }
     outbox.close();
     outlet.end(&connection.shard, connection.fault.take()).await;
+    if connection.login_due.get().is_some() && connection.has_ended() {
+        Box::pin(handshake::linger(&connection.shard, &connection.socket)).await;
+    }
     connection.shut_down();
 }
 
@@ -327,6 +419,7 @@ fn log_end(connection: &Connection, error: &ConnectionError) {
         ConnectionError::Frame(FrameError::Length(_) | FrameError::Receive(_))
         | ConnectionError::Handshake(_)
         | ConnectionError::NoUser
+        | ConnectionError::Login(_)
         | ConnectionError::Close(_) => close_log::closed(peer, error),
     }
 }

@@ -12,7 +12,7 @@ use runtime::extent::{ExtentPool, ExtentWriter, PAGE_BYTES};
 
 use crate::net::inlet::{Inlet, ReceiveError};
 use crate::shard::Shard;
-use crate::shard::request_memory::Charge;
+use crate::shard::request_memory::{Charge, RequestMemory};
 
 /// From this size on a body is received without the detour through provided buffers.
 const LARGE_BYTES: usize = 32 * 1024;
@@ -52,6 +52,8 @@ pub(crate) struct FrameReader {
     /// A large request came whole.
     has_sent_large: bool,
     bytes_max: usize,
+    /// Until the client has logged in its frames have this limit, and memory of their own.
+    pub(super) login_bytes_max: Option<usize>,
 }
 
 impl FrameReader {
@@ -62,6 +64,7 @@ impl FrameReader {
             small_in_a_row: 0,
             has_sent_large: false,
             bytes_max,
+            login_bytes_max: None,
         }
     }
 
@@ -77,7 +80,7 @@ impl FrameReader {
             0 => return Ok(None),
             _ => return Err(FrameError::Torn),
         }
-        let length = request_length(prefix, self.bytes_max)?;
+        let length = request_length(prefix, self.login_bytes_max.unwrap_or(self.bytes_max))?;
         // no memory is held for a body of which nothing has come
         let is_expected = length >= LARGE_BYTES && self.has_sent_large;
         if self.available() == 0 && !is_expected && !self.inlet.more(length).await? {
@@ -94,9 +97,16 @@ impl FrameReader {
         Ok(Some(frame))
     }
 
+    fn memory<'a>(&self, shard: &'a Shard) -> &'a RequestMemory {
+        match self.login_bytes_max {
+            Some(_) => &shard.clients.login_memory,
+            None => &shard.clients.request_memory,
+        }
+    }
+
     /// A small body that is there, as nearly all are.
     async fn whole_body(&mut self, length: usize) -> Frame {
-        let memory = self.shard.clients.request_memory.small(length).await;
+        let memory = self.memory(&self.shard).small(length).await;
         let mut body = Vec::with_capacity(length);
         self.take(length, |bytes| body.extend_from_slice(bytes));
         self.note_small();
@@ -114,7 +124,7 @@ impl FrameReader {
     ) -> Result<Frame, FrameError> {
         let shard = Rc::clone(&self.shard);
         let mut held = length.min(PROMISED_FACTOR * self.available());
-        let mut memory = shard.clients.request_memory.part(held).await;
+        let mut memory = self.memory(&shard).part(held).await;
         let mut body = Vec::with_capacity(held);
         self.take(length, |bytes| body.extend_from_slice(bytes));
         while body.len() < length {
@@ -127,7 +137,7 @@ impl FrameReader {
             let come = body.len() + self.available().min(missing);
             if come > held {
                 let more = length.min(PROMISED_FACTOR * come) - held;
-                shard.clients.request_memory.grow(&mut memory, more).await;
+                self.memory(&shard).grow(&mut memory, more).await;
                 held += more;
                 body.reserve_exact(held - body.len());
             }
@@ -159,7 +169,7 @@ impl FrameReader {
         } else {
             PAGE_BYTES.max(PROMISED_FACTOR * self.available())
         };
-        let mut memory = shard.clients.request_memory.part(first_bytes).await;
+        let mut memory = self.memory(&shard).part(first_bytes).await;
         let mut body = pool.allocate(first_bytes);
         self.inlet.receive_by_size().await;
         self.small_in_a_row = 0;
@@ -167,9 +177,7 @@ impl FrameReader {
             if body.remaining() == 0 {
                 awaits(0);
                 let grown = (body.capacity() * 2).min(length);
-                shard
-                    .clients
-                    .request_memory
+                self.memory(&shard)
                     .grow(&mut memory, grown - body.capacity())
                     .await;
                 body = copied(pool, &body, grown);

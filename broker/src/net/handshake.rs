@@ -95,8 +95,8 @@ async fn shake_hands(
     })
 }
 
-/// Reads what still comes: a close with unread bytes would be a reset, which takes the alert away from the client.
-async fn linger(shard: &Shard, socket: &Socket) {
+/// Reads what still comes: a close with unread bytes would be a reset, which takes the reason away from the client.
+pub(super) async fn linger(shard: &Shard, socket: &Socket) {
     drop(socket.shut_down(Shutdown::Write));
     let mut receiver = shard.ring.receiver(socket);
     let reading = async { while let Ok(Some(_)) = receiver.chunk().await {} };

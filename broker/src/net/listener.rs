@@ -23,6 +23,8 @@ use crate::shard::connection_counts::LimitReached;
 /// How long a port without a process behind it is waited for.
 const DEAD_HOLDER_WAIT: Duration = Duration::from_secs(5);
 const DEAD_HOLDER_POLL: Duration = Duration::from_millis(5);
+/// More connections beyond the rates of their addresses are closed at once.
+const HELD_MAX: usize = 256;
 const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
 /// A trouble with accepting that lasts is told again after this time.
 const TOLD_AGAIN_AFTER: Duration = Duration::from_secs(60);
@@ -128,13 +130,28 @@ pub(crate) async fn accept(shard: Rc<Shard>, listening: TcpListener, listener: u
     }
 }
 
-/// Says seldom that connections have to wait.
+/// The connections that are not served at once.
 #[derive(Default)]
 struct Troubles {
     told_at: Option<Duration>,
+    /// One more reference for each that is held.
+    held: Rc<()>,
 }
 
 impl Troubles {
+    /// Closes a connection after a time, so that its client does not come again at once.
+    fn hold(&self, socket: Socket, time: Duration) {
+        if Rc::strong_count(&self.held) <= HELD_MAX {
+            let held = (socket, Rc::clone(&self.held));
+            runtime::tasks::spawn(async move {
+                runtime::tasks::sleep(time).await;
+                drop(held);
+            })
+            .detach();
+        }
+    }
+
+    /// Says seldom that connections have to wait.
     fn tell(&mut self, trouble: &str) {
         let now = clock::monotonic();
         if self.told_at.is_none_or(|at| now > at + TOLD_AGAIN_AFTER) {
@@ -156,13 +173,29 @@ async fn assign(
     let Some(Ok(peer)) = socket.stream().map(prepare) else {
         return;
     }; // reset before it was accepted
+    let (rates, now) = (&shard.clients.rates, clock::monotonic());
+    if !shard.settings.listeners[listener].controller
+        && let Err(time) = rates.admit(&shard.image().client_quotas, peer.ip(), now)
+    {
+        close_log::closed(
+            peer,
+            &"the connection_creation_rate of its address is reached",
+        );
+        return troubles.hold(socket, time);
+    }
+    let pause = rates.pause_of(listener, now);
+    if !pause.is_zero() {
+        troubles.tell("max.connection.creation.rate is reached: new connections wait");
+        stream.pause().await;
+        runtime::tasks::sleep(pause).await;
+    }
     let target = loop {
-        match shard.clients.counts.admit(peer.ip()) {
+        match shard.clients.counts.admit(peer.ip(), listener) {
             Ok(target) => break target,
             Err(limit @ LimitReached::Total) => {
                 troubles.tell(&format!("{limit}: new connections wait until others end"));
                 stream.pause().await;
-                shard.clients.counts.room().await;
+                shard.clients.counts.room(listener).await;
             }
             Err(limit @ LimitReached::Address) => return close_log::closed(peer, &limit),
         }

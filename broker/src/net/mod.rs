@@ -3,10 +3,12 @@
 pub(crate) mod clients;
 pub(crate) mod close_log;
 pub(crate) mod connection;
+mod connection_rates;
 pub(crate) mod frames;
 mod handshake;
 mod inlet;
 pub(crate) mod listener;
+mod login;
 pub(crate) mod outbox;
 pub(crate) mod outlet;
 pub(crate) mod reload;

@@ -8,22 +8,30 @@ use std::sync::Arc;
 use futures_lite::future;
 use runtime::tasks;
 
-use crate::security::{self, Ingredients};
+use crate::config::Settings;
+use crate::security::Ingredients;
 use crate::shard::Shard;
 
 /// Until the broker stops.
 pub(crate) async fn watch(shard: Rc<Shard>) {
     if shard
-        .clients
-        .security
-        .borrow()
+        .settings
+        .layers()
         .iter()
-        .all(|it| it.tls.is_none())
+        .all(|(name, _)| !Ingredients::has(name))
     {
         return;
     }
-    let mut seen = look(&shard).await;
+    // the start has not seen what was set at run time before it
+    let mut seen = look(&shard, Arc::clone(&shard.settings)).await;
     while !shard.stop.is_requested() {
+        let settings = Arc::clone(&shard.settings_now.borrow());
+        let now = look(&shard, settings).await;
+        if now.is_some() && now != seen {
+            seen = now;
+            take_up(&shard).await;
+            continue; // more may have changed meanwhile
+        }
         let has_slept = Cell::new(false);
         let changed = shard
             .clients
@@ -31,17 +39,11 @@ pub(crate) async fn watch(shard: Rc<Shard>) {
             .until(|| has_slept.replace(true));
         let interval = shard.settings.tls_files_check_interval;
         future::or(tasks::sleep(interval), changed).await;
-        let now = look(&shard).await;
-        if now.is_some() && now != seen {
-            seen = now;
-            take_up(&shard).await;
-        }
     }
 }
 
 /// `None` when the system has no thread for it now.
-async fn look(shard: &Shard) -> Option<Ingredients> {
-    let settings = Arc::clone(&shard.settings_now.borrow());
+async fn look(shard: &Shard, settings: Arc<Settings>) -> Option<Ingredients> {
     let looked = shard
         .computing
         .run(move || Ingredients::look(settings.layers()));
@@ -49,30 +51,13 @@ async fn look(shard: &Shard) -> Option<Ingredients> {
 }
 
 async fn take_up(shard: &Rc<Shard>) {
-    let before = Arc::clone(&shard.clients.security.borrow());
+    let before = shard.clients.security.load_full();
     let fixed = Arc::clone(&shard.settings);
     let now = Arc::clone(&shard.settings_now.borrow());
-    let load = move || {
-        let listeners = fixed.listeners.iter().zip(&*before);
-        let loaded = listeners.map(|(listener, before)| {
-            let loaded = security::load_one(listener, now.layers(), Some(before));
-            loaded.unwrap_or_else(|error| {
-                tracing::error!("changed keys and certificates are not taken up: {error:#}");
-                before.clone()
-            })
-        });
-        loaded.collect::<Arc<[_]>>()
-    };
+    let load = move || before.reloaded(&fixed.listeners, now.layers());
     let Ok(security) = shard.computing.run(load).await else {
         return;
     };
-    for index in 0..shard.mailbox.lanes().shards() {
-        let security = Arc::clone(&security);
-        let publish = move |shard: Rc<Shard>| {
-            shard.clients.security.replace(security);
-            std::future::ready(())
-        };
-        shard.ask(index, publish).await;
-    }
+    shard.clients.security.store(Arc::new(security));
     tracing::info!("new connections get the keys and certificates as they are now");
 }

@@ -12,6 +12,7 @@ use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 use raft::{Batch, Position};
 use runtime::clock;
 
+use crate::config::access::AccessSettings;
 use crate::controller::broker_changes::stop_own_broker;
 use crate::controller::sessions::Sessions;
 use crate::controller::upkeep::{Duty, Upkeep};
@@ -19,6 +20,7 @@ use crate::controller::{ControllerSettings, Random, Situation};
 use crate::metadata::delta::{ApplyError, MetadataDelta};
 use crate::metadata::image::{ClusterImage, LogPosition};
 use crate::metadata::records::MetadataRecord;
+use crate::quorum::client_requests::ClientRequests;
 use crate::quorum::log_batches;
 use crate::quorum::queue::{Envelope, Reply};
 use crate::quorum::request::{ControlRequest, ControlResponse};
@@ -38,6 +40,7 @@ pub(super) struct ActiveController {
     end: Position,
     sessions: Sessions,
     upkeep: Upkeep,
+    clients: ClientRequests,
     parked: VecDeque<Parked>,
 }
 
@@ -56,6 +59,9 @@ impl ActiveController {
             end,
             sessions,
             upkeep: Upkeep::new(settings, now),
+            clients: ClientRequests::new(AccessSettings::read(
+                &settings.catalog.layers(image, settings.node_id),
+            )),
             parked: VecDeque::new(),
         }
     }
@@ -66,7 +72,8 @@ impl ActiveController {
     }
 
     pub(super) fn next_due(&self) -> Option<Duration> {
-        (self.proposed.brokers.len() > 1).then(|| self.upkeep.next_due())
+        let upkeep = (self.proposed.brokers.len() > 1).then(|| self.upkeep.next_due());
+        upkeep.into_iter().chain(self.clients.next_due()).min()
     }
 
     /// Decides a request; the batches that it writes.
@@ -80,6 +87,7 @@ impl ActiveController {
         let Envelope {
             request,
             forwarded,
+            requester,
             reply,
         } = envelope;
         let own_leaves = matches!(&request, ControlRequest::BrokerHeartbeat(heartbeat, _)
@@ -95,7 +103,16 @@ impl ActiveController {
                     forwarded,
                     is_sole_controller: alone.is_some(),
                 };
-                request.decide(&self.proposed, &mut situation, random)
+                match &requester {
+                    Some(client) => self.clients.decide(
+                        &request,
+                        client,
+                        &self.proposed,
+                        &mut situation,
+                        random,
+                    ),
+                    None => request.decide(&self.proposed, &mut situation, random),
+                }
             }
         };
         let batches = self.propose(&records)?;
@@ -140,6 +157,9 @@ impl ActiveController {
             forwarded: false,
             is_sole_controller: false,
         };
+        if let Some(records) = self.clients.next_duty(&self.proposed, situation.now) {
+            return self.propose(&records).map(Some);
+        }
         let next = self.upkeep.next_duty(&self.proposed, &mut situation);
         let Some((duty, records)) = next else {
             return Ok(None);

@@ -6,8 +6,10 @@
 
 use std::fs;
 use std::io;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use super::formatted::BOOTSTRAP;
 use crate::quorum::checkpoint;
 use crate::quorum::meta_properties::{MetaProperties, MetaPropertiesError};
 use crate::quorum::metadata_log::{DIRECTORY, FORMATTED};
@@ -277,6 +279,22 @@ fn metadata_of(directory: &Path) -> io::Result<MetadataOf> {
         }
     }
     Ok(MetadataOf::Nobody)
+}
+
+/// The metadata has SCRAM keys, and passwords that were set at run time: other users of the machine may not read it.
+///
+/// # Errors
+/// Its files are another user's.
+pub(crate) fn keep_private(metadata_dir: &Path) -> io::Result<()> {
+    for path in [DIRECTORY, BOOTSTRAP].map(|name| metadata_dir.join(name)) {
+        if let Ok(found) = fs::metadata(&path) {
+            fs::set_permissions(
+                &path,
+                fs::Permissions::from_mode(found.permissions().mode() & !0o077),
+            )?;
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -109,6 +109,7 @@ fn fence(control: &ControlHandle, heard: HeardBroker) {
     control.push(Envelope {
         request: last_heartbeat(heard).into_control(0),
         forwarded: true,
+        requester: None,
         reply: Box::new(drop),
     });
 }

@@ -17,7 +17,7 @@ use crate::quorum::checkpoint::{self, CheckpointError, Contents};
 use crate::quorum::metadata_log::{DIRECTORY, FORMATTED};
 
 /// The first records.
-const BOOTSTRAP: &str = "bootstrap.checkpoint";
+pub(super) const BOOTSTRAP: &str = "bootstrap.checkpoint";
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FormattedError {

@@ -124,6 +124,6 @@ mod tests {
         assert_eq!(offsets(150, 200, 10), [150]);
         assert_eq!(offsets(198, 200, 50_000), [198, 199]);
         assert_eq!(offsets(190, 192, 50_000), [190, 191]);
-        assert_eq!(offsets(200, 200, 50_000), []);
+        assert!(offsets(200, 200, 50_000).is_empty());
     }
 }

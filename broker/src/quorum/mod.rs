@@ -6,6 +6,7 @@ mod active_controller;
 mod batches;
 mod blocking;
 pub(crate) mod checkpoint;
+mod client_requests;
 pub(crate) mod cluster_link;
 pub(crate) mod data_dirs;
 pub(crate) mod dead_broker;
@@ -43,6 +44,7 @@ mod when_full;
 use std::collections::BTreeSet;
 use std::net::TcpListener;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::mpsc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -55,6 +57,7 @@ use runtime::clock;
 use crate::config::cluster::{ControllerAddress, QuorumTimeouts};
 use crate::controller::ControllerSettings;
 use crate::metadata::image::BrokerEndpoint;
+use crate::metadata::image::ClusterImage;
 use crate::quorum::executor::Poke;
 use crate::quorum::meta_properties::MetaProperties;
 use crate::quorum::raft_driver::{DriverError, RaftDriver, Told};
@@ -107,8 +110,9 @@ pub(crate) struct OwnController {
     voter: Voter,
     /// Topics that the metadata log deletes before its snapshot.
     deleted_topics: BTreeSet<Uuid>,
-    /// Listen to other controllers.
-    pub(crate) sockets: Vec<TcpListener>,
+    stored_users: Arc<ClusterImage>,
+    /// Listen to other controllers; each with the place of its listener in the settings.
+    pub(crate) sockets: Vec<(usize, TcpListener)>,
 }
 
 impl Control {
@@ -176,6 +180,7 @@ fn run(options: ControlOptions, queue: ControlQueue, handle: ControlHandle, star
             identity: prepared.identity.clone(),
             voter: prepared.voter(),
             deleted_topics: prepared.deleted_topics(),
+            stored_users: Arc::new(prepared.stored_users()),
             sockets: Vec::new(),
         };
         let driver = startup::start(prepared, sender, when_full);

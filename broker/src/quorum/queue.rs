@@ -13,6 +13,7 @@ use crossbeam_queue::ArrayQueue;
 
 use crate::quorum::request::{ControlRequest, ControlResponse};
 use crate::quorum::rpc::outgoing::Answered;
+use crate::security::principal::Requester;
 
 /// Events that wait at most.
 const EVENTS_MAX: usize = 1024;
@@ -23,6 +24,8 @@ pub(crate) struct Envelope {
     pub(crate) request: ControlRequest,
     /// It came by another node of the cluster.
     pub(crate) forwarded: bool,
+    /// None when a node asks for itself.
+    pub(crate) requester: Option<Box<Requester>>,
     pub(crate) reply: Reply,
 }
 
@@ -30,7 +33,7 @@ impl std::fmt::Debug for Envelope {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter
             .debug_struct("Envelope")
-            .field("request", &self.request)
+            .field("request", &self.request.key())
             .finish_non_exhaustive()
     }
 }
@@ -113,10 +116,16 @@ pub(crate) fn channel() -> (ControlHandle, ControlQueue) {
 
 impl ControlHandle {
     /// A request of this node.
-    pub(crate) fn submit(&self, request: ControlRequest, reply: Reply) {
+    pub(crate) fn submit(
+        &self,
+        request: ControlRequest,
+        requester: Option<Box<Requester>>,
+        reply: Reply,
+    ) {
         self.push(Envelope {
             request,
             forwarded: false,
+            requester,
             reply,
         });
     }

@@ -15,22 +15,28 @@ use protocol::messages::begin_quorum_epoch_request::BeginQuorumEpochRequest;
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
 use protocol::messages::controller_registration_request::ControllerRegistrationRequest;
+use protocol::messages::create_acls_request::CreateAclsRequest;
+use protocol::messages::create_delegation_token_request::CreateDelegationTokenRequest;
 use protocol::messages::create_partitions_request::CreatePartitionsRequest;
 use protocol::messages::create_topics_request::CreateTopicsRequest;
+use protocol::messages::delete_acls_request::DeleteAclsRequest;
 use protocol::messages::delete_topics_request::DeleteTopicsRequest;
 use protocol::messages::describe_quorum_request::DescribeQuorumRequest;
 use protocol::messages::elect_leaders_request::ElectLeadersRequest;
 use protocol::messages::end_quorum_epoch_request::EndQuorumEpochRequest;
+use protocol::messages::expire_delegation_token_request::ExpireDelegationTokenRequest;
 use protocol::messages::fetch_request::FetchRequest;
 use protocol::messages::fetch_snapshot_request::FetchSnapshotRequest;
 use protocol::messages::incremental_alter_configs_request::IncrementalAlterConfigsRequest;
 use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
+use protocol::messages::renew_delegation_token_request::RenewDelegationTokenRequest;
 use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
 use protocol::messages::update_features_request::UpdateFeaturesRequest;
 use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
 use protocol::messages::vote_request::VoteRequest;
 
+use crate::controller::acls::{create_acls, delete_acls};
 use crate::controller::alter_partition::alter_partition;
 use crate::controller::client_quotas::alter_client_quotas;
 use crate::controller::configs::incremental_alter_configs;
@@ -73,6 +79,11 @@ macro_rules! for_each_controller_api {
             AllocateProducerIds(AllocateProducerIdsRequest),
             AlterClientQuotas(AlterClientQuotasRequest),
             AlterUserScramCredentials(AlterUserScramCredentialsRequest),
+            CreateAcls(CreateAclsRequest),
+            DeleteAcls(DeleteAclsRequest),
+            CreateDelegationToken(CreateDelegationTokenRequest),
+            RenewDelegationToken(RenewDelegationTokenRequest),
+            ExpireDelegationToken(ExpireDelegationTokenRequest),
             DescribeQuorum(DescribeQuorumRequest),
             UpdateFeatures(UpdateFeaturesRequest),
             UnregisterBroker(UnregisterBrokerRequest),
@@ -116,6 +127,12 @@ macro_rules! declare {
         }
 
         impl ControlRequest {
+            pub(crate) fn version(&self) -> i16 {
+                match self {
+                    $(Self::$api(_, version) => *version,)*
+                }
+            }
+
             pub(crate) fn key(&self) -> ApiKey {
                 match self {
                     $(Self::$api(..) => <$request>::KEY,)*
@@ -185,6 +202,14 @@ impl ControlRequest {
                 let altered = alter_user_scram_credentials(image, request);
                 map(altered, Response::AlterUserScramCredentials)
             }
+            Self::CreateAcls(request, _) => {
+                map(create_acls(image, request, random), Response::CreateAcls)
+            }
+            Self::DeleteAcls(request, _) => map(delete_acls(image, request), Response::DeleteAcls),
+            // these depend on who asks, and no node asks for itself
+            Self::CreateDelegationToken(..)
+            | Self::RenewDelegationToken(..)
+            | Self::ExpireDelegationToken(..) => unchanged(Response::Unavailable),
             Self::UpdateFeatures(request, version) => {
                 let updated = update_features(image, request, *version, settings);
                 map(updated, Response::UpdateFeatures)
@@ -243,7 +268,7 @@ fn unchanged(response: ControlResponse) -> Outcome<ControlResponse> {
     (Vec::new(), response)
 }
 
-fn map<R>(
+pub(super) fn map<R>(
     (records, response): Outcome<R>,
     wrap: impl FnOnce(R) -> ControlResponse,
 ) -> Outcome<ControlResponse> {

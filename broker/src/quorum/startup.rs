@@ -13,6 +13,9 @@ use raft::{Batch, Config, Node, Quorum, RandomSource, RecoveredState, Snapshot, 
 use runtime::clock;
 
 use crate::config::cluster::ControllerAddress;
+use crate::config::listeners::SecurityProtocol;
+use crate::metadata::delta;
+use crate::metadata::image::ClusterImage;
 use crate::metadata::records::MetadataRecord;
 use crate::quorum::ControlOptions;
 use crate::quorum::batches::{self, Entry};
@@ -72,6 +75,38 @@ impl Prepared {
         let applied = snapshot.map_or(0, |snapshot| snapshot.end.offset);
         let batches = self.recovered.batches.iter();
         deleted_topics(batches.filter(|batch| batch.next_offset <= applied))
+    }
+
+    /// An image that has only the SCRAM users of this node's disk: controllers log in to each other before anything is known
+    /// to be committed. What cannot be read has no users here; [`start`] tells it.
+    pub(crate) fn stored_users(&self) -> ClusterImage {
+        let empty = ClusterImage::empty("".into());
+        if !self
+            .options
+            .controllers
+            .iter()
+            .any(|it| it.security_protocol >= SecurityProtocol::SaslPlaintext.wire_code())
+        {
+            return empty;
+        }
+        let first = match &self.recovered.snapshot {
+            Some(snapshot) => Contents::decode(&snapshot.data).ok().map(|it| it.records),
+            None => Formatted::read(&self.options.data_dir)
+                .ok()
+                .map(|it| it.records),
+        };
+        let records = first
+            .into_iter()
+            .flatten()
+            .chain(records_of(self.recovered.batches.iter()));
+        let of_users = records.filter(|record| {
+            matches!(
+                record,
+                MetadataRecord::UserScramCredential(_)
+                    | MetadataRecord::RemoveUserScramCredential(_)
+            )
+        });
+        delta::after(&empty, &of_users.collect::<Vec<_>>()).unwrap_or(empty)
     }
 
     /// This node as a voter.
@@ -148,17 +183,26 @@ fn cluster_id_of(configured: &[ControllerAddress]) -> Option<String> {
 
 /// The topics that these batches delete: what is left of them on the disk may be removed.
 fn deleted_topics<'a>(batches: impl Iterator<Item = &'a Batch>) -> BTreeSet<Uuid> {
+    let deleted = |record| {
+        let MetadataRecord::RemoveTopic(removed) = record else {
+            return None;
+        };
+        Some(removed.topic_id)
+    };
+    records_of(batches).filter_map(deleted).collect()
+}
+
+fn records_of<'a>(
+    batches: impl Iterator<Item = &'a Batch>,
+) -> impl Iterator<Item = MetadataRecord> {
     let parsed = batches.filter_map(|batch| batches::split(&batch.bytes).ok());
-    let parsed = parsed.flat_map(|(batches, _)| batches);
-    let mut deleted = BTreeSet::new();
-    for batch in parsed {
-        for entry in batch.entries().filter_map(Result::ok) {
-            if let Entry::Record(MetadataRecord::RemoveTopic(removed)) = entry {
-                deleted.insert(removed.topic_id);
-            }
-        }
-    }
-    deleted
+    let entries = parsed
+        .flat_map(|(batches, _)| batches)
+        .flat_map(|batch| batch.entries().collect::<Vec<_>>());
+    entries.filter_map(|entry| match entry {
+        Ok(Entry::Record(record)) => Some(record),
+        _ => None,
+    })
 }
 
 /// Makes the node, which knows no leader yet.

@@ -58,7 +58,7 @@ impl Running {
     }
 
     pub(super) fn submit(&self, request: ControlRequest, reply: Reply) {
-        self.control.handle().submit(request, reply);
+        self.control.handle().submit(request, None, reply);
     }
 
     pub(super) fn stop(self) {
@@ -111,7 +111,7 @@ fn answer_of(handle: &ControlHandle, request: &ControlRequest) -> ControlRespons
     loop {
         let (sender, receiver) = mpsc::channel();
         let reply = move |response| drop(sender.send(response));
-        handle.submit(request.clone(), Box::new(reply));
+        handle.submit(request.clone(), None, Box::new(reply));
         let answer = receiver.recv_timeout(Duration::from_secs(10));
         let answer = answer.expect("every request is answered");
         if answer != ControlResponse::Elsewhere {
@@ -413,7 +413,7 @@ fn a_request_after_the_end_is_answered() {
     let (sender, receiver) = mpsc::channel();
     let reply = move |response| drop(sender.send(response));
     let request = ControlRequest::CreateTopics(CreateTopicsRequest::default(), 7);
-    handle.submit(request, Box::new(reply));
+    handle.submit(request, None, Box::new(reply));
     assert_eq!(
         receiver.recv_timeout(Duration::from_secs(5)),
         Ok(ControlResponse::Unavailable)

@@ -23,6 +23,8 @@ pub(crate) enum PeerError {
         host: String,
         source: io::Error,
     },
+    #[error("{0}")]
+    Security(String),
     #[error(transparent)]
     Connection(#[from] ConnectionError),
 }
@@ -33,6 +35,7 @@ impl PeerError {
         match self {
             Self::Connection(error) => error.may_pass(),
             Self::NoAddress { .. } | Self::Resolve { .. } => true,
+            Self::Security(_) => false,
         }
     }
 }
@@ -102,5 +105,13 @@ pub(crate) async fn connect(
     })?;
     let own = shard.settings.node_id;
     let client_id = format!("broker-{own}-{purpose}-{}", shard.index);
-    Ok(Connection::open(shard.ring.clone(), addresses[0], &client_id).await?)
+    let security = shard
+        .clients
+        .security
+        .load()
+        .to_brokers
+        .clone()
+        .map_err(PeerError::Security)?;
+    let address = (endpoint.host.as_str(), addresses[0]);
+    Ok(Connection::open_secured(shard.ring.clone(), address, &client_id, &security).await?)
 }

@@ -1,5 +1,10 @@
-//! Who may connect and how the bytes are protected. Shell: `load` reads the files that the settings name.
+//! Who may connect, what they may do, and how the bytes are protected. Shell: `load` reads the files that the settings name.
 
+pub(crate) mod audit;
+pub(crate) mod authorizer;
+pub(crate) mod delegation_token;
+pub(crate) mod login;
+pub(crate) mod outbound;
 pub(crate) mod principal;
 pub(crate) mod tls;
 
@@ -8,29 +13,92 @@ use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use arc_swap::ArcSwap;
 
+use self::login::Logins;
+use self::outbound::Outbound;
 use self::tls::TlsServer;
 use crate::config::effective::Listener;
 use crate::config::layers::{Given, Layers};
 use crate::config::listeners::SecurityProtocol;
 use crate::config::of_listener::OfListener;
+use crate::config::{cluster, replication};
 
 /// What one listener asks of its connections.
 #[derive(Clone, Debug)]
 pub(crate) struct ListenerSecurity {
     pub(crate) tls: Option<Arc<TlsServer>>,
+    pub(crate) logins: Option<Arc<Logins>>,
 }
 
-/// The security of every listener, in their order.
+/// What new connections get, in both directions.
+#[derive(Debug)]
+pub(crate) struct Security {
+    /// In the order of the settings.
+    pub(crate) listeners: Vec<ListenerSecurity>,
+    pub(crate) to_brokers: Outbound,
+    pub(crate) to_controllers: Outbound,
+}
+
+/// One for all threads, replaced as a whole.
+pub(crate) type SharedSecurity = Arc<ArcSwap<Security>>;
+
+/// The security that a node starts with.
 ///
 /// # Errors
 /// As [`load_one`].
-pub(crate) fn load(
-    listeners: &[Listener],
-    layers: &Layers,
-) -> anyhow::Result<Arc<[ListenerSecurity]>> {
+pub(crate) fn load(listeners: &[Listener], layers: &Layers) -> anyhow::Result<SharedSecurity> {
     let loaded = listeners.iter().map(|it| load_one(it, layers, None));
-    loaded.collect()
+    let security = Security::new(loaded.collect::<Result<_, _>>()?, layers, None);
+    Ok(Arc::new(ArcSwap::from_pointee(security)))
+}
+
+impl Security {
+    fn new(listeners: Vec<ListenerSecurity>, layers: &Layers, before: Option<&Self>) -> Self {
+        let (brokers, controllers) = (replication::listener(layers), cluster::listener(layers));
+        let outbound = |listener, mechanism, before: Option<&Outbound>| {
+            let loaded = outbound::of_node(layers, listener, mechanism, before);
+            loaded.or_else(|reason| before.cloned().unwrap_or(Err(reason)))
+        };
+        Self {
+            listeners,
+            to_brokers: outbound(
+                &brokers,
+                "sasl.mechanism.inter.broker.protocol",
+                before.map(|it| &it.to_brokers),
+            ),
+            to_controllers: outbound(
+                &controllers,
+                "sasl.mechanism.controller.protocol",
+                before.map(|it| &it.to_controllers),
+            ),
+        }
+    }
+
+    /// With settings and files as they are now; what is of no use is logged, and stays as it was.
+    pub(crate) fn reloaded(&self, listeners: &[Listener], layers: &Layers) -> Self {
+        let mut is_whole = true;
+        let loaded = listeners
+            .iter()
+            .zip(&self.listeners)
+            .map(|(listener, before)| {
+                load_one(listener, layers, Some(before)).unwrap_or_else(|error| {
+                    tracing::error!("changed keys and certificates are not taken up: {error:#}");
+                    is_whole = false;
+                    before.clone()
+                })
+            });
+        let listeners = loaded.collect();
+        match is_whole {
+            true => Self::new(listeners, layers, Some(self)),
+            // a certificate that is refused for its name would make this node another user
+            false => Self {
+                listeners,
+                to_brokers: self.to_brokers.clone(),
+                to_controllers: self.to_controllers.clone(),
+            },
+        }
+    }
 }
 
 /// The security of one listener. `before`: what it has, when the broker runs already; it may get other keys then, but no
@@ -45,7 +113,7 @@ pub(crate) fn load_one(
 ) -> anyhow::Result<ListenerSecurity> {
     let name = &listener.endpoint.name;
     let settings = OfListener::new(layers, name);
-    let loaded = load_listener(&settings, listener.protocol).and_then(|loaded| {
+    let loaded = load_listener(&settings, listener.protocol, before).and_then(|loaded| {
         let before = before.and_then(|before| before.tls.as_ref());
         if let (Some(tls), Some(before)) = (&loaded.tls, before) {
             tls.check_names(before, &settings)?;
@@ -58,12 +126,18 @@ pub(crate) fn load_one(
 fn load_listener(
     settings: &OfListener<'_>,
     protocol: SecurityProtocol,
+    before: Option<&ListenerSecurity>,
 ) -> anyhow::Result<ListenerSecurity> {
     let tls = protocol
         .has_tls()
         .then(|| TlsServer::load(settings, protocol.has_logins()));
+    let before = before.and_then(|before| before.logins.as_deref());
+    let logins = protocol
+        .has_logins()
+        .then(|| Logins::load(settings, before));
     Ok(ListenerSecurity {
         tls: tls.transpose()?.map(Arc::new),
+        logins: logins.transpose()?.map(Arc::new),
     })
 }
 
@@ -75,8 +149,13 @@ pub(crate) struct Ingredients(Vec<(String, String, Option<Stamp>)>);
 type Stamp = (i64, i64, u64, u64);
 
 impl Ingredients {
+    /// Whether a setting is one of them.
+    pub(crate) fn has(name: &str) -> bool {
+        name.contains("ssl.") || name.contains("sasl.")
+    }
+
     pub(crate) fn look(layers: &Layers) -> Self {
-        let of_security = layers.iter().filter(|(name, _)| name.contains("ssl."));
+        let of_security = layers.iter().filter(|(name, _)| Self::has(name));
         let ingredient = |(name, given): (&str, &[Given])| {
             let text = given.first()?.text.trim().to_owned();
             let file = name.ends_with(".location").then(|| fs::metadata(&text));

@@ -10,7 +10,7 @@ use std::task::{Poll, Waker};
 
 use foldhash::{HashMap, HashMapExt};
 
-use crate::config::effective::Limits;
+use crate::config::effective::{Listener, Settings};
 
 /// How many connections there may be.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,11 +18,26 @@ pub(crate) struct ConnectionLimits {
     total: usize,
     per_address: usize,
     overrides: HashMap<IpAddr, usize>,
+    listeners: Vec<ListenerLimit>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct ListenerLimit {
+    most: usize,
+    /// Its connections come in also when the broker has all that it may have.
+    is_for_nodes: bool,
 }
 
 impl ConnectionLimits {
     /// Of the broker's settings. A name among the overrides stands for all its addresses.
-    pub(crate) fn new(limits: &Limits) -> Self {
+    pub(crate) fn new(settings: &Settings, open: &[Listener]) -> Self {
+        let limits = &settings.limits;
+        let of_listener = |listener| ListenerLimit {
+            most: settings
+                .limit_of(listener, "max.connections")
+                .unwrap_or(limits.connections_max) as usize,
+            is_for_nodes: settings.is_for_nodes(listener),
+        };
         let mut overrides = HashMap::new();
         for (host, count) in &limits.connections_per_ip_overrides {
             match (host.as_str(), 0).to_socket_addrs() {
@@ -39,6 +54,7 @@ impl ConnectionLimits {
             total: limits.connections_max as usize,
             per_address: limits.connections_per_ip_max as usize,
             overrides,
+            listeners: open.iter().map(of_listener).collect(),
         }
     }
 
@@ -65,14 +81,17 @@ pub(crate) enum LimitReached {
 struct Counts {
     limits: ConnectionLimits,
     by_shard: Vec<usize>,
+    by_listener: Vec<usize>,
     by_address: HashMap<IpAddr, usize>,
     /// The listeners' acceptors that wait for room.
     waiting: Vec<Waker>,
 }
 
 impl Counts {
-    fn has_room(&self) -> bool {
-        self.by_shard.iter().sum::<usize>() < self.limits.total
+    fn has_room(&self, listener: usize) -> bool {
+        let own = self.limits.listeners[listener];
+        self.by_listener[listener] < own.most
+            && (own.is_for_nodes || self.by_shard.iter().sum::<usize>() < self.limits.total)
     }
 
     fn wake_waiting(&mut self) {
@@ -91,6 +110,7 @@ impl ConnectionCounts {
         assert!(shards > 0, "a broker has at least one shard");
         let (by_shard, by_address) = (vec![0; shards], HashMap::new());
         Self(RefCell::new(Counts {
+            by_listener: vec![0; limits.listeners.len()],
             limits,
             by_shard,
             by_address,
@@ -105,11 +125,11 @@ impl ConnectionCounts {
         counts.wake_waiting();
     }
 
-    /// Waits until the broker has fewer connections than it may have.
-    pub(crate) async fn room(&self) {
+    /// Waits until the broker and the listener have fewer connections than they may have.
+    pub(crate) async fn room(&self, listener: usize) {
         std::future::poll_fn(|context| {
             let counts = &mut *self.0.borrow_mut();
-            if counts.has_room() {
+            if counts.has_room(listener) {
                 return Poll::Ready(());
             }
             counts.waiting.push(context.waker().clone());
@@ -122,10 +142,10 @@ impl ConnectionCounts {
     ///
     /// # Errors
     /// The broker, or the address, has as many as it may.
-    pub(crate) fn admit(&self, address: IpAddr) -> Result<usize, LimitReached> {
+    pub(crate) fn admit(&self, address: IpAddr, listener: usize) -> Result<usize, LimitReached> {
         let address = address.to_canonical();
         let counts = &mut *self.0.borrow_mut();
-        if !counts.has_room() {
+        if !counts.has_room(listener) {
             return Err(LimitReached::Total);
         }
         let held = counts.by_address.get(&address).copied().unwrap_or(0);
@@ -140,11 +160,12 @@ impl ConnectionCounts {
             .min_by_key(|(_, count)| **count);
         let shard = fewest.map_or(0, |(shard, _)| shard);
         counts.by_shard[shard] += 1;
+        counts.by_listener[listener] += 1;
         Ok(shard)
     }
 
     /// A connection of this shard is gone.
-    pub(crate) fn release(&self, shard: usize, address: IpAddr) {
+    pub(crate) fn release(&self, shard: usize, address: IpAddr, listener: usize) {
         let address = address.to_canonical();
         let counts = &mut *self.0.borrow_mut();
         let held = counts.by_address.get(&address).copied().unwrap_or(0);
@@ -153,6 +174,7 @@ impl ConnectionCounts {
             "every release follows an admission"
         );
         counts.by_shard[shard] -= 1;
+        counts.by_listener[listener] -= 1;
         if held == 1 {
             counts.by_address.remove(&address);
         } else {
@@ -174,40 +196,64 @@ mod tests {
             total,
             per_address,
             overrides: overrides.iter().copied().collect(),
+            listeners: vec![
+                ListenerLimit {
+                    most: total,
+                    is_for_nodes: false,
+                },
+                ListenerLimit {
+                    most: 1,
+                    is_for_nodes: true,
+                },
+            ],
         }
+    }
+
+    #[test]
+    fn nodes_come_into_a_full_broker_up_to_the_limit_of_their_listener() {
+        let counts = ConnectionCounts::new(1, limits(1, 9, &[]));
+        let full = Err(LimitReached::Total);
+        assert_eq!(
+            [0, 0, 1, 1].map(|listener| counts.admit(A, listener)),
+            [Ok(0), full, Ok(0), full]
+        );
     }
 
     #[test]
     fn connections_are_spread_bounded_and_given_back() {
         let counts = ConnectionCounts::new(2, limits(3, 9, &[]));
         assert_eq!(
-            [counts.admit(A), counts.admit(A), counts.admit(B)],
+            [counts.admit(A, 0), counts.admit(A, 0), counts.admit(B, 0)],
             [Ok(0), Ok(1), Ok(0)]
         );
-        assert_eq!(counts.admit(B), Err(LimitReached::Total));
-        let mut room = std::pin::pin!(counts.room());
+        assert_eq!(counts.admit(B, 0), Err(LimitReached::Total));
+        let mut room = std::pin::pin!(counts.room(0));
         let mut context = std::task::Context::from_waker(Waker::noop());
         assert!(room.as_mut().poll(&mut context).is_pending());
-        counts.release(0, A);
+        counts.release(0, A, 0);
         assert!(room.as_mut().poll(&mut context).is_ready());
-        counts.release(0, B);
-        assert_eq!(counts.admit(B), Ok(0), "the shard with the fewest is next");
+        counts.release(0, B, 0);
+        assert_eq!(
+            counts.admit(B, 0),
+            Ok(0),
+            "the shard with the fewest is next"
+        );
     }
 
     #[test]
     fn an_address_has_its_own_bound_also_in_its_ipv6_form() {
         let counts = ConnectionCounts::new(1, limits(9, 1, &[(B, 2)]));
-        assert_eq!(counts.admit(A), Ok(0));
+        assert_eq!(counts.admit(A, 0), Ok(0));
         let IpAddr::V4(a) = A else { unreachable!() };
         assert_eq!(
-            counts.admit(a.to_ipv6_mapped().into()),
+            counts.admit(a.to_ipv6_mapped().into(), 0),
             Err(LimitReached::Address)
         );
-        assert_eq!([counts.admit(B), counts.admit(B)], [Ok(0), Ok(0)]);
-        assert_eq!(counts.admit(B), Err(LimitReached::Address));
-        counts.release(0, A);
-        assert_eq!(counts.admit(A), Ok(0));
+        assert_eq!([counts.admit(B, 0), counts.admit(B, 0)], [Ok(0), Ok(0)]);
+        assert_eq!(counts.admit(B, 0), Err(LimitReached::Address));
+        counts.release(0, A, 0);
+        assert_eq!(counts.admit(A, 0), Ok(0));
         counts.set_limits(limits(9, 5, &[]));
-        assert_eq!(counts.admit(B), Ok(0), "a raised bound counts at once");
+        assert_eq!(counts.admit(B, 0), Ok(0), "a raised bound counts at once");
     }
 }

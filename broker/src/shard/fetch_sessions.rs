@@ -5,6 +5,7 @@
 //! an eviction. Ids of different shards never meet: an id modulo the shard count is its shard.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use foldhash::HashMap;
@@ -71,6 +72,7 @@ pub(crate) struct Answered {
 /// A request, reduced to what sessions are about.
 #[derive(Debug)]
 pub(crate) struct SessionRequest {
+    pub(crate) user: Arc<str>,
     pub(crate) session_id: i32,
     pub(crate) session_epoch: i32,
     pub(crate) uses_topic_ids: bool,
@@ -138,6 +140,8 @@ impl Answered {
 
 #[derive(Debug)]
 struct Session {
+    /// Ids can be guessed: nobody else may learn its topics, or end it.
+    user: Arc<str>,
     epoch_next: i32,
     uses_topic_ids: bool,
     used_at: Duration,
@@ -151,10 +155,11 @@ struct Session {
 }
 
 impl Session {
-    fn new(uses_topic_ids: bool, now: Duration) -> Self {
+    fn new(request: &SessionRequest, now: Duration) -> Self {
         Self {
+            user: Arc::clone(&request.user),
             epoch_next: 1,
-            uses_topic_ids,
+            uses_topic_ids: request.uses_topic_ids,
             used_at: now,
             partitions: BTreeMap::new(),
             places: HashMap::default(),
@@ -243,9 +248,16 @@ impl FetchSessions {
     /// the whole response is then this error.
     pub(crate) fn begin(
         &mut self,
-        request: SessionRequest,
+        mut request: SessionRequest,
         now: Duration,
     ) -> Result<SessionFetch, ErrorCode> {
+        if self
+            .sessions
+            .get(&request.session_id)
+            .is_some_and(|it| it.user != request.user)
+        {
+            request.session_id = 0;
+        }
         match request.session_epoch {
             EPOCH_FINAL => {
                 self.close(request.session_id);
@@ -264,7 +276,7 @@ impl FetchSessions {
         if !self.make_room(now) {
             return 0;
         }
-        let mut session = Session::new(request.uses_topic_ids, now);
+        let mut session = Session::new(request, now);
         for (key, wanted) in &request.wanted {
             session.want(key.clone(), *wanted);
         }
@@ -397,6 +409,7 @@ mod tests {
     fn request(id: i32, epoch: i32, wanted: Vec<(PartitionKey, Wanted)>) -> SessionRequest {
         let (session_id, session_epoch) = (id, epoch);
         SessionRequest {
+            user: "User:a".into(),
             session_id,
             session_epoch,
             uses_topic_ids: false,

@@ -49,7 +49,8 @@ use crate::partition::table::{PartitionId, PartitionTable, Removed, Unopened};
 use crate::quorum::{AskedOfController, ControlHandle, ControlRequest, ControlResponse, Envelope};
 use crate::random::random_source;
 use crate::replication::{self, Replication};
-use crate::security::ListenerSecurity;
+use crate::security::SharedSecurity;
+use crate::security::principal::Requester;
 use crate::shard::append_order::AppendOrder;
 use crate::shard::computing::Computing;
 use crate::shard::connection_counts::ConnectionLimits;
@@ -135,7 +136,7 @@ pub(crate) struct Parts {
     pub(crate) control: ControlHandle,
     pub(crate) own_controller: Option<ControlHandle>,
     pub(crate) fenced: Arc<[PartitionId]>,
-    pub(crate) security: Arc<[ListenerSecurity]>,
+    pub(crate) security: SharedSecurity,
 }
 
 impl Shard {
@@ -253,18 +254,28 @@ impl Shard {
         version: i16,
     ) -> Option<R::Response> {
         let request = request.into_control(version);
-        R::answer(self.submit(&self.control, request, false).await)
+        R::answer(self.submit(&self.control, request, false, None).await)
     }
 
-    /// Has the controller of this process answer another node, if it is the one to do that.
-    pub(crate) async fn ask_controller_for_node<R: AskedOfController>(
+    /// The same for a client. One that has come to a listener for controllers (`forwarded`), as other nodes do, is answered by
+    /// the controller of this process, if that is the one to do it.
+    pub(crate) async fn ask_controller_for<R: AskedOfController>(
         &self,
+        requester: Requester,
+        forwarded: bool,
         request: R,
         version: i16,
     ) -> Option<R::Response> {
+        let controller = if forwarded {
+            self.own_controller.as_ref()?
+        } else {
+            &self.control
+        };
         let request = request.into_control(version);
-        let controller = self.own_controller.as_ref()?;
-        R::answer(self.submit(controller, request, true).await)
+        R::answer(
+            self.submit(controller, request, forwarded, Some(Box::new(requester)))
+                .await,
+        )
     }
 
     async fn submit(
@@ -272,6 +283,7 @@ impl Shard {
         controller: &ControlHandle,
         request: ControlRequest,
         forwarded: bool,
+        requester: Option<Box<Requester>>,
     ) -> ControlResponse {
         let lanes = Arc::clone(self.mailbox.lanes());
         let (shard, control) = (self.index, lanes.shards());
@@ -282,6 +294,7 @@ impl Shard {
         controller.push(Envelope {
             request,
             forwarded,
+            requester,
             reply,
         });
         answer.await
@@ -411,10 +424,13 @@ impl Shard {
     }
 
     /// A connection that this shard served is gone.
-    pub(crate) fn release_connection(self: &Rc<Self>, address: IpAddr) {
+    pub(crate) fn release_connection(self: &Rc<Self>, address: IpAddr, listener: usize) {
         let (shard, served_by) = (Rc::clone(self), self.index);
         let release = move |acceptor: Rc<Self>| {
-            acceptor.clients.counts.release(served_by, address);
+            acceptor
+                .clients
+                .counts
+                .release(served_by, address, listener);
             std::future::ready(())
         };
         runtime::tasks::spawn(async move { shard.ask(ACCEPTOR, release).await }).detach();
@@ -504,8 +520,14 @@ impl Shard {
                 }
             }
         }
-        let limits = ConnectionLimits::new(&self.settings_now.borrow().limits);
-        self.clients.counts.set_limits(limits);
+        let (now, listeners) = (
+            Arc::clone(&self.settings_now.borrow()),
+            &self.settings.listeners,
+        );
+        self.clients
+            .counts
+            .set_limits(ConnectionLimits::new(&now, listeners));
+        self.clients.rates.set_limits(&now, listeners);
         self.clients.security_changed.notify();
         let open = self.partitions.all_open().into_iter();
         self.reconfigure(open.map(|(id, _)| id).collect());

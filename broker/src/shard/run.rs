@@ -32,7 +32,8 @@ use crate::net::{close_log, listener, reload};
 use crate::partition::table::PartitionId;
 use crate::quorum::ControlHandle;
 use crate::replication::in_sync;
-use crate::security::ListenerSecurity;
+use crate::security::SharedSecurity;
+use crate::security::audit;
 use crate::shard::mailbox::{Lanes, Mailbox};
 use crate::shard::{Parts, Shard};
 
@@ -71,7 +72,7 @@ pub(crate) struct Assembly {
     pub(crate) fenced: Arc<[PartitionId]>,
     /// Partitions that must have files.
     pub(crate) listed: Arc<[ListedPartition]>,
-    pub(crate) security: Arc<[ListenerSecurity]>,
+    pub(crate) security: SharedSecurity,
 }
 
 /// What a shard's thread is started with.
@@ -184,6 +185,7 @@ async fn sweep(shard: Rc<Shard>) {
     loop {
         runtime::tasks::sleep(SWEEP_INTERVAL).await;
         close_log::sum_up();
+        audit::sum_up();
         let now = clock::monotonic();
         let memory_is_stuck = shard.clients.request_memory.is_stuck();
         let mut any = false;

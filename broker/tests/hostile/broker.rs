@@ -14,6 +14,7 @@ use tempfile::TempDir;
 
 use crate::client::{self, Client};
 use crate::requests;
+use crate::secured;
 
 /// How long anything that must happen may take.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
@@ -71,6 +72,9 @@ impl Broker {
         for setting in settings {
             command.args(["--override", setting]);
         }
+        if secured::is_wanted() {
+            command.args(secured::settings().iter().flat_map(|it| ["--override", it]));
+        }
         let output = File::create(&log).unwrap();
         command.stdout(output.try_clone().unwrap()).stderr(output);
         let process = command.spawn().unwrap();
@@ -94,7 +98,13 @@ impl Broker {
     fn listening(&self) -> Option<SocketAddr> {
         let log = self.log();
         let banner = log.split("  listening ").nth(1)?;
-        banner.split_once('\n')?.0.trim().parse().ok()
+        banner
+            .split_once('\n')?
+            .0
+            .split_whitespace()
+            .next()?
+            .parse()
+            .ok()
     }
 
     pub(crate) fn client(&self) -> Client {
@@ -135,6 +145,8 @@ impl Broker {
 
     /// As [`Broker::is_unharmed`], the peak of memory within `bytes_max`.
     pub(crate) fn is_unharmed_within(&self, bytes_max: u64) {
+        secured::repeat_without_login(self.address);
+        assert!(!self.log().contains(secured::PASSWORD));
         self.serves();
         let expected = self.sockets_at_rest + client::open_here();
         eventually("every connection is let go", || self.sockets() <= expected);

@@ -10,10 +10,12 @@ use protocol::codec::{Message, Reader, Request};
 use protocol::frame::ResponseHeader;
 use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::produce_response::PartitionProduceResponse;
+use rustls::ClientConnection;
 use socket2::SockRef;
 
 use crate::broker::PATIENCE;
 use crate::requests;
+use crate::secured;
 
 thread_local! {
     static OPEN: Cell<usize> = const { Cell::new(0) };
@@ -24,10 +26,17 @@ pub(crate) fn open_here() -> usize {
     OPEN.get()
 }
 
+trait Duplex: Read + Write {}
+
+impl<T: Read + Write> Duplex for T {}
+
 /// One raw connection.
 #[derive(Debug)]
 pub(crate) struct Client {
     stream: TcpStream,
+    tls: Option<ClientConnection>,
+    /// It logs in when it is first used: it may have to wait until it is accepted.
+    logs_in: bool,
     correlation_id: i32,
 }
 
@@ -54,13 +63,36 @@ impl Client {
         OPEN.set(OPEN.get() + 1);
         Self {
             stream,
+            tls: secured::is_wanted().then(secured::session),
+            logs_in: secured::is_wanted(),
             correlation_id: 0,
+        }
+    }
+
+    pub(crate) fn without_login(address: SocketAddr) -> Self {
+        let mut client = Self::connect(address);
+        client.logs_in = false;
+        client
+    }
+
+    /// Where bytes are read and written in the clear.
+    fn clear(&mut self) -> Box<dyn Duplex + '_> {
+        if std::mem::take(&mut self.logs_in) {
+            drop(self.clear().write_all(&secured::login()));
+            drop((self.reply(), self.reply()));
+        }
+        match &mut self.tls {
+            Some(tls) => Box::new(rustls::Stream::new(tls, &mut self.stream)),
+            None => Box::new(&self.stream),
         }
     }
 
     /// Sends bytes as they are. The broker may have closed already: its answer tells.
     pub(crate) fn send(&mut self, bytes: &[u8]) {
-        drop(self.stream.write_all(bytes));
+        if self.tls.is_some() {
+            secured::note_sent(bytes);
+        }
+        drop(self.clear().write_all(bytes));
     }
 
     /// Sends one frame, with the right length.
@@ -73,7 +105,7 @@ impl Client {
         self.stream.set_write_timeout(Some(patience)).unwrap();
         let mut sent = 0;
         while sent < bytes.len() {
-            match self.stream.write(&bytes[sent..]) {
+            match self.clear().write(&bytes[sent..]) {
                 Ok(count) => sent += count,
                 Err(_) => break,
             }
@@ -84,12 +116,12 @@ impl Client {
     /// The next answer; fails when there is none in time.
     pub(crate) fn reply(&mut self) -> Reply {
         let mut length = [0; 4];
-        match self.stream.read_exact(&mut length) {
+        match self.clear().read_exact(&mut length) {
             Ok(()) => {}
             Err(error) => return closed(&error),
         }
         let mut frame = vec![0; usize::try_from(i32::from_be_bytes(length)).unwrap()];
-        match self.stream.read_exact(&mut frame) {
+        match self.clear().read_exact(&mut frame) {
             Ok(()) => Reply::Frame(frame.into()),
             Err(error) => closed(&error),
         }
@@ -111,7 +143,7 @@ impl Client {
 
     /// Says that nothing more will be sent.
     pub(crate) fn finish_sending(&self) {
-        self.stream.shutdown(Shutdown::Write).unwrap();
+        drop(self.stream.shutdown(Shutdown::Write)); // or the broker has closed already
     }
 
     /// Ends the connection by a reset.
@@ -137,7 +169,7 @@ impl Client {
     /// The next bytes of what the broker sends.
     pub(crate) fn some_bytes(&mut self, count: usize) -> Vec<u8> {
         let mut bytes = vec![0; count];
-        self.stream.read_exact(&mut bytes).unwrap();
+        self.clear().read_exact(&mut bytes).unwrap();
         bytes
     }
 

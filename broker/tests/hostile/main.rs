@@ -22,4 +22,5 @@ mod overload;
 mod produce;
 mod requests;
 mod samples;
+mod secured;
 mod transactions;

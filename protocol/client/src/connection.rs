@@ -4,28 +4,31 @@
 
 use std::fmt;
 use std::io;
-use std::net::{Shutdown, SocketAddr};
+use std::net::SocketAddr;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use protocol::api_key::ApiKey;
 use protocol::codec::{DecodeError, Message, Reader, Request, Writer};
 use protocol::frame::{RequestHeader, ResponseHeader};
-use runtime::ring::{Receiver, Ring, SendPart, Socket};
+use runtime::clock;
+use runtime::ring::{Ring, SendPart};
 use runtime::tasks::{self, Elapsed};
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use tls::Handshake;
 
+use super::login::{Credentials, Renewal, log_in};
 use super::versions::{self, Versions};
+use super::wire::{Incoming, NoFrame, Outgoing, Wire};
 
 /// How long an answer may take; the time in which clients usually give up.
 const ANSWER_LIMIT: Duration = Duration::from_secs(30);
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 /// Fetch answers have about 50 MiB at most, unless one batch is larger.
 const ANSWER_BYTES_MAX: usize = 256 << 20;
-/// From this size on an answer gets memory of its own at once, instead of growing into it.
-const LARGE_BYTES: usize = 64 << 10;
-/// What is taken in before the other connections of the thread have their turns.
-const AT_ONCE_BYTES: usize = 256 << 10;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectionError {
@@ -51,6 +54,8 @@ pub enum ConnectionError {
     Decode { api: ApiKey, source: DecodeError },
     #[error("the broker has no version of {0} that this client knows")]
     NoVersion(ApiKey),
+    #[error("the login at {address} failed: {reason}")]
+    Login { address: SocketAddr, reason: String },
 }
 
 impl ConnectionError {
@@ -59,6 +64,7 @@ impl ConnectionError {
         match self {
             Self::Connect { .. } | Self::Io { .. } | Self::Closed { .. } | Self::Timeout(_) => true,
             Self::Length(_)
+            | Self::Login { .. }
             | Self::Correlation { .. }
             | Self::Decode { .. }
             | Self::NoVersion(_) => false,
@@ -66,17 +72,25 @@ impl ConnectionError {
     }
 }
 
+/// How a connection is protected; by default not at all.
+#[derive(Clone, Debug, Default)]
+pub struct Security {
+    pub tls: Option<Arc<ClientConfig>>,
+    pub credentials: Option<Arc<Credentials>>,
+}
+
 /// Both directions.
 #[derive(Debug)]
 pub struct Connection {
     pub outlet: Outlet,
     pub inlet: Inlet,
+    host: Box<str>,
+    renewal: Option<Renewal>,
 }
 
 /// The direction of the requests.
 pub struct Outlet {
-    ring: Ring,
-    socket: Socket,
+    outgoing: Outgoing,
     address: SocketAddr,
     client_id: Rc<str>,
     versions: Rc<Versions>,
@@ -85,8 +99,7 @@ pub struct Outlet {
 
 /// The direction of the answers.
 pub struct Inlet {
-    receiver: Receiver,
-    received: BytesMut,
+    incoming: Incoming,
     address: SocketAddr,
     next_answer: i32,
 }
@@ -117,30 +130,57 @@ impl Connection {
         address: SocketAddr,
         client_id: &str,
     ) -> Result<Self, ConnectionError> {
+        Self::open_secured(ring, ("", address), client_id, &Security::default()).await
+    }
+
+    /// As [`Self::open`], with a handshake and a login where `security` has them. `host` is what the broker's certificate
+    /// has to name.
+    ///
+    /// # Errors
+    /// As [`Self::open`], or one side does not trust the other.
+    pub async fn open_secured(
+        ring: Ring,
+        (host, address): (&str, SocketAddr),
+        client_id: &str,
+        security: &Security,
+    ) -> Result<Self, ConnectionError> {
         let connected = tasks::timeout(CONNECT_LIMIT, ring.connect(address)).await?;
         let socket = connected.map_err(|source| ConnectionError::Connect { address, source })?;
         let failed = |source| ConnectionError::Io { address, source };
         socket.set_nodelay().map_err(failed)?;
+        let mut wire = Wire::clear(ring, socket);
+        if let Some(config) = &security.tls {
+            let securing = Box::pin(secure(&mut wire, config, host));
+            tasks::timeout(CONNECT_LIMIT, securing)
+                .await?
+                .map_err(failed)?;
+        }
         let inlet = Inlet {
-            receiver: ring.receiver(&socket),
-            received: BytesMut::new(),
+            incoming: wire.incoming,
             address,
             next_answer: 0,
         };
         let outlet = Outlet {
-            ring,
-            socket,
+            outgoing: wire.outgoing,
             address,
             client_id: client_id.into(),
             versions: Rc::default(),
             next_request: 0,
         };
-        let mut connection = Self { outlet, inlet };
+        let mut connection = Self {
+            outlet,
+            inlet,
+            host: host.into(),
+            renewal: None,
+        };
         connection.outlet.versions = Rc::new(versions::negotiate(&mut connection).await?);
+        if let Some(credentials) = security.credentials.clone() {
+            connection.renewal = Box::pin(log_in(&mut connection, credentials)).await?;
+        }
         Ok(connection)
     }
 
-    /// Sends a request and waits for its answer.
+    /// Sends a request and waits for its answer; logs in again first if the session is about to end.
     ///
     /// # Errors
     /// The connection is of no more use, or the broker has no such API.
@@ -157,6 +197,17 @@ impl Connection {
         request: &R,
         newest: i16,
     ) -> Result<R::Response, ConnectionError> {
+        if let Some(renewal) = self.renewal.take_if(|it| it.due <= clock::monotonic()) {
+            self.renewal = Box::pin(log_in(self, renewal.credentials)).await?;
+        }
+        self.exchange(request, newest).await
+    }
+
+    pub(crate) async fn exchange<R: Request>(
+        &mut self,
+        request: &R,
+        newest: i16,
+    ) -> Result<R::Response, ConnectionError> {
         let version = self.outlet.version::<R>()?.min(newest);
         self.outlet.send(request, version).await?;
         let frame = self.inlet.frame().await?;
@@ -167,9 +218,20 @@ impl Connection {
         &self.outlet.versions
     }
 
+    /// The name that [`Self::open_secured`] was given.
+    pub fn host(&self) -> &str {
+        &self.host
+    }
+
     pub fn address(&self) -> SocketAddr {
         self.outlet.address
     }
+}
+
+async fn secure(wire: &mut Wire, config: &Arc<ClientConfig>, host: &str) -> io::Result<()> {
+    let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+    let handshake = Handshake::client(Arc::clone(config), name).map_err(io::Error::other)?;
+    wire.secure(Box::new(handshake)).await.map(drop)
 }
 
 impl Outlet {
@@ -218,14 +280,13 @@ impl Outlet {
     /// The connection is of no more use.
     pub async fn send_parts(&mut self, parts: Vec<SendPart>) -> Result<(), ConnectionError> {
         let address = self.address;
-        let sent = self.ring.send(&self.socket, parts, false).await;
+        let sent = self.outgoing.send(parts).await;
         sent.map_err(|source| ConnectionError::Io { address, source })
     }
 
     /// Ends both directions.
     pub fn close(&self) {
-        // One that is closed already is as good.
-        drop(self.socket.shut_down(Shutdown::Both));
+        self.outgoing.close();
     }
 }
 
@@ -268,39 +329,15 @@ impl Inlet {
     /// # Errors
     /// The connection is of no more use.
     pub async fn frame_without_limit(&mut self) -> Result<Bytes, ConnectionError> {
-        let mut in_a_row = 0;
-        loop {
-            if let Some(prefix) = self.received.first_chunk() {
-                let length = i32::from_be_bytes(*prefix);
-                let bytes = usize::try_from(length)
-                    .ok()
-                    .filter(|bytes| *bytes <= ANSWER_BYTES_MAX)
-                    .ok_or(ConnectionError::Length(length))?;
-                let whole = prefix.len() + bytes;
-                if self.received.len() >= whole {
-                    drop(self.received.split_to(size_of::<i32>()));
-                    return Ok(self.received.split_to(bytes).freeze());
-                }
-                if whole > LARGE_BYTES {
-                    self.received.reserve(whole - self.received.len());
-                }
-            }
-            let address = self.address;
-            let chunk = self.receiver.chunk().await;
-            let chunk = chunk.map_err(|source| ConnectionError::Io { address, source })?;
-            let Some(chunk) = chunk else {
-                return Err(ConnectionError::Closed {
-                    address,
-                    cut: !self.received.is_empty(),
-                });
-            };
-            self.received.extend_from_slice(&chunk);
-            in_a_row += chunk.len();
-            if in_a_row >= AT_ONCE_BYTES {
-                in_a_row = 0;
-                tasks::turn_end().await;
-            }
-        }
+        let address = self.address;
+        self.incoming
+            .frame(ANSWER_BYTES_MAX)
+            .await
+            .map_err(|missing| match missing {
+                NoFrame::Closed { cut } => ConnectionError::Closed { address, cut },
+                NoFrame::Length(length) => ConnectionError::Length(length),
+                NoFrame::Io(source) => ConnectionError::Io { address, source },
+            })
     }
 }
 

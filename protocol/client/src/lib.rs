@@ -2,9 +2,12 @@
 //! know. The load generator and the broker, which talks to other brokers and to controllers, use the same. Shell.
 
 mod connection;
+mod login;
 mod refusal;
 mod versions;
+pub mod wire;
 
-pub use self::connection::{Connection, ConnectionError, Inlet, Outlet, set_length};
+pub use self::connection::{Connection, ConnectionError, Inlet, Outlet, Security, set_length};
+pub use self::login::Credentials;
 pub use self::refusal::Refusal;
 pub use self::versions::Versions;

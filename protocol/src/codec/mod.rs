@@ -77,6 +77,11 @@ pub trait Message: Sized + Default + Clone + PartialEq + Debug {
     /// # Panics
     /// The version is not one of the schema's.
     fn encode(&self, writer: &mut Writer, version: i16);
+
+    /// Where a response says for how long its client is held back by a quota, if it has such a field.
+    fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+        None
+    }
 }
 
 /// A request of an API.

@@ -101,6 +101,10 @@ impl Message for ApiVersionsResponse {
             tags.finish();
         }
     }
+
+    fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+        Some(&mut self.throttle_time_ms)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -50,4 +50,8 @@ impl Message for BrokerHeartbeatResponse {
         writer.bool(self.should_shut_down);
         writer.empty_tagged_fields();
     }
+
+    fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+        Some(&mut self.throttle_time_ms)
+    }
 }

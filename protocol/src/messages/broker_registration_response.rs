@@ -42,4 +42,8 @@ impl Message for BrokerRegistrationResponse {
         writer.i64(self.broker_epoch);
         writer.empty_tagged_fields();
     }
+
+    fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+        Some(&mut self.throttle_time_ms)
+    }
 }

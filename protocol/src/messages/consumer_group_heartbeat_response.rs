@@ -48,6 +48,10 @@ impl Message for ConsumerGroupHeartbeatResponse {
         });
         writer.empty_tagged_fields();
     }
+
+    fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+        Some(&mut self.throttle_time_ms)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]

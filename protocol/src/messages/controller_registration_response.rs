@@ -42,4 +42,8 @@ impl Message for ControllerRegistrationResponse {
         writer.compact_nullable_string(self.error_message.as_deref());
         writer.empty_tagged_fields();
     }
+
+    fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+        Some(&mut self.throttle_time_ms)
+    }
 }

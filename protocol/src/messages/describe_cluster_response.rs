@@ -70,6 +70,10 @@ impl Message for DescribeClusterResponse {
         writer.i32(self.cluster_authorized_operations);
         writer.empty_tagged_fields();
     }
+
+    fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+        Some(&mut self.throttle_time_ms)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -55,4 +55,8 @@ impl Message for GetTelemetrySubscriptionsResponse {
         });
         writer.empty_tagged_fields();
     }
+
+    fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+        Some(&mut self.throttle_time_ms)
+    }
 }

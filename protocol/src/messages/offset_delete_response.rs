@@ -34,6 +34,10 @@ impl Message for OffsetDeleteResponse {
             value.encode(writer, version)
         });
     }
+
+    fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+        Some(&mut self.throttle_time_ms)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]

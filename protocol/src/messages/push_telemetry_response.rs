@@ -29,4 +29,8 @@ impl Message for PushTelemetryResponse {
         writer.i16(self.error_code);
         writer.empty_tagged_fields();
     }
+
+    fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+        Some(&mut self.throttle_time_ms)
+    }
 }

@@ -40,6 +40,10 @@ impl Message for UpdateRaftVoterResponse {
         }
         tags.finish();
     }
+
+    fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+        Some(&mut self.throttle_time_ms)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq)]

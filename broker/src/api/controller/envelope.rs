@@ -3,6 +3,8 @@
 //! What is wrong with the request inside is said inside. Outside stands what the broker has to act on: a version that is
 //! not known here, a controller that is not active.
 
+use std::net::IpAddr;
+
 use bytes::Bytes;
 use protocol::api_key::ApiKey;
 use protocol::codec::{Message as _, Reader};
@@ -13,9 +15,7 @@ use protocol::messages::envelope_request::EnvelopeRequest;
 use protocol::messages::envelope_response::EnvelopeResponse;
 
 use crate::api::{Answer, Call, CloseReason, Outcome};
-
-/// Of an IPv4 and an IPv6 address.
-const ADDRESS_BYTES: [usize; 2] = [4, 16];
+use crate::security::principal::{Caller, Principal};
 
 pub(super) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let request: EnvelopeRequest = call.request()?;
@@ -37,7 +37,7 @@ pub(super) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
 }
 
 async fn answer_inner(call: &Call, request: EnvelopeRequest) -> Result<Bytes, ErrorCode> {
-    check_client(&request)?;
+    let caller = caller(&request)?;
     let mut reader = Reader::new(request.request_data);
     let header = RequestHeader::decode(&mut reader).map_err(|_| ErrorCode::InvalidRequest)?;
     let key = ApiKey::from_code(header.api_key)
@@ -46,7 +46,7 @@ async fn answer_inner(call: &Call, request: EnvelopeRequest) -> Result<Bytes, Er
     if !key.versions().contains(header.api_version) {
         return Err(ErrorCode::UnsupportedVersion);
     }
-    let inner = call.within(key, header, reader.rest());
+    let inner = call.within(caller, key, header, reader.rest());
     match Box::pin(super::answer(inner)).await {
         Ok(Answer::Ready(Outcome::Respond(response))) => Ok(response.unframed()),
         Err(CloseReason::NoController) => Err(ErrorCode::NotController),
@@ -54,16 +54,21 @@ async fn answer_inner(call: &Call, request: EnvelopeRequest) -> Result<Bytes, Er
     }
 }
 
-fn check_client(request: &EnvelopeRequest) -> Result<(), ErrorCode> {
-    if !ADDRESS_BYTES.contains(&request.client_host_address.len()) {
-        return Err(ErrorCode::InvalidRequest);
-    }
+fn caller(request: &EnvelopeRequest) -> Result<Caller, ErrorCode> {
+    let octets = &*request.client_host_address;
+    let address = <[u8; 4]>::try_from(octets)
+        .map(IpAddr::from)
+        .or_else(|_| <[u8; 16]>::try_from(octets).map(IpAddr::from));
+    let address = address.map_err(|_| ErrorCode::InvalidRequest)?;
     let mut reader = Reader::new(request.request_principal.clone().unwrap_or_default());
     let principal = reader
         .i16()
         .and_then(|version| DefaultPrincipalData::decode(&mut reader, version));
     match principal {
-        Ok(_) => Ok(()),
+        Ok(it) => Ok(Caller::new(
+            Principal::new(&it.r#type, &it.name, it.token_authenticated),
+            address,
+        )),
         Err(_) => Err(ErrorCode::PrincipalDeserializationFailure),
     }
 }

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use protocol::error_code::ErrorCode;
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 
+use crate::api::admin::ask;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::quorum::dead_broker::{self, HeardBroker};
 use crate::shard::Shard;
@@ -35,10 +36,7 @@ pub(super) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
         id: request.broker_id,
         epoch: request.broker_epoch,
     };
-    let shard = &call.connection.shard;
-    let version = call.header.api_version;
-    let answer = shard.ask_controller_for_node(request, version).await;
-    let response = answer.ok_or(CloseReason::NoController)?;
+    let response = ask(&call, request, call.header.api_version).await?;
     let is_known = response.error_code == ErrorCode::None.code();
     let heard = (is_known && !response.should_shut_down).then_some(broker);
     call.connection.heard_broker.set(heard);

@@ -9,22 +9,17 @@ use protocol::api_key::ApiKey;
 use protocol::messages::add_raft_voter_request::AddRaftVoterRequest;
 use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
 use protocol::messages::alter_client_quotas_request::AlterClientQuotasRequest;
-use protocol::messages::alter_configs_request::AlterConfigsRequest;
 use protocol::messages::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest;
 use protocol::messages::alter_partition_request::AlterPartitionRequest;
 use protocol::messages::alter_user_scram_credentials_request::AlterUserScramCredentialsRequest;
 use protocol::messages::assign_replicas_to_dirs_request::AssignReplicasToDirsRequest;
 use protocol::messages::begin_quorum_epoch_request::BeginQuorumEpochRequest;
 use protocol::messages::controller_registration_request::ControllerRegistrationRequest;
-use protocol::messages::create_partitions_request::CreatePartitionsRequest;
-use protocol::messages::create_topics_request::CreateTopicsRequest;
-use protocol::messages::delete_topics_request::DeleteTopicsRequest;
 use protocol::messages::describe_quorum_request::DescribeQuorumRequest;
 use protocol::messages::elect_leaders_request::ElectLeadersRequest;
 use protocol::messages::end_quorum_epoch_request::EndQuorumEpochRequest;
 use protocol::messages::fetch_request::FetchRequest;
 use protocol::messages::fetch_snapshot_request::FetchSnapshotRequest;
-use protocol::messages::incremental_alter_configs_request::IncrementalAlterConfigsRequest;
 use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
@@ -34,7 +29,10 @@ use protocol::messages::vote_request::VoteRequest;
 
 pub(crate) use self::heartbeat::look_for;
 
-use super::{acls, api_versions, delegation_tokens, describe, sasl};
+use super::{
+    acls, alter_configs, api_versions, delegation_tokens, describe, incremental_alter_configs,
+    sasl, topics,
+};
 use crate::api::admin::forward;
 use crate::api::table::{answer_with, apis};
 use crate::api::{Answer, Call, CloseReason};
@@ -43,21 +41,21 @@ apis! {
     Fetch => answered forward::<FetchRequest>;
     SaslHandshake => at_once sasl::handshake;
     ApiVersions => at_once api_versions::answer;
-    CreateTopics => answered forward::<CreateTopicsRequest>;
-    DeleteTopics => answered forward::<DeleteTopicsRequest>;
-    DescribeAcls => at_once acls::describe;
-    CreateAcls => at_once acls::create;
-    DeleteAcls => at_once acls::delete;
+    CreateTopics => answered topics::create;
+    DeleteTopics => answered topics::delete;
+    DescribeAcls => answered acls::describe;
+    CreateAcls => answered acls::create;
+    DeleteAcls => answered acls::delete;
     DescribeConfigs => answered describe::configs;
-    AlterConfigs => answered forward::<AlterConfigsRequest>;
+    AlterConfigs => answered alter_configs::answer;
     SaslAuthenticate => at_once sasl::authenticate;
-    CreatePartitions => answered forward::<CreatePartitionsRequest>;
-    CreateDelegationToken => at_once delegation_tokens::create;
-    RenewDelegationToken => at_once delegation_tokens::renew;
-    ExpireDelegationToken => at_once delegation_tokens::expire;
+    CreatePartitions => answered topics::grow;
+    CreateDelegationToken => answered delegation_tokens::create;
+    RenewDelegationToken => answered delegation_tokens::renew;
+    ExpireDelegationToken => answered delegation_tokens::expire;
     DescribeDelegationToken => at_once delegation_tokens::describe;
     ElectLeaders => answered forward::<ElectLeadersRequest>;
-    IncrementalAlterConfigs => answered forward::<IncrementalAlterConfigsRequest>;
+    IncrementalAlterConfigs => answered incremental_alter_configs::answer;
     AlterPartitionReassignments => answered forward::<AlterPartitionReassignmentsRequest>;
     ListPartitionReassignments => answered forward::<ListPartitionReassignmentsRequest>;
     AlterClientQuotas => answered forward::<AlterClientQuotasRequest>;

@@ -6,7 +6,7 @@
 use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
 
 use super::heartbeat::is_connected;
-use crate::api::admin::forward;
+use crate::api::admin::{ask, forward};
 use crate::api::{Call, CloseReason, Outcome};
 use crate::metadata::image::BrokerImage;
 use crate::quorum::dead_broker::{HeardBroker, last_heartbeat};
@@ -23,7 +23,7 @@ pub(super) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
         };
         if !is_connected(shard, heard).await {
             let last = last_heartbeat(heard);
-            shard.ask_controller_for_node(last, 0).await;
+            ask(&call, last, 0).await?;
         }
     }
     forward::<BrokerRegistrationRequest>(call).await

@@ -19,6 +19,7 @@ use storage::log::{LogPart, LogSlice};
 
 use self::read::{Found, Read, Reader, Records, read_here};
 use crate::api::{Answer, Call, CloseReason, Outcome};
+use crate::metadata::acls::Operation;
 use crate::metadata::image::TopicImage;
 use crate::net::connection::Connection;
 use crate::net::response::{Part, Response};
@@ -33,6 +34,8 @@ use crate::shard::owners::{by_owner, on_owners};
 const TOPIC_IDS_FROM_VERSION: i16 = 13;
 /// From this version on a consumer may read from a replica that follows (KIP-392).
 const FOLLOWERS_FROM_VERSION: i16 = 11;
+/// What a response has of a partition beside its records, about.
+const ANSWERED_BYTES: usize = 40;
 /// What a fetch that waits holds for each partition.
 const PARTITION_BYTES: usize = 192;
 /// A fetch of more partitions does not wait longer than this, whatever it asks for, so that the
@@ -58,17 +61,32 @@ pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
     let request = FetchRequest::parse(call.body.clone(), version);
     let request = request.map_err(|error| call.malformed(error))?;
     let shard = Rc::clone(&call.connection.shard);
+    let is_follower =
+        request.replica_id >= 0 && call.rights().cluster(Operation::ClusterAction).is_ok();
+    if is_follower {
+        call.exempt();
+    }
+    let allowance = call.fetch_allowance();
+    if allowance.is_none() && request.session_epoch <= 0 {
+        return Ok(Answer::Ready(refused(&call, ErrorCode::None))); // it begins its session after the rest
+    }
     let begun = shard
         .fetches
         .sessions
         .borrow_mut()
-        .begin(session_request(&request, version), clock::monotonic());
+        .begin(session_request(&call, &request), clock::monotonic());
     let session = match begun {
         Ok(session) => session,
         Err(error) => return Ok(Answer::Ready(refused(&call, error))),
     };
+    let Some(allowance) = allowance else {
+        let empty = FetchResponse::new(ErrorCode::None, session.session_id);
+        return Ok(Answer::Ready(send(&call, empty, Vec::new())));
+    };
     let (reader, refusal) = reader_of(&shard, &request, version);
-    let mut fetch = Fetch::new(&shard, &request, reader, session);
+    let mut fetch = Fetch::new(&call, &request, reader, session, is_follower);
+    fetch.bytes_max = fetch.bytes_max.min(allowance);
+    fetch.bytes_min = fetch.bytes_min.min(allowance);
     if let Some(error) = refusal
         && !fetch.reads.is_empty()
     {
@@ -122,7 +140,7 @@ fn broker_beside(shard: &Shard, rack: &str) -> Option<i32> {
 }
 
 fn refused(call: &Call, error: ErrorCode) -> Outcome {
-    send(call, &FetchResponse::new(error, 0), Vec::new())
+    send(call, FetchResponse::new(error, 0), Vec::new())
 }
 
 /// Old versions have no error of the whole response; newer ones have nothing else then.
@@ -138,7 +156,7 @@ fn refuse_all(call: &Call, request: &FetchRequest, error: ErrorCode) -> Outcome 
         }
     }
     let slices = request.partitions.iter().map(|_| LogSlice::default());
-    send(call, &response, slices.collect())
+    send(call, response, slices.collect())
 }
 
 /// The answer for a partition that is refused without a look at its log.
@@ -150,7 +168,7 @@ fn not_asked(partition: i32, error: ErrorCode) -> FetchOutcome {
     }
 }
 
-fn session_request(request: &FetchRequest, version: i16) -> SessionRequest {
+fn session_request(call: &Call, request: &FetchRequest) -> SessionRequest {
     let wanted = request.partitions.iter().map(|partition| {
         let topic = request.topic_of(partition).clone();
         let key = PartitionKey {
@@ -176,14 +194,23 @@ fn session_request(request: &FetchRequest, version: i16) -> SessionRequest {
     SessionRequest {
         session_id: request.session_id,
         session_epoch: request.session_epoch,
-        uses_topic_ids: version >= TOPIC_IDS_FROM_VERSION,
+        user: Arc::clone(call.caller.principal.text()),
+        uses_topic_ids: call.header.api_version >= TOPIC_IDS_FROM_VERSION,
         wanted: wanted.collect(),
         forgotten: forgotten.collect(),
     }
 }
 
 impl Fetch {
-    fn new(shard: &Shard, request: &FetchRequest, reader: Reader, session: SessionFetch) -> Self {
+    /// `is_follower`: it says so, and has the right to. Rights are checked with every fetch, as a session may last for days.
+    fn new(
+        call: &Call,
+        request: &FetchRequest,
+        reader: Reader,
+        session: SessionFetch,
+        is_follower: bool,
+    ) -> Self {
+        let shard = &call.connection.shard;
         let bytes = |bytes: i32| usize::try_from(bytes).unwrap_or(0);
         let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
         let mut fetch = Self {
@@ -200,7 +227,15 @@ impl Fetch {
         let mut reads = Vec::with_capacity(partitions.len());
         let mut places = 0..;
         for of_topic in partitions.chunk_by(|one, next| one.key.topic == next.key.topic) {
-            let topic = image.resolve(&of_topic[0].key.topic);
+            let named = &of_topic[0].key.topic;
+            let topic = match reader.follower {
+                Some(_) if is_follower => image.resolve(named).map(Arc::as_ref),
+                Some(_) => Err(ErrorCode::TopicAuthorizationFailed),
+                None => {
+                    call.rights()
+                        .resolve(&call.connection.granted, &image, named, Operation::Read)
+                }
+            };
             for (asked, place) in of_topic.iter().zip(&mut places) {
                 match topic.and_then(|topic| id_in(topic, asked.key.partition)) {
                     Ok(id) => reads.push(Read {
@@ -319,7 +354,7 @@ impl Fetch {
             response.push(outcome);
             slices.push(slice);
         }
-        send(call, &response, slices)
+        send(call, response, slices)
     }
 
     fn tell(&self, shard: &Shard, place: usize, answered: Answered) {
@@ -391,7 +426,9 @@ fn on_the_wire(aborted: &[AbortedTransaction]) -> Vec<protocol::fetch::AbortedTr
 }
 
 /// The response, with each partition's records between the pieces that surround them.
-fn send(call: &Call, response: &FetchResponse, slices: Vec<LogSlice>) -> Outcome {
+fn send(call: &Call, mut response: FetchResponse, slices: Vec<LogSlice>) -> Outcome {
+    call.count_fetched(|| response.records_bytes() + response.partitions().len() * ANSWERED_BYTES);
+    response.throttle_time_ms = call.throttle_time_ms();
     let frame = response.to_frame(call.header.correlation_id, call.header.api_version);
     let mut slices: Vec<_> = slices.into_iter().map(Some).collect();
     let mut parts = Vec::with_capacity(frame.pieces.len() + slices.len());

@@ -1,7 +1,7 @@
 //! A cluster as its administrator asks it: at whichever of its brokers answers. Shell.
 
 use anyhow::{anyhow, bail};
-use client::Connection;
+use client::{Connection, Security};
 use protocol::codec::Request;
 use runtime::ring::{Ring, RingOptions};
 
@@ -18,6 +18,7 @@ pub(super) const RING: RingOptions = RingOptions {
 pub(super) struct Admin {
     ring: Ring,
     servers: Vec<(String, u16)>,
+    security: Security,
     connection: Option<Connection>,
 }
 
@@ -26,7 +27,7 @@ impl Admin {
     ///
     /// # Errors
     /// They cannot be read.
-    pub(super) fn new(ring: Ring, servers: &str) -> anyhow::Result<Self> {
+    pub(super) fn new(ring: Ring, servers: &str, security: Security) -> anyhow::Result<Self> {
         let server = |text: &str| {
             let (host, port) = text.rsplit_once(':')?;
             let host = host.trim_matches(['[', ']']);
@@ -42,6 +43,7 @@ impl Admin {
             ring,
             servers: servers
                 .ok_or_else(|| anyhow!("--bootstrap-server: expected host:port,..."))?,
+            security,
             connection: None,
         })
     }
@@ -76,7 +78,14 @@ impl Admin {
         let addresses = addresses.map_err(|error| anyhow!("{host}: {error}"))?;
         let mut refused = anyhow!("{host} has no address");
         for address in addresses {
-            match Connection::open(self.ring.clone(), address, "millrace-cluster").await {
+            match Connection::open_secured(
+                self.ring.clone(),
+                (host, address),
+                "millrace-cluster",
+                &self.security,
+            )
+            .await
+            {
                 Ok(connection) => return Ok(connection),
                 Err(error) => refused = error.into(),
             }

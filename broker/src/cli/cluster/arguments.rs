@@ -64,6 +64,9 @@ pub(crate) struct ClusterArguments {
     /// Brokers to ask
     #[arg(long, value_name = "HOST:PORT,...", default_value = "127.0.0.1:9092")]
     pub(crate) bootstrap_server: String,
+    /// Properties of a Java client, as for Kafka's tools: security.protocol, ssl.*, sasl.*
+    #[arg(long, value_name = "FILE")]
+    pub(crate) command_config: Option<PathBuf>,
 }
 
 #[derive(Args, Clone, Debug)]

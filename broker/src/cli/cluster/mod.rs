@@ -19,6 +19,10 @@ use runtime::tasks;
 
 use self::admin::{Admin, RING};
 use self::arguments::{ClusterArguments, ClusterCommand};
+use crate::config::layers::Layers;
+use crate::config::load::read_file;
+use crate::config::properties;
+use crate::security::outbound;
 
 /// Something is missing.
 const INCOMPLETE: u8 = 3;
@@ -49,6 +53,17 @@ fn with_cluster(
     work: impl AsyncFnOnce(Admin) -> anyhow::Result<u8>,
 ) -> anyhow::Result<u8> {
     let ring = Ring::new(&RING)?;
-    let admin = Admin::new(ring.clone(), &cluster.bootstrap_server)?;
+    let file = cluster
+        .command_config
+        .as_deref()
+        .map(read_file)
+        .transpose()?;
+    let properties = properties::parse(&file.unwrap_or_default());
+    let properties = Layers::of(properties.iter().map(|it| (&*it.name, &*it.value)));
+    let admin = Admin::new(
+        ring.clone(),
+        &cluster.bootstrap_server,
+        outbound::of_tool(&properties)?,
+    )?;
     tasks::block_on(&ring, work(admin))
 }

@@ -130,7 +130,11 @@ async fn wait_until_ready(
     signals: &mut Signals,
 ) -> anyhow::Result<bool> {
     let addresses: Vec<_> = nodes.iter().map(|node| node.address.clone()).collect();
-    let mut admin = Admin::new(ring.clone(), &addresses.join(","))?;
+    let mut admin = Admin::new(
+        ring.clone(),
+        &addresses.join(","),
+        client::Security::default(),
+    )?;
     while !is_to_stop(signals.pending()) {
         let mut nodes = nodes.iter_mut();
         if let Some(node) = nodes.find_map(|node| node.has_ended().then_some(node)) {

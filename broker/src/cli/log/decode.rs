@@ -5,6 +5,8 @@ use std::path::Path;
 
 use super::arguments::Decoder;
 use crate::group::record::GroupRecord;
+use crate::metadata::config_catalog::ConfigCatalog;
+use crate::metadata::image::ResourceType;
 use crate::metadata::records::MetadataRecord;
 use crate::txn::record::TransactionRecord;
 
@@ -32,9 +34,31 @@ impl Decoder {
             Self::Auto | Self::Raw => None,
             Self::Offsets => words(GroupRecord::decode(&key, value.as_ref())),
             Self::Transactions => words(TransactionRecord::decode(&key, value.as_ref())),
-            Self::Metadata => words(MetadataRecord::decode(value?).map(Some)),
+            Self::Metadata => {
+                words(MetadataRecord::decode(value?).map(|it| Some(without_secrets(it))))
+            }
         }
     }
+}
+
+/// A setting of unknown name counts as a password.
+fn without_secrets(mut record: MetadataRecord) -> MetadataRecord {
+    const HIDDEN: &str = "[hidden]";
+    if let MetadataRecord::UserScramCredential(user) = &mut record {
+        (user.salt, user.stored_key, user.server_key) =
+            (HIDDEN.into(), HIDDEN.into(), HIDDEN.into());
+    } else if let MetadataRecord::Config(config) = &mut record
+        && let Some(value) = &mut config.value
+    {
+        let kind = ResourceType::from_code(config.resource_type);
+        if kind
+            .and_then(|kind| ConfigCatalog::setting(kind, &config.name))
+            .is_none_or(|it| it.is_sensitive())
+        {
+            HIDDEN.clone_into(value);
+        }
+    }
+    record
 }
 
 fn words<T: std::fmt::Debug, E: std::fmt::Display>(

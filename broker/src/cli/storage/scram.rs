@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use pbkdf2::pbkdf2_hmac_array;
+use sasl::Mechanism;
+
 use protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
-use sha2::{Sha256, Sha512};
 
 use crate::controller::scram_credentials::upsert;
 use crate::metadata::records::MetadataRecord;
@@ -22,14 +22,10 @@ const ITERATIONS: i32 = 4_096;
 pub(super) fn credential(text: &str, fresh_salt: Bytes) -> Result<Vec<MetadataRecord>, String> {
     let parts = text.trim().split_once('=');
     let (mechanism, settings) = parts.ok_or("expected MECHANISM=[name=...,password=...]")?;
-    let number = match mechanism {
-        "SCRAM-SHA-256" => 1,
-        "SCRAM-SHA-512" => 2,
-        _ => {
-            return Err(format!(
-                "The add-scram mechanism {mechanism} is not supported."
-            ));
-        }
+    let Some(Mechanism::Scram(scram)) = Mechanism::named(mechanism) else {
+        return Err(format!(
+            "The add-scram mechanism {mechanism} is not supported."
+        ));
     };
     let settings = settings
         .strip_prefix('[')
@@ -53,7 +49,7 @@ pub(super) fn credential(text: &str, fresh_salt: Bytes) -> Result<Vec<MetadataRe
     let has_salt = salt.is_some();
     let salt = salt.unwrap_or(fresh_salt);
     let salted_password = match (password, salted) {
-        (Some(password), _) => salted_password(number, password, &salt, iterations),
+        (Some(password), _) => scram.salted_password(password, &salt, iterations),
         (None, Some(salted)) if has_salt => decode(salted)?,
         (None, Some(_)) => {
             return Err("You must supply 'salt' with 'saltedpassword' to add-scram".to_owned());
@@ -66,7 +62,7 @@ pub(super) fn credential(text: &str, fresh_salt: Bytes) -> Result<Vec<MetadataRe
     };
     let wanted = ScramCredentialUpsertion {
         name: name.to_owned(),
-        mechanism: number,
+        mechanism: scram.code(),
         iterations,
         salt,
         salted_password,
@@ -80,7 +76,7 @@ fn pairs(text: &str) -> Result<BTreeMap<&str, &str>, String> {
 
 fn split_pair(text: &str) -> Result<(&str, &str), String> {
     let (name, value) = (text.split_once('='))
-        .ok_or_else(|| format!("No equals sign found in SCRAM component: {text}"))?;
+        .ok_or_else(|| String::from("No equals sign found in a SCRAM component"))?;
     let quoted = value
         .strip_prefix('"')
         .and_then(|value| value.strip_suffix('"'));
@@ -92,23 +88,6 @@ fn decode(text: &str) -> Result<Bytes, String> {
     bytes
         .map(Bytes::from)
         .map_err(|_| format!("Failed to decode {text}: it is no Base64"))
-}
-
-fn salted_password(mechanism: i8, password: &str, salt: &[u8], iterations: i32) -> Bytes {
-    // too few or too many are refused later
-    let rounds = u32::try_from(iterations.min(1 << 14)).unwrap_or(0);
-    match mechanism {
-        1 => Bytes::copy_from_slice(&pbkdf2_hmac_array::<Sha256, 32>(
-            password.as_bytes(),
-            salt,
-            rounds,
-        )),
-        _ => Bytes::copy_from_slice(&pbkdf2_hmac_array::<Sha512, 64>(
-            password.as_bytes(),
-            salt,
-            rounds,
-        )),
-    }
 }
 
 #[cfg(test)]

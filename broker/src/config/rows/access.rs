@@ -1,50 +1,47 @@
 //! Who may do what and how much: authorization, delegation tokens, quotas; and names that older
 //! releases knew. Pure.
 
-use super::{ANY, JVM_PLUGIN, LOGINS, ONE, QUOTAS, settings};
+use super::{ANY, HONOURED, JVM_PLUGIN, ONE, settings};
 use crate::config::setting::Treatment;
 
-const ACLS: Treatment = Treatment::Refused(
-    "access control is not in this version, and a broker that ignored it would be open to all",
-);
-const UNUSED_ACLS: Treatment =
-    Treatment::Later("access control is not in this version and no authorizer is set");
+const THROTTLES: Treatment =
+    Treatment::Later("replication is throttled without windows in this version");
 const REMOVED: Treatment = Treatment::Ignored("removed in Kafka 4.0");
 const ONLY_LISTENERS: Treatment =
     Treatment::Ignored("removed in Kafka 3.0: write listeners and advertised.listeners");
 
 settings! { ACCESS:
-String "authorizer.class.name" = "", ANY, ReadOnly, ACLS,
+String "authorizer.class.name" = "", ANY, ReadOnly, HONOURED,
     "Java class that checks access; the standard one switches access control lists on.";
-String "super.users" = null, ANY, ReadOnly, UNUSED_ACLS,
+String "super.users" = null, ANY, ReadOnly, HONOURED,
     "Users who may do everything, as User:name separated by semicolons.";
-Bool "allow.everyone.if.no.acl.found" = "false", ANY, ReadOnly, UNUSED_ACLS,
+Bool "allow.everyone.if.no.acl.found" = "false", ANY, ReadOnly, HONOURED,
     "Whether a resource without access control entries is open to all.";
 Class "principal.builder.class" = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", ANY, PerBroker, JVM_PLUGIN,
     "Java class that names the user of a connection.";
-Password "delegation.token.secret.key" = null, ANY, ReadOnly, LOGINS,
+Password "delegation.token.secret.key" = null, ANY, ReadOnly, HONOURED,
     "Secret that signs delegation tokens.";
-Long "delegation.token.max.lifetime.ms" = "604800000", ONE, ReadOnly, LOGINS,
+Long "delegation.token.max.lifetime.ms" = "604800000", ONE, ReadOnly, HONOURED,
     "Longest life of a delegation token.";
-Long "delegation.token.expiry.time.ms" = "86400000", ONE, ReadOnly, LOGINS,
+Long "delegation.token.expiry.time.ms" = "86400000", ONE, ReadOnly, HONOURED,
     "How long a delegation token is good before it must be renewed.";
-Long "delegation.token.expiry.check.interval.ms" = "3600000", ONE, ReadOnly, LOGINS,
+Long "delegation.token.expiry.check.interval.ms" = "3600000", ONE, ReadOnly, HONOURED,
     "How often expired delegation tokens are looked for.";
-Int "quota.window.num" = "11", ONE, ReadOnly, QUOTAS,
+Int "quota.window.num" = "11", ONE, ReadOnly, HONOURED,
     "Time windows over which client quotas are measured.";
-Int "quota.window.size.seconds" = "1", ONE, ReadOnly, QUOTAS,
+Int "quota.window.size.seconds" = "1", ONE, ReadOnly, HONOURED,
     "Length of such a window.";
-Int "replication.quota.window.num" = "11", ONE, ReadOnly, QUOTAS,
+Int "replication.quota.window.num" = "11", ONE, ReadOnly, THROTTLES,
     "Time windows over which replication quotas are measured.";
-Int "replication.quota.window.size.seconds" = "1", ONE, ReadOnly, QUOTAS,
+Int "replication.quota.window.size.seconds" = "1", ONE, ReadOnly, THROTTLES,
     "Length of such a window.";
-Int "alter.log.dirs.replication.quota.window.num" = "11", ONE, ReadOnly, QUOTAS,
+Int "alter.log.dirs.replication.quota.window.num" = "11", ONE, ReadOnly, THROTTLES,
     "Time windows over which moves between directories are measured.";
-Int "alter.log.dirs.replication.quota.window.size.seconds" = "1", ONE, ReadOnly, QUOTAS,
+Int "alter.log.dirs.replication.quota.window.size.seconds" = "1", ONE, ReadOnly, THROTTLES,
     "Length of such a window.";
-Int "controller.quota.window.num" = "11", ONE, ReadOnly, QUOTAS,
+Int "controller.quota.window.num" = "11", ONE, ReadOnly, HONOURED,
     "Time windows over which changes of metadata are measured.";
-Int "controller.quota.window.size.seconds" = "1", ONE, ReadOnly, QUOTAS,
+Int "controller.quota.window.size.seconds" = "1", ONE, ReadOnly, HONOURED,
     "Length of such a window.";
 Class "client.quota.callback.class" = null, ANY, ReadOnly, JVM_PLUGIN,
     "Java class that decides quotas.";
@@ -87,11 +84,11 @@ String "controlled.shutdown.max.retries" = null, ANY, ReadOnly, REMOVED,
     "How often leaving was tried.";
 String "controlled.shutdown.retry.backoff.ms" = null, ANY, ReadOnly, REMOVED,
     "Wait between tries to leave.";
-String "password.encoder.secret" = null, ANY, ReadOnly, REMOVED,
+Password "password.encoder.secret" = null, ANY, ReadOnly, REMOVED,
     "Secret for passwords in ZooKeeper.";
 String "auto.include.jmx.reporter" = null, ANY, ReadOnly, REMOVED,
     "Report metrics through JMX.";
-String "password.encoder.old.secret" = null, ANY, ReadOnly, REMOVED,
+Password "password.encoder.old.secret" = null, ANY, ReadOnly, REMOVED,
     "Older secret for passwords in ZooKeeper.";
 String "password.encoder.cipher.algorithm" = null, ANY, ReadOnly, REMOVED,
     "Algorithm for passwords in ZooKeeper.";
@@ -99,6 +96,6 @@ String "quota.producer.default" = null, ANY, ReadOnly, REMOVED,
     "Bytes a second of a producer.";
 String "quota.consumer.default" = null, ANY, ReadOnly, REMOVED,
     "Bytes a second of a consumer.";
-String "delegation.token.master.key" = null, ANY, ReadOnly, REMOVED,
+Password "delegation.token.master.key" = null, ANY, ReadOnly, REMOVED,
     "Older name of delegation.token.secret.key.";
 }

@@ -1,6 +1,6 @@
 //! Our own settings. Sizes and times take units here: `64MiB`, `10s`. Pure.
 
-use super::{ANY, HONOURED, LOGINS, NOT_EMPTY, ONE, ZERO, settings};
+use super::{ANY, HONOURED, NOT_EMPTY, ONE, ZERO, settings};
 use crate::config::setting::Range;
 
 const IO_FEATURES: &[&str] = &[
@@ -32,10 +32,12 @@ Long "millrace.request.memory.bytes" = "268435456", Range::AtLeast(1 << 20), Rea
     "Memory for requests that were received and not yet answered, over all shards.";
 Int "millrace.connection.requests.max" = "64", Range::Between(1, 65_536), ReadOnly, HONOURED,
     "Requests of one connection that may be in work at a time; the next is read when one is answered.";
-Int "millrace.unauthenticated.request.bytes" = "524288", Range::AtLeast(1024), ReadOnly, LOGINS,
-    "Largest request of a client that has to log in and has not done so.";
+Int "millrace.unauthenticated.request.bytes" = "524288", Range::AtLeast(1024), ReadOnly, HONOURED,
+    "Largest request of a client that has to log in and has not done so; when given it takes the place of sasl.server.max.receive.size.";
 Long "millrace.tls.files.check.interval.ms" = "10000", Range::AtLeast(100), ReadOnly, HONOURED,
     "How often the files of key stores and trust stores are looked at: new connections get what has changed.";
+String "millrace.jaas.file" = null, ANY, ReadOnly, HONOURED,
+    "JAAS file for mechanisms without a sasl.jaas.config; -Djava.security.auth.login.config in KAFKA_OPTS sets it too.";
 Int "millrace.mailbox.messages" = "1024", Range::Between(16, 1 << 20), ReadOnly, HONOURED,
     "Messages that may wait between one shard and another, in each direction.";
 Int "millrace.decompressed.bytes.max" = "268435456", Range::AtLeast(1 << 20), ReadOnly, HONOURED,

@@ -64,6 +64,4 @@ const SHARE_GROUPS: Treatment = Treatment::Later("share groups are not in this v
 const STREAMS_GROUPS: Treatment = Treatment::Later(
     "the streams protocol of groups is not in this version; Kafka Streams works with the classic one",
 );
-const LOGINS: Treatment = Treatment::Later("logins are not in this version");
-const QUOTAS: Treatment = Treatment::Later("quotas are not in this version");
 const METRICS: Treatment = Treatment::Later("metrics are not in this version");

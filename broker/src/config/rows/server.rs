@@ -49,11 +49,11 @@ String "max.connections.per.ip.overrides" = "", ANY, ClusterWide, HONOURED,
     "Exceptions to max.connections.per.ip, as address:count separated by commas.";
 Int "max.connections" = "2147483647", ZERO, ClusterWide, HONOURED,
     "Most connections at a time.";
-Int "max.connection.creation.rate" = "2147483647", ZERO, ClusterWide, Treatment::Later("connection rates are not limited in this version"),
+Int "max.connection.creation.rate" = "2147483647", ZERO, ClusterWide, HONOURED,
     "Most new connections a second.";
 Long "connections.max.idle.ms" = "600000", ANY, ReadOnly, HONOURED,
     "A connection that was silent for this long is closed.";
-Int "connection.failed.authentication.delay.ms" = "100", ZERO, ReadOnly, Treatment::Later("authentication is not in this version"),
+Int "connection.failed.authentication.delay.ms" = "100", ZERO, ReadOnly, HONOURED,
     "Wait before a connection whose authentication failed is closed.";
 Int "queued.max.requests" = "500", ONE, ReadOnly, Treatment::Mapped("memory is the limit: see millrace.request.memory.bytes and millrace.connection.requests.max"),
     "Requests that the Java broker queues for its request threads.";

@@ -1,10 +1,12 @@
-//! TLS, SASL and OAuth: kept for the listeners that need them. Pure.
+//! TLS, SASL and OAuth. Pure.
 
-use super::{ANY, HONOURED, JVM_PLUGIN, LOGINS, ZERO, settings};
+use super::{ANY, HONOURED, JVM_PLUGIN, ZERO, settings};
 use crate::config::setting::{Range, Treatment};
 
 const KERBEROS: Treatment = Treatment::Ignored("Kerberos is not offered");
-const LOGIN: Treatment = Treatment::Ignored("logs a Java client in; there is none here");
+const LOGIN: Treatment = Treatment::Ignored(
+    "a node gets its own token by client credentials or from a file, and renews it at half of its life",
+);
 
 settings! { ENCRYPTION_AND_LOGIN:
 String "ssl.protocol" = "TLSv1.3", ANY, ReadOnly, HONOURED,
@@ -55,25 +57,25 @@ Bool "ssl.allow.san.changes" = "false", ANY, ReadOnly, HONOURED,
     "Whether a new certificate may have other alternative names.";
 String "security.providers" = null, ANY, ReadOnly, Treatment::Ignored("names Java security providers"),
     "Java classes that add security algorithms.";
-Long "connections.max.reauth.ms" = "0", ANY, ReadOnly, LOGINS,
+Long "connections.max.reauth.ms" = "0", ANY, ReadOnly, HONOURED,
     "How long a login is good for; 0 for ever.";
-Int "sasl.server.max.receive.size" = "524288", ANY, ReadOnly, LOGINS,
+Int "sasl.server.max.receive.size" = "524288", ANY, ReadOnly, HONOURED,
     "Largest message during a login.";
-List "sasl.enabled.mechanisms" = "GSSAPI", ANY, PerBroker, LOGINS,
+List "sasl.enabled.mechanisms" = "GSSAPI", ANY, PerBroker, HONOURED,
     "Login mechanisms that are offered.";
-String "sasl.mechanism.inter.broker.protocol" = "GSSAPI", ANY, ReadOnly, LOGINS,
+String "sasl.mechanism.inter.broker.protocol" = "GSSAPI", ANY, ReadOnly, HONOURED,
     "Login mechanism between brokers.";
-String "sasl.mechanism.controller.protocol" = "GSSAPI", ANY, ReadOnly, LOGINS,
+String "sasl.mechanism.controller.protocol" = "GSSAPI", ANY, ReadOnly, HONOURED,
     "Login mechanism towards controllers.";
-Password "sasl.jaas.config" = null, ANY, PerBroker, LOGINS,
+Password "sasl.jaas.config" = null, ANY, PerBroker, HONOURED,
     "Users and passwords of a mechanism, in JAAS form.";
-Class "sasl.server.callback.handler.class" = null, ANY, ReadOnly, LOGINS,
+Class "sasl.server.callback.handler.class" = null, ANY, ReadOnly, HONOURED,
     "Java class that checks logins.";
-Class "sasl.client.callback.handler.class" = null, ANY, ReadOnly, LOGINS,
+Class "sasl.client.callback.handler.class" = null, ANY, ReadOnly, HONOURED,
     "Java class that answers login questions.";
-Class "sasl.login.callback.handler.class" = null, ANY, ReadOnly, LOGINS,
+Class "sasl.login.callback.handler.class" = null, ANY, ReadOnly, HONOURED,
     "Java class that answers login questions.";
-Class "sasl.login.class" = null, ANY, ReadOnly, LOGINS,
+Class "sasl.login.class" = null, ANY, ReadOnly, HONOURED,
     "Java class that logs in.";
 String "sasl.kerberos.service.name" = null, ANY, ReadOnly, KERBEROS,
     "Kerberos name of the service.";
@@ -99,19 +101,19 @@ Int "sasl.login.connect.timeout.ms" = null, ANY, ReadOnly, LOGIN,
     "How long a connection to an identity provider may take.";
 Int "sasl.login.read.timeout.ms" = null, ANY, ReadOnly, LOGIN,
     "How long an identity provider's answer may take.";
-Long "sasl.login.retry.backoff.max.ms" = "10000", ANY, ReadOnly, LOGIN,
+Long "sasl.login.retry.backoff.max.ms" = "10000", ANY, ReadOnly, HONOURED,
     "Longest wait before a login is tried again.";
-Long "sasl.login.retry.backoff.ms" = "100", ANY, ReadOnly, LOGIN,
+Long "sasl.login.retry.backoff.ms" = "100", ANY, ReadOnly, HONOURED,
     "First wait before a login is tried again.";
-Class "sasl.oauthbearer.jwt.retriever.class" = "org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever", ANY, ReadOnly, LOGINS,
+Class "sasl.oauthbearer.jwt.retriever.class" = "org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever", ANY, ReadOnly, HONOURED,
     "Java class that gets tokens.";
-Class "sasl.oauthbearer.jwt.validator.class" = "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator", ANY, ReadOnly, LOGINS,
+Class "sasl.oauthbearer.jwt.validator.class" = "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator", ANY, ReadOnly, HONOURED,
     "Java class that checks tokens.";
-String "sasl.oauthbearer.scope" = null, ANY, ReadOnly, LOGIN,
+String "sasl.oauthbearer.scope" = null, ANY, ReadOnly, HONOURED,
     "Scope asked of an identity provider.";
-String "sasl.oauthbearer.client.credentials.client.id" = null, ANY, ReadOnly, LOGIN,
+String "sasl.oauthbearer.client.credentials.client.id" = null, ANY, ReadOnly, HONOURED,
     "Client id shown to an identity provider.";
-Password "sasl.oauthbearer.client.credentials.client.secret" = null, ANY, ReadOnly, LOGIN,
+Password "sasl.oauthbearer.client.credentials.client.secret" = null, ANY, ReadOnly, HONOURED,
     "Client secret shown to an identity provider.";
 String "sasl.oauthbearer.assertion.algorithm" = "RS256", Range::OneOf(&["ES256", "RS256"]), ReadOnly, LOGIN,
     "Algorithm that signs an assertion.";
@@ -135,25 +137,25 @@ Password "sasl.oauthbearer.assertion.private.key.passphrase" = null, ANY, ReadOn
     "Password of that key.";
 String "sasl.oauthbearer.assertion.template.file" = null, ANY, ReadOnly, LOGIN,
     "File with more fields of an assertion.";
-String "sasl.oauthbearer.scope.claim.name" = "scope", ANY, ReadOnly, LOGINS,
+String "sasl.oauthbearer.scope.claim.name" = "scope", ANY, ReadOnly, HONOURED,
     "Field of a token that has the scope.";
-String "sasl.oauthbearer.sub.claim.name" = "sub", ANY, ReadOnly, LOGINS,
+String "sasl.oauthbearer.sub.claim.name" = "sub", ANY, ReadOnly, HONOURED,
     "Field of a token that has the user.";
-String "sasl.oauthbearer.token.endpoint.url" = null, ANY, ReadOnly, LOGIN,
+String "sasl.oauthbearer.token.endpoint.url" = null, ANY, ReadOnly, HONOURED,
     "Where an identity provider gives tokens.";
-String "sasl.oauthbearer.jwks.endpoint.url" = null, ANY, ReadOnly, LOGINS,
+String "sasl.oauthbearer.jwks.endpoint.url" = null, ANY, ReadOnly, HONOURED,
     "Where an identity provider shows its keys.";
-Long "sasl.oauthbearer.jwks.endpoint.refresh.ms" = "3600000", ANY, ReadOnly, LOGINS,
+Long "sasl.oauthbearer.jwks.endpoint.refresh.ms" = "3600000", ANY, ReadOnly, HONOURED,
     "How often those keys are read again.";
-Long "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms" = "10000", ANY, ReadOnly, LOGINS,
+Long "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms" = "10000", ANY, ReadOnly, HONOURED,
     "Longest wait before those keys are asked for again.";
-Long "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms" = "100", ANY, ReadOnly, LOGINS,
+Long "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms" = "100", ANY, ReadOnly, HONOURED,
     "First wait before those keys are asked for again.";
-Int "sasl.oauthbearer.clock.skew.seconds" = "30", ZERO, ReadOnly, LOGINS,
+Int "sasl.oauthbearer.clock.skew.seconds" = "30", ZERO, ReadOnly, HONOURED,
     "How far clocks may differ when a token is checked.";
-List "sasl.oauthbearer.expected.audience" = "", ANY, ReadOnly, LOGINS,
+List "sasl.oauthbearer.expected.audience" = "", ANY, ReadOnly, HONOURED,
     "Audiences of which a token must name one.";
-String "sasl.oauthbearer.expected.issuer" = null, ANY, ReadOnly, LOGINS,
+String "sasl.oauthbearer.expected.issuer" = null, ANY, ReadOnly, HONOURED,
     "Issuer that a token must name.";
 Bool "sasl.oauthbearer.header.urlencode" = "false", ANY, ReadOnly, LOGIN,
     "Encode client id and secret in the request's header.";

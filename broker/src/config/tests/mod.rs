@@ -251,12 +251,12 @@ fn a_wrong_password_value_is_not_shown() {
 fn what_this_version_cannot_do_is_refused_with_the_reason() {
     let cases = [
         (
-            "listeners=SASL_SSL://:9093",
-            "listener SASL_SSL asks for SASL_SSL; logins are not in this version",
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=admin",
+            "is not User:name",
         ),
         (
             "security.inter.broker.protocol=SSL",
-            "speaks PLAINTEXT only",
+            "no listener has this name",
         ),
         (
             "controller.quorum.voters=2@a:1,3@b:1",
@@ -265,7 +265,7 @@ fn what_this_version_cannot_do_is_refused_with_the_reason() {
         ("controller.quorum.voters=a:1", "expected id@host:port"),
         (
             "authorizer.class.name=org.example.Mine",
-            "access control is not in this version",
+            "would be open to all",
         ),
         (
             "client.quota.callback.class=org.example.Mine",
@@ -336,13 +336,6 @@ fn a_broker_without_a_controller_knows_where_those_of_its_cluster_are() {
         let refused = load(more).unwrap_err().to_string();
         assert!(refused.contains(expected), "{more}: {refused}");
     }
-    let secured = "controller.quorum.bootstrap.servers=a:1\n\
-                   listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL";
-    let refused = from(&format!("{common}{secured}")).unwrap_err().to_string();
-    assert!(
-        refused.contains("PLAINTEXT only to controllers"),
-        "{refused}"
-    );
 }
 
 #[test]
@@ -393,11 +386,6 @@ fn values_that_contradict_each_other_are_refused() {
         ),
         ("max.connections.per.ip.overrides=a", "is not address:count"),
         ("cluster.id=a b", "at most 64 letters"),
-        (
-            "inter.broker.listener.name=SSL\nlisteners=SSL://:9092,CONTROLLER://:9093\n\
-             controller.listener.names=CONTROLLER",
-            "brokers speak PLAINTEXT only among themselves",
-        ),
         (
             "listener.name.plantext.ssl.client.auth=required",
             "there is no such listener",

@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_channel::Receiver;
@@ -13,11 +14,14 @@ use runtime::event::Event;
 use runtime::ring::Ring;
 use runtime::tasks;
 
+use super::ObserverOptions;
 use super::follower::LeaderAddress;
 use crate::config::cluster::ControllerAddress;
 use crate::host::resolver::resolve;
 use crate::quorum::queue::{ControlHandle, Envelope, Reply};
 use crate::quorum::{AskedOfController, ControlRequest, ControlResponse};
+use crate::security::SharedSecurity;
+use crate::security::principal::Requester;
 
 /// Before a controller that cannot be reached is tried again.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
@@ -30,6 +34,8 @@ pub(super) enum CallError {
     Name { host: String, source: io::Error },
     #[error("the address of controller {0} is not known")]
     Unknown(i32),
+    #[error("{0}")]
+    Security(String),
     #[error(transparent)]
     Connection(#[from] ConnectionError),
     #[error("no answer from {address} within {} s", ANSWER_LIMIT.as_secs())]
@@ -41,6 +47,16 @@ pub(super) enum CallError {
 }
 
 impl CallError {
+    /// What lasts until somebody changes settings or certificates.
+    pub(super) fn is_of_security(&self) -> bool {
+        let is_of_tls = matches!(self, Self::Connection(ConnectionError::Io { source, .. }) if source.kind() == io::ErrorKind::Other);
+        is_of_tls
+            || matches!(
+                self,
+                Self::Security(_) | Self::Connection(ConnectionError::Login { .. })
+            )
+    }
+
     /// The machine is there and says that nobody listens: that process has ended.
     pub(super) fn is_refusal(&self) -> bool {
         let refused = io::ErrorKind::ConnectionRefused;
@@ -53,7 +69,8 @@ impl CallError {
 pub(super) enum Place {
     /// In this process.
     Here,
-    At(SocketAddr),
+    /// With the name that it was found by.
+    At(String, SocketAddr),
     Named(String, u16),
 }
 
@@ -89,7 +106,7 @@ impl Link {
             Way::Own(controller) => {
                 let newest = R::KEY.versions().max;
                 let request = request.clone().into_control(newest);
-                let response = submit(controller, request).await;
+                let response = submit(controller, request, None).await;
                 if response == ControlResponse::Elsewhere {
                     return Err(CallError::Elsewhere);
                 }
@@ -100,9 +117,13 @@ impl Link {
 }
 
 /// Has the controller of this process answer a request of this node.
-pub(super) async fn submit(controller: &ControlHandle, request: ControlRequest) -> ControlResponse {
+pub(super) async fn submit(
+    controller: &ControlHandle,
+    request: ControlRequest,
+    requester: Option<Box<Requester>>,
+) -> ControlResponse {
     let (reply, answer) = one_answer();
-    controller.submit(request, reply);
+    controller.submit(request, requester, reply);
     answer.recv().await.unwrap_or(ControlResponse::Unavailable)
 }
 
@@ -115,6 +136,7 @@ pub(super) async fn submit_for_node(
     controller.push(Envelope {
         request,
         forwarded: true,
+        requester: None,
         reply,
     });
     answer.recv().await.unwrap_or(ControlResponse::Unavailable)
@@ -130,6 +152,7 @@ fn one_answer() -> (Reply, Receiver<ControlResponse>) {
 pub(super) struct Controllers {
     ring: Ring,
     client_id: String,
+    security: SharedSecurity,
     configured: Vec<ControllerAddress>,
     next: Cell<usize>,
     /// The controller of this process.
@@ -141,17 +164,13 @@ pub(super) struct Controllers {
 }
 
 impl Controllers {
-    /// `configured` has one at least, unless there is an own one.
-    pub(super) fn new(
-        ring: Ring,
-        node_id: i32,
-        configured: Vec<ControllerAddress>,
-        own: Option<ControlHandle>,
-    ) -> Self {
+    /// The options name one at least, unless there is an own one.
+    pub(super) fn new(ring: Ring, options: &ObserverOptions, own: Option<ControlHandle>) -> Self {
         Self {
             ring,
-            client_id: format!("millrace-{node_id}"),
-            configured,
+            client_id: format!("millrace-{}", options.node_id),
+            security: Arc::clone(&options.security),
+            configured: options.cluster.controllers.clone(),
             next: Cell::new(0),
             own,
             active: RefCell::default(),
@@ -190,7 +209,7 @@ impl Controllers {
             source: io::ErrorKind::NotFound.into(),
         };
         for address in addresses {
-            match self.open(address).await {
+            match self.open(host, address).await {
                 Ok(connection) => return Ok(connection),
                 Err(error) => refused = error,
             }
@@ -198,8 +217,19 @@ impl Controllers {
         Err(refused)
     }
 
-    async fn open(&self, address: SocketAddr) -> Result<Connection, CallError> {
-        let opening = Connection::open(self.ring.clone(), address, &self.client_id);
+    async fn open(&self, host: &str, address: SocketAddr) -> Result<Connection, CallError> {
+        let security = self
+            .security
+            .load()
+            .to_controllers
+            .clone()
+            .map_err(CallError::Security)?;
+        let opening = Connection::open_secured(
+            self.ring.clone(),
+            (host, address),
+            &self.client_id,
+            &security,
+        );
         let opened = tasks::timeout(ANSWER_LIMIT, Box::pin(opening)).await;
         Ok(opened.map_err(|_| CallError::Late { address })??)
     }
@@ -238,7 +268,7 @@ impl Controllers {
     async fn open_way(&self, place: &Place) -> Result<Way, CallError> {
         Ok(match place {
             Place::Here => Way::Own(self.own.clone().ok_or(CallError::Elsewhere)?),
-            Place::At(address) => Way::Remote(self.open(*address).await?),
+            Place::At(host, address) => Way::Remote(self.open(host, *address).await?),
             Place::Named(host, port) => Way::Remote(self.connect(host, *port).await?),
         })
     }

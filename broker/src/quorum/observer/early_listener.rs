@@ -3,12 +3,16 @@
 //! its connections end, and the others come again.
 
 use std::net::TcpListener;
+use std::rc::{Rc, Weak};
+use std::sync::Arc;
+use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
+use client::wire::Wire;
 use protocol::api_key::ApiKey;
-use protocol::codec::{Message, Reader, Request, Writer};
+use protocol::codec::{Message, Reader, Request};
 use protocol::error_code::ErrorCode;
-use protocol::frame::{RequestHeader, ResponseHeader};
+use protocol::frame::RequestHeader;
 use protocol::messages::api_versions_request::ApiVersionsRequest;
 use protocol::messages::api_versions_response::{
     ApiVersion, ApiVersionsResponse, SupportedFeatureKey,
@@ -18,100 +22,177 @@ use protocol::messages::end_quorum_epoch_request::EndQuorumEpochRequest;
 use protocol::messages::fetch_request::FetchRequest;
 use protocol::messages::fetch_snapshot_request::FetchSnapshotRequest;
 use protocol::messages::vote_request::VoteRequest;
-use runtime::ring::{Listener, Receiver, Ring, Socket};
+use runtime::clock;
+use runtime::ring::{Listener, Ring, Socket};
 use runtime::tasks::{self, Task};
+use tls::Handshake;
 
 use super::controllers::submit_for_node;
+use super::view::View;
+use crate::config::access::AccessSettings;
 use crate::controller::features::SUPPORTED;
+use crate::metadata::acls::{CLUSTER_NAME, Operation, Resource};
+use crate::metadata::image::ClusterImage;
 use crate::quorum::AskedOfController;
 use crate::quorum::queue::ControlHandle;
+use crate::security::authorizer::{Action, Rule};
+use crate::security::login::{Known, Session, Step, framed};
+use crate::security::principal::{Caller, Principal};
+use crate::security::{ListenerSecurity, audit};
 
 /// What controllers ask each other has some hundred bytes.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
 /// More connections are closed at once.
 const CONNECTIONS_MAX: usize = 64;
 
-const SERVED: [ApiKey; 6] = [
+const SERVED: [ApiKey; 8] = [
     ApiKey::Fetch,
+    ApiKey::SaslHandshake,
     ApiKey::ApiVersions,
+    ApiKey::SaslAuthenticate,
     ApiKey::Vote,
     ApiKey::BeginQuorumEpoch,
     ApiKey::EndQuorumEpoch,
     ApiKey::FetchSnapshot,
 ];
 
-/// Accepts until the task is dropped.
-pub(super) async fn serve(ring: Ring, listener: TcpListener, controller: ControlHandle) {
-    let listener = match Listener::from_std(listener) {
-        Ok(listener) => listener,
-        Err(error) => return tracing::error!("cannot listen to other controllers: {error}"),
-    };
-    let mut stream = ring.accept_multi(&listener);
-    let mut connections: Vec<Task<()>> = Vec::new();
-    loop {
-        // the stream itself waits before it tries again
-        let Ok(socket) = stream.next().await else {
-            continue;
+/// For the handshake and the login of a connection.
+const ADMISSION_LIMIT: Duration = Duration::from_secs(5);
+
+pub(super) struct EarlyListener {
+    pub(super) ring: Ring,
+    pub(super) controller: ControlHandle,
+    pub(super) view: Weak<View>,
+    /// Who may log in by SCRAM until the metadata is known.
+    pub(super) stored_users: Arc<ClusterImage>,
+    pub(super) security: ListenerSecurity,
+    pub(super) access: AccessSettings,
+}
+
+/// One connection.
+struct Peer {
+    wire: Wire,
+    session: Session,
+    caller: Caller,
+}
+
+impl EarlyListener {
+    /// Accepts until the task is dropped.
+    pub(super) async fn serve(self: Rc<Self>, listener: TcpListener) {
+        let listener = match Listener::from_std(listener) {
+            Ok(listener) => listener,
+            Err(error) => return tracing::error!("cannot listen to other controllers: {error}"),
         };
-        connections.retain(|connection| !connection.is_finished());
-        if connections.len() < CONNECTIONS_MAX {
-            let connection = Connection {
-                receiver: ring.receiver(&socket),
-                received: BytesMut::new(),
-                ring: ring.clone(),
-                socket,
-                controller: controller.clone(),
-            };
-            connections.push(tasks::spawn(connection.run()));
-        }
-    }
-}
-
-struct Connection {
-    ring: Ring,
-    socket: Socket,
-    receiver: Receiver,
-    received: BytesMut,
-    controller: ControlHandle,
-}
-
-impl Connection {
-    async fn run(mut self) {
-        drop(self.socket.set_nodelay()); // slower, if it fails
-        while let Some(frame) = self.frame().await {
-            let Some(response) = self.answer(frame).await else {
-                return;
-            };
-            if self
-                .ring
-                .send(&self.socket, [response.into()], false)
-                .await
-                .is_err()
-            {
-                return;
-            }
-        }
-    }
-
-    /// The next request without its length; `None` at the end, or when it cannot be one.
-    async fn frame(&mut self) -> Option<Bytes> {
+        let mut stream = self.ring.accept_multi(&listener);
+        let mut connections: Vec<Task<_>> = Vec::new();
         loop {
-            if let Some(prefix) = self.received.first_chunk() {
-                let length = usize::try_from(i32::from_be_bytes(*prefix)).ok()?;
-                if length > REQUEST_BYTES_MAX {
-                    return None;
-                }
-                if self.received.len() >= size_of::<i32>() + length {
-                    drop(self.received.split_to(size_of::<i32>()));
-                    return Some(self.received.split_to(length).freeze());
-                }
+            // the stream itself waits before it tries again
+            let Ok(socket) = stream.next().await else {
+                continue;
+            };
+            connections.retain(|connection| !connection.is_finished());
+            if connections.len() < CONNECTIONS_MAX {
+                connections.push(tasks::spawn(Rc::clone(&self).run(socket)));
             }
-            let chunk = self.receiver.chunk().await.ok()??;
-            self.received.extend_from_slice(&chunk);
         }
     }
 
-    async fn answer(&self, frame: Bytes) -> Option<Bytes> {
+    /// Here and below `None` ends the connection.
+    async fn run(self: Rc<Self>, socket: Socket) -> Option<()> {
+        drop(socket.set_nodelay()); // slower, if it fails
+        let address = socket.stream()?.peer_addr().ok()?.ip();
+        let mut peer = Peer {
+            wire: Wire::clear(self.ring.clone(), socket),
+            session: Session::new(),
+            caller: Caller::new(Principal::anonymous(), address),
+        };
+        tasks::timeout(ADMISSION_LIMIT, Box::pin(self.admit(&mut peer)))
+            .await
+            .ok()??;
+        loop {
+            self.take_request(&mut peer).await?;
+        }
+    }
+
+    async fn admit(&self, peer: &mut Peer) -> Option<()> {
+        if let Some(server) = &self.security.tls {
+            let handshake = Box::new(Handshake::server(Arc::clone(&server.config)).ok()?);
+            let shown = peer.wire.secure(handshake).await.ok()?;
+            if self.security.logins.is_none() {
+                peer.caller.principal = server.user_of(shown.as_deref())?;
+            }
+        }
+        while self.security.logins.is_some() && !peer.session.is_open() {
+            self.take_request(peer).await?;
+        }
+        Some(())
+    }
+
+    async fn take_request(&self, peer: &mut Peer) -> Option<()> {
+        let frame = peer.wire.incoming.frame(REQUEST_BYTES_MAX).await.ok()?;
+        let reply = match self.pass_login(peer, &frame).await? {
+            Step::Serve => self.answer(frame, &peer.caller).await?,
+            Step::Reply(reply) => reply,
+            Step::Welcome(reply, principal) => {
+                peer.caller.principal = principal;
+                reply
+            }
+        };
+        peer.wire.outgoing.send(vec![reply.into()]).await.ok()
+    }
+
+    async fn pass_login(&self, peer: &mut Peer, frame: &Bytes) -> Option<Step> {
+        let Some(logins) = &self.security.logins else {
+            return Some(Step::Serve);
+        };
+        let image = self
+            .image()
+            .unwrap_or_else(|| Arc::clone(&self.stored_users));
+        let known = Known {
+            image: &image,
+            tokens: self.access.tokens.as_ref(),
+            wall_ms: clock::now_ms(),
+            now: clock::monotonic(),
+        };
+        match peer.session.take(frame, logins, known) {
+            Ok(step) => Some(step),
+            Err(failure) => {
+                tasks::sleep(logins.failure_delay).await;
+                drop(peer.wire.outgoing.send(vec![failure.reply?.into()]).await);
+                None
+            }
+        }
+    }
+
+    /// The metadata, once it is known.
+    fn image(&self) -> Option<Arc<ClusterImage>> {
+        self.view
+            .upgrade()
+            .filter(|view| view.is_caught_up())
+            .map(|view| view.image())
+    }
+
+    /// As in Kafka only super users may act as nodes until the ACLs are known.
+    fn is_node(&self, caller: &Caller, key: ApiKey) -> bool {
+        let Some(authorizer) = &self.access.authorizer else {
+            return true;
+        };
+        let action = Action {
+            operation: Operation::ClusterAction,
+            resource: Resource::Cluster,
+            name: CLUSTER_NAME,
+        };
+        let image = self.image();
+        let rule = match &image {
+            Some(image) => authorizer.decide(&image.acls, caller, action),
+            None if authorizer.is_super_user(caller) => Rule::SuperUser,
+            None => Rule::DefaultDeny,
+        };
+        audit::note(caller, key, action, rule);
+        rule.allows()
+    }
+
+    async fn answer(&self, frame: Bytes, caller: &Caller) -> Option<Bytes> {
         let mut reader = Reader::new(frame);
         let header = RequestHeader::decode(&mut reader).ok()?;
         let key = ApiKey::from_code(header.api_key)?;
@@ -121,12 +202,15 @@ impl Connection {
                     api_version: 0,
                     ..header
                 };
-                respond::<ApiVersionsRequest>(&oldest, &versions(ErrorCode::UnsupportedVersion))
+                framed::<ApiVersionsRequest>(&oldest, &versions(ErrorCode::UnsupportedVersion))
             });
         }
         if key == ApiKey::ApiVersions {
             let served = versions(ErrorCode::None);
-            return Some(respond::<ApiVersionsRequest>(&header, &served));
+            return Some(framed::<ApiVersionsRequest>(&header, &served));
+        }
+        if !self.is_node(caller, key) {
+            return None;
         }
         macro_rules! ask_if_served {
             ($($request:ty),*) => {
@@ -153,18 +237,8 @@ impl Connection {
         let request = R::decode(&mut reader, header.api_version).ok()?;
         let request = request.into_control(header.api_version);
         let response = R::answer(submit_for_node(&self.controller, request).await)?;
-        Some(respond::<R>(header, &response))
+        Some(framed::<R>(header, &response))
     }
-}
-
-fn respond<R: Request>(header: &RequestHeader, response: &R::Response) -> Bytes {
-    let mut writer = Writer::new();
-    writer.i32(0);
-    let correlation_id = header.correlation_id;
-    ResponseHeader { correlation_id }.encode(&mut writer, R::KEY, header.api_version);
-    response.encode(&mut writer, header.api_version);
-    client::set_length(&mut writer, 0);
-    writer.freeze()
 }
 
 fn versions(error: ErrorCode) -> ApiVersionsResponse {

@@ -1,5 +1,7 @@
 //! A client's request on its way to another node's controller, and its answer on the way back. Pure.
 
+use std::net::IpAddr;
+
 use bytes::Bytes;
 use protocol::codec::{DecodeError, Message as _, Reader, Request, Writer};
 use protocol::error_code::ErrorCode;
@@ -7,10 +9,7 @@ use protocol::frame::{RequestHeader, ResponseHeader};
 use protocol::messages::envelope_request::EnvelopeRequest;
 use protocol::messages::envelope_response::EnvelopeResponse;
 
-/// As long as there is no authentication.
-const PRINCIPAL: [&str; 2] = ["User", "ANONYMOUS"];
-/// The answer is for this broker, which asks on behalf of its client.
-const CLIENT_ADDRESS: [u8; 4] = [127, 0, 0, 1];
+use crate::security::principal::Requester;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum EnvelopeFault {
@@ -22,27 +21,35 @@ pub(super) enum EnvelopeFault {
     Unreadable(#[from] DecodeError),
 }
 
-pub(super) fn wrap<R: Request>(request: &R, version: i16) -> EnvelopeRequest {
+pub(super) fn wrap<R: Request>(
+    request: &R,
+    version: i16,
+    requester: &Requester,
+) -> EnvelopeRequest {
     let mut inner = Writer::new();
     let header = RequestHeader {
         api_key: R::KEY.code(),
         api_version: version,
         correlation_id: 0,
-        client_id: None,
+        client_id: requester.client_id.clone(),
     };
     header.encode(&mut inner);
     request.encode(&mut inner, version);
     let mut principal = Writer::new();
     principal.i16(0);
-    PRINCIPAL
-        .iter()
-        .for_each(|part| principal.compact_string(part));
-    principal.bool(false);
+    let caller = &requester.caller;
+    let (kind, name) = caller.principal.parts();
+    principal.compact_string(kind);
+    principal.compact_string(name);
+    principal.bool(caller.principal.has_token);
     principal.empty_tagged_fields();
     EnvelopeRequest {
         request_data: inner.freeze(),
         request_principal: Some(principal.freeze()),
-        client_host_address: Bytes::from_static(&CLIENT_ADDRESS),
+        client_host_address: match caller.address {
+            IpAddr::V4(address) => Bytes::copy_from_slice(&address.octets()),
+            IpAddr::V6(address) => Bytes::copy_from_slice(&address.octets()),
+        },
     }
 }
 
@@ -66,6 +73,7 @@ mod tests {
     use protocol::messages::create_topics_response::CreateTopicsResponse;
 
     use super::*;
+    use crate::security::principal::{Caller, Principal};
 
     #[test]
     fn a_request_arrives_with_its_header_and_its_answer_comes_back() {
@@ -77,7 +85,21 @@ mod tests {
             topics: vec![topic],
             ..CreateTopicsRequest::default()
         };
-        let mut reader = Reader::new(wrap(&request, 7).request_data);
+        let caller = Caller::new(Principal::new("User", "a", true), [10, 0, 0, 7].into());
+        let wrapped = wrap(
+            &request,
+            7,
+            &Requester {
+                caller,
+                client_id: None,
+            },
+        );
+        assert_eq!(
+            wrapped.request_principal.unwrap(),
+            "\0\0\x05User\x02a\x01\0"
+        );
+        assert_eq!(*wrapped.client_host_address, [10, 0, 0, 7]);
+        let mut reader = Reader::new(wrapped.request_data);
         let header = RequestHeader::decode(&mut reader).unwrap();
         assert_eq!(header.api_version, 7);
         assert_eq!(

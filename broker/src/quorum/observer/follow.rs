@@ -59,9 +59,9 @@ async fn turn(
     };
     match step {
         Step::Took { news, goes_on } => {
-            let address = connection.address();
+            let place = Place::At(connection.host().to_owned(), connection.address());
             view.note(follower, news);
-            view.controllers.note_active(Some(Place::At(address)));
+            view.controllers.note_active(Some(place));
             if view.clear_obstacle(Errand::Follow) {
                 tracing::info!("the metadata of the cluster is followed again");
             }

@@ -22,6 +22,7 @@ use crate::metadata::image::METADATA_TOPIC;
 use crate::quorum::queue::{ControlQueue, Envelope, Event, Reply};
 use crate::quorum::request::for_each_controller_api;
 use crate::quorum::{ControlRequest, ControlResponse};
+use crate::security::principal::Requester;
 
 /// Requests that are under way together; each has a connection.
 const TOGETHER: usize = 8;
@@ -47,6 +48,7 @@ impl From<ConnectionError> for ForwardError {
 /// A request that gets its one answer, whatever happens.
 struct Asked {
     request: ControlRequest,
+    requester: Option<Box<Requester>>,
     /// On the monotonic clock.
     deadline: Duration,
     reply: Option<Reply>,
@@ -75,11 +77,18 @@ pub(super) async fn run(view: Rc<View>, queue: ControlQueue) {
     while !queue.is_stopped() {
         queue.ready().await;
         while let Some(event) = queue.take() {
-            let Event::Asked(Envelope { request, reply, .. }) = event else {
+            let Event::Asked(Envelope {
+                request,
+                requester,
+                reply,
+                ..
+            }) = event
+            else {
                 continue; // of a controller: not for a broker
             };
             let asked = Asked {
                 request,
+                requester,
                 deadline: clock::monotonic() + TIME_LIMIT,
                 reply: Some(reply),
             };
@@ -94,7 +103,7 @@ pub(super) async fn run(view: Rc<View>, queue: ControlQueue) {
 async fn work(view: Rc<View>, requests: Receiver<Asked>) {
     let mut link = None;
     while let Ok(mut asked) = requests.recv().await {
-        let forwarding = forward(&view, &mut link, &asked.request);
+        let forwarding = forward(&view, &mut link, &asked);
         match tasks::until(asked.deadline, forwarding).await {
             Ok(response) => asked.answer(response),
             Err(_) => {
@@ -106,13 +115,10 @@ async fn work(view: Rc<View>, requests: Receiver<Asked>) {
     }
 }
 
-async fn forward(
-    view: &View,
-    link: &mut Option<Link>,
-    request: &ControlRequest,
-) -> ControlResponse {
+async fn forward(view: &View, link: &mut Option<Link>, asked: &Asked) -> ControlResponse {
+    let request = &asked.request;
     loop {
-        match attempt(view, link, request).await {
+        match attempt(view, link, asked).await {
             Ok(response) => return response,
             Err(ForwardError::Envelope(EnvelopeFault::Refused(code))) => {
                 let (api, fault) = (request.key(), EnvelopeFault::Refused(code));
@@ -131,7 +137,9 @@ async fn forward(
 async fn attempt(
     view: &View,
     link: &mut Option<Link>,
-    request: &ControlRequest,
+    Asked {
+        request, requester, ..
+    }: &Asked,
 ) -> Result<ControlResponse, ForwardError> {
     let active = view.controllers.active(link).await?;
     let place = active.place();
@@ -141,9 +149,9 @@ async fn attempt(
     };
     let asking = async {
         match active.way() {
-            Way::Remote(connection) => ask(connection, request).await,
+            Way::Remote(connection) => ask(connection, request, requester.as_deref()).await,
             Way::Own(controller) => {
-                let response = submit(controller, request.clone()).await;
+                let response = submit(controller, request.clone(), requester.clone()).await;
                 let is_here = response != ControlResponse::Elsewhere;
                 is_here.then_some(response).ok_or(ForwardError::Moved)
             }
@@ -175,6 +183,8 @@ fn is_refused_by_another(response: &ControlResponse) -> bool {
         response.error_code
     } else if let ControlResponse::AssignReplicasToDirs(response) = response {
         response.error_code
+    } else if let ControlResponse::CreateTopics(response) = response {
+        response.topics.first().map_or(0, |topic| topic.error_code)
     } else {
         return false;
     };
@@ -205,10 +215,11 @@ macro_rules! ask_by_api {
         async fn ask(
             connection: &mut Connection,
             request: &ControlRequest,
+            requester: Option<&Requester>,
         ) -> Result<ControlResponse, ForwardError> {
             match request {
                 $(ControlRequest::$api(request, version) => {
-                    let response = ask_as(connection, request, *version).await?;
+                    let response = ask_as(connection, request, *version, requester).await?;
                     Ok(ControlResponse::$api(response))
                 })*
             }
@@ -224,12 +235,13 @@ async fn ask_as<R: Request>(
     connection: &mut Connection,
     request: &R,
     version: i16,
+    requester: Option<&Requester>,
 ) -> Result<R::Response, ForwardError> {
     let version = connection.outlet.version::<R>()?.min(version);
-    if !R::KEY.is_forwarded() {
+    let Some(requester) = requester else {
         return Ok(Box::pin(connection.call_up_to(request, version)).await?);
-    }
-    let envelope = envelope::wrap(request, version);
+    };
+    let envelope = envelope::wrap(request, version, requester);
     let answer = Box::pin(connection.call(&envelope)).await?;
     Ok(envelope::unwrap::<R>(answer, version)?)
 }

@@ -11,6 +11,7 @@ use storage::durable_file;
 
 use super::JoinError;
 use super::controllers::{CallError, Controllers, RETRY_PAUSE, call};
+use super::requirements::NO_RIGHT;
 use crate::quorum::meta_properties::MetaProperties;
 use crate::quorum::startup::random_id;
 use crate::random::random_source;
@@ -47,6 +48,7 @@ async fn ask_cluster_id(
     let answer = call(&mut connection, &request).await?;
     Ok(match ErrorCode::from_code(answer.error_code) {
         Some(ErrorCode::None) => Ok(answer.cluster_id),
+        Some(ErrorCode::ClusterAuthorizationFailed) => Err(NO_RIGHT),
         code => Err(code.map_or("an unknown error", ErrorCode::name)),
     })
 }

@@ -15,6 +15,7 @@ use runtime::{clock, tasks};
 
 use super::JoinError;
 use super::controllers::{CallError, Link, RETRY_PAUSE};
+use super::requirements::NO_RIGHT;
 use super::view::{Errand, View};
 
 /// Between heartbeats while this broker waits for what they bring about.
@@ -72,6 +73,7 @@ pub(super) async fn register(
                     | ErrorCode::InvalidRegistration
                     | ErrorCode::UnsupportedVersion),
                 ) => return Err(JoinError::Refused { code }),
+                Some(ErrorCode::ClusterAuthorizationFailed) => NO_RIGHT.to_owned(),
                 Some(code) => code.name().to_owned(),
                 None => format!("error code {}", answer.error_code),
             },

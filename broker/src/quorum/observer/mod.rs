@@ -24,6 +24,7 @@ mod voter_upkeep;
 use std::io;
 use std::path::PathBuf;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
 use std::thread;
 use std::time::Duration;
@@ -35,12 +36,14 @@ use runtime::ring::{Ring, RingError, RingOptions};
 use runtime::tasks;
 
 use self::controllers::{CallError, Controllers, RETRY_PAUSE, Way, call};
+use self::early_listener::EarlyListener;
 use self::follower::{Follower, Replica};
 use self::lifecycle::Wish;
 pub(crate) use self::publisher::Publish;
 use self::publisher::Publisher;
 use self::requirements::Unmet;
 use self::view::{Obstacle, View};
+use crate::config::access::AccessSettings;
 use crate::config::cluster::ClusterSettings;
 use crate::metadata::image::{BrokerEndpoint, ClusterImage};
 use crate::quorum::OwnController;
@@ -50,6 +53,7 @@ use crate::quorum::own_registration::{broker_registration, controller_registrati
 use crate::quorum::queue::{ControlQueue, channel};
 use crate::quorum::startup::random_id;
 use crate::random::random_source;
+use crate::security::SharedSecurity;
 
 /// How often whoever waits looks whether it is to stop.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
@@ -96,6 +100,8 @@ pub(crate) struct ObserverOptions {
     /// Whatever is acknowledged survives a sudden end.
     pub(crate) is_durable: bool,
     pub(crate) ring: RingOptions,
+    pub(crate) security: SharedSecurity,
+    pub(crate) access: AccessSettings,
 }
 
 /// What a start has found and made.
@@ -282,8 +288,7 @@ async fn join(
     let (view, following) = match own {
         Some(own) => begin_with_own(ring, &options, own, publisher),
         None => {
-            let configured = options.cluster.controllers.clone();
-            let controllers = Controllers::new(ring, options.node_id, configured, None);
+            let controllers = Controllers::new(ring, &options, None);
             let mut obstacle = Obstacle::default();
             let asking = identity::cluster_id(&controllers, |text| obstacle.tell(text));
             let cluster_id = tasks::timeout(limit, asking).await;
@@ -332,19 +337,26 @@ fn begin_with_own(
         identity,
         voter,
         deleted_topics,
+        stored_users,
         sockets,
     } = own;
-    let early = sockets.into_iter().map(|listener| {
-        let serving = early_listener::serve(ring.clone(), listener, handle.clone());
-        tasks::spawn(serving)
-    });
-    let early = early.collect();
-    let configured = options.cluster.controllers.clone();
-    let controllers = Controllers::new(ring, options.node_id, configured, Some(handle.clone()));
+
+    let controllers = Controllers::new(ring.clone(), options, Some(handle.clone()));
     let node_id = identity.node_id;
     let view = Rc::new(View::new(controllers, identity, publisher));
     view.note_applied(-1, None, deleted_topics);
-    view.keep_stand_ins(early);
+    let early = sockets.into_iter().map(|(index, socket)| {
+        let listener = EarlyListener {
+            ring: ring.clone(),
+            controller: handle.clone(),
+            view: Rc::downgrade(&view),
+            stored_users: Arc::clone(&stored_users),
+            security: options.security.load().listeners[index].clone(),
+            access: options.access.clone(),
+        };
+        tasks::spawn(Rc::new(listener).serve(socket))
+    });
+    view.keep_stand_ins(early.collect());
     let (quorum, quorums) = async_channel::unbounded();
     let following = own::follow(Rc::clone(&view), handle, told, quorum);
     let mut tasks = vec![tasks::spawn(following)];
@@ -367,7 +379,10 @@ async fn register(view: &View, options: &ObserverOptions) -> Result<i64, JoinErr
     view.caught_up().await;
     let node_id = options.node_id;
     requirements::check(&view.image(), node_id, &options.listener)?;
-    check_authorizer(view).await?;
+    if options.access.authorizer.is_none() {
+        requirements::check_acls(&view.image())?;
+        check_authorizer(view).await?;
+    }
     let request = broker_registration(
         &view.identity,
         random_id(&mut random_source()),

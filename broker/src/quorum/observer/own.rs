@@ -13,6 +13,7 @@ use protocol::messages::controller_registration_request::ControllerRegistrationR
 use runtime::tasks;
 
 use super::controllers::{CallError, Link, Place, RETRY_PAUSE, call};
+use super::view::Errand;
 use super::view::View;
 use super::voter_upkeep::{self, Wanted};
 use crate::metadata::image::{ClusterImage, KRAFT_VERSION};
@@ -77,6 +78,9 @@ pub(super) async fn follow(
                         Err(error) => {
                             let (host, port) = &address;
                             tracing::debug!("controller at {host}:{port} does not answer: {error}");
+                            if matches!(&error, AskError::Call(call) if call.is_of_security()) {
+                                view.tell_obstacle(Errand::Follow, error.to_string());
+                            }
                             let is_gone =
                                 matches!(&error, AskError::Call(call) if call.is_refusal());
                             Event::Failed { call, is_gone }

@@ -6,6 +6,9 @@ use protocol::messages::describe_acls_request::DescribeAclsRequest;
 use crate::controller::features::SUPPORTED;
 use crate::metadata::image::{ClusterImage, METADATA_VERSION};
 
+pub(super) const NO_RIGHT: &str =
+    "CLUSTER_AUTHORIZATION_FAILED: add the user of this node to super.users of the others";
+
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unmet {
     #[error(
@@ -23,8 +26,8 @@ pub(crate) enum Unmet {
         known: i16,
     },
     #[error(
-        "the cluster controls access ({what}), and this version of Millrace would let everybody in: it joins clusters \
-         without an authorizer only"
+        "the cluster controls access ({what}), and this broker would let everybody in: set \
+         authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
     )]
     AccessControl { what: &'static str },
     #[error(
@@ -54,11 +57,7 @@ pub(super) fn check(image: &ClusterImage, node_id: i32, listener: &str) -> Resul
             });
         }
     }
-    if !image.acls.is_empty() {
-        return Err(Unmet::AccessControl {
-            what: "it has ACLs",
-        });
-    }
+
     let others = image.brokers.values().filter(|broker| broker.id != node_id);
     for broker in others {
         if !broker.fenced && broker.endpoint(listener).is_none() {
@@ -71,6 +70,16 @@ pub(super) fn check(image: &ClusterImage, node_id: i32, listener: &str) -> Resul
         }
     }
     Ok(())
+}
+
+/// For a broker without an authorizer.
+pub(super) fn check_acls(image: &ClusterImage) -> Result<(), Unmet> {
+    match image.acls.len() {
+        0 => Ok(()),
+        _ => Err(Unmet::AccessControl {
+            what: "it has ACLs",
+        }),
+    }
 }
 
 /// Asks for no ACL: what counts is whether somebody is there to answer.

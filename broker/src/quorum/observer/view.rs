@@ -146,6 +146,10 @@ impl View {
         Arc::clone(&self.image.borrow())
     }
 
+    pub(super) fn is_caught_up(&self) -> bool {
+        self.is_caught_up.get()
+    }
+
     pub(super) fn applied_offset(&self) -> i64 {
         self.applied_offset.get()
     }

@@ -37,6 +37,7 @@ impl RaftDriver {
         let Envelope {
             request,
             forwarded,
+            requester,
             reply,
         } = envelope;
         if self.active.is_none() {
@@ -54,6 +55,7 @@ impl RaftDriver {
             let rest = Envelope {
                 request,
                 forwarded,
+                requester,
                 reply,
             };
             self.upgrade(rest).await

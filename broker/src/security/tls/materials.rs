@@ -78,6 +78,17 @@ fn own_keys(settings: &OfListener<'_>) -> anyhow::Result<Vec<KeyEntry>> {
     }
 }
 
+/// Whom this process trusts as a client: without a trust store the authorities of the system.
+pub(crate) fn trusted_or_system(
+    settings: &OfListener<'_>,
+) -> anyhow::Result<Vec<CertificateDer<'static>>> {
+    let trusted = trusted(settings)?;
+    Ok(match trusted.is_empty() {
+        true => rustls_native_certs::load_native_certs().certs,
+        false => trusted,
+    })
+}
+
 fn trusted(settings: &OfListener<'_>) -> anyhow::Result<Vec<CertificateDer<'static>>> {
     let (text, location) = ("ssl.truststore.certificates", "ssl.truststore.location");
     let (trusted, name) = match settings.get(text) {

@@ -1,6 +1,7 @@
 //! TLS as a listener's settings ask for it. Pure and shell; each file says which.
 
 mod cipher_suites;
+mod client;
 mod client_certificates;
 mod der;
 mod materials;
@@ -9,4 +10,6 @@ mod server;
 mod stores;
 mod subject;
 
+pub(super) use self::client::client_config;
+pub(super) use self::materials::trusted_or_system;
 pub(crate) use self::server::TlsServer;

@@ -17,6 +17,7 @@ use super::materials::Materials;
 use super::principal_rules::PrincipalRules;
 use super::subject::{alternative_names, subject_name};
 use crate::config::of_listener::OfListener;
+use crate::security::principal::Principal;
 
 /// See the module.
 #[derive(Debug)]
@@ -95,13 +96,18 @@ impl TlsServer {
         Ok(())
     }
 
-    /// The user's name that the rules make of a client's certificate; `None` when no rule fits.
-    pub(crate) fn user_of(&self, certificate: &CertificateDer<'_>) -> Option<String> {
-        self.principals.apply(&subject_name(certificate)?)
+    /// Who has shown these certificates, or none; `None` when no rule fits the name.
+    pub(crate) fn user_of(&self, shown: Option<&[CertificateDer<'_>]>) -> Option<Principal> {
+        let Some([certificate, ..]) = shown else {
+            return Some(Principal::anonymous());
+        };
+        Some(Principal::named(
+            &self.principals.apply(&subject_name(certificate)?)?,
+        ))
     }
 }
 
-fn provider(settings: &OfListener<'_>) -> anyhow::Result<CryptoProvider> {
+pub(super) fn provider(settings: &OfListener<'_>) -> anyhow::Result<CryptoProvider> {
     let name = "ssl.cipher.suites";
     let (cipher_suites, unknown) = cipher_suites::chosen(settings.list(name));
     let (name, unknown) = (settings.name_of(name), unknown.join(", "));
@@ -119,7 +125,9 @@ fn provider(settings: &OfListener<'_>) -> anyhow::Result<CryptoProvider> {
 }
 
 /// Java itself has switched older versions off.
-fn versions(settings: &OfListener<'_>) -> anyhow::Result<Vec<&'static SupportedProtocolVersion>> {
+pub(super) fn versions(
+    settings: &OfListener<'_>,
+) -> anyhow::Result<Vec<&'static SupportedProtocolVersion>> {
     let name = "ssl.enabled.protocols";
     let named: Vec<_> = settings.list(name).collect();
     let all = [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)].into_iter();

@@ -200,11 +200,21 @@ fn implementation(scope: &Scope<'_>) -> String {
     let unused = |body: &str, name: &str| if mentions(body, name) { "" } else { "_" };
     let (v, w) = (unused(&decode, "version"), unused(&encode, "version"));
     let (r, o) = (unused(&decode, "reader"), unused(&encode, "writer"));
+    let throttle_time = throttle_time(scope);
     format!(
         "\n{head}{visible}fn decode({r}reader: &mut Reader, {v}version: i16) -> \
          Result<Self, DecodeError> {{\n{decode}}}\n\n\
-         {visible}fn encode(&self, {o}writer: &mut Writer, {w}version: i16) {{\n{encode}}}\n}}\n"
+         {visible}fn encode(&self, {o}writer: &mut Writer, {w}version: i16) {{\n{encode}}}\n{throttle_time}}}\n"
     )
+}
+
+/// The way to the field that quotas fill in, whatever the API.
+fn throttle_time(scope: &Scope<'_>) -> &'static str {
+    if scope.is_message() && scope.fields().any(|field| field.name == "throttle_time_ms") {
+        "\nfn throttle_time_ms(&mut self) -> Option<&mut i32> {\nSome(&mut self.throttle_time_ms)\n}\n"
+    } else {
+        ""
+    }
 }
 
 /// True when the word stands in the text, other than as a part or as a field.

@@ -10,12 +10,24 @@ use runtime::ring::RingOptions;
 
 use super::super::{JoinError, Observer, ObserverOptions, Unmet, identity};
 use super::stand_in::{StandIn, Trick};
+use crate::config::access::AccessSettings;
 use crate::config::cluster::{ClusterSettings, ControllerAddress, QuorumTimeouts};
+use crate::config::layers::Layers;
 use crate::metadata::image::BrokerEndpoint;
 use crate::quorum::{ControlRequest, ControlResponse};
+use crate::security;
+use crate::security::principal::{Caller, Principal, Requester};
 
 const FEATURES: [(&str, i16); 1] = [("metadata.version", 30)];
 const LIMIT: Duration = Duration::from_secs(20);
+
+fn client() -> Option<Box<Requester>> {
+    let caller = Caller::new(Principal::anonymous(), [127, 0, 0, 1].into());
+    Some(Box::new(Requester {
+        caller,
+        client_id: None,
+    }))
+}
 
 fn options(data_dir: &Path, port: u16) -> ObserverOptions {
     ObserverOptions {
@@ -52,6 +64,8 @@ fn options(data_dir: &Path, port: u16) -> ObserverOptions {
         listener: String::from("PLAINTEXT"),
         rack: None,
         is_durable: true,
+        security: security::load(&[], &Layers::default()).unwrap(),
+        access: AccessSettings::read(&Layers::default()),
         ring: RingOptions {
             entries: 64,
             small_buffers: 4,
@@ -77,7 +91,7 @@ fn creates(observer: &Observer, name: &str) -> bool {
     let (sender, receiver) = mpsc::channel();
     let reply = Box::new(move |response| drop(sender.send(response)));
     let request = ControlRequest::CreateTopics(request, 7);
-    observer.metadata.handle().submit(request, reply);
+    observer.metadata.handle().submit(request, client(), reply);
     let response = receiver.recv_timeout(LIMIT).unwrap();
     let ControlResponse::CreateTopics(response) = response else {
         panic!("{response:?}")
@@ -111,7 +125,7 @@ fn a_broker_joins_asks_and_leaves_whatever_the_controller_does_in_between() {
     let (sender, receiver) = mpsc::channel();
     let reply = Box::new(move |response| drop(sender.send(response)));
     let late = ControlRequest::CreateTopics(CreateTopicsRequest::default(), 7);
-    handle.submit(late, reply);
+    handle.submit(late, client(), reply);
     assert_eq!(
         receiver.recv_timeout(LIMIT),
         Ok(ControlResponse::Unavailable)
@@ -127,7 +141,7 @@ fn a_request_that_is_under_way_at_the_end_gets_its_answer() {
     let (sender, receiver) = mpsc::channel();
     let reply = Box::new(move |response| drop(sender.send(response)));
     let request = ControlRequest::CreateTopics(CreateTopicsRequest::default(), 7);
-    observer.metadata.handle().submit(request, reply);
+    observer.metadata.handle().submit(request, client(), reply);
     while controller.count(ApiKey::Envelope) == 0 {
         std::thread::yield_now();
     }

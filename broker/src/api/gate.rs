@@ -1,0 +1,251 @@
+//! The right that a request needs as a whole, before its API sees it. Shell.
+//!
+//! Every API is named here; one that is not is closed to all. Rights on the single topics and groups of a request are checked
+//! by its API, which answers for each.
+
+use protocol::api_key::ApiKey;
+use protocol::error_code::ErrorCode;
+use protocol::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
+use protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnRequest;
+use protocol::messages::add_raft_voter_request::AddRaftVoterRequest;
+use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
+use protocol::messages::alter_client_quotas_request::AlterClientQuotasRequest;
+use protocol::messages::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest;
+use protocol::messages::alter_partition_request::AlterPartitionRequest;
+use protocol::messages::alter_replica_log_dirs_request::AlterReplicaLogDirsRequest;
+use protocol::messages::alter_user_scram_credentials_request::AlterUserScramCredentialsRequest;
+use protocol::messages::assign_replicas_to_dirs_request::AssignReplicasToDirsRequest;
+use protocol::messages::begin_quorum_epoch_request::BeginQuorumEpochRequest;
+use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
+use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
+use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
+use protocol::messages::controller_registration_request::ControllerRegistrationRequest;
+use protocol::messages::create_acls_request::CreateAclsRequest;
+use protocol::messages::delete_acls_request::DeleteAclsRequest;
+use protocol::messages::describe_acls_request::DescribeAclsRequest;
+use protocol::messages::describe_client_quotas_request::DescribeClientQuotasRequest;
+use protocol::messages::describe_cluster_request::DescribeClusterRequest;
+use protocol::messages::describe_log_dirs_request::DescribeLogDirsRequest;
+use protocol::messages::describe_quorum_request::DescribeQuorumRequest;
+use protocol::messages::describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest;
+use protocol::messages::elect_leaders_request::ElectLeadersRequest;
+use protocol::messages::end_quorum_epoch_request::EndQuorumEpochRequest;
+use protocol::messages::end_txn_request::EndTxnRequest;
+use protocol::messages::envelope_request::EnvelopeRequest;
+use protocol::messages::fetch_request::FetchRequest;
+use protocol::messages::fetch_snapshot_request::FetchSnapshotRequest;
+use protocol::messages::heartbeat_request::HeartbeatRequest;
+use protocol::messages::init_producer_id_request::InitProducerIdRequest;
+use protocol::messages::join_group_request::JoinGroupRequest;
+use protocol::messages::leave_group_request::LeaveGroupRequest;
+use protocol::messages::list_config_resources_request::ListConfigResourcesRequest;
+use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
+use protocol::messages::offset_commit_request::OffsetCommitRequest;
+use protocol::messages::offset_delete_request::OffsetDeleteRequest;
+use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
+use protocol::messages::sync_group_request::SyncGroupRequest;
+use protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
+use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
+use protocol::messages::update_features_request::UpdateFeaturesRequest;
+use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
+use protocol::messages::vote_request::VoteRequest;
+use protocol::messages::write_txn_markers_request::WriteTxnMarkersRequest;
+
+use super::add_partitions_to_txn::BATCHED_FROM_VERSION;
+use super::denials::Deniable;
+use super::rights::Rights;
+use super::{Call, CloseReason, Outcome};
+use crate::metadata::acls::Operation::{
+    self, Alter, AlterConfigs, ClusterAction, Delete, Describe, DescribeConfigs, Read, Write,
+};
+
+/// The answer to a request that may not pass.
+type Denial = Result<Option<Outcome>, CloseReason>;
+
+/// Open to whoever may connect.
+const FREE: [ApiKey; 6] = [
+    ApiKey::ApiVersions,
+    ApiKey::SaslHandshake,
+    ApiKey::SaslAuthenticate,
+    ApiKey::DescribeCluster,
+    ApiKey::GetTelemetrySubscriptions,
+    ApiKey::PushTelemetry,
+];
+
+/// Checked by their APIs alone.
+const BY_ENTRY: &[ApiKey] = &[
+    ApiKey::Produce,
+    ApiKey::Fetch,
+    ApiKey::ListOffsets,
+    ApiKey::Metadata,
+    ApiKey::OffsetFetch,
+    ApiKey::FindCoordinator,
+    ApiKey::DescribeGroups,
+    ApiKey::ListGroups,
+    ApiKey::CreateTopics,
+    ApiKey::DeleteTopics,
+    ApiKey::DeleteRecords,
+    ApiKey::OffsetForLeaderEpoch,
+    ApiKey::AddPartitionsToTxn,
+    ApiKey::DescribeConfigs,
+    ApiKey::AlterConfigs,
+    ApiKey::CreatePartitions,
+    ApiKey::CreateDelegationToken,
+    ApiKey::RenewDelegationToken,
+    ApiKey::ExpireDelegationToken,
+    ApiKey::DescribeDelegationToken,
+    ApiKey::DeleteGroups,
+    ApiKey::IncrementalAlterConfigs,
+    ApiKey::DescribeProducers,
+    ApiKey::DescribeTransactions,
+    ApiKey::ListTransactions,
+    ApiKey::ConsumerGroupDescribe,
+    ApiKey::DescribeTopicPartitions,
+];
+
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "what is not named is closed"
+)]
+pub(super) fn denial(call: &Call) -> Denial {
+    let rights = call.rights();
+    match call.key {
+        _ if !rights.are_checked() => Ok(None),
+        ApiKey::OffsetCommit => need(call, |it: &OffsetCommitRequest| {
+            rights.group(Read, &it.group_id)
+        }),
+        ApiKey::JoinGroup => need(call, |it: &JoinGroupRequest| {
+            rights.group(Read, &it.group_id)
+        }),
+        ApiKey::Heartbeat => need(call, |it: &HeartbeatRequest| {
+            rights.group(Read, &it.group_id)
+        }),
+        ApiKey::LeaveGroup => need(call, |it: &LeaveGroupRequest| {
+            rights.group(Read, &it.group_id)
+        }),
+        ApiKey::SyncGroup => need(call, |it: &SyncGroupRequest| {
+            rights.group(Read, &it.group_id)
+        }),
+        ApiKey::ConsumerGroupHeartbeat => need(call, |it: &ConsumerGroupHeartbeatRequest| {
+            rights.group(Read, &it.group_id)
+        }),
+        ApiKey::OffsetDelete => need(call, |it: &OffsetDeleteRequest| {
+            rights.group(Delete, &it.group_id)
+        }),
+        ApiKey::EndTxn => need(call, |it: &EndTxnRequest| {
+            rights.transaction(Write, &it.transactional_id)
+        }),
+        ApiKey::AddOffsetsToTxn => need(call, |it: &AddOffsetsToTxnRequest| {
+            offsets_in_transaction(rights, &it.transactional_id, &it.group_id)
+        }),
+        ApiKey::TxnOffsetCommit => need(call, |it: &TxnOffsetCommitRequest| {
+            offsets_in_transaction(rights, &it.transactional_id, &it.group_id)
+        }),
+        ApiKey::InitProducerId => need(call, |it: &InitProducerIdRequest| {
+            producer_id(rights, it.transactional_id.as_deref())
+        }),
+
+        _ => denial_on_cluster(call),
+    }
+}
+
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "what is not named is closed"
+)]
+fn denial_on_cluster(call: &Call) -> Denial {
+    let (is_of_controller, version) = (call.connection.is_of_controller(), call.header.api_version);
+    match call.key {
+        ApiKey::DescribeAcls => cluster::<DescribeAclsRequest>(call, Describe),
+        ApiKey::DescribeLogDirs => cluster::<DescribeLogDirsRequest>(call, Describe),
+        ApiKey::ListPartitionReassignments => {
+            cluster::<ListPartitionReassignmentsRequest>(call, Describe)
+        }
+        ApiKey::DescribeUserScramCredentials => {
+            cluster::<DescribeUserScramCredentialsRequest>(call, Describe)
+        }
+        ApiKey::DescribeQuorum => cluster::<DescribeQuorumRequest>(call, Describe),
+        ApiKey::DescribeClientQuotas => {
+            cluster::<DescribeClientQuotasRequest>(call, DescribeConfigs)
+        }
+        ApiKey::ListConfigResources => cluster::<ListConfigResourcesRequest>(call, DescribeConfigs),
+        ApiKey::AlterClientQuotas => cluster::<AlterClientQuotasRequest>(call, AlterConfigs),
+        ApiKey::CreateAcls => cluster::<CreateAclsRequest>(call, Alter),
+        ApiKey::DeleteAcls => cluster::<DeleteAclsRequest>(call, Alter),
+        ApiKey::AlterReplicaLogDirs => cluster::<AlterReplicaLogDirsRequest>(call, Alter),
+        ApiKey::ElectLeaders => cluster::<ElectLeadersRequest>(call, Alter),
+        ApiKey::AlterPartitionReassignments => {
+            cluster::<AlterPartitionReassignmentsRequest>(call, Alter)
+        }
+        ApiKey::AlterUserScramCredentials => {
+            cluster::<AlterUserScramCredentialsRequest>(call, Alter)
+        }
+        ApiKey::UpdateFeatures => cluster::<UpdateFeaturesRequest>(call, Alter),
+        ApiKey::UnregisterBroker => cluster::<UnregisterBrokerRequest>(call, Alter),
+        ApiKey::AddRaftVoter => cluster::<AddRaftVoterRequest>(call, Alter),
+        ApiKey::RemoveRaftVoter => cluster::<RemoveRaftVoterRequest>(call, Alter),
+        ApiKey::Vote => cluster::<VoteRequest>(call, ClusterAction),
+        ApiKey::BeginQuorumEpoch => cluster::<BeginQuorumEpochRequest>(call, ClusterAction),
+        ApiKey::EndQuorumEpoch => cluster::<EndQuorumEpochRequest>(call, ClusterAction),
+        ApiKey::AlterPartition => cluster::<AlterPartitionRequest>(call, ClusterAction),
+        ApiKey::Envelope => cluster::<EnvelopeRequest>(call, ClusterAction),
+        ApiKey::FetchSnapshot => cluster::<FetchSnapshotRequest>(call, ClusterAction),
+        ApiKey::BrokerRegistration => cluster::<BrokerRegistrationRequest>(call, ClusterAction),
+        ApiKey::BrokerHeartbeat => cluster::<BrokerHeartbeatRequest>(call, ClusterAction),
+        ApiKey::AllocateProducerIds => cluster::<AllocateProducerIdsRequest>(call, ClusterAction),
+        ApiKey::ControllerRegistration => {
+            cluster::<ControllerRegistrationRequest>(call, ClusterAction)
+        }
+        ApiKey::AssignReplicasToDirs => cluster::<AssignReplicasToDirsRequest>(call, ClusterAction),
+        ApiKey::UpdateRaftVoter => cluster::<UpdateRaftVoterRequest>(call, ClusterAction),
+        ApiKey::Fetch if is_of_controller => cluster::<FetchRequest>(call, ClusterAction),
+        ApiKey::AddPartitionsToTxn if version >= BATCHED_FROM_VERSION => {
+            cluster::<AddPartitionsToTxnRequest>(call, ClusterAction)
+        }
+        // of nodes, and of administrators
+        ApiKey::WriteTxnMarkers | ApiKey::DescribeCluster
+            if call.rights().has_on_cluster(ClusterAction) =>
+        {
+            Ok(None)
+        }
+        ApiKey::WriteTxnMarkers => cluster::<WriteTxnMarkersRequest>(call, Alter),
+        ApiKey::DescribeCluster if is_of_controller => {
+            cluster::<DescribeClusterRequest>(call, Alter)
+        }
+        key if BY_ENTRY.contains(&key) || FREE.contains(&key) => Ok(None),
+        key => Err(CloseReason::NotServed {
+            key: key.code(),
+            version,
+        }),
+    }
+}
+
+fn need<R: Deniable>(call: &Call, right: impl FnOnce(&R) -> Result<(), ErrorCode>) -> Denial {
+    let request: R = call.request()?;
+    Ok(right(&request)
+        .err()
+        .map(|error| call.respond(&request.denied(error))))
+}
+
+fn cluster<R: Deniable>(call: &Call, operation: Operation) -> Denial {
+    match call.rights().cluster(operation) {
+        Ok(()) => Ok(None),
+        denied => need(call, |_: &R| denied),
+    }
+}
+
+fn offsets_in_transaction(
+    rights: Rights<'_>,
+    transactional_id: &str,
+    group: &str,
+) -> Result<(), ErrorCode> {
+    rights.transaction(Write, transactional_id)?;
+    rights.group(Read, group)
+}
+
+fn producer_id(rights: Rights<'_>, transactional_id: Option<&str>) -> Result<(), ErrorCode> {
+    transactional_id.map_or_else(
+        || rights.idempotent_write(),
+        |id| rights.transaction(Write, id),
+    )
+}

@@ -1,0 +1,114 @@
+//! `CreateTopics` (19), `DeleteTopics` (20), `CreatePartitions` (37): the topics that the client has the right for go to the
+//! controller. Shell.
+
+use protocol::error_code::ErrorCode;
+use protocol::messages::create_partitions_request::CreatePartitionsRequest;
+use protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
+use protocol::messages::create_topics_request::CreateTopicsRequest;
+use protocol::messages::create_topics_response::CreatableTopicResult;
+use protocol::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
+use protocol::messages::delete_topics_response::DeletableTopicResult;
+use protocol::types::Uuid;
+
+use super::admin::{ask, take_denied};
+use super::rights::Rights;
+use super::{Call, CloseReason, Outcome};
+use crate::metadata::acls::Operation::{Alter, Create, Delete, Describe, DescribeConfigs};
+use crate::metadata::acls::Resource;
+
+pub(super) fn may_create(rights: Rights<'_>, name: &str) -> Result<(), ErrorCode> {
+    match rights.has_on_cluster(Create) {
+        true => Ok(()),
+        false => rights.topic(Create, name),
+    }
+}
+
+pub(super) async fn create(call: Call) -> Result<Outcome, CloseReason> {
+    let mut request: CreateTopicsRequest = call.request()?;
+    let rights = call.rights();
+    let denied = take_denied(&mut request.topics, |topic| {
+        Some(CreatableTopicResult {
+            error_code: may_create(rights, &topic.name).err()?.code(),
+            error_message: Some(String::from("Authorization failed.")),
+            name: topic.name.clone(),
+            ..Default::default()
+        })
+    });
+    let mut response = ask(&call, request, call.header.api_version).await?;
+    for topic in &mut response.topics {
+        if topic.error_code == 0 && !rights.has(DescribeConfigs, Resource::Topic, &topic.name) {
+            topic.topic_config_error_code = ErrorCode::TopicAuthorizationFailed.code();
+            (
+                topic.num_partitions,
+                topic.replication_factor,
+                topic.configs,
+            ) = (-1, -1, Some(Vec::new()));
+        }
+    }
+    response.topics.extend(denied);
+    Ok(call.respond(&response))
+}
+
+pub(super) async fn grow(call: Call) -> Result<Outcome, CloseReason> {
+    let mut request: CreatePartitionsRequest = call.request()?;
+    let denied = take_denied(&mut request.topics, |topic| {
+        Some(CreatePartitionsTopicResult {
+            error_code: call.rights().topic(Alter, &topic.name).err()?.code(),
+            error_message: None,
+            name: topic.name.clone(),
+        })
+    });
+    let mut response = ask(&call, request, call.header.api_version).await?;
+    response.results.extend(denied);
+    Ok(call.respond(&response))
+}
+
+pub(super) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
+    let mut request: DeleteTopicsRequest = call.request()?;
+    let (rights, mut denied) = (call.rights(), Vec::new());
+    if !rights.has_on_cluster(Delete) {
+        denied = take_denied(&mut request.topics, |topic| deletion_denied(rights, topic));
+        denied.extend(take_denied(&mut request.topic_names, |name| {
+            deletion_denied(
+                rights,
+                &DeleteTopicState {
+                    name: Some(name.clone()),
+                    topic_id: Uuid::ZERO,
+                },
+            )
+        }));
+    }
+    let mut response = ask(&call, request, call.header.api_version).await?;
+    response.responses.extend(denied);
+    Ok(call.respond(&response))
+}
+
+/// Who may not describe a topic learns neither whether its name exists nor the name of its id. An id that is not known
+/// here goes no further: the controller may know it already.
+fn deletion_denied(rights: Rights<'_>, asked: &DeleteTopicState) -> Option<DeletableTopicResult> {
+    let denied = |name: Option<&str>, error: ErrorCode| {
+        Some(DeletableTopicResult {
+            name: name.map(str::to_owned),
+            topic_id: asked.topic_id,
+            error_code: error.code(),
+            error_message: Some(error.message().to_owned()),
+        })
+    };
+    let image = rights.shard.image();
+    let name = match (asked.name.as_deref(), image.topic_by_id(asked.topic_id)) {
+        (Some(name), _) => name,
+        (None, Some(topic)) => &topic.name,
+        (None, None) if asked.topic_id.is_zero() => return None, // refused as invalid
+        (None, None) => return denied(None, ErrorCode::UnknownTopicId),
+    };
+    if let Err(error) = rights.topic(Describe, name) {
+        return denied(asked.name.as_deref(), error);
+    }
+    let error = rights.topic(Delete, name).err()?;
+    denied(
+        Some(name),
+        image
+            .topic(name)
+            .map_or(ErrorCode::UnknownTopicOrPartition, |_| error),
+    )
+}

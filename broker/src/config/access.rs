@@ -1,0 +1,112 @@
+//! What the configuration says of rights, delegation tokens and quotas. Pure.
+
+use std::time::Duration;
+
+use sasl::Secret;
+
+use super::effective::Reader;
+use super::layers::Layers;
+use super::problem::Problem;
+use super::relations::problem;
+
+const AUTHORIZER: &str = "authorizer.class.name";
+const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+
+#[derive(Clone, Debug)]
+pub(crate) struct AccessSettings {
+    /// Without one everybody may do everything.
+    pub(crate) authorizer: Option<Authorizer>,
+    /// None without a secret key.
+    pub(crate) tokens: Option<TokenSettings>,
+    pub(crate) client_quotas: QuotaWindows,
+    pub(crate) mutation_quotas: QuotaWindows,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Authorizer {
+    pub(crate) super_users: Vec<String>,
+    /// A resource without any entry is open to all.
+    pub(crate) allows_by_default: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct TokenSettings {
+    pub(crate) secret_key: Secret,
+    pub(crate) lifetime_ms_max: i64,
+    /// Until a token has to be renewed.
+    pub(crate) expiry_ms: i64,
+    pub(crate) check_interval: Duration,
+}
+
+/// The time over which a rate is measured.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct QuotaWindows {
+    pub(crate) one: Duration,
+    pub(crate) count: u32,
+}
+
+impl QuotaWindows {
+    /// All but the one that has just begun: so much of a quota may be used at once.
+    pub(crate) fn whole(self) -> Duration {
+        self.one.saturating_mul(self.count.max(2) - 1)
+    }
+}
+
+impl AccessSettings {
+    pub(crate) fn read(layers: &Layers) -> Self {
+        let read = Reader { layers };
+        let windows = |prefix: &str| QuotaWindows {
+            one: Duration::from_secs(read.u64(&format!("{prefix}quota.window.size.seconds"))),
+            count: read
+                .i32(&format!("{prefix}quota.window.num"))
+                .unsigned_abs(),
+        };
+        Self {
+            authorizer: has_authorizer(layers).then(|| Authorizer {
+                super_users: super_users(layers).map(str::to_owned).collect(),
+                allows_by_default: read.bool("allow.everyone.if.no.acl.found"),
+            }),
+            tokens: read
+                .optional("delegation.token.secret.key")
+                .map(|key| TokenSettings {
+                    secret_key: Secret::new(key),
+                    lifetime_ms_max: read.long("delegation.token.max.lifetime.ms"),
+                    expiry_ms: read.long("delegation.token.expiry.time.ms"),
+                    check_interval: read.duration("delegation.token.expiry.check.interval.ms"),
+                }),
+            client_quotas: windows(""),
+            mutation_quotas: windows("controller."),
+        }
+    }
+}
+
+pub(super) fn has_authorizer(layers: &Layers) -> bool {
+    !Reader { layers }.text(AUTHORIZER).is_empty()
+}
+
+fn super_users(layers: &Layers) -> impl Iterator<Item = &str> {
+    let users = Reader { layers }.text("super.users").split(';');
+    users.map(str::trim).filter(|user| !user.is_empty())
+}
+
+/// What would leave a broker more open than its owner believes.
+pub(super) fn check(layers: &Layers) -> Option<Problem> {
+    match (Reader { layers }).text(AUTHORIZER) {
+        "" => None,
+        STANDARD_AUTHORIZER => {
+            let wrong = super_users(layers).find(|user| !user.contains(':'))?;
+            Some(problem(
+                layers,
+                "super.users",
+                format!("{wrong:?} is not User:name"),
+            ))
+        }
+        _ => {
+            let reason = format!(
+                "refused: Java classes cannot be loaded, and a broker that ignored this one would be open to all; \
+                 {STANDARD_AUTHORIZER} is built in"
+            );
+            Some(problem(layers, AUTHORIZER, reason))
+        }
+    }
+}

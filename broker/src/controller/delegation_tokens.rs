@@ -1,0 +1,218 @@
+//! Delegation tokens: made, renewed, ended, and removed when they have expired. Pure.
+
+use protocol::error_code::ErrorCode;
+use protocol::messages::create_delegation_token_request::CreateDelegationTokenRequest;
+use protocol::messages::create_delegation_token_response::CreateDelegationTokenResponse;
+use protocol::messages::expire_delegation_token_request::ExpireDelegationTokenRequest;
+use protocol::messages::expire_delegation_token_response::ExpireDelegationTokenResponse;
+use protocol::messages::metadata::delegation_token_record::DelegationTokenRecord;
+use protocol::messages::metadata::remove_delegation_token_record::RemoveDelegationTokenRecord;
+use protocol::messages::renew_delegation_token_request::RenewDelegationTokenRequest;
+use protocol::messages::renew_delegation_token_response::RenewDelegationTokenResponse;
+
+use super::topics::new_id;
+use super::{Outcome, Random};
+use crate::config::access::TokenSettings;
+use crate::metadata::image::ClusterImage;
+use crate::metadata::records::{DELEGATION_TOKENS, MetadataRecord};
+use crate::security::delegation_token::{is_expired, is_keeper};
+use crate::security::principal::Principal;
+
+/// Any user may make a token, and every node holds it: what one may weigh is bounded.
+const NAMES_BYTES_MAX: usize = 16 << 10;
+const REMOVED_AT_ONCE: usize = 1_000;
+
+/// The tokens of a cluster as one user asks for them.
+#[derive(Debug)]
+pub(crate) struct Tokens<'a> {
+    pub(crate) image: &'a ClusterImage,
+    pub(crate) settings: Option<&'a TokenSettings>,
+    pub(crate) requester: &'a Principal,
+    pub(crate) now_ms: i64,
+}
+
+impl Tokens<'_> {
+    pub(crate) fn create(
+        &self,
+        request: &CreateDelegationTokenRequest,
+        random: Random<'_>,
+    ) -> Outcome<CreateDelegationTokenResponse> {
+        let owner = owner(request, self.requester);
+        let answer = |error| naming(&owner, self.requester, error);
+        let settings = match self.enabled() {
+            Ok(settings) => settings,
+            Err(error) => return (Vec::new(), answer(error)),
+        };
+
+        let max_timestamp = self.after(request.max_lifetime_ms, settings.lifetime_ms_max);
+        let token = DelegationTokenRecord {
+            owner: owner.to_string(),
+            requester: self.requester.to_string(),
+            renewers: request
+                .renewers
+                .iter()
+                .map(|it| Principal::named(&it.principal_name).to_string())
+                .collect(),
+            issue_timestamp: self.now_ms,
+            max_timestamp,
+            expiration_timestamp: max_timestamp.min(self.now_ms.saturating_add(settings.expiry_ms)),
+            token_id: new_id(random).to_string(),
+        };
+        let names = token
+            .renewers
+            .iter()
+            .chain([&token.owner, &token.requester]);
+        if names.map(String::len).sum::<usize>() > NAMES_BYTES_MAX {
+            return (Vec::new(), answer(ErrorCode::InvalidRequest));
+        }
+        let response = CreateDelegationTokenResponse {
+            issue_timestamp_ms: token.issue_timestamp,
+            expiry_timestamp_ms: token.expiration_timestamp,
+            max_timestamp_ms: max_timestamp,
+            token_id: token.token_id.clone(),
+            hmac: settings.hmac(&token.token_id),
+            ..answer(ErrorCode::None)
+        };
+        (vec![token.into()], response)
+    }
+
+    pub(crate) fn renew(
+        &self,
+        request: &RenewDelegationTokenRequest,
+    ) -> Outcome<RenewDelegationTokenResponse> {
+        let renewed = self.find(&request.hmac).and_then(|token| {
+            let renewed = self.ending_at(
+                token,
+                self.after(request.renew_period_ms, self.enabled()?.expiry_ms),
+            )?;
+            self.check_keeper(token).map(|()| renewed)
+        });
+        let (records, (error_code, expiry_timestamp_ms)) = outcome(renewed);
+        (
+            records,
+            RenewDelegationTokenResponse {
+                error_code,
+                expiry_timestamp_ms,
+                ..Default::default()
+            },
+        )
+    }
+
+    pub(crate) fn expire(
+        &self,
+        request: &ExpireDelegationTokenRequest,
+    ) -> Outcome<ExpireDelegationTokenResponse> {
+        let ended = self.find(&request.hmac).and_then(|token| {
+            self.check_keeper(token)?;
+            match request.expiry_time_period_ms {
+                ..0 => Ok((removal(token), self.now_ms)),
+                period => self.ending_at(token, self.now_ms.saturating_add(period)),
+            }
+        });
+        let (records, (error_code, expiry_timestamp_ms)) = outcome(ended);
+        (
+            records,
+            ExpireDelegationTokenResponse {
+                error_code,
+                expiry_timestamp_ms,
+                ..Default::default()
+            },
+        )
+    }
+
+    fn enabled(&self) -> Result<&TokenSettings, ErrorCode> {
+        let settings = self
+            .settings
+            .ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
+        (self.image.metadata_version() >= DELEGATION_TOKENS)
+            .then_some(settings)
+            .ok_or(ErrorCode::UnsupportedVersion)
+    }
+
+    fn find(&self, hmac: &[u8]) -> Result<&DelegationTokenRecord, ErrorCode> {
+        self.enabled()?
+            .find(self.image, hmac)
+            .ok_or(ErrorCode::DelegationTokenNotFound)
+    }
+
+    fn check_keeper(&self, token: &DelegationTokenRecord) -> Result<(), ErrorCode> {
+        is_keeper(token, self.requester)
+            .then_some(())
+            .ok_or(ErrorCode::DelegationTokenOwnerMismatch)
+    }
+
+    /// Who asks for no time gets the most.
+    fn after(&self, asked_ms: i64, most_ms: i64) -> i64 {
+        self.now_ms.saturating_add(if asked_ms > 0 {
+            asked_ms.min(most_ms)
+        } else {
+            most_ms
+        })
+    }
+
+    fn ending_at(&self, token: &DelegationTokenRecord, wanted_ms: i64) -> Change {
+        if is_expired(token, self.now_ms) {
+            return Err(ErrorCode::DelegationTokenExpired);
+        }
+        let expiration_timestamp = wanted_ms.min(token.max_timestamp);
+        Ok((
+            DelegationTokenRecord {
+                expiration_timestamp,
+                ..token.clone()
+            }
+            .into(),
+            expiration_timestamp,
+        ))
+    }
+}
+
+/// A record, and when the token ends by it.
+type Change = Result<(MetadataRecord, i64), ErrorCode>;
+
+fn outcome(change: Change) -> Outcome<(i16, i64)> {
+    match change {
+        Ok((record, ends_ms)) => (vec![record], (ErrorCode::None.code(), ends_ms)),
+        Err(error) => (Vec::new(), (error.code(), 0)),
+    }
+}
+
+/// Whom a new token is for.
+pub(crate) fn owner(request: &CreateDelegationTokenRequest, requester: &Principal) -> Principal {
+    match (&request.owner_principal_type, &request.owner_principal_name) {
+        (Some(kind), Some(name)) if !name.is_empty() => Principal::new(kind, name, false),
+        _ => requester.clone(),
+    }
+}
+
+/// What every answer to a creation has.
+pub(crate) fn naming(
+    owner: &Principal,
+    requester: &Principal,
+    error: ErrorCode,
+) -> CreateDelegationTokenResponse {
+    let (owner, requester) = (owner.parts(), requester.parts());
+    CreateDelegationTokenResponse {
+        error_code: error.code(),
+        principal_type: owner.0.to_owned(),
+        principal_name: owner.1.to_owned(),
+        token_requester_principal_type: requester.0.to_owned(),
+        token_requester_principal_name: requester.1.to_owned(),
+        ..Default::default()
+    }
+}
+
+/// Ask again once these are proposed, until there is none.
+pub(crate) fn remove_expired(image: &ClusterImage, now_ms: i64) -> Vec<MetadataRecord> {
+    let expired = image
+        .delegation_tokens
+        .values()
+        .filter(|token| is_expired(token, now_ms));
+    expired.take(REMOVED_AT_ONCE).map(removal).collect()
+}
+
+fn removal(token: &DelegationTokenRecord) -> MetadataRecord {
+    RemoveDelegationTokenRecord {
+        token_id: token.token_id.clone(),
+    }
+    .into()
+}

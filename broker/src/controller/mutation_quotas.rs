@@ -1,0 +1,113 @@
+//! `controller_mutation_rate`: the partitions that a client creates or deletes, topic by topic (KIP-599). Pure.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use protocol::error_code::ErrorCode;
+use protocol::messages::create_partitions_response::CreatePartitionsResponse;
+use protocol::messages::create_topics_response::{CreatableTopicResult, CreateTopicsResponse};
+use protocol::messages::delete_topics_response::DeleteTopicsResponse;
+
+use crate::metadata::image::ClusterImage;
+use crate::metadata::records::MetadataRecord;
+use crate::quota::rate::{Rate, throttle_time_ms};
+
+/// From these versions on a topic that comes too late is refused; older clients are only muted.
+pub(crate) const CREATION_REFUSED_FROM_VERSION: i16 = 6;
+const DELETION_REFUSED_FROM_VERSION: i16 = 5;
+const GROWTH_REFUSED_FROM_VERSION: i16 = 3;
+const EXCEEDED: ErrorCode = ErrorCode::ThrottlingQuotaExceeded;
+
+/// What was decided of a request, before the quota has had its say.
+#[derive(Debug)]
+pub(crate) struct Mutations<'a> {
+    pub(crate) image: &'a ClusterImage,
+    pub(crate) records: &'a mut Vec<MetadataRecord>,
+    pub(crate) version: i16,
+    pub(crate) rate: Rate,
+    pub(crate) now: Duration,
+}
+
+impl Mutations<'_> {
+    pub(crate) fn limit_creation(self, response: &mut CreateTopicsResponse) {
+        let late = self.limit(
+            CREATION_REFUSED_FROM_VERSION,
+            &mut response.throttle_time_ms,
+        );
+        for topic in response
+            .topics
+            .iter_mut()
+            .filter(|it| late.contains(&it.name))
+        {
+            *topic = CreatableTopicResult {
+                name: topic.name.clone(),
+                error_code: EXCEEDED.code(),
+                error_message: None,
+                ..Default::default()
+            };
+        }
+    }
+
+    pub(crate) fn limit_deletion(self, response: &mut DeleteTopicsResponse) {
+        let late = self.limit(
+            DELETION_REFUSED_FROM_VERSION,
+            &mut response.throttle_time_ms,
+        );
+        for topic in &mut response.responses {
+            if topic.name.as_ref().is_some_and(|name| late.contains(name)) {
+                topic.error_code = EXCEEDED.code();
+            }
+        }
+    }
+
+    pub(crate) fn limit_growth(self, response: &mut CreatePartitionsResponse) {
+        let late = self.limit(GROWTH_REFUSED_FROM_VERSION, &mut response.throttle_time_ms);
+        for topic in response
+            .results
+            .iter_mut()
+            .filter(|it| late.contains(&it.name))
+        {
+            topic.error_code = EXCEEDED.code();
+        }
+    }
+
+    /// A topic passes whole if there is no debt when its first record comes. The others lose their records; their names.
+    fn limit(self, refused_from_version: i16, throttle_time: &mut i32) -> HashSet<String> {
+        let refuses = self.version >= refused_from_version;
+        let (mut late, mut current, mut passes) = (HashSet::new(), String::new(), true);
+        self.records.retain(|record| {
+            let (topic, partitions) = mutation(self.image, record);
+            if let Some(topic) = topic.filter(|topic| *topic != current) {
+                topic.clone_into(&mut current);
+                passes = !refuses || self.rate.debt(self.now).is_zero();
+                late.extend((!passes).then(|| current.clone()));
+            }
+            if passes {
+                self.rate.take(partitions.into(), self.now);
+            }
+            passes
+        });
+        if !refuses || !late.is_empty() {
+            *throttle_time = throttle_time_ms(self.rate.debt(self.now));
+        }
+        late
+    }
+}
+
+/// The topic of a record, unless it is that of the record before, and the partitions that it makes or ends.
+fn mutation<'a>(image: &'a ClusterImage, record: &'a MetadataRecord) -> (Option<&'a str>, i32) {
+    if let MetadataRecord::Topic(created) = record {
+        (Some(&created.name), 0)
+    } else if let MetadataRecord::Partition(added) = record {
+        (
+            image.topic_by_id(added.topic_id).map(|topic| &*topic.name),
+            1,
+        )
+    } else if let MetadataRecord::RemoveTopic(removed) = record
+        && let Some(topic) = image.topic_by_id(removed.topic_id)
+    {
+        (Some(&topic.name), topic.partition_count())
+    } else {
+        (None, 0)
+    }
+}

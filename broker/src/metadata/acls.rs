@@ -1,0 +1,161 @@
+//! Access control entries as the image holds them, found by the name of a resource; and Kafka's codes for their parts. Pure.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+pub(crate) use protocol::messages::metadata::access_control_entry_record::AccessControlEntryRecord as Acl;
+use protocol::types::Uuid;
+
+use super::buckets::BucketMap;
+
+/// Of every part of an entry: a code that means nothing, and in a filter one that fits all.
+pub(crate) const UNKNOWN: i8 = 0;
+pub(crate) const ANY: i8 = 1;
+/// Pattern types; the first is for filters.
+pub(crate) const MATCH: i8 = 2;
+pub(crate) const LITERAL: i8 = 3;
+pub(crate) const PREFIXED: i8 = 4;
+/// Permission types.
+pub(crate) const DENY: i8 = 2;
+pub(crate) const ALLOW: i8 = 3;
+/// As a literal name or a host it stands for all.
+pub(crate) const WILDCARD: &str = "*";
+pub(crate) const CLUSTER_NAME: &str = "kafka-cluster";
+
+/// The names of one part's codes, in their order.
+#[derive(Debug)]
+pub(crate) struct Names(&'static str);
+
+pub(crate) const RESOURCES: Names =
+    Names("UNKNOWN ANY TOPIC GROUP CLUSTER TRANSACTIONAL_ID DELEGATION_TOKEN USER");
+pub(crate) const PATTERNS: Names = Names("UNKNOWN ANY MATCH LITERAL PREFIXED");
+pub(crate) const PERMISSIONS: Names = Names("UNKNOWN ANY DENY ALLOW");
+pub(crate) const OPERATIONS: Names = Names(
+    "UNKNOWN ANY ALL READ WRITE CREATE DELETE ALTER DESCRIBE CLUSTER_ACTION DESCRIBE_CONFIGS ALTER_CONFIGS \
+     IDEMPOTENT_WRITE CREATE_TOKENS DESCRIBE_TOKENS TWO_PHASE_COMMIT",
+);
+
+impl Names {
+    pub(crate) fn of(&self, code: i8) -> &'static str {
+        let name = usize::try_from(code)
+            .ok()
+            .and_then(|code| self.0.split(' ').nth(code));
+        name.unwrap_or("UNKNOWN")
+    }
+
+    pub(crate) fn knows(&self, code: i8) -> bool {
+        self.of(code) != self.of(UNKNOWN)
+    }
+}
+
+/// The variants are named as Kafka's audit log has them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Resource {
+    Topic = 2,
+    Group = 3,
+    Cluster = 4,
+    TransactionalId = 5,
+    DelegationToken = 6,
+    User = 7,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Operation {
+    All = 2,
+    Read = 3,
+    Write = 4,
+    Create = 5,
+    Delete = 6,
+    Alter = 7,
+    Describe = 8,
+    ClusterAction = 9,
+    DescribeConfigs = 10,
+    AlterConfigs = 11,
+    IdempotentWrite = 12,
+    CreateTokens = 13,
+    DescribeTokens = 14,
+}
+
+/// Whether an entry's pattern takes in a resource of this name.
+pub(crate) fn covers(acl: &Acl, name: &str) -> bool {
+    match acl.pattern_type {
+        LITERAL => acl.resource_name == name || acl.resource_name == WILDCARD,
+        PREFIXED => name.starts_with(&acl.resource_name),
+        _ => false,
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct AclsImage {
+    by_id: BucketMap<Uuid, Arc<Acl>>,
+    /// By the name in the pattern, in the order of the ids.
+    by_name: BucketMap<Arc<str>, Arc<Vec<Arc<Acl>>>>,
+    /// How many prefixes there are of each length: only those beginnings of a name are looked up.
+    prefix_lengths: Arc<BTreeMap<usize, usize>>,
+}
+
+impl AclsImage {
+    pub(crate) fn len(&self) -> usize {
+        self.by_id.len()
+    }
+
+    /// All entries, in no order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Acl> {
+        self.by_id.values().map(Arc::as_ref)
+    }
+
+    /// The entries whose pattern has exactly this name.
+    pub(crate) fn named(&self, name: &str) -> impl Iterator<Item = &Acl> + use<'_> {
+        let named = self.by_name.get(name).into_iter();
+        named.flat_map(|named| named.iter()).map(Arc::as_ref)
+    }
+
+    /// The entries of a resource, of anybody; some of them perhaps twice.
+    pub(crate) fn of_resource(&self, resource: Resource, name: &str) -> impl Iterator<Item = &Acl> {
+        let lengths = self.prefix_lengths.range(..name.len());
+        let prefixes = lengths.filter_map(|(length, _)| name.get(..*length));
+        let found = [name, WILDCARD]
+            .into_iter()
+            .chain(prefixes)
+            .flat_map(|name| self.named(name));
+        found.filter(move |acl| acl.resource_type == resource as i8 && covers(acl, name))
+    }
+
+    pub(super) fn add(&mut self, acl: &Acl) {
+        self.remove(acl.id);
+        let shared = Arc::new(acl.clone());
+        self.by_id.insert(acl.id, Arc::clone(&shared));
+        self.change_named(&acl.resource_name, |named| {
+            named.insert(named.partition_point(|other| other.id < acl.id), shared);
+        });
+        if acl.pattern_type == PREFIXED {
+            *Arc::make_mut(&mut self.prefix_lengths)
+                .entry(acl.resource_name.len())
+                .or_default() += 1;
+        }
+    }
+
+    pub(super) fn remove(&mut self, id: Uuid) {
+        let Some(acl) = self.by_id.remove(&id) else {
+            return;
+        };
+        self.change_named(&acl.resource_name, |named| {
+            named.retain(|other| other.id != id)
+        });
+        if acl.pattern_type == PREFIXED {
+            let lengths = Arc::make_mut(&mut self.prefix_lengths);
+            lengths
+                .entry(acl.resource_name.len())
+                .and_modify(|count| *count -= 1);
+            lengths.retain(|_, count| *count > 0);
+        }
+    }
+
+    fn change_named(&mut self, name: &str, change: impl FnOnce(&mut Vec<Arc<Acl>>)) {
+        let mut named = self.by_name.remove(name).unwrap_or_default();
+        change(Arc::make_mut(&mut named));
+        if !named.is_empty() {
+            self.by_name.insert(name.into(), named);
+        }
+    }
+}

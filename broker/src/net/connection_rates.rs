@@ -1,0 +1,83 @@
+//! How many new connections a second the broker, a listener and an address may have. Only those of the shard that accepts are
+//! used. Pure.
+
+use std::cell::RefCell;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use crate::config::access::QuotaWindows;
+use crate::config::effective::{Listener, Settings};
+use crate::metadata::client_quotas::ClientQuotasImage;
+use crate::quota::{Buckets, limits};
+
+/// Connections a second, and whose they are: a listener's, or the broker's.
+type Limit = (f64, Option<usize>);
+
+#[derive(Debug)]
+pub(crate) struct ConnectionRates {
+    windows: QuotaWindows,
+    by_listener: RefCell<Vec<Vec<Limit>>>,
+    buckets: RefCell<Buckets>,
+}
+
+impl ConnectionRates {
+    pub(crate) fn new(settings: &Settings) -> Self {
+        let rates = Self {
+            windows: settings.access.client_quotas,
+            by_listener: RefCell::default(),
+            buckets: RefCell::default(),
+        };
+        rates.set_limits(settings, &settings.listeners);
+        rates
+    }
+
+    pub(crate) fn set_limits(&self, settings: &Settings, open: &[Listener]) {
+        let of_broker = (settings.limits.connections_a_second_max.into(), None);
+        let limits = open.iter().enumerate().map(|(index, listener)| {
+            let own = settings.limit_of(listener, "max.connection.creation.rate");
+            let own = own.map(|limit| (limit.into(), Some(index)));
+            own.into_iter()
+                .chain((!settings.is_for_nodes(listener)).then_some(of_broker))
+                .collect()
+        });
+        self.by_listener.replace(limits.collect());
+    }
+
+    /// Counts a connection; how long it waits, and those behind it.
+    pub(super) fn pause_of(&self, listener: usize, now: Duration) -> Duration {
+        let mut pause = Duration::ZERO;
+        for limit in &self.by_listener.borrow()[listener] {
+            let rate = self
+                .buckets
+                .borrow_mut()
+                .rate(*limit, self.windows.whole(), now);
+            pause = pause.max(rate.take(1.0, now));
+            rate.bound_debt(now);
+        }
+        pause.min(self.windows.one)
+    }
+
+    /// Counts a connection of an address.
+    ///
+    /// # Errors
+    /// It is one too many, does not count, and is closed after this time.
+    pub(super) fn admit(
+        &self,
+        quotas: &ClientQuotasImage,
+        address: IpAddr,
+        now: Duration,
+    ) -> Result<(), Duration> {
+        let Some(limit) = limits::of_address(quotas, address) else {
+            return Ok(());
+        };
+        let rate = self
+            .buckets
+            .borrow_mut()
+            .rate((limit, address), self.windows.whole(), now);
+        match rate.debt(now) {
+            Duration::ZERO => rate.take(1.0, now),
+            debt => return Err(debt.min(self.windows.one)),
+        };
+        Ok(())
+    }
+}

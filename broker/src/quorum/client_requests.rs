@@ -1,0 +1,117 @@
+//! What the active controller decides by who asks: delegation tokens, and quotas of mutations. Pure but for the clock.
+
+use std::time::Duration;
+
+use runtime::clock;
+
+use super::request::{ControlRequest, ControlResponse, map};
+use crate::config::access::AccessSettings;
+use crate::controller::delegation_tokens::{Tokens, remove_expired};
+use crate::controller::mutation_quotas::Mutations;
+use crate::controller::{Outcome, Random, Situation};
+use crate::metadata::image::ClusterImage;
+use crate::metadata::records::MetadataRecord;
+use crate::quota::Buckets;
+use crate::quota::limits::{self, MUTATIONS};
+use crate::security::principal::Requester;
+
+pub(super) struct ClientRequests {
+    settings: AccessSettings,
+    mutations: Buckets,
+    look_at_tokens_at: Duration,
+}
+
+impl ClientRequests {
+    pub(super) fn new(settings: AccessSettings) -> Self {
+        Self {
+            settings,
+            mutations: Buckets::default(),
+            look_at_tokens_at: Duration::ZERO,
+        }
+    }
+
+    pub(super) fn decide(
+        &mut self,
+        request: &ControlRequest,
+        requester: &Requester,
+        image: &ClusterImage,
+        situation: &mut Situation<'_>,
+        random: Random<'_>,
+    ) -> Outcome<ControlResponse> {
+        let principal = &requester.caller.principal;
+        let tokens = Tokens {
+            image,
+            settings: self.settings.tokens.as_ref(),
+            requester: principal,
+            now_ms: clock::now_ms(),
+        };
+        if let ControlRequest::CreateDelegationToken(request, _) = request {
+            return map(
+                tokens.create(request, random),
+                ControlResponse::CreateDelegationToken,
+            );
+        } else if let ControlRequest::RenewDelegationToken(request, _) = request {
+            return map(tokens.renew(request), ControlResponse::RenewDelegationToken);
+        } else if let ControlRequest::ExpireDelegationToken(request, _) = request {
+            return map(
+                tokens.expire(request),
+                ControlResponse::ExpireDelegationToken,
+            );
+        }
+        let (mut records, mut response) = request.decide(image, situation, random);
+        let client_id = requester.client_id.as_deref().unwrap_or_default();
+        if let Some(limit) = limits::of_client(
+            &image.client_quotas,
+            MUTATIONS,
+            principal.parts().1,
+            client_id,
+        ) {
+            let (windows, now) = (self.settings.mutation_quotas, situation.now);
+            let rate = self
+                .mutations
+                .rate(limit, windows.one.saturating_mul(windows.count), now);
+            let mutations = Mutations {
+                image,
+                records: &mut records,
+                version: request.version(),
+                rate,
+                now,
+            };
+            if let ControlResponse::CreateTopics(response) = &mut response {
+                mutations.limit_creation(response);
+            } else if let ControlResponse::DeleteTopics(response) = &mut response {
+                mutations.limit_deletion(response);
+            } else if let ControlResponse::CreatePartitions(response) = &mut response {
+                mutations.limit_growth(response);
+            }
+        }
+        (records, response)
+    }
+
+    /// When expired tokens are looked for next.
+    pub(super) fn next_due(&self) -> Option<Duration> {
+        self.settings
+            .tokens
+            .as_ref()
+            .map(|_| self.look_at_tokens_at)
+    }
+
+    /// The records that remove expired tokens, if that is due and there are any.
+    pub(super) fn next_duty(
+        &mut self,
+        image: &ClusterImage,
+        now: Duration,
+    ) -> Option<Vec<MetadataRecord>> {
+        let tokens = self
+            .settings
+            .tokens
+            .as_ref()
+            .filter(|_| now >= self.look_at_tokens_at)?;
+        let records = remove_expired(image, clock::now_ms());
+        if records.is_empty() {
+            self.look_at_tokens_at = now + tokens.check_interval;
+            return None;
+        }
+        Some(records)
+    }
+}

@@ -1,0 +1,54 @@
+//! The buckets that are in use, by who shares each. Pure but for the lock around those of all shards.
+#![expect(
+    clippy::disallowed_types,
+    reason = "locked when a connection finds its buckets, not when it counts"
+)]
+
+use std::collections::HashMap;
+use std::hash::{BuildHasher as _, Hash};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use super::rate::{Bucket, Rate};
+
+/// Clients choose their ids. Beyond so many buckets those that no connection has are forgotten, with their debts.
+const KEPT_MAX: usize = 100_000;
+
+static SHARED: LazyLock<Mutex<Buckets>> = LazyLock::new(Mutex::default);
+
+/// Those of all shards of this broker.
+pub(crate) fn shared() -> MutexGuard<'static, Buckets> {
+    SHARED.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Buckets {
+    /// By a keyed hash: a long name takes no more memory than a short one.
+    by_sharers: HashMap<u64, Arc<Bucket>>,
+    /// With so many, those that are as new are dropped.
+    swept_at: usize,
+}
+
+impl Buckets {
+    pub(crate) fn rate(
+        &mut self,
+        (limit, sharers): (f64, impl Hash),
+        burst: Duration,
+        now: Duration,
+    ) -> Rate {
+        let buckets = &mut self.by_sharers;
+        if buckets.len() > self.swept_at {
+            let has_room = buckets.len() < KEPT_MAX;
+            buckets
+                .retain(|_, it| Arc::strong_count(it) > 1 || (has_room && !it.is_full(burst, now)));
+            self.swept_at = 2 * buckets.len();
+        }
+        let key = buckets.hasher().hash_one(sharers);
+        Rate::new(
+            Arc::clone(buckets.entry(key).or_default()),
+            limit,
+            burst,
+            now,
+        )
+    }
+}

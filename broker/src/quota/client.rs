@@ -1,0 +1,129 @@
+//! The quotas of one connection, and for how long it is not read. Shell: it reads clocks.
+//!
+//! As in Kafka an answer never waits: it tells the throttle time, and the connection rests afterwards.
+
+use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use runtime::clock;
+
+use super::limits::{self, FETCHED_BYTES, PRODUCED_BYTES, REQUEST_PERCENTAGE};
+use super::rate::Rate;
+use crate::config::access::QuotaWindows;
+use crate::host::thread_time;
+use crate::metadata::client_quotas::ClientQuotasImage;
+use crate::security::principal::Principal;
+
+/// Those of a user with a client id.
+#[derive(Debug)]
+pub(crate) struct Rates {
+    found_in: ClientQuotasImage,
+    principal: Principal,
+    client_id: String,
+    pub(crate) window: Duration,
+    pub(crate) produced: Option<Rate>,
+    pub(crate) fetched: Option<Rate>,
+    /// In hundredths of a second of one core.
+    time: Option<Rate>,
+}
+
+impl Rates {
+    /// For request time a client rests a window at most, so that its heartbeats still come.
+    pub(crate) fn time_debt(&self) -> Duration {
+        let Some(time) = &self.time else {
+            return Duration::ZERO;
+        };
+        let now = clock::monotonic();
+        let debt = time.debt(now);
+        if debt > self.window {
+            time.bound_debt(now);
+        }
+        debt.min(self.window)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Quotas {
+    /// Of the last request.
+    rates: RefCell<Option<Rc<Rates>>>,
+    is_timed: Cell<bool>,
+    muted_until: Cell<Option<Duration>>,
+}
+
+impl Quotas {
+    /// The rates of a request; none in a cluster without quotas.
+    pub(crate) fn of_request(
+        &self,
+        quotas: &ClientQuotasImage,
+        windows: QuotaWindows,
+        principal: &Principal,
+        client_id: &str,
+    ) -> Option<Rc<Rates>> {
+        let mut rates = self.rates.borrow_mut();
+        rates.take_if(|it| {
+            !it.found_in.is(quotas) || it.client_id != client_id || it.principal != *principal
+        });
+        if rates.is_none() && !quotas.is_empty() {
+            let rate = |key| {
+                let limit = limits::of_client(quotas, key, principal.parts().1, client_id)?;
+                Some(super::shared().rate(limit, windows.whole(), clock::monotonic()))
+            };
+            *rates = Some(Rc::new(Rates {
+                found_in: quotas.clone(),
+                principal: principal.clone(),
+                client_id: client_id.to_owned(),
+                window: windows.one,
+                produced: rate(PRODUCED_BYTES),
+                fetched: rate(FETCHED_BYTES),
+                time: rate(REQUEST_PERCENTAGE),
+            }));
+        }
+        self.is_timed
+            .set(rates.as_ref().is_some_and(|it| it.time.is_some()));
+        rates.clone()
+    }
+
+    /// The time of the last request does not count.
+    pub(crate) fn exempt(&self) {
+        self.is_timed.set(false);
+    }
+
+    /// Counts the CPU time that a task of the connection takes.
+    pub(crate) fn timed<F: Future>(
+        &self,
+        mut task: Pin<&mut F>,
+    ) -> impl Future<Output = F::Output> {
+        poll_fn(move |context| {
+            let began = self.is_timed.get().then(thread_time);
+            let polled = task.as_mut().poll(context);
+            if let Some(began) = began
+                && let Some(Rates {
+                    time: Some(time), ..
+                }) = self.rates.borrow().as_deref()
+            {
+                time.take(
+                    100.0 * thread_time().saturating_sub(began).as_secs_f64(),
+                    clock::monotonic(),
+                );
+            }
+            polled
+        })
+    }
+
+    pub(crate) fn mute(&self, time: Duration) {
+        if !time.is_zero() {
+            self.muted_until
+                .update(|until| until.max(Some(clock::monotonic() + time)));
+        }
+    }
+
+    /// How much longer the connection rests.
+    pub(crate) fn muted_for(&self) -> Option<Duration> {
+        let left = self.muted_until.get()?.checked_sub(clock::monotonic());
+        self.muted_until.update(|until| left.and(until));
+        left
+    }
+}

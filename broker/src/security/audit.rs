@@ -1,0 +1,63 @@
+//! The audit log, to the letter as Kafka writes it: denials at INFO, permissions at DEBUG. Shell.
+
+use std::fmt::Display;
+
+use protocol::api_key::ApiKey;
+use runtime::clock;
+use tracing::Level;
+
+use super::authorizer::{Action, Rule};
+use super::principal::Caller;
+use crate::logging::line_limit::LineLimit;
+use crate::logging::loggers::AUDIT;
+use crate::metadata::acls::OPERATIONS;
+
+/// Of a name that a client has chosen.
+const CHARACTERS_MAX: usize = 1024;
+
+static DENIALS: LineLimit = LineLimit::new(200);
+
+pub(crate) fn shows_permissions() -> bool {
+    tracing::enabled!(target: AUDIT, Level::DEBUG)
+}
+
+pub(crate) fn note(caller: &Caller, key: ApiKey, action: Action<'_>, rule: Rule<'_>) {
+    let line = |verdict: &str| {
+        format!(
+            "Principal = {} is {verdict} operation = {} from host = {} on resource = {:?}:LITERAL:{} for request = {} \
+             with resourceRefCount = 1 based on rule {}",
+            one_line(&caller.principal),
+            OPERATIONS.of(action.operation as i8),
+            caller.host,
+            action.resource,
+            one_line(&action.name),
+            key.name(),
+            one_line(&rule),
+        )
+    };
+    if rule.allows() {
+        tracing::debug!(target: AUDIT, "{}", line("Allowed"));
+    } else if DENIALS.takes_line(clock::monotonic().as_secs()) {
+        tracing::info!(target: AUDIT, "{}", line("Denied"));
+    }
+}
+
+/// Tells how many denials had no line of their own.
+pub(crate) fn sum_up() {
+    let count = DENIALS.take_untold();
+    if count > 0 {
+        tracing::info!(target: AUDIT, "{count} more operations were denied");
+    }
+}
+
+/// A client's text, which cannot end a line of the log and begin another.
+pub(crate) fn one_line(text: &dyn Display) -> String {
+    let mut line = String::new();
+    for character in text.to_string().chars().take(CHARACTERS_MAX) {
+        match character.is_control() {
+            true => line.extend(character.escape_default()),
+            false => line.push(character),
+        }
+    }
+    line
+}

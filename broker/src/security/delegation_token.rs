@@ -1,0 +1,52 @@
+//! What proves that somebody has a delegation token. It is never stored: every node computes it. Pure.
+
+use aws_lc_rs::hmac;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use protocol::messages::metadata::delegation_token_record::DelegationTokenRecord;
+use sasl::Secret;
+
+use super::principal::Principal;
+use crate::config::access::TokenSettings;
+use crate::metadata::image::ClusterImage;
+
+impl TokenSettings {
+    pub(crate) fn hmac(&self, token_id: &str) -> Bytes {
+        Bytes::copy_from_slice(hmac::sign(&self.key(), token_id.as_bytes()).as_ref())
+    }
+
+    /// For a login by SCRAM.
+    pub(crate) fn password(&self, token_id: &str) -> Secret {
+        Secret::new(STANDARD.encode(self.hmac(token_id)))
+    }
+
+    /// The token with this HMAC.
+    pub(crate) fn find<'a>(
+        &self,
+        image: &'a ClusterImage,
+        given: &[u8],
+    ) -> Option<&'a DelegationTokenRecord> {
+        let (key, mut tokens) = (self.key(), image.delegation_tokens.values());
+        tokens.find(|token| hmac::verify(&key, token.token_id.as_bytes(), given).is_ok())
+    }
+
+    fn key(&self) -> hmac::Key {
+        hmac::Key::new(hmac::HMAC_SHA512, self.secret_key.expose().as_bytes())
+    }
+}
+
+/// Its owner, who asked for it, and its renewers.
+pub(crate) fn keepers(token: &DelegationTokenRecord) -> impl Iterator<Item = &String> {
+    [&token.owner, &token.requester]
+        .into_iter()
+        .chain(&token.renewers)
+}
+
+pub(crate) fn is_keeper(token: &DelegationTokenRecord, principal: &Principal) -> bool {
+    keepers(token).any(|keeper| **keeper == **principal.text())
+}
+
+pub(crate) fn is_expired(token: &DelegationTokenRecord, now_ms: i64) -> bool {
+    token.expiration_timestamp.min(token.max_timestamp) < now_ms
+}

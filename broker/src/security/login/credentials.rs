@@ -1,0 +1,83 @@
+//! Who this process is where it logs in itself. Shell: a token may have to be fetched.
+
+use anyhow::Context as _;
+use client::Credentials;
+use runtime::clock;
+use sasl::jaas::Module;
+use sasl::{Mechanism, Secret};
+use serde_json::Value;
+
+use super::modules::{class, mechanism, module};
+use super::{jwt, provider};
+use crate::config::of_listener::OfListener;
+
+const HANDLER: &str = "sasl.login.callback.handler.class";
+const FETCHING_HANDLER: &str = "OAuthBearerLoginCallbackHandler";
+const UNSIGNED_SECONDS: i64 = 3600;
+
+/// `chosen_by` is the setting that names the mechanism.
+pub(crate) fn load(settings: &OfListener<'_>, chosen_by: &str) -> anyhow::Result<Credentials> {
+    let mechanism = mechanism(chosen_by, settings.text(chosen_by))?;
+    let settings = &settings.of_mechanism(mechanism.name());
+    let module = module(settings, mechanism)?;
+    class(
+        settings,
+        "sasl.client.callback.handler.class",
+        &[
+            "SaslClientCallbackHandler",
+            "OAuthBearerSaslClientCallbackHandler",
+        ],
+    )?;
+    let handler = class(
+        settings,
+        HANDLER,
+        &[FETCHING_HANDLER, "OAuthBearerUnsecuredLoginCallbackHandler"],
+    )?;
+    let option = |name: &str| {
+        let missing = || {
+            format!(
+                "{} has no option {name}",
+                settings.own_name("sasl.jaas.config")
+            )
+        };
+        module.option(name).map(str::to_owned).with_context(missing)
+    };
+    Ok(match mechanism {
+        Mechanism::Plain => Credentials::Plain {
+            user: option("username")?,
+            password: Secret::new(option("password")?),
+        },
+        Mechanism::Scram(scram) => Credentials::Scram {
+            scram,
+            user: option("username")?,
+            password: Secret::new(option("password")?),
+        },
+        Mechanism::OAuthBearer if handler == Some(FETCHING_HANDLER) => {
+            let retrievers = [
+                "DefaultJwtRetriever",
+                "ClientCredentialsJwtRetriever",
+                "FileJwtRetriever",
+            ];
+            class(
+                settings,
+                "sasl.oauthbearer.jwt.retriever.class",
+                &retrievers,
+            )?;
+            let token = provider::own_token(settings, &module)?;
+            Credentials::Bearer(Box::new(move || Secret::clone(&token.get())))
+        }
+        Mechanism::OAuthBearer => {
+            let subject = module
+                .option("unsecuredLoginPrincipalClaimName")
+                .unwrap_or("sub");
+            option(&format!("unsecuredLoginStringClaim_{subject}"))?;
+            Credentials::Bearer(Box::new(move || unsigned_token(&module)))
+        }
+    })
+}
+
+fn unsigned_token(module: &Module) -> Secret {
+    let mut claims: Value = module.options_after("unsecuredLoginStringClaim_").collect();
+    claims["exp"] = (clock::now_ms() / 1000 + UNSIGNED_SECONDS).into();
+    Secret::new(jwt::unsigned(&claims))
+}

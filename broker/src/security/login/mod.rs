@@ -1,0 +1,16 @@
+//! Logins by SASL as a listener's settings ask for them. Pure and shell; each file says which.
+
+pub(super) mod credentials;
+mod exchange;
+mod jwt;
+mod modules;
+mod offered;
+mod provider;
+mod refreshed;
+mod session;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use self::exchange::Known;
+pub(crate) use self::offered::Logins;
+pub(crate) use self::session::{Failure, Session, Step, framed};

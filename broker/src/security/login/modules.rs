@@ -1,0 +1,80 @@
+//! The JAAS module and the Java classes that a mechanism is configured with. Shell: it may read the JAAS file.
+//!
+//! A class that is not Apache Kafka's own stops the start: a check that is passed over is an open door.
+
+use std::fs;
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use sasl::jaas::{self, Module};
+use sasl::{Mechanism, Secret};
+
+use crate::config::of_listener::OfListener;
+
+const SETTING: &str = "sasl.jaas.config";
+const FILE: &str = "millrace.jaas.file";
+const SECTION: &str = "KafkaServer";
+const PACKAGE: &str = "org.apache.kafka.common.security.";
+const NO_JAVA: &str = "is a Java class; Millrace checks PLAIN users in the JAAS configuration, SCRAM users in the \
+                       metadata and OAUTHBEARER tokens by JWKS";
+
+/// The mechanism that a setting names.
+pub(super) fn mechanism(setting: &str, name: &str) -> anyhow::Result<Mechanism> {
+    Mechanism::named(name).ok_or_else(|| match name {
+        "GSSAPI" => anyhow!(
+            "{setting}: GSSAPI, which is the default, needs Kerberos, and Kerberos is not offered; enable SCRAM or \
+             OAUTHBEARER beside it and move the clients"
+        ),
+        _ => anyhow!("{setting}: {name:?} is not one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER"),
+    })
+}
+
+/// From the mechanism's own setting, or else from the JAAS file.
+pub(super) fn module(settings: &OfListener<'_>, mechanism: Mechanism) -> anyhow::Result<Module> {
+    let (own, class) = (settings.own_name(SETTING), mechanism.login_module());
+    let (name, modules) = match (settings.own(SETTING), settings.get(FILE)) {
+        (Some(text), _) => (own.clone(), vec![jaas::setting(text).context(own)?]),
+        (None, Some(path)) => {
+            let name = format!("{FILE} = {path}");
+            (
+                name.clone(),
+                section(path, settings.listener()).context(name)?,
+            )
+        }
+        (None, None) => bail!(
+            "{} needs {own}, such as: {class} required;",
+            mechanism.name()
+        ),
+    };
+    if let Some(foreign) = modules.iter().find(|it| !it.class.starts_with(PACKAGE)) {
+        bail!("{name}: {} {NO_JAVA}", foreign.class);
+    }
+    let module = modules.into_iter().find(|module| module.class == class);
+    module.with_context(|| format!("{name}: {} needs the module {class}", mechanism.name()))
+}
+
+fn section(path: &str, listener: &str) -> anyhow::Result<Vec<Module>> {
+    let mut sections = jaas::file(Secret::new(fs::read_to_string(path)?).expose())?;
+    let own = sections.remove(&format!("{listener}.{SECTION}"));
+    own.or_else(|| sections.remove(SECTION))
+        .with_context(|| format!("has no section {SECTION}"))
+}
+
+/// Which of these classes of Apache Kafka a setting names, if it names any.
+pub(super) fn class<'a>(
+    settings: &OfListener<'a>,
+    name: &str,
+    built_in: &[&str],
+) -> anyhow::Result<Option<&'a str>> {
+    let Some(class) = settings.get(name) else {
+        return Ok(None);
+    };
+    let short = class
+        .strip_prefix(PACKAGE)
+        .and_then(|it| it.rsplit('.').next());
+    ensure!(
+        short.is_some_and(|short| built_in.contains(&short)),
+        "{}: {class} {NO_JAVA}",
+        settings.name_of(name)
+    );
+    Ok(short)
+}

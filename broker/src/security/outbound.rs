@@ -1,0 +1,59 @@
+//! How this process connects to others: a node with the settings of the listener that it connects to, as in Kafka. Shell.
+
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use client::Credentials;
+
+use super::login::credentials;
+use super::tls::client_config;
+use crate::config::layers::Layers;
+use crate::config::listeners::SecurityProtocol;
+use crate::config::of_listener::OfListener;
+
+/// Or why no connection can be made, which does not matter as long as a node is alone.
+pub(crate) type Outbound = Result<client::Security, String>;
+
+/// `mechanism` is the setting that names one. `before`: of a node that runs; it keeps who it is.
+pub(super) fn of_node(
+    layers: &Layers,
+    listener: &str,
+    mechanism: &str,
+    before: Option<&Outbound>,
+) -> Outbound {
+    let settings = OfListener::new(layers, listener);
+    let kept = before.and_then(|it| it.as_ref().ok()?.credentials.clone());
+    let loaded = load(&settings, settings.protocol(), mechanism, kept);
+    loaded.map_err(|error| {
+        format!("this node cannot connect to the listener {listener} of others: {error:#}")
+    })
+}
+
+/// By the properties of a Java client.
+///
+/// # Errors
+/// Names the property that is of no use.
+pub(crate) fn of_tool(properties: &Layers) -> anyhow::Result<client::Security> {
+    let settings = OfListener::of_client(properties);
+    let name = settings.get("security.protocol").unwrap_or("PLAINTEXT");
+    let protocol = SecurityProtocol::parse(&name.to_ascii_uppercase());
+    let protocol = protocol.with_context(|| format!("security.protocol: {name:?} is not known"))?;
+    load(&settings, protocol, "sasl.mechanism", None)
+}
+
+fn load(
+    settings: &OfListener<'_>,
+    protocol: SecurityProtocol,
+    mechanism: &str,
+    kept: Option<Arc<Credentials>>,
+) -> anyhow::Result<client::Security> {
+    let tls = protocol
+        .has_tls()
+        .then(|| client_config(settings).map(Arc::new))
+        .transpose()?;
+    let credentials = match kept {
+        None if protocol.has_logins() => Some(Arc::new(credentials::load(settings, mechanism)?)),
+        kept => kept,
+    };
+    Ok(client::Security { tls, credentials })
+}

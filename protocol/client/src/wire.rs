@@ -1,0 +1,185 @@
+//! Frames over a socket, in the clear or by TLS. Shell.
+
+use std::fmt;
+use std::io;
+use std::net::Shutdown;
+
+use bytes::{Buf as _, Bytes, BytesMut};
+use runtime::ring::{Receiver, Ring, SendPart, Socket};
+use runtime::tasks;
+use tls::{Content, Handshake, Opener, PeerCertificates, Sealer, record_bytes};
+
+/// From this size on a frame gets memory of its own at once, instead of growing into it.
+const LARGE_BYTES: usize = 64 << 10;
+/// What is taken in before the other connections of the thread have their turns.
+const AT_ONCE_BYTES: usize = 256 << 10;
+
+/// Both directions.
+#[derive(Debug)]
+pub struct Wire {
+    pub outgoing: Outgoing,
+    pub incoming: Incoming,
+}
+
+pub struct Outgoing {
+    ring: Ring,
+    socket: Socket,
+    sealer: Option<Box<Sealer>>,
+}
+
+pub struct Incoming {
+    receiver: Receiver,
+    opener: Option<Box<Opener>>,
+    /// TLS records that are not opened yet.
+    sealed: BytesMut,
+    received: BytesMut,
+}
+
+/// Why there is no next frame.
+#[derive(Debug)]
+pub enum NoFrame {
+    /// `cut`: within a frame.
+    Closed {
+        cut: bool,
+    },
+    Length(i32),
+    Io(io::Error),
+}
+
+impl fmt::Debug for Outgoing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Outgoing").finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for Incoming {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Incoming").finish_non_exhaustive()
+    }
+}
+
+impl Wire {
+    pub fn clear(ring: Ring, socket: Socket) -> Self {
+        Self {
+            incoming: Incoming {
+                receiver: ring.receiver(&socket),
+                opener: None,
+                sealed: BytesMut::new(),
+                received: BytesMut::new(),
+            },
+            outgoing: Outgoing {
+                ring,
+                socket,
+                sealer: None,
+            },
+        }
+    }
+
+    /// Makes the handshake of either side, before any frame; the certificates that the peer has shown.
+    ///
+    /// # Errors
+    /// One side refuses the other, or the connection ends.
+    pub async fn secure(
+        &mut self,
+        mut handshake: Box<Handshake>,
+    ) -> io::Result<Option<PeerCertificates>> {
+        let mut received = Vec::new();
+        loop {
+            let mut to_send = Vec::new();
+            let advanced = handshake.advance(&mut received, &mut to_send);
+            if !to_send.is_empty() {
+                self.outgoing
+                    .send(vec![Bytes::from(to_send).into()])
+                    .await?;
+            }
+            if advanced.map_err(io::Error::other)? {
+                break;
+            }
+            let chunk = self.incoming.receiver.chunk().await?;
+            received.extend_from_slice(
+                &chunk.ok_or_else(|| io::Error::other("it ended within the TLS handshake"))?,
+            );
+        }
+        let established = handshake.finish().map_err(io::Error::other)?;
+        self.outgoing.sealer = Some(Box::new(established.sealer));
+        self.incoming.opener = Some(Box::new(established.opener));
+        self.incoming.take_in(&received)?;
+        Ok(established.certificates)
+    }
+}
+
+impl Outgoing {
+    /// # Errors
+    /// The connection is of no more use.
+    pub async fn send(&mut self, mut parts: Vec<SendPart>) -> io::Result<()> {
+        if let Some(sealer) = &mut self.sealer {
+            let mut sealed = Vec::new();
+            sealer
+                .seal(parts.iter().map(|part| &**part), &mut sealed)
+                .map_err(io::Error::other)?;
+            parts = vec![Bytes::from(sealed).into()];
+        }
+        self.ring.send(&self.socket, parts, false).await
+    }
+
+    /// Ends both directions.
+    pub fn close(&self) {
+        // One that is closed already is as good.
+        drop(self.socket.shut_down(Shutdown::Both));
+    }
+}
+
+impl Incoming {
+    /// The next frame, without its length.
+    ///
+    /// # Errors
+    /// The connection is of no more use.
+    pub async fn frame(&mut self, bytes_max: usize) -> Result<Bytes, NoFrame> {
+        let mut in_a_row = 0;
+        loop {
+            if let Some(prefix) = self.received.first_chunk() {
+                let length = i32::from_be_bytes(*prefix);
+                let bytes = usize::try_from(length)
+                    .ok()
+                    .filter(|bytes| *bytes <= bytes_max);
+                let bytes = bytes.ok_or(NoFrame::Length(length))?;
+                let whole = prefix.len() + bytes;
+                if self.received.len() >= whole {
+                    self.received.advance(size_of::<i32>());
+                    return Ok(self.received.split_to(bytes).freeze());
+                }
+                if whole > LARGE_BYTES {
+                    self.received.reserve(whole - self.received.len());
+                }
+            }
+            let Some(chunk) = self.receiver.chunk().await.map_err(NoFrame::Io)? else {
+                return Err(NoFrame::Closed {
+                    cut: !self.received.is_empty(),
+                });
+            };
+            self.take_in(&chunk).map_err(NoFrame::Io)?;
+            in_a_row += chunk.len();
+            if in_a_row >= AT_ONCE_BYTES {
+                in_a_row = 0;
+                tasks::turn_end().await;
+            }
+        }
+    }
+
+    fn take_in(&mut self, chunk: &[u8]) -> io::Result<()> {
+        let Some(opener) = &mut self.opener else {
+            self.received.extend_from_slice(chunk);
+            return Ok(());
+        };
+        self.sealed.extend_from_slice(chunk);
+        while let Some(bytes) = record_bytes(&self.sealed).map_err(io::Error::other)?
+            && let Some(record) = self.sealed.get_mut(..bytes)
+        {
+            if let Content::Data(data) = opener.open(record).map_err(io::Error::other)? {
+                self.received.extend_from_slice(&record[data]);
+            }
+            self.sealed.advance(bytes);
+        }
+        Ok(())
+    }
+}

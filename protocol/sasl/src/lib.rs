@@ -1,0 +1,94 @@
+//! SASL as Kafka speaks it, for both sides of a login, without sockets: the caller moves the messages. Pure but for nonces.
+
+pub mod bearer;
+pub mod jaas;
+pub mod plain;
+pub mod scram;
+mod secret;
+
+use self::scram::Scram;
+pub use self::secret::Secret;
+
+/// A way to log in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mechanism {
+    Plain,
+    Scram(Scram),
+    OAuthBearer,
+}
+
+impl Mechanism {
+    pub fn named(name: &str) -> Option<Self> {
+        let all = [
+            Self::Plain,
+            Self::Scram(Scram::Sha256),
+            Self::Scram(Scram::Sha512),
+            Self::OAuthBearer,
+        ];
+        all.into_iter().find(|known| known.name() == name)
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Plain => "PLAIN",
+            Self::Scram(Scram::Sha256) => "SCRAM-SHA-256",
+            Self::Scram(Scram::Sha512) => "SCRAM-SHA-512",
+            Self::OAuthBearer => "OAUTHBEARER",
+        }
+    }
+
+    /// The Java class under which a JAAS configuration has its options.
+    pub fn login_module(self) -> &'static str {
+        match self {
+            Self::Plain => "org.apache.kafka.common.security.plain.PlainLoginModule",
+            Self::Scram(_) => "org.apache.kafka.common.security.scram.ScramLoginModule",
+            Self::OAuthBearer => {
+                "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
+            }
+        }
+    }
+
+    /// Kafka's answer that tells a client nothing, with the cause for the log.
+    pub fn denied(self, cause: &'static str) -> Denied {
+        let told = format!(
+            "Authentication failed during authentication due to invalid credentials with SASL mechanism {}",
+            self.name()
+        );
+        Denied { told, cause }
+    }
+}
+
+/// Why a login has failed. Nothing that the client has sent is in it.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{told} ({cause})")]
+pub struct Denied {
+    /// For the client, in Kafka's words.
+    pub told: String,
+    /// For the broker's log alone.
+    pub cause: &'static str,
+}
+
+impl Denied {
+    pub fn new(told: impl Into<String>, cause: &'static str) -> Self {
+        let told = told.into();
+        Self { told, cause }
+    }
+
+    /// The client wants to act as somebody else than it has proved to be.
+    pub fn other_identity() -> Self {
+        Self::new(
+            "Authentication failed: Client requested an authorization id that is different from username",
+            "nobody may act for another",
+        )
+    }
+}
+
+/// The authorization id of the header that SCRAM and OAUTHBEARER begin with (RFC 5801), perhaps an empty one, and what
+/// follows. Channel binding is not offered.
+fn split_header(message: &[u8]) -> Option<(&str, &str)> {
+    let text = str::from_utf8(message).ok()?;
+    match text.strip_prefix("n,")?.split_once(',')? {
+        ("", rest) => Some(("", rest)),
+        (identity, rest) => Some((identity.strip_prefix("a=")?, rest)),
+    }
+}

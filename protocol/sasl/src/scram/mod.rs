@@ -1,0 +1,127 @@
+//! SCRAM (RFC 5802): the keys that stand for a password. `server` and `client` have the messages. Pure but for nonces.
+
+mod client;
+mod server;
+
+use std::fmt;
+use std::num::NonZeroU32;
+use std::ops::RangeInclusive;
+
+use aws_lc_rs::{digest, hmac, pbkdf2, rand};
+use bytes::Bytes;
+
+pub use self::client::{Client, Proof};
+pub use self::server::{Challenge, Greeting};
+
+/// As many as Kafka allows; the least is the usual number.
+pub const ITERATIONS: RangeInclusive<i32> = 4_096..=16_384;
+
+/// The two mechanisms, with Kafka's numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scram {
+    Sha256 = 1,
+    Sha512 = 2,
+}
+
+/// What proves that a user knows the password, without being it.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Credential {
+    pub salt: Bytes,
+    pub stored_key: Bytes,
+    pub server_key: Bytes,
+    pub iterations: i32,
+}
+
+impl fmt::Debug for Credential {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Credential")
+            .field("iterations", &self.iterations)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Scram {
+    pub fn from_code(code: i8) -> Option<Self> {
+        [Self::Sha256, Self::Sha512]
+            .into_iter()
+            .find(|known| known.code() == code)
+    }
+
+    pub fn code(self) -> i8 {
+        self as i8
+    }
+
+    /// Takes a millisecond or more. Iterations beyond [`ITERATIONS`] are not made: no credential may have them.
+    pub fn salted_password(self, password: &str, salt: &[u8], iterations: i32) -> Bytes {
+        let algorithm = match self {
+            Self::Sha256 => pbkdf2::PBKDF2_HMAC_SHA256,
+            Self::Sha512 => pbkdf2::PBKDF2_HMAC_SHA512,
+        };
+        let rounds = NonZeroU32::new(iterations.clamp(1, *ITERATIONS.end()).unsigned_abs());
+        let rounds = rounds.unwrap_or(NonZeroU32::MIN);
+        let mut salted = vec![0; self.algorithm().digest_algorithm().output_len()];
+        pbkdf2::derive(algorithm, rounds, salt, password.as_bytes(), &mut salted);
+        salted.into()
+    }
+
+    pub fn credential(self, salted_password: &[u8], salt: Bytes, iterations: i32) -> Credential {
+        Credential {
+            salt,
+            stored_key: self.hash(&self.client_key(salted_password)),
+            server_key: self.hmac(salted_password, b"Server Key"),
+            iterations,
+        }
+    }
+
+    /// A credential that no proof fits, with a salt that is the same at each attempt: nobody learns which users exist.
+    pub fn decoy(self, secret: &str, user: &str) -> Credential {
+        Credential {
+            salt: letters(&self.hmac(secret.as_bytes(), user.as_bytes())).into(),
+            stored_key: Bytes::new(),
+            server_key: Bytes::new(),
+            iterations: *ITERATIONS.start(),
+        }
+    }
+
+    fn algorithm(self) -> hmac::Algorithm {
+        match self {
+            Self::Sha256 => hmac::HMAC_SHA256,
+            Self::Sha512 => hmac::HMAC_SHA512,
+        }
+    }
+
+    fn client_key(self, salted_password: &[u8]) -> Bytes {
+        self.hmac(salted_password, b"Client Key")
+    }
+
+    fn hmac(self, key: &[u8], text: &[u8]) -> Bytes {
+        Bytes::copy_from_slice(hmac::sign(&hmac::Key::new(self.algorithm(), key), text).as_ref())
+    }
+
+    fn hash(self, bytes: &[u8]) -> Bytes {
+        Bytes::copy_from_slice(digest::digest(self.algorithm().digest_algorithm(), bytes).as_ref())
+    }
+}
+
+/// A text that nobody can guess.
+///
+/// # Panics
+/// The system has no random numbers.
+pub fn nonce() -> String {
+    let mut bytes = [0; 32];
+    assert!(rand::fill(&mut bytes).is_ok(), "no random numbers");
+    letters(&bytes)
+}
+
+/// As Kafka's nonces and salts look: 25 digits of base 36.
+fn letters(bytes: &[u8]) -> String {
+    let digit = |byte: &u8| char::from_digit(u32::from(*byte) % 36, 36);
+    bytes.iter().take(25).filter_map(digit).collect()
+}
+
+fn xor(left: &[u8], right: &[u8]) -> Vec<u8> {
+    left.iter()
+        .zip(right)
+        .map(|(left, right)| left ^ right)
+        .collect()
+}
