@@ -342,7 +342,7 @@ impl Node {
 
     /// Somebody may look for the node that had this id before its disk was lost.
     fn check_meant(&self, voter: Option<ReplicaKey>) -> Result<(), Refusal> {
-        let is_meant = voter.is_none_or(|voter| voter == self.replica.key());
+        let is_meant = voter.is_none_or(|voter| voter.means(self.replica.key()));
         is_meant.then_some(()).ok_or(Refusal::OtherVoter)
     }
 

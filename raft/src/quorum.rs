@@ -24,6 +24,14 @@ pub struct ReplicaKey {
     pub directory: DirectoryId,
 }
 
+impl ReplicaKey {
+    /// Whether this names that replica: where no directory is known the id alone decides.
+    pub(crate) fn means(self, key: Self) -> bool {
+        self.id == key.id
+            && (self.directory == DirectoryId::NONE || self.directory == key.directory)
+    }
+}
+
 /// Where a voter listens.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Endpoint {
@@ -155,8 +163,7 @@ impl Voter {
     /// Whether this voter is that replica.
     #[must_use]
     pub fn is(&self, key: ReplicaKey) -> bool {
-        let directory = self.key.directory;
-        self.key.id == key.id && (directory == DirectoryId::NONE || directory == key.directory)
+        self.key.means(key)
     }
 }
 
