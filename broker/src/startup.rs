@@ -181,6 +181,23 @@ fn leave_closed(settings: &mut Settings) {
 /// A node that needs others has to be able to connect to them.
 fn check_outbound(settings: &Settings, security: &SharedSecurity) -> anyhow::Result<()> {
     let (cluster, security) = (&settings.cluster, security.load());
+    let to_brokers = security
+        .to_brokers
+        .as_ref()
+        .ok()
+        .and_then(|it| it.credentials.as_ref());
+    let name = crate::config::replication::listener(settings.layers());
+    let mut own = settings.listeners.iter().zip(&security.listeners);
+    let logins = own
+        .find(|(it, _)| it.endpoint.name == name)
+        .and_then(|(_, it)| it.logins.as_ref());
+    if let (Some(credentials), Some(logins)) = (to_brokers, logins)
+        && !logins.has(credentials.mechanism().name())
+    {
+        bail!(
+            "sasl.mechanism.inter.broker.protocol is not in sasl.enabled.mechanisms of the listener {name}"
+        );
+    }
     match (&security.to_controllers, &security.to_brokers) {
         (Err(reason), _) if cluster.needs_others() => bail!("{reason}"),
         (_, Err(reason)) if cluster.needs_others() && cluster.has_broker => bail!("{reason}"),

@@ -15,7 +15,7 @@ use super::{Outcome, Random};
 use crate::config::access::TokenSettings;
 use crate::metadata::image::ClusterImage;
 use crate::metadata::records::{DELEGATION_TOKENS, MetadataRecord};
-use crate::security::delegation_token::{is_expired, is_keeper};
+use crate::security::delegation_token::is_expired;
 use crate::security::principal::Principal;
 
 /// Any user may make a token, and every node holds it: what one may weigh is bounded.
@@ -136,7 +136,10 @@ impl Tokens<'_> {
     }
 
     fn check_keeper(&self, token: &DelegationTokenRecord) -> Result<(), ErrorCode> {
-        is_keeper(token, self.requester)
+        // who only asked for it sees it, and no more
+        let mut keepers = token.renewers.iter().chain([&token.owner]);
+        keepers
+            .any(|keeper| **keeper == **self.requester.text())
             .then_some(())
             .ok_or(ErrorCode::DelegationTokenOwnerMismatch)
     }

@@ -121,7 +121,10 @@ fn broken_batch_headers_are_refused() {
             (
                 "transactional without a producer id",
                 attributes(1 << 4),
-                invalid,
+                match crate::secured::is_wanted() {
+                    true => ErrorCode::TransactionalIdAuthorizationFailed,
+                    false => invalid,
+                },
             ),
         ],
     );

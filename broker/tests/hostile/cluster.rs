@@ -229,12 +229,15 @@ fn access_rules_of_unknown_kind_close_the_connection() {
         creations: vec![acl.clone(); 10_000],
     };
     let answer = client.call(3, &many);
-    let disabled = ErrorCode::SecurityDisabled.code();
+    let refused = match crate::secured::is_wanted() {
+        true => ErrorCode::InvalidRequest,
+        false => ErrorCode::SecurityDisabled,
+    };
     assert!(
         answer
             .results
             .iter()
-            .all(|result| result.error_code == disabled)
+            .all(|result| result.error_code == refused.code())
     );
     let unknown = AclCreation {
         operation: 0,

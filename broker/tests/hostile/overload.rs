@@ -115,15 +115,19 @@ fn a_storm_of_connections_and_closes_is_survived_and_summed_up() {
 #[test]
 fn connections_beyond_the_limit_wait_until_others_end() {
     let broker = Broker::start_with(&["max.connections=3"]);
-    let mut clients: Vec<Client> = (0..6).map(|_| broker.client()).collect();
-    for client in &mut clients {
-        client.send_frame(&requests::api_versions());
-    }
-    broker.logs("max.connections is reached");
-    for mut client in clients {
+    let served: Vec<Client> = (0..3).map(|_| broker.client()).collect();
+    std::thread::scope(|scope| {
+        for _ in 0..3 {
+            scope.spawn(|| {
+                let mut client = broker.client();
+                client.send_frame(&requests::api_versions());
+                assert_ne!(client.reply(), Reply::Closed);
+            });
+        }
+        broker.logs("max.connections is reached");
         // each one leaves its place to the next
-        assert_ne!(client.reply(), Reply::Closed);
-    }
+        drop(served);
+    });
     assert_eq!(broker.log().matches("max.connections").count(), 1);
     broker.is_unharmed();
 }

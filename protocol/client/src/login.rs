@@ -40,7 +40,7 @@ impl fmt::Debug for Credentials {
 }
 
 impl Credentials {
-    fn mechanism(&self) -> Mechanism {
+    pub fn mechanism(&self) -> Mechanism {
         match self {
             Self::Plain { .. } => Mechanism::Plain,
             Self::Scram { scram, .. } => Mechanism::Scram(*scram),

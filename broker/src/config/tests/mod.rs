@@ -251,7 +251,7 @@ fn a_wrong_password_value_is_not_shown() {
 fn what_this_version_cannot_do_is_refused_with_the_reason() {
     let cases = [
         (
-            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=admin",
+            "super.users=admin\nauthorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             "is not User:name",
         ),
         (

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use client::wire::Wire;
 use protocol::api_key::ApiKey;
-use protocol::codec::{Message, Reader, Request};
+use protocol::codec::{Reader, Request};
 use protocol::error_code::ErrorCode;
 use protocol::frame::RequestHeader;
 use protocol::messages::api_versions_request::ApiVersionsRequest;

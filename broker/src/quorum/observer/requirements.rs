@@ -126,7 +126,7 @@ mod tests {
         );
         let acl = AccessControlEntryRecord::default();
         let guarded = apply(&image, &[acl.into()]);
-        let acls = check(&guarded, 1, "PLAINTEXT").unwrap_err().to_string();
+        let acls = check_acls(&guarded).unwrap_err().to_string();
         assert!(acls.contains("authorizer"), "{acls}");
         let with = |name: &str, feature_level| {
             let name = name.to_owned();

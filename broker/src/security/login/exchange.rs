@@ -83,7 +83,12 @@ impl Exchange {
                     Ok((subject, ends)) if identity.is_empty() || identity == subject => {
                         proved(&subject, Some(ends))
                     }
-                    Ok(_) => Err(Denied::other_identity()),
+                    Ok((subject, _)) => Err(Denied {
+                        told: format!(
+                            "Authentication failed: Client requested an authorization id ({identity}) that is different from the token's principal name ({subject})"
+                        ),
+                        ..Denied::other_identity()
+                    }),
                     Err(cause) => {
                         if let (UNKNOWN_KEY, Some(source)) = (cause, source) {
                             source.refresh_early();

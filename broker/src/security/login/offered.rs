@@ -69,6 +69,10 @@ impl Logins {
         })
     }
 
+    pub(crate) fn has(&self, mechanism: &str) -> bool {
+        self.find(mechanism).is_some()
+    }
+
     pub(super) fn find(&self, mechanism: &str) -> Option<&Arc<Offered>> {
         self.offered
             .iter()

@@ -36,12 +36,9 @@ impl Materials {
         let own = own_keys(settings)?.into_iter();
         let own = own.map(|entry| {
             let certified = certified(entry, provider);
-            let name = || {
-                let name = match settings.get("ssl.keystore.key") {
-                    Some(_) => "ssl.keystore.key",
-                    None => "ssl.keystore.location",
-                };
-                settings.name_of(name)
+            let name = || match settings.get("ssl.keystore.location") {
+                Some(path) => format!("{} = {path}", settings.name_of("ssl.keystore.location")),
+                None => settings.name_of("ssl.keystore.key"),
             };
             certified.with_context(name).map(Arc::new)
         });
