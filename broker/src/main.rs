@@ -21,6 +21,7 @@ mod random;
 mod replication;
 mod security;
 mod shard;
+mod share;
 #[cfg(test)]
 #[path = "../simulation/mod.rs"]
 mod simulation;

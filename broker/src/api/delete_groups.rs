@@ -9,10 +9,13 @@ use protocol::messages::delete_groups_request::DeleteGroupsRequest;
 use protocol::messages::delete_groups_response::{DeletableGroupResult, DeleteGroupsResponse};
 
 use crate::api::admin::take_denied;
+use crate::api::share_group_offsets::delete_states;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator;
 use crate::coordinator::long_request::{LongRequest, PART};
+use crate::group::GroupDecision;
 use crate::group::Groups;
+use crate::group::share::ShareGroup;
 use crate::metadata::acls::Operation::Delete;
 use crate::shard::Shard;
 
@@ -59,10 +62,23 @@ async fn delete(shard: &Rc<Shard>, group_id: String) -> Result<ErrorCode, ErrorC
     let delete = move |shard: Rc<Shard>| async move {
         let groups = coordinator::active::<Groups>(&shard, place.index).await?;
         let (group_id, more) = (&group_id, &Cell::new(true));
+        let has_states = &|groups: &Groups| {
+            groups
+                .find::<ShareGroup>(group_id)
+                .is_ok_and(|it| !it.has_no_states(&shard.image()))
+        };
+        if groups.look(has_states) {
+            Box::pin(delete_states(&shard, group_id, |_| true))
+                .await
+                .map_err(|it| it.error)?;
+        }
         let mut request = LongRequest::new(&groups, &shard);
         while more.take() {
             let entries = groups.look(|groups| groups.offset_count(group_id, PART));
             let delete = move |groups: &mut Groups, _| {
+                if has_states(groups) {
+                    return GroupDecision::only(ErrorCode::CoordinatorNotAvailable);
+                }
                 let (decision, is_whole) = groups.delete_group(group_id, PART);
                 more.set(!is_whole);
                 decision
@@ -72,5 +88,8 @@ async fn delete(shard: &Rc<Shard>, group_id: String) -> Result<ErrorCode, ErrorC
         let outcomes = request.written().await?;
         Ok(outcomes.last().copied().unwrap_or(ErrorCode::None))
     };
-    shard.ask(place.owner, delete).await
+    shard
+        .ask_at_length(place.owner, delete)
+        .await
+        .ok_or(ErrorCode::CoordinatorNotAvailable)?
 }

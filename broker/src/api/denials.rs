@@ -90,6 +90,8 @@ on_top! {
     list_config_resources_request::ListConfigResourcesRequest,
     offset_delete_request::OffsetDeleteRequest,
     remove_raft_voter_request::RemoveRaftVoterRequest with error_message,
+    share_acknowledge_request::ShareAcknowledgeRequest,
+    share_fetch_request::ShareFetchRequest,
     sync_group_request::SyncGroupRequest,
     unregister_broker_request::UnregisterBrokerRequest with error_message,
     update_features_request::UpdateFeaturesRequest with error_message,

@@ -2,7 +2,7 @@
 //! falls into. Shell.
 //!
 //! The internal topic is made here, when the first key is asked for. Version 4 asks for many keys
-//! at once. Share coordination (key type 2) is not served.
+//! at once.
 
 use std::rc::Rc;
 
@@ -15,10 +15,12 @@ use crate::coordinator::{internal_topic, key};
 use crate::metadata::acls::Operation::{ClusterAction, Describe};
 use crate::metadata::image::BrokerEndpoint;
 use crate::shard::Shard;
+use crate::share::state::ShareKey;
 
 const KEY_TYPE_GROUP: i8 = 0;
 const KEY_TYPE_TRANSACTION: i8 = 1;
 const KEY_TYPE_SHARE: i8 = 2;
+const SHARE_FROM_VERSION: i16 = 6;
 const BATCHED_FROM_VERSION: i16 = 4;
 
 pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
@@ -60,6 +62,14 @@ async fn find(call: &Call, key_type: i8, key: &str) -> Coordinator {
     let topic = match key_type {
         KEY_TYPE_GROUP => &settings.group_offsets_topic,
         KEY_TYPE_TRANSACTION => &settings.transaction_state_topic,
+        KEY_TYPE_SHARE
+            if call.header.api_version >= SHARE_FROM_VERSION && ShareKey::parse(key).is_some() =>
+        {
+            &settings.share_state_topic
+        }
+        KEY_TYPE_SHARE if call.header.api_version >= BATCHED_FROM_VERSION => {
+            return refused(key, ErrorCode::InvalidRequest, String::new());
+        }
         _ => {
             let text = format!("no coordinator for key type {key_type}");
             return refused(key, ErrorCode::InvalidRequest, text);

@@ -3,10 +3,12 @@
 //! One hop to each owning shard. A lookup by timestamp goes through the index and the batch; what
 //! concerns tiered storage (-4, -5, -6) is answered as a broker without it does.
 
+use std::collections::BTreeMap;
 use std::collections::HashSet;
 use std::rc::Rc;
 
 use protocol::error_code::ErrorCode;
+use protocol::messages::list_offsets_request::ListOffsetsTopic;
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
 use protocol::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
@@ -15,9 +17,11 @@ use protocol::types::Uuid;
 use storage::log::TimestampOffset;
 
 use crate::api::{Call, CloseReason, Outcome};
+use crate::group::lists::by_key;
 use crate::metadata::acls::Operation::Describe;
 use crate::partition::table::PartitionId;
 use crate::partition::{Isolation, Partition};
+use crate::replication::peers;
 use crate::shard::Shard;
 use crate::shard::owners::ask_owners;
 
@@ -139,6 +143,68 @@ fn check(
     }
     let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     Ok((topic, asked.partition_index))
+}
+
+/// The high watermarks of partitions, whoever leads them; those whose leader does not tell are left out.
+pub(crate) async fn high_watermarks(
+    shard: &Rc<Shard>,
+    ids: impl Iterator<Item = PartitionId>,
+) -> BTreeMap<PartitionId, i64> {
+    let (image, mut ends) = (shard.image(), BTreeMap::new());
+    let mut by_leader: BTreeMap<i32, Vec<PartitionId>> = BTreeMap::new();
+    for id in ids {
+        if let Some(partition) = image.topic_by_id(id.0).and_then(|it| it.partition(id.1)) {
+            by_leader.entry(partition.leader).or_default().push(id);
+        }
+    }
+    let latest = |id: &PartitionId| ListOffsetsPartition {
+        partition_index: id.1,
+        current_leader_epoch: -1,
+        timestamp: LATEST,
+    };
+    let own = by_leader
+        .remove(&shard.settings.node_id)
+        .unwrap_or_default();
+    let found = ask_owners(
+        shard,
+        own.iter()
+            .map(|id| (*id, (latest(id), Isolation::ReadUncommitted)))
+            .collect(),
+        look,
+    )
+    .await;
+    ends.extend(
+        own.into_iter()
+            .zip(found)
+            .filter_map(|(id, found)| Some((id, found.ok()?.offset))),
+    );
+    for (leader, ids) in by_leader.range(0..) {
+        let asked = ids
+            .iter()
+            .filter_map(|id| Some((&image.topic_by_id(id.0)?.name, latest(id))));
+        let request = ListOffsetsRequest {
+            replica_id: -1,
+            topics: by_key(asked, |name, partitions| ListOffsetsTopic {
+                name: name.to_string(),
+                partitions,
+            }),
+            ..Default::default()
+        };
+        for topic in peers::ask(shard, *leader, &request)
+            .await
+            .into_iter()
+            .flat_map(|it| it.topics)
+        {
+            let told = topic.partitions.iter().filter(|it| it.error_code == 0);
+            ends.extend(told.filter_map(|it| {
+                Some((
+                    (image.topic(&topic.name)?.id, it.partition_index),
+                    it.offset,
+                ))
+            }));
+        }
+    }
+    ends
 }
 
 /// Runs on the owner.

@@ -25,6 +25,7 @@ pub(crate) mod end_txn;
 pub(crate) mod fetch;
 pub(crate) mod find_coordinator;
 mod gate;
+mod group_turns;
 pub(crate) mod heartbeat;
 pub(crate) mod incremental_alter_configs;
 pub(crate) mod init_producer_id;
@@ -45,7 +46,13 @@ pub(crate) mod offset_for_leader_epoch;
 pub(crate) mod produce;
 pub(crate) mod rights;
 pub(crate) mod sasl;
+mod share_fetch;
+mod share_group;
+mod share_group_lag;
+mod share_group_offsets;
+mod share_group_state;
 mod stored_batch;
+mod streams_group;
 pub(crate) mod sync_group;
 mod table;
 pub(crate) mod telemetry;
@@ -215,6 +222,13 @@ impl Call {
         self.body = Bytes::new();
         self.memory = None;
         self.decoded = None;
+    }
+
+    /// The same; what the request holds as it is decoded, with so many bytes for each of its body.
+    fn let_go_for(&mut self, factor: usize) -> usize {
+        let held = self.body.len() * factor;
+        self.let_go_of_body();
+        held
     }
 
     pub(crate) fn malformed(&self, error: DecodeError) -> CloseReason {

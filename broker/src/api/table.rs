@@ -19,7 +19,8 @@ use super::{
     fetch, find_coordinator, heartbeat, incremental_alter_configs, init_producer_id, join_group,
     leave_group, list_config_resources, list_groups, list_offsets, list_transactions, log_dirs,
     metadata, offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch, produce, sasl,
-    sync_group, telemetry, topics, txn_offset_commit, write_txn_markers,
+    share_fetch, share_group, share_group_lag, share_group_offsets, share_group_state,
+    streams_group, sync_group, telemetry, topics, txn_offset_commit, write_txn_markers,
 };
 use crate::api::admin::forward;
 use crate::api::{Answer, Call, CloseReason};
@@ -31,7 +32,8 @@ macro_rules! answer_with {
         $answer(&$call).map(Answer::Ready)
     };
     (answered, $call:ident, $answer:expr) => {
-        $answer($call).await.map(Answer::Ready)
+        // in a box: produce and fetch do not pay for the size of the largest
+        Box::pin($answer($call)).await.map(Answer::Ready)
     };
     (overlapping, $call:ident, $answer:expr) => {
         $answer($call).await
@@ -122,6 +124,20 @@ apis! {
     PushTelemetry => at_once telemetry::push;
     ListConfigResources => at_once list_config_resources::answer;
     DescribeTopicPartitions => at_once describe::topic_partitions;
+    ShareGroupHeartbeat => answered share_group::heartbeat;
+    ShareGroupDescribe => answered share_group::describe;
+    ShareFetch => overlapping share_fetch::fetch;
+    ShareAcknowledge => overlapping share_fetch::acknowledge;
     AddRaftVoter => answered forward::<AddRaftVoterRequest>;
     RemoveRaftVoter => answered forward::<RemoveRaftVoterRequest>;
+    InitializeShareGroupState => answered share_group_state::initialize;
+    ReadShareGroupState => answered share_group_state::read;
+    WriteShareGroupState => answered share_group_state::write;
+    DeleteShareGroupState => answered share_group_state::delete;
+    ReadShareGroupStateSummary => answered share_group_state::summarize;
+    StreamsGroupHeartbeat => answered streams_group::heartbeat;
+    StreamsGroupDescribe => answered streams_group::describe;
+    DescribeShareGroupOffsets => answered share_group_lag::answer;
+    AlterShareGroupOffsets => answered share_group_offsets::alter;
+    DeleteShareGroupOffsets => answered share_group_offsets::delete;
 }

@@ -2,45 +2,15 @@
 //! the broker sets. Pure.
 
 use super::effective::Reader;
+use super::of_group::{MembershipSettings, count};
 use crate::group::consumer::assignor::Assignor;
 use crate::group::consumer::step::{MigrationPolicy, Settings};
-use crate::metadata::image::{ClusterImage, ConfigResource, ResourceType};
-
-/// A time that single groups may set for themselves.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Bounded {
-    default_ms: i32,
-    min_ms: i32,
-    max_ms: i32,
-    /// The key of the group's own setting.
-    group_key: &'static str,
-}
-
-impl Bounded {
-    fn read(read: &Reader<'_>, name: &str, group_key: &'static str) -> Self {
-        Self {
-            default_ms: read.i32(&format!("group.consumer.{name}")),
-            min_ms: read.i32(&format!("group.consumer.min.{name}")),
-            max_ms: read.i32(&format!("group.consumer.max.{name}")),
-            group_key,
-        }
-    }
-
-    fn of(&self, group: &ConfigResource, image: &ClusterImage) -> i32 {
-        let own = image.configs.value(group, self.group_key);
-        let own = own.and_then(|text| text.trim().parse::<i32>().ok());
-        let within = |time: i32| time.min(self.max_ms).max(self.min_ms);
-        own.map_or(self.default_ms, within)
-    }
-}
+use crate::metadata::image::ClusterImage;
 
 /// See the module.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ConsumerGroupSettings {
-    session_timeout: Bounded,
-    heartbeat_interval: Bounded,
-    assignment_interval: Bounded,
-    members_max: usize,
+    membership: MembershipSettings,
     classic_members_max: usize,
     assignors: Vec<Assignor>,
     pattern_refresh_ms: i64,
@@ -59,22 +29,7 @@ impl ConsumerGroupSettings {
             .text("group.consumer.migration.policy")
             .to_ascii_lowercase();
         Self {
-            session_timeout: Bounded::read(
-                read,
-                "session.timeout.ms",
-                "consumer.session.timeout.ms",
-            ),
-            heartbeat_interval: Bounded::read(
-                read,
-                "heartbeat.interval.ms",
-                "consumer.heartbeat.interval.ms",
-            ),
-            assignment_interval: Bounded::read(
-                read,
-                "assignment.interval.ms",
-                "consumer.assignment.interval.ms",
-            ),
-            members_max: count(read, "group.consumer.max.size"),
+            membership: MembershipSettings::read(read, "consumer"),
             classic_members_max: count(read, "group.max.size"),
             assignors: assignors
                 .filter_map(|name| Assignor::from_name(name.trim()))
@@ -90,15 +45,12 @@ impl ConsumerGroupSettings {
 
     /// The settings of a group.
     pub(crate) fn of(&self, group_id: &str, image: &ClusterImage) -> Settings {
-        let group = ConfigResource {
-            kind: ResourceType::Group,
-            name: group_id.to_owned(),
-        };
+        let own = self.membership.of(group_id, image);
         Settings {
-            session_timeout_ms: self.session_timeout.of(&group, image),
-            heartbeat_interval_ms: self.heartbeat_interval.of(&group, image),
-            assignment_interval_ms: self.assignment_interval.of(&group, image),
-            members_max: self.members_max,
+            session_timeout_ms: own.session_timeout_ms,
+            heartbeat_interval_ms: own.heartbeat_interval_ms,
+            assignment_interval_ms: own.assignment_interval_ms,
+            members_max: own.members_max,
             classic_members_max: self.classic_members_max,
             assignors: self.assignors.clone(),
             pattern_refresh_ms: self.pattern_refresh_ms,
@@ -112,25 +64,19 @@ impl ConsumerGroupSettings {
     }
 }
 
-fn count(read: &Reader<'_>, name: &str) -> usize {
-    usize::try_from(read.long(name)).unwrap_or(usize::MAX)
-}
-
 #[cfg(test)]
 impl Default for ConsumerGroupSettings {
     /// The defaults, but with sessions that tests can wait for.
     fn default() -> Self {
-        let bounded = |default_ms, group_key| Bounded {
-            default_ms,
-            min_ms: 0,
-            max_ms: i32::MAX,
-            group_key,
-        };
+        let own = [
+            ("group.consumer.min.session.timeout.ms", "0"),
+            ("group.consumer.min.heartbeat.interval.ms", "0"),
+            ("group.consumer.assignment.interval.ms", "0"),
+            ("group.consumer.max.size", "1000"),
+        ];
+        let layers = &super::layers::Layers::of(own.into_iter());
         Self {
-            session_timeout: bounded(45_000, "consumer.session.timeout.ms"),
-            heartbeat_interval: bounded(5_000, "consumer.heartbeat.interval.ms"),
-            assignment_interval: bounded(0, "consumer.assignment.interval.ms"),
-            members_max: 1_000,
+            membership: MembershipSettings::read(&Reader { layers }, "consumer"),
             classic_members_max: 1_000,
             assignors: vec![Assignor::Uniform, Assignor::Range],
             pattern_refresh_ms: 600_000,

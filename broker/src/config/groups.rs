@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use super::consumer_groups::ConsumerGroupSettings;
 use super::effective::Reader;
+use super::share_groups::ShareGroupSettings;
+use super::streams_groups::StreamsGroupSettings;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct GroupSettings {
@@ -16,6 +18,8 @@ pub(crate) struct GroupSettings {
     /// Of one partition of the offsets topic.
     pub(crate) groups_max: usize,
     pub(crate) consumer: ConsumerGroupSettings,
+    pub(crate) share: ShareGroupSettings,
+    pub(crate) streams: StreamsGroupSettings,
     /// Members of a classic group.
     pub(crate) members_max: usize,
     /// Of a coordinator's partition; `max.message.bytes` of the offsets topic.
@@ -27,6 +31,8 @@ impl GroupSettings {
         let minutes = read.u64("offsets.retention.minutes");
         Self {
             consumer: ConsumerGroupSettings::read(read),
+            share: ShareGroupSettings::read(read),
+            streams: StreamsGroupSettings::read(read),
             offset_metadata_length_max: usize::try_from(read.long("offset.metadata.max.bytes"))
                 .unwrap_or(0),
             offsets_retention: Duration::from_secs(minutes.saturating_mul(60)),

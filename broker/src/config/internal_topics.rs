@@ -1,7 +1,7 @@
 //! The internal topics as they are made when they are first needed. Pure.
 
 use super::effective::Reader;
-use crate::metadata::image::{GROUP_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC};
+use crate::metadata::image::{GROUP_OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC};
 
 /// How an internal topic is made.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,6 +35,25 @@ impl InternalTopic {
                 ("cleanup.policy", "compact".to_owned()),
                 ("compression.type", "producer".to_owned()),
                 ("segment.bytes", text(read, "offsets.topic.segment.bytes")),
+            ],
+        }
+    }
+
+    pub(super) fn share_state(read: &Reader<'_>) -> Self {
+        let name = |setting: &str| format!("share.coordinator.state.topic.{setting}");
+        Self {
+            name: SHARE_STATE_TOPIC,
+            partitions: read.i32(&name("num.partitions")),
+            replicas: replicas(read, &name("replication.factor")),
+            replicas_given: read.layers.is_given(&name("replication.factor")),
+            configs: vec![
+                ("cleanup.policy", "delete".to_owned()),
+                ("compression.type", "producer".to_owned()),
+                ("min.insync.replicas", text(read, &name("min.isr"))),
+                ("retention.ms", "-1".to_owned()),
+                // a default of the broker's must not delete states
+                ("retention.bytes", "-1".to_owned()),
+                ("segment.bytes", text(read, &name("segment.bytes"))),
             ],
         }
     }

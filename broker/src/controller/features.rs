@@ -30,7 +30,7 @@ pub(crate) struct SupportedFeature {
 pub(crate) const ELR: &str = "eligible.leader.replicas.version";
 
 /// Levels as of Kafka 4.3; 30 is metadata version 4.3-IV0.
-pub(crate) const SUPPORTED: [SupportedFeature; 5] = [
+pub(crate) const SUPPORTED: [SupportedFeature; 7] = [
     SupportedFeature {
         name: "group.version",
         min: 0,
@@ -60,6 +60,18 @@ pub(crate) const SUPPORTED: [SupportedFeature; 5] = [
         min: 0,
         max: 1,
         since: &[26],
+    },
+    SupportedFeature {
+        name: "share.version",
+        min: 0,
+        max: 1,
+        since: &[28],
+    },
+    SupportedFeature {
+        name: "streams.version",
+        min: 0,
+        max: 1,
+        since: &[29],
     },
 ];
 

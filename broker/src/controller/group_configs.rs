@@ -3,8 +3,8 @@
 use protocol::error_code::ErrorCode;
 
 use crate::config::layers::Layers;
-use crate::metadata::config_catalog::ConfigCatalog;
-use crate::metadata::image::{ConfigMap, ResourceType};
+use crate::config::share_groups::{RESET, Reset};
+use crate::metadata::image::ConfigMap;
 use crate::metadata::refusal::Refusal;
 
 /// A group's setting, and the broker's settings that bound it.
@@ -14,7 +14,27 @@ struct Bounds {
     most: &'static str,
 }
 
-const BOUNDS: [Bounds; 8] = [
+const BOUNDS: [Bounds; 12] = [
+    Bounds {
+        name: "share.delivery.count.limit",
+        least: Some("group.share.min.delivery.count.limit"),
+        most: "group.share.max.delivery.count.limit",
+    },
+    Bounds {
+        name: "share.partition.max.record.locks",
+        least: Some("group.share.min.partition.max.record.locks"),
+        most: "group.share.max.partition.max.record.locks",
+    },
+    Bounds {
+        name: "share.assignment.interval.ms",
+        least: Some("group.share.min.assignment.interval.ms"),
+        most: "group.share.max.assignment.interval.ms",
+    },
+    Bounds {
+        name: "streams.assignment.interval.ms",
+        least: Some("group.streams.min.assignment.interval.ms"),
+        most: "group.streams.max.assignment.interval.ms",
+    },
     Bounds {
         name: "consumer.session.timeout.ms",
         least: Some("group.consumer.min.session.timeout.ms"),
@@ -76,6 +96,14 @@ const SESSIONS: [(&str, &str); 3] = [
 /// Kafka's text for the first that is out of bounds.
 pub(super) fn check_group(values: &ConfigMap, layers: &Layers) -> Result<(), Refusal> {
     let refuse = |text: String| Err(Refusal::new(ErrorCode::InvalidConfig, text));
+    if values
+        .get(RESET)
+        .is_some_and(|text| Reset::parse(text).is_none())
+    {
+        return refuse(format!(
+            "{RESET} must be earliest, latest or by_duration:PnDTnHnMn.nS"
+        ));
+    }
     for bounds in &BOUNDS {
         let Some(value) = number(values.get(bounds.name).map(String::as_str)) else {
             continue;
@@ -94,7 +122,7 @@ pub(super) fn check_group(values: &ConfigMap, layers: &Layers) -> Result<(), Ref
     }
     for (session, heartbeat) in SESSIONS {
         let effective = |name: &str| {
-            let default = || ConfigCatalog::setting(ResourceType::Group, name)?.default;
+            let default = || Some(layers.value_of(&format!("group.{name}"))?.text);
             number(values.get(name).map(String::as_str).or_else(default))
         };
         if effective(session) <= effective(heartbeat) {

@@ -1,5 +1,5 @@
-//! The coordinators that a shard runs: one for each partition of `__consumer_offsets` and of
-//! `__transaction_state` that it owns. Shell.
+//! The coordinators that a shard runs: one for each partition of `__consumer_offsets`,
+//! `__transaction_state` and `__share_group_state` that it owns. Shell.
 //!
 //! A request finds its place with [`place_of`], makes one hop there, has the coordinator with
 //! [`active`], and asks it with [`Running::write`] or [`Running::read`]. The rules are the machine's.

@@ -30,7 +30,7 @@ const OUT_OF_SERVICE: ErrorCode = ErrorCode::NotCoordinator;
 /// See the module.
 pub(crate) struct Running<M: Machine> {
     index: i32,
-    pub(super) partition: Rc<Partition>,
+    pub(crate) partition: Rc<Partition>,
     machine: RefCell<M>,
     /// It was given up: after a failed append, or because its topic is gone.
     has_ended: Cell<bool>,
@@ -339,10 +339,10 @@ impl Alarm {
 
 /// A task that runs to its end also when nobody waits for it any more.
 #[derive(Debug)]
-struct Detached<T>(Option<Task<T>>);
+pub(crate) struct Detached<T>(Option<Task<T>>);
 
 impl<T: 'static> Detached<T> {
-    fn run(future: impl Future<Output = T> + 'static) -> Self {
+    pub(crate) fn run(future: impl Future<Output = T> + 'static) -> Self {
         Self(Some(runtime::tasks::spawn(future)))
     }
 }

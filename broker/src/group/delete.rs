@@ -8,6 +8,8 @@ use protocol::messages::coordinator::offset_commit_key::OffsetCommitKey;
 use crate::group::consumer::fence;
 use crate::group::consumer::requests::of_group;
 use crate::group::record::GroupRecord;
+use crate::group::share;
+use crate::group::streams;
 use crate::group::{Group, GroupDecision, Groups, Kind};
 
 /// The partitions whose offsets are to go, by topic.
@@ -58,7 +60,10 @@ impl Groups {
         group_id: &str,
         wanted: &OffsetsToDelete,
     ) -> GroupDecision<Result<Vec<ErrorCode>, ErrorCode>> {
-        let Some(group) = self.get(group_id) else {
+        let Some(group) = self
+            .get(group_id)
+            .filter(|it| !matches!(it.kind, Kind::Share(_)))
+        else {
             return GroupDecision::only(Err(ErrorCode::GroupIdNotFound));
         };
         if let Kind::Classic(classic) = &group.kind
@@ -100,6 +105,8 @@ impl Group {
         match &self.kind {
             Kind::Classic(classic) => classic.is_empty(),
             Kind::Consumer(consumer) => consumer.is_empty(),
+            Kind::Share(group) => group.stored.is_empty(),
+            Kind::Streams(group) => group.stored.is_empty(),
         }
     }
 
@@ -107,6 +114,8 @@ impl Group {
         match &self.kind {
             Kind::Classic(classic) => classic.is_subscribed_to(topic),
             Kind::Consumer(consumer) => consumer.subscribes_to(topic),
+            Kind::Streams(group) => group.subscribes_to(topic),
+            Kind::Share(_) => false,
         }
     }
 
@@ -129,6 +138,8 @@ impl Group {
                 value: None,
             }],
             Kind::Consumer(consumer) => of_group(&self.id, fence::end(consumer)).collect(),
+            Kind::Share(_) => share::Stored::tombstones(&self.id),
+            Kind::Streams(_) => streams::Stored::tombstones(&self.id),
         }
     }
 }

@@ -33,7 +33,7 @@ impl Groups {
     pub(crate) fn describe_classic(&self, group_id: &str, version: i16) -> DescribedGroup {
         match self.get(group_id).map(|group| &group.kind) {
             Some(Kind::Classic(classic)) => classic.describe(group_id),
-            Some(Kind::Consumer(_)) => {
+            Some(_) => {
                 let cause = format!("Group {group_id} is not a classic group.");
                 not_found(group_id, version, cause)
             }
@@ -52,6 +52,8 @@ impl Group {
         let (protocol_type, state, kind) = match &self.kind {
             Kind::Classic(group) => (group.protocol_type(), group.state().name(), "classic"),
             Kind::Consumer(group) => (PROTOCOL_TYPE, group.state().name(), "consumer"),
+            Kind::Share(group) => ("share", group.state(), "share"),
+            Kind::Streams(group) => ("streams", group.state(), "streams"),
         };
         ListedGroup {
             group_id: self.id.as_ref().to_owned(),

@@ -1,7 +1,7 @@
 //! The groups of one partition of `__consumer_offsets`: their members and their offsets. Pure.
 //!
 //! A group has offsets, and a kind: classic, whose members rebalance among themselves, or consumer
-//! (KIP-848), whose coordinator assigns. A group that only commits offsets is a classic one that is
+//! (KIP-848), share or streams, whose coordinator assigns. A group that only commits offsets is a classic one that is
 //! empty. What is durable changes by [`Groups::replay`] alone.
 
 pub(crate) mod answer;
@@ -12,6 +12,7 @@ pub(crate) mod delete;
 pub(crate) mod describe;
 #[cfg(test)]
 mod kind_tests;
+pub(crate) mod lists;
 pub(crate) mod offset_commit;
 pub(crate) mod offset_fetch;
 pub(crate) mod offsets;
@@ -19,6 +20,9 @@ pub(crate) mod parked;
 pub(crate) mod record;
 mod recorded;
 pub(crate) mod retention;
+pub(crate) mod share;
+mod stored;
+pub(crate) mod streams;
 #[cfg(test)]
 pub(crate) mod test_bed;
 #[cfg(test)]
@@ -26,6 +30,7 @@ mod tests;
 pub(crate) mod timers;
 #[cfg(test)]
 mod topic_id_tests;
+pub(crate) mod turn;
 mod walk;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,6 +52,8 @@ use self::timers::Timers;
 use self::walk::Walk;
 use crate::config::groups::GroupSettings;
 use crate::coordinator::machine::{Decision, Replay, Transaction};
+use crate::group::share::ShareGroup;
+use crate::group::streams::StreamsGroup;
 use crate::metadata::image::ClusterImage;
 
 /// A group's id; shared by all that refer to the group.
@@ -86,6 +93,8 @@ pub(crate) struct Group {
 pub(crate) enum Kind {
     Classic(ClassicGroup),
     Consumer(ConsumerGroup),
+    Share(Box<ShareGroup>),
+    Streams(Box<StreamsGroup>),
 }
 
 impl Default for Kind {
@@ -146,6 +155,8 @@ impl Groups {
                 None => {}
             },
             GroupRecord::Consumer { group, record } => self.replay_consumer(&group, record),
+            GroupRecord::Share(group, record) => record.replay(self, &group),
+            GroupRecord::Streams(group, record) => record.replay(self, &group),
         }
     }
 

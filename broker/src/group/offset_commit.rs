@@ -30,6 +30,13 @@ pub(crate) struct Committer {
 }
 
 impl Committer {
+    /// Tools, while the group is empty; and producers that are in no group.
+    pub(super) fn needs_no_membership(&self, is_empty: bool, in_transaction: bool) -> bool {
+        let is_anonymous = self.member_id.is_empty() && self.group_instance_id.is_none();
+        (self.generation_or_epoch < 0 && is_empty)
+            || (in_transaction && self.generation_or_epoch == -1 && is_anonymous)
+    }
+
     /// What the committer of an offset is told when its topic does not exist.
     pub(crate) fn unknown_topic(&self) -> ErrorCode {
         if self.version >= TOPIC_IDS_FROM_VERSION {
@@ -125,6 +132,10 @@ impl Groups {
                     |offset: &OffsetToCommit| right.check(offset.topic_id, offset.partition);
                 Ok(offsets.iter().map(check).collect())
             }
+            Some(Kind::Streams(group)) => group
+                .check_committer(committer, offsets, in_transaction)
+                .map(|()| all_may()),
+            Some(Kind::Share(_)) => Err(ErrorCode::GroupIdNotFound),
             // whoever manages no group may commit to a new one
             None if !is_member && self.groups.len() >= self.settings.groups_max => {
                 Err(ErrorCode::GroupMaxSizeReached)

@@ -114,8 +114,11 @@ impl Groups {
 
     fn fetched_group(&self, fetcher: &Fetcher) -> Result<Option<&Group>, ErrorCode> {
         let group = self.get(&fetcher.group_id);
-        if let Some(Kind::Consumer(group)) = group.map(|group| &group.kind) {
-            group.check_fetcher(fetcher.member_id.as_deref(), fetcher.member_epoch)?;
+        let (member_id, epoch) = (fetcher.member_id.as_deref(), fetcher.member_epoch);
+        match group.map(|group| &group.kind) {
+            Some(Kind::Consumer(group)) => group.check_fetcher(member_id, epoch)?,
+            Some(Kind::Streams(group)) => group.check_fetcher(member_id, epoch)?,
+            Some(Kind::Classic(_) | Kind::Share(_)) | None => {}
         }
         Ok(group)
     }

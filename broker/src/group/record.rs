@@ -12,6 +12,8 @@ use protocol::messages::coordinator::offset_commit_value::OffsetCommitValue;
 
 use crate::coordinator::machine::EncodedRecord;
 use crate::group::consumer::records::{ConsumerRecord, is_consumer_key};
+use crate::group::share::ShareRecord;
+use crate::group::streams::StreamsRecord;
 
 const KEY_VERSION: i16 = 0;
 const GROUP_METADATA_VERSION: i16 = 3;
@@ -35,11 +37,15 @@ pub(crate) enum GroupRecord {
         group: String,
         record: ConsumerRecord,
     },
+    Share(String, ShareRecord),
+    Streams(String, StreamsRecord),
 }
 
 impl GroupRecord {
     pub(crate) fn encode(&self) -> EncodedRecord {
         match self {
+            Self::Share(group, record) => record.encode(group),
+            Self::Streams(group, record) => record.encode(group),
             Self::Consumer { group, record } => {
                 let (key, value) = record.encode(group);
                 EncodedRecord { key, value }
@@ -90,20 +96,26 @@ impl GroupRecord {
                 let (group, record) = ConsumerRecord::decode(kind, key.clone(), value.cloned())?;
                 Self::Consumer { group, record }
             }
-            _ => return Ok(None),
+            _ => {
+                let record = ShareRecord::decode(kind, &mut reader, value)?;
+                return record.map_or_else(
+                    || StreamsRecord::decode(kind, &mut reader, value),
+                    |it| Ok(Some(it)),
+                );
+            }
         };
         Ok(Some(record))
     }
 }
 
-fn versioned<M: Message>(number: i16, message: &M, version: i16) -> Bytes {
+pub(crate) fn versioned<M: Message>(number: i16, message: &M, version: i16) -> Bytes {
     let mut writer = Writer::with_capacity(64);
     writer.i16(number);
     message.encode(&mut writer, version);
     writer.freeze()
 }
 
-fn decode_value<M: Message>(value: &Bytes) -> Result<M, DecodeError> {
+pub(crate) fn decode_value<M: Message>(value: &Bytes) -> Result<M, DecodeError> {
     let mut reader = Reader::new(value.clone());
     let version = reader.i16()?;
     M::decode(&mut reader, version)

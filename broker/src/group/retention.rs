@@ -96,6 +96,8 @@ impl Group {
         let is_unused = match &self.kind {
             Kind::Classic(classic) => classic.is_unused(),
             Kind::Consumer(consumer) => consumer.is_empty(),
+            Kind::Streams(group) => group.stored.is_empty(),
+            Kind::Share(_) => false, // stays until it is deleted
         };
         if !is_left && is_unused {
             records.extend(self.tombstones());
@@ -106,6 +108,8 @@ impl Group {
     fn kept_since(&self, topic: &str, committed: &Committed) -> Option<i64> {
         match &self.kind {
             Kind::Classic(classic) => classic.offset_kept_since(topic, committed.commit_ms),
+            Kind::Streams(group) => (!group.subscribes_to(topic)).then_some(committed.commit_ms),
+            Kind::Share(_) => None,
             Kind::Consumer(consumer) => {
                 (!consumer.subscribes_to(topic)).then_some(committed.commit_ms)
             }

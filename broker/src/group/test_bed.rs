@@ -16,15 +16,19 @@ use protocol::messages::sync_group_response::SyncGroupResponse;
 
 use crate::config::consumer_groups::ConsumerGroupSettings;
 use crate::config::groups::GroupSettings;
+use crate::config::share_groups::ShareGroupSettings;
+use crate::config::streams_groups::StreamsGroupSettings;
 use crate::controller::delete_topics::delete_topics;
 use crate::controller::tests as controller;
 use crate::controller::topics::create_topics;
 use crate::coordinator::machine::{Now, Replay, Transaction};
 use crate::group::answer::{Answer, Token};
 use crate::group::classic::{ClassicGroup, Joining, Leaving, Protocol, Syncing};
+use crate::group::consumer::step::Refusal;
 use crate::group::offset_commit::{Committed, Committer, OffsetToCommit};
 use crate::group::offset_fetch::{Fetcher, TopicWanted};
 use crate::group::record::GroupRecord;
+use crate::group::turn::{ByTurns, IfMissing, Turn};
 use crate::group::{GroupDecision, Groups, Kind};
 use crate::metadata::image::ClusterImage;
 
@@ -44,7 +48,12 @@ pub(crate) struct Bed {
 }
 
 pub(crate) fn settings() -> GroupSettings {
+    let read = crate::config::effective::Reader {
+        layers: &Default::default(),
+    };
     GroupSettings {
+        share: ShareGroupSettings::read(&read),
+        streams: StreamsGroupSettings::read(&read),
         consumer: ConsumerGroupSettings::default(),
         offset_metadata_length_max: 10,
         offsets_retention: Duration::from_secs(3600),
@@ -154,6 +163,16 @@ impl Bed {
             producer_epoch: 0,
         };
         self.groups.end_transaction(transaction, commits);
+    }
+
+    pub(crate) fn turn<G: ByTurns, R>(
+        &mut self,
+        act: impl FnOnce(&mut G, &mut Turn<'_>) -> Result<R, Refusal>,
+    ) -> Result<R, ErrorCode> {
+        let decision = self
+            .groups
+            .turn((GROUP, IfMissing::Create), (self.now, &self.image), act);
+        self.take(decision).map_err(|it| it.error)
     }
 
     pub(crate) fn take<R>(&mut self, decision: GroupDecision<R>) -> R {

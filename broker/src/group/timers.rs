@@ -19,6 +19,8 @@ pub(crate) enum Due {
     Rebalance,
     /// Some deadline of a consumer group; the group knows which.
     Consumer,
+    /// The same of a share or streams group.
+    Turn,
 }
 
 /// An entry: when it comes up, and what for.

@@ -35,6 +35,8 @@ use crate::security::audit::one_line;
 use crate::security::login::Failure;
 use crate::security::principal::{Caller, Principal};
 use crate::shard::Shard;
+use crate::share::leader;
+use crate::share::session::Sessions;
 
 /// While others wait for the memory that a request holds, what is awaited of it must come within this time, plus its
 /// time at the slowest rate.
@@ -64,6 +66,7 @@ pub(crate) struct Connection {
     login_due: Cell<Option<Duration>>,
     pub(crate) granted: Granted,
     pub(crate) quotas: Quotas,
+    pub(crate) share_sessions: RefCell<Sessions>,
     /// What was wrong with the records that the client has sent.
     fault: Cell<Option<RecordError>>,
     socket: Socket,
@@ -223,6 +226,7 @@ pub(crate) fn open(shard: &Rc<Shard>, socket: Socket, peer: SocketAddr, listener
         login_due: Cell::new(None),
         granted: Granted::default(),
         quotas: Quotas::default(),
+        share_sessions: RefCell::default(),
         fault: Cell::new(None),
         socket,
         active_at: Cell::new(clock::monotonic()),
@@ -251,6 +255,9 @@ async fn serve(connection: Rc<Connection>) {
         serve_requests(&connection, inlet, outlet, security.logins.map(Login::new)).await;
     }
     connection.shut_down();
+    for session in connection.share_sessions.take().into_all() {
+        Box::pin(leader::leave(&shard, &session, false)).await;
+    }
     if let Some(broker) = connection.heard_broker.take() {
         look_for(&shard, broker);
     }

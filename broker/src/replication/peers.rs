@@ -11,7 +11,7 @@ use crate::host::resolver::resolve;
 use crate::shard::Shard;
 
 /// Connections to one broker that are kept for the next request.
-const IDLE_MAX: usize = 4;
+pub(crate) const IDLE_MAX: usize = 16;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PeerError {

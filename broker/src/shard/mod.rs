@@ -60,6 +60,8 @@ use crate::shard::long_work::LongWork;
 use crate::shard::mailbox::{HasMailbox, Mailbox};
 use crate::shard::run::Stop;
 use crate::shard::topic_configs::TopicConfigs;
+use crate::share::states::States;
+use crate::share::{self, Shares};
 use crate::txn::coordinator::TransactionCoordination;
 use crate::txn::transactions::Transactions;
 
@@ -90,6 +92,7 @@ pub(crate) struct Shard {
     pub(crate) fetches: Fetches,
     pub(crate) groups: GroupCoordination,
     pub(crate) transactions: TransactionCoordination,
+    pub(crate) shares: Shares,
     pub(crate) partitions: PartitionTable,
     pub(crate) replication: Replication,
     /// Recovery could not bring them up to date: they stay closed until the next start.
@@ -156,6 +159,7 @@ impl Shard {
             fetches: Fetches::new(limits, index, shards),
             groups: Default::default(),
             transactions: Default::default(),
+            shares: Default::default(),
             partitions: Default::default(),
             replication: Default::default(),
             fenced: parts.fenced,
@@ -244,6 +248,30 @@ impl Shard {
             return call(Rc::clone(self)).await;
         }
         self.mailbox.send(owner, call).await.await
+    }
+
+    /// The same for a call that waits long, or for other shards: it runs as a task of the owner, and holds no lane. `None`:
+    /// the owner has stopped.
+    pub(crate) async fn ask_at_length<R, F, Fut>(
+        self: &Rc<Self>,
+        owner: usize,
+        call: F,
+    ) -> Option<R>
+    where
+        R: Send + 'static,
+        F: FnOnce(Rc<Self>) -> Fut + Send + 'static,
+        Fut: Future<Output = R> + 'static,
+    {
+        if owner == self.index {
+            return Some(call(Rc::clone(self)).await);
+        }
+        let (done, result) = async_channel::bounded(1);
+        let begin = move |owner| {
+            runtime::tasks::spawn(async move { drop(done.try_send(call(owner).await)) }).detach();
+            std::future::ready(())
+        };
+        self.ask(owner, begin).await;
+        result.recv().await.ok()
     }
 
     /// Has the controller answer a request, in the version that it came in or the newest one, and waits for that. `None`: it
@@ -444,6 +472,8 @@ impl Shard {
         replication::image_changed(self, &before, change);
         coordinator::image_changed::<Groups>(self, change);
         coordinator::image_changed::<Transactions>(self, change);
+        coordinator::image_changed::<States>(self, change);
+        share::leader::image_changed(self, change);
         group::coordinator::topics_deleted(self, change);
         self.delete_logs(&change.topics_deleted);
         if change

@@ -23,4 +23,5 @@ mod produce;
 mod requests;
 mod samples;
 mod secured;
+mod share_samples;
 mod transactions;

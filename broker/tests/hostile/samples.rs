@@ -24,11 +24,14 @@ pub(crate) fn all() -> Vec<Sample> {
         groups(),
         transactions(),
         descriptions_of_producers(),
+        crate::share_samples::members(),
+        crate::share_samples::records(),
+        crate::share_samples::states(),
     ]
     .concat()
 }
 
-fn sample<R: Request>(request: &R) -> Vec<Sample> {
+pub(crate) fn sample<R: Request>(request: &R) -> Vec<Sample> {
     let versions = [R::KEY.versions().min, R::KEY.versions().max];
     let of_version = |version| {
         let frame = requests::request(R::KEY, version, |body| request.encode(body, version));

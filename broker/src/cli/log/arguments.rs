@@ -60,6 +60,8 @@ pub(crate) enum Decoder {
     Offsets,
     /// Those of `__transaction_state`
     Transactions,
+    /// Those of `__share_group_state`
+    Shares,
     /// Those of the metadata log
     Metadata,
 }

@@ -4,10 +4,12 @@ use bytes::Bytes;
 use std::path::Path;
 
 use super::arguments::Decoder;
+use crate::coordinator::machine::Machine as _;
 use crate::group::record::GroupRecord;
 use crate::metadata::config_catalog::ConfigCatalog;
 use crate::metadata::image::ResourceType;
 use crate::metadata::records::MetadataRecord;
+use crate::share::states::States;
 use crate::txn::record::TransactionRecord;
 
 impl Decoder {
@@ -21,6 +23,7 @@ impl Decoder {
         match name.rsplit_once('-') {
             Some(("__consumer_offsets", _)) => Self::Offsets,
             Some(("__transaction_state", _)) => Self::Transactions,
+            Some(("__share_group_state", _)) => Self::Shares,
             Some(("__cluster_metadata", _)) => Self::Metadata,
             Some(_) | None => Self::Raw,
         }
@@ -34,6 +37,7 @@ impl Decoder {
             Self::Auto | Self::Raw => None,
             Self::Offsets => words(GroupRecord::decode(&key, value.as_ref())),
             Self::Transactions => words(TransactionRecord::decode(&key, value.as_ref())),
+            Self::Shares => words(States::decode(&key, value.as_ref())),
             Self::Metadata => {
                 words(MetadataRecord::decode(value?).map(|it| Some(without_secrets(it))))
             }

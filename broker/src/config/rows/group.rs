@@ -1,7 +1,7 @@
 //! Settings of one group, and of one client-metrics subscription: resources of their own in
 //! `DescribeConfigs` and `IncrementalAlterConfigs`. Pure.
 
-use super::{ANY, HONOURED, METRICS, ONE, SHARE_GROUPS, STREAMS_GROUPS, ZERO, settings};
+use super::{ANY, HONOURED, METRICS, ONE, ZERO, settings};
 use crate::config::setting::Range;
 
 settings! { GROUP:
@@ -11,33 +11,33 @@ Int "consumer.heartbeat.interval.ms" = "5000", ONE, ClusterWide, HONOURED,
     "How often members of this consumer group call.";
 Int "consumer.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
     "How long an assignment of this consumer group stands at least.";
-Int "share.session.timeout.ms" = "45000", ONE, ClusterWide, SHARE_GROUPS,
+Int "share.session.timeout.ms" = "45000", ONE, ClusterWide, HONOURED,
     "How long a member of this share group may be silent.";
-Int "share.heartbeat.interval.ms" = "5000", ONE, ClusterWide, SHARE_GROUPS,
+Int "share.heartbeat.interval.ms" = "5000", ONE, ClusterWide, HONOURED,
     "How often members of this share group call.";
-Int "share.assignment.interval.ms" = "1000", ZERO, ClusterWide, SHARE_GROUPS,
+Int "share.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
     "How long an assignment of this share group stands at least.";
-Int "share.delivery.count.limit" = "5", Range::AtLeast(2), ClusterWide, SHARE_GROUPS,
+Int "share.delivery.count.limit" = "5", Range::AtLeast(2), ClusterWide, HONOURED,
     "Deliveries after which this share group gives a record up.";
-Int "share.partition.max.record.locks" = "2000", Range::AtLeast(100), ClusterWide, SHARE_GROUPS,
+Int "share.partition.max.record.locks" = "2000", Range::AtLeast(100), ClusterWide, HONOURED,
     "Records of one partition that this share group may hold.";
-Bool "share.renew.acknowledge.enable" = "true", ANY, ClusterWide, SHARE_GROUPS,
+Bool "share.renew.acknowledge.enable" = "true", ANY, ClusterWide, HONOURED,
     "Whether members of this share group may hold a record for longer.";
-Int "share.record.lock.duration.ms" = "30000", Range::AtLeast(1000), ClusterWide, SHARE_GROUPS,
+Int "share.record.lock.duration.ms" = "30000", Range::AtLeast(1000), ClusterWide, HONOURED,
     "How long a member of this share group may hold a record.";
-String "share.auto.offset.reset" = "latest", ANY, ClusterWide, SHARE_GROUPS,
+String "share.auto.offset.reset" = "latest", ANY, ClusterWide, HONOURED,
     "Where this share group starts: latest, earliest, or by_duration:PnDTnHnMn.nS.";
-String "share.isolation.level" = "read_uncommitted", Range::OneOf(&["read_committed", "read_uncommitted"]), ClusterWide, SHARE_GROUPS,
+String "share.isolation.level" = "read_uncommitted", Range::OneOf(&["read_committed", "read_uncommitted"]), ClusterWide, HONOURED,
     "Whether this share group sees records of open transactions.";
-Int "streams.session.timeout.ms" = "45000", ONE, ClusterWide, STREAMS_GROUPS,
+Int "streams.session.timeout.ms" = "45000", ONE, ClusterWide, HONOURED,
     "How long a member of this streams group may be silent.";
-Int "streams.heartbeat.interval.ms" = "5000", ONE, ClusterWide, STREAMS_GROUPS,
+Int "streams.heartbeat.interval.ms" = "5000", ONE, ClusterWide, HONOURED,
     "How often members of this streams group call.";
-Int "streams.num.standby.replicas" = "0", ZERO, ClusterWide, STREAMS_GROUPS,
+Int "streams.num.standby.replicas" = "0", ZERO, ClusterWide, HONOURED,
     "Standby copies of this streams group's state.";
-Int "streams.initial.rebalance.delay.ms" = "3000", ZERO, ClusterWide, STREAMS_GROUPS,
+Int "streams.initial.rebalance.delay.ms" = "3000", ZERO, ClusterWide, HONOURED,
     "How long this streams group waits for more members when it starts.";
-Int "streams.assignment.interval.ms" = "1000", ZERO, ClusterWide, STREAMS_GROUPS,
+Int "streams.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
     "How long an assignment of this streams group stands at least.";
 }
 

@@ -60,8 +60,5 @@ const JVM_PLUGIN: Treatment =
     Treatment::Refused("Java classes cannot be loaded; there is no JVM in this process");
 const CONNECTIONS: Treatment =
     Treatment::Ignored("connections between the nodes of a cluster have limits of their own");
-const SHARE_GROUPS: Treatment = Treatment::Later("share groups are not in this version");
-const STREAMS_GROUPS: Treatment = Treatment::Later(
-    "the streams protocol of groups is not in this version; Kafka Streams works with the classic one",
-);
+
 const METRICS: Treatment = Treatment::Later("metrics are not in this version");

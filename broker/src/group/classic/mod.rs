@@ -219,7 +219,7 @@ impl ClassicGroup {
             Due::Session { member_id } => self.session_due(member_id, at, turn),
             Due::Rebalance => self.step_due(at, turn),
             // of the group before it came from the other protocol
-            Due::Consumer => {}
+            Due::Consumer | Due::Turn => {}
         }
     }
 

@@ -12,6 +12,8 @@ use crate::group::answer::{Answer, Reply};
 use crate::group::classic::{
     ClassicGroup, Joining, Leaving, Syncing, Turn, join_refused, sync_refused,
 };
+use crate::group::share::ShareGroup;
+use crate::group::streams::StreamsGroup;
 use crate::group::timers::Due;
 use crate::group::{GroupDecision, Groups, Kind};
 use crate::metadata::image::ClusterImage;
@@ -67,10 +69,18 @@ impl Groups {
             if self.groups.len() >= self.settings.groups_max {
                 return refused("", ErrorCode::GroupMaxSizeReached);
             }
-            self.group_or_new(group_id);
+        }
+        let (group, mut ends) = (self.group_or_new(group_id), Vec::new());
+        if matches!(group.kind, Kind::Streams(_)) && group.has_no_members() {
+            // the application goes back to the classic protocol, with its offsets
+            (ends, group.kind) = (group.tombstones(), Kind::default());
+        } else if !matches!(group.kind, Kind::Classic(_)) {
+            return refused(&joining.member_id, ErrorCode::InconsistentGroupProtocol);
         }
         let joined = self.classic(group_id, now, |group, turn| group.join(joining, turn));
-        joined.unwrap_or_else(|| GroupDecision::only(()))
+        let mut joined = joined.unwrap_or_else(|| GroupDecision::only(()));
+        joined.records.splice(0..0, ends);
+        joined
     }
 
     /// The answer is a reply to the request's token, now or later.
@@ -165,6 +175,15 @@ impl Groups {
         decision: &mut GroupDecision<()>,
     ) {
         while let Some(entry) = self.timers.pop(now.monotonic) {
+            if entry.due == Due::Turn {
+                decision
+                    .records
+                    .extend(self.fence_late::<ShareGroup>(&entry.group_id, (now, image)));
+                decision
+                    .records
+                    .extend(self.fence_late::<StreamsGroup>(&entry.group_id, (now, image)));
+                continue;
+            }
             if entry.due == Due::Consumer {
                 let due = self.consumer_due(&entry.group_id, (now, image));
                 decision.records.extend(due.records);
@@ -192,6 +211,8 @@ impl Groups {
             // a rebalance that begins here is not recorded before it completes
             drop(self.classic(&group_id, now, ClassicGroup::loaded));
             self.consumer_loaded(&group_id, (now, image));
+            self.watch::<ShareGroup>(&group_id, (now, image));
+            self.watch::<StreamsGroup>(&group_id, (now, image));
         }
     }
 

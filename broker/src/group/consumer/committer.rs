@@ -8,7 +8,7 @@ use super::member::Member;
 use crate::group::offset_commit::Committer;
 
 /// From this version on commits carry member epochs.
-const EPOCHS_FROM_VERSION: i16 = 9;
+pub(crate) const EPOCHS_FROM_VERSION: i16 = 9;
 
 /// What a member may commit.
 #[derive(Clone, Copy, Debug)]
@@ -51,9 +51,7 @@ impl ConsumerGroup {
         in_transaction: bool,
     ) -> Result<CommitRight<'_>, ErrorCode> {
         let epoch = committer.generation_or_epoch;
-        // tools, while nobody consumes; and producers that are in no group
-        let is_anonymous = committer.member_id.is_empty() && committer.group_instance_id.is_none();
-        if (epoch < 0 && self.is_empty()) || (in_transaction && epoch == -1 && is_anonymous) {
+        if committer.needs_no_membership(self.is_empty(), in_transaction) {
             return Ok(CommitRight::Everything);
         }
         let member = self

@@ -104,6 +104,10 @@ impl Groups {
         };
         match self.get(group_id).map(|group| &group.kind) {
             Some(Kind::Consumer(_)) => Ok(None),
+            Some(Kind::Share(_) | Kind::Streams(_)) => Err(Refusal::new(
+                ErrorCode::GroupIdNotFound,
+                format!("Group {group_id} is not a consumer group."),
+            )),
             None | Some(Kind::Classic(_)) if !joins => Err(not_found(group_id)),
             None if self.groups.len() >= self.settings.groups_max => {
                 let message = "The coordinator takes no more groups.";
@@ -137,7 +141,7 @@ impl Groups {
         let before = std::mem::replace(&mut group.kind, Kind::Consumer(fresh.group));
         let replies = match before {
             Kind::Classic(mut classic) => classic.depart(),
-            Kind::Consumer(_) => Vec::new(),
+            Kind::Consumer(_) | Kind::Share(_) | Kind::Streams(_) => Vec::new(),
         };
         (fresh.records, replies)
     }
@@ -167,7 +171,7 @@ impl Groups {
     pub(in crate::group) fn consumer(&self, group_id: &str) -> Option<&ConsumerGroup> {
         match &self.get(group_id)?.kind {
             Kind::Consumer(group) => Some(group),
-            Kind::Classic(_) => None,
+            Kind::Classic(_) | Kind::Share(_) | Kind::Streams(_) => None,
         }
     }
 

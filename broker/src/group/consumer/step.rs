@@ -68,7 +68,18 @@ pub(crate) struct Refusal {
     pub(crate) message: String,
 }
 
+impl From<ErrorCode> for Refusal {
+    fn from(error: ErrorCode) -> Self {
+        Self::new(error, error.message())
+    }
+}
+
 impl Refusal {
+    /// The message, if it says more than the code.
+    pub(crate) fn detail(self) -> Option<String> {
+        (self.message != self.error.message()).then_some(self.message)
+    }
+
     pub(crate) fn new(error: ErrorCode, message: impl Into<String>) -> Self {
         Self {
             error,

@@ -90,14 +90,14 @@ impl Timers {
         }
     }
 
-    fn start(&mut self, member: String, timer: Timer, deadline: Duration) {
+    pub(crate) fn start(&mut self, member: String, timer: Timer, deadline: Duration) {
         let key = (member, timer);
         self.stop(&key);
         self.by_time.insert((deadline, key.0.clone(), timer));
         self.deadlines.insert(key, deadline);
     }
 
-    fn stop(&mut self, key: &(String, Timer)) {
+    pub(crate) fn stop(&mut self, key: &(String, Timer)) {
         if let Some(deadline) = self.deadlines.remove(key) {
             self.by_time.remove(&(deadline, key.0.clone(), key.1));
         }

@@ -155,7 +155,7 @@ fn a_request_that_is_under_way_at_the_end_gets_its_answer() {
 #[test]
 fn a_start_that_cannot_succeed_says_why() {
     let folder = tempfile::tempdir().unwrap();
-    let newer = StandIn::start(&[("metadata.version", 30), ("share.version", 1)]);
+    let newer = StandIn::start(&[("metadata.version", 30), ("share.version", 2)]);
     let refused = start(options(folder.path(), newer.port)).unwrap_err();
     assert!(
         matches!(&refused, JoinError::Unmet(Unmet::Feature { name, .. }) if name == "share.version"),

@@ -1,0 +1,134 @@
+//! The way of requests to a share or streams group. Shell.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use protocol::error_code::ErrorCode;
+
+use crate::api::Call;
+use crate::api::member::java_address;
+use crate::coordinator::{
+    self,
+    running::{Detached, Running},
+};
+use crate::group::Groups;
+use crate::group::consumer::requests::Sender;
+use crate::group::consumer::step::Refusal;
+use crate::group::share::ShareGroup;
+use crate::group::share::states::Change;
+use crate::group::turn::{ByTurns, IfMissing, Turn};
+use crate::metadata::image::ClusterImage;
+use crate::partition::table::PartitionId;
+use crate::shard::Shard;
+use crate::share::persister;
+use crate::share::state::ShareKey;
+
+/// Of one group, on its shard.
+pub(super) struct Coordinator {
+    shard: Rc<Shard>,
+    groups: Rc<Running<Groups>>,
+    group_id: Arc<str>,
+}
+
+/// What has become of each partition of a change.
+pub(super) type Changed = BTreeMap<PartitionId, Result<(), ErrorCode>>;
+
+pub(super) async fn ask<R, Fut>(
+    shard: &Rc<Shard>,
+    group_id: &str,
+    act: impl FnOnce(Coordinator) -> Fut + Send + 'static,
+) -> Result<R, Refusal>
+where
+    R: Send + 'static,
+    Fut: Future<Output = Result<R, Refusal>> + 'static,
+{
+    if group_id.is_empty() {
+        return Err(ErrorCode::InvalidGroupId.into());
+    }
+    let (place, group_id) = (
+        coordinator::place_of::<Groups>(shard, group_id)?,
+        group_id.into(),
+    );
+    let on_owner = move |shard: Rc<Shard>| async move {
+        let groups = coordinator::active::<Groups>(&shard, place.index).await?;
+        // a change of states is brought to its end even if the client goes
+        Detached::run(act(Coordinator {
+            shard,
+            groups,
+            group_id,
+        }))
+        .await
+    };
+    shard
+        .ask_at_length(place.owner, on_owner)
+        .await
+        .ok_or(ErrorCode::CoordinatorNotAvailable)?
+}
+
+/// Looks at what is durable.
+pub(super) async fn read<G: ByTurns + 'static, R: Send + 'static>(
+    shard: &Rc<Shard>,
+    group_id: &str,
+    look: fn(&G, &ClusterImage) -> R,
+) -> Result<R, Refusal> {
+    ask(shard, group_id, move |at| async move {
+        at.groups
+            .read(&at.shard, |groups| {
+                Ok(look(groups.find(&at.group_id)?, &at.shard.image()))
+            })
+            .await?
+    })
+    .await
+}
+
+pub(super) fn sender(call: &Call) -> Sender {
+    Sender {
+        client_id: call.header.client_id.clone().unwrap_or_default(),
+        client_host: java_address(call.connection.peer.ip()),
+        fresh_id: String::new(),
+    }
+}
+
+impl Coordinator {
+    pub(super) async fn turn<G: ByTurns, R>(
+        &self,
+        if_missing: IfMissing,
+        act: impl FnOnce(&mut G, &mut Turn<'_>) -> Result<R, Refusal>,
+    ) -> Result<R, Refusal> {
+        self.groups
+            .write(&self.shard, |groups, now| {
+                groups.turn(
+                    (&self.group_id, if_missing),
+                    (now, &self.shard.image()),
+                    act,
+                )
+            })
+            .await?
+    }
+
+    /// Has the states' coordinators make the change that `begin` decides on.
+    pub(super) async fn change_states(
+        &self,
+        if_missing: IfMissing,
+        begin: impl FnOnce(&mut ShareGroup, &mut Turn<'_>) -> Result<Change, Refusal>,
+    ) -> Result<Changed, Refusal> {
+        let change = self.turn(if_missing, begin).await?;
+        if change.is_empty() {
+            return Ok(Changed::new());
+        }
+        let asked = change
+            .iter()
+            .map(|(id, operation)| (ShareKey::new(&self.group_id, *id), operation.clone()));
+        let answers = persister::ask_all(&self.shard, asked.collect()).await;
+        let changed: Changed = answers
+            .into_iter()
+            .map(|(key, answer)| (key.id, answer.map(drop)))
+            .collect();
+        self.turn(IfMissing::Refuse, |group: &mut ShareGroup, turn| {
+            group.end_change(turn, &change, |id| changed.get(id) != Some(&Ok(())))
+        })
+        .await?;
+        Ok(changed)
+    }
+}

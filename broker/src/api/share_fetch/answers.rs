@@ -1,0 +1,118 @@
+//! The answers to `ShareFetch` and `ShareAcknowledge`: partitions by topic, and where those are led that are not led here. Pure.
+
+use std::collections::BTreeMap;
+
+use protocol::error_code::ErrorCode;
+use protocol::messages::{
+    share_acknowledge_response as acknowledge, share_fetch_response as fetch,
+};
+
+use crate::api::Call;
+use crate::config::share_groups::DeliveryRules;
+use crate::partition::table::PartitionId;
+use crate::share::leader::{Deliveries, Delivery};
+
+/// Both answers have the same fields around their partitions, which come in the order of their ids.
+macro_rules! answer {
+    ($api:ident::{$response:ident, $topic:ident}, $call:expr, $rules:expr, $partitions:expr) => {{
+        let image = $call.connection.shard.image();
+        let (mut responses, mut nodes) = (Vec::<$api::$topic>::new(), BTreeMap::new());
+        for ((topic_id, index), mut partition) in $partitions {
+            if partition.error_code == ErrorCode::NotLeaderOrFollower.code()
+                && let Some(placed) = image
+                    .topic_by_id(topic_id)
+                    .and_then(|it| it.partition(index))
+            {
+                partition.current_leader.leader_id = placed.leader;
+                partition.current_leader.leader_epoch = placed.leader_epoch;
+                nodes.extend(image.brokers.get_key_value(&placed.leader));
+            }
+            match responses.last_mut() {
+                Some(topic) if topic.topic_id == topic_id => topic.partitions.push(partition),
+                _ => responses.push($api::$topic {
+                    topic_id,
+                    partitions: vec![partition],
+                }),
+            }
+        }
+        let node_endpoints = nodes.into_values().filter_map(|broker| {
+            let endpoint = broker.endpoint($call.describe_context().listener)?;
+            let (host, port) = (endpoint.host.clone(), endpoint.port.into());
+            Some($api::NodeEndpoint {
+                node_id: broker.id,
+                host,
+                port,
+                rack: broker.rack.clone(),
+            })
+        });
+        $api::$response {
+            acquisition_lock_timeout_ms: $rules
+                .lock_time
+                .as_millis()
+                .try_into()
+                .unwrap_or(i32::MAX),
+            responses,
+            node_endpoints: node_endpoints.collect(),
+            ..Default::default()
+        }
+    }};
+}
+
+pub(super) fn of_acknowledge(
+    call: &Call,
+    rules: &DeliveryRules,
+    acknowledged: &BTreeMap<PartitionId, ErrorCode>,
+) -> acknowledge::ShareAcknowledgeResponse {
+    let partitions = acknowledged.iter().map(|(id, error)| {
+        (
+            *id,
+            acknowledge::PartitionData {
+                partition_index: id.1,
+                error_code: error.code(),
+                error_message: text(*error),
+                ..Default::default()
+            },
+        )
+    });
+    answer!(acknowledge::{ShareAcknowledgeResponse, ShareAcknowledgeTopicResponse}, call, rules, partitions)
+}
+
+pub(super) fn of_fetch(
+    call: &Call,
+    rules: &DeliveryRules,
+    acknowledged: &BTreeMap<PartitionId, ErrorCode>,
+    mut deliveries: Deliveries,
+) -> fetch::ShareFetchResponse {
+    for id in acknowledged.keys() {
+        deliveries
+            .entry(*id)
+            .or_insert_with(|| Ok(Delivery::default()));
+    }
+    let partitions = deliveries.into_iter().map(|(id, delivery)| {
+        let error = delivery.as_ref().err().copied().unwrap_or(ErrorCode::None);
+        let acknowledged = acknowledged.get(&id).copied().unwrap_or(ErrorCode::None);
+        let Delivery {
+            acquired, batches, ..
+        } = delivery.unwrap_or_default();
+        let records = match &*batches {
+            [only] => only.clone(),
+            all => all.concat().into(),
+        };
+        let partition = fetch::PartitionData {
+            partition_index: id.1,
+            error_code: error.code(),
+            error_message: text(error),
+            acknowledge_error_code: acknowledged.code(),
+            acknowledge_error_message: text(acknowledged),
+            records,
+            acquired_records: acquired,
+            ..Default::default()
+        };
+        (id, partition)
+    });
+    answer!(fetch::{ShareFetchResponse, ShareFetchableTopicResponse}, call, rules, partitions)
+}
+
+fn text(error: ErrorCode) -> Option<String> {
+    (error != ErrorCode::None).then(|| error.message().to_owned())
+}

@@ -1,0 +1,101 @@
+//! `ShareGroupHeartbeat` (76) and `ShareGroupDescribe` (77). Shell: the rules are in `group::share`.
+
+use protocol::error_code::ErrorCode;
+use protocol::messages::share_group_describe_request::ShareGroupDescribeRequest;
+use protocol::messages::share_group_describe_response::{
+    DescribedGroup, ShareGroupDescribeResponse,
+};
+use protocol::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest as Heartbeat;
+use protocol::messages::share_group_heartbeat_response::ShareGroupHeartbeatResponse as Heard;
+
+use crate::api::describe_groups::ENTRIES_PER_GROUP;
+use crate::api::group_turns::{self};
+use crate::api::{Call, CloseReason, Outcome};
+use crate::group::consumer::step::Refusal;
+use crate::group::share::{ShareGroup, heartbeat};
+use crate::group::turn::IfMissing;
+use crate::metadata::acls::Operation::{Describe, Read};
+
+/// A UUID as text.
+pub(super) const MEMBER_ID_MAX: usize = 36;
+
+pub(super) fn check_offered(call: &Call) -> Result<(), ErrorCode> {
+    (call.connection.shard.image().feature("share.version") >= 1)
+        .then_some(())
+        .ok_or(ErrorCode::UnsupportedVersion)
+}
+
+pub(super) async fn heartbeat(call: Call) -> Result<Outcome, CloseReason> {
+    let heard = hear(&call, call.request()?).await;
+    Ok(call.respond(&heard.unwrap_or_else(|it| Heard {
+        error_code: it.error.code(),
+        error_message: it.detail(),
+        ..Default::default()
+    })))
+}
+
+async fn hear(call: &Call, request: Heartbeat) -> Result<Heard, Refusal> {
+    check_offered(call)?;
+    call.rights().group(Read, &request.group_id)?;
+    if !(1..=MEMBER_ID_MAX).contains(&request.member_id.len()) {
+        return Err(ErrorCode::InvalidRequest.into());
+    }
+    request
+        .subscribed_topic_names
+        .iter()
+        .flatten()
+        .try_for_each(|name| call.rights().topic(Describe, name))?;
+    heartbeat::validate(&request)?;
+    let (group_id, sender) = (request.group_id.clone(), group_turns::sender(call));
+    group_turns::ask(&call.connection.shard, &group_id, move |at| async move {
+        at.change_states(IfMissing::for_epoch(request.member_epoch), |group, turn| {
+            group.hear(turn, &request, &sender)
+        })
+        .await?;
+        at.turn(IfMissing::Refuse, |group: &mut ShareGroup, turn| {
+            group.answer(turn, &request)
+        })
+        .await
+    })
+    .await
+}
+
+pub(super) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
+    let request: ShareGroupDescribeRequest = call.request()?;
+    let (mut response, mut pieces) = (
+        ShareGroupDescribeResponse::default(),
+        call.connection.shard.long_work.pieces(),
+    );
+    for group_id in request.group_ids {
+        pieces.spend(ENTRIES_PER_GROUP).await;
+        response
+            .groups
+            .push(match describe_one(&call, &group_id).await {
+                Ok(group) if request.include_authorized_operations => DescribedGroup {
+                    authorized_operations: call.rights().group_operations(&group_id),
+                    group_id,
+                    ..group
+                },
+                Ok(group) => DescribedGroup { group_id, ..group },
+                Err(it) => DescribedGroup {
+                    group_id,
+                    error_code: it.error.code(),
+                    error_message: it.detail(),
+                    ..Default::default()
+                },
+            });
+    }
+    Ok(call.respond(&response))
+}
+
+async fn describe_one(call: &Call, group_id: &str) -> Result<DescribedGroup, Refusal> {
+    check_offered(call)?;
+    call.rights().group(Describe, group_id)?;
+    let group = group_turns::read(&call.connection.shard, group_id, ShareGroup::describe).await?;
+    group
+        .members
+        .iter()
+        .flat_map(|it| &it.assignment.topic_partitions)
+        .try_for_each(|it| call.rights().topic(Describe, &it.topic_name))?;
+    Ok(group)
+}

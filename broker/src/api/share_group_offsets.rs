@@ -1,0 +1,186 @@
+//! `AlterShareGroupOffsets` (91) and `DeleteShareGroupOffsets` (92), of groups without members. Shell.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use protocol::error_code::ErrorCode;
+use protocol::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequest;
+use protocol::messages::alter_share_group_offsets_response::{
+    AlterShareGroupOffsetsResponse, AlterShareGroupOffsetsResponsePartition as AlteredPartition,
+    AlterShareGroupOffsetsResponseTopic as AlteredTopic,
+};
+use protocol::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequest;
+use protocol::messages::delete_share_group_offsets_response::{
+    DeleteShareGroupOffsetsResponse, DeleteShareGroupOffsetsResponseTopic as DeletedTopic,
+};
+use protocol::types::Uuid;
+
+use crate::api::group_turns::Changed;
+use crate::api::group_turns::{self};
+use crate::api::share_group::check_offered;
+use crate::api::{Call, CloseReason, Outcome};
+use crate::group::consumer::step::Refusal;
+use crate::group::turn::IfMissing;
+use crate::metadata::acls::Operation::{Delete, Read};
+use crate::shard::Shard;
+use crate::share::state::NO_OFFSET;
+
+pub(super) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
+    let response = match reset(&call, call.request()?).await {
+        Ok(responses) => AlterShareGroupOffsetsResponse {
+            responses,
+            ..Default::default()
+        },
+        Err(it) => AlterShareGroupOffsetsResponse {
+            error_code: it.error.code(),
+            error_message: Some(it.message),
+            ..Default::default()
+        },
+    };
+    Ok(call.respond(&response))
+}
+
+async fn reset(
+    call: &Call,
+    request: AlterShareGroupOffsetsRequest,
+) -> Result<Vec<AlteredTopic>, Refusal> {
+    check_offered(call)?;
+    call.rights().group(Read, &request.group_id)?;
+    let (shard, mut starts) = (&call.connection.shard, BTreeMap::new());
+    let image = shard.image();
+    let topics: Vec<_> = request
+        .topics
+        .into_iter()
+        .map(|it| (call.rights().readable(&image, &it.topic_name), it))
+        .collect();
+    for (topic, asked) in topics
+        .iter()
+        .filter_map(|(topic, asked)| Some((topic.ok()?, asked)))
+    {
+        let known = asked
+            .partitions
+            .iter()
+            .filter(|it| topic.partition(it.partition_index).is_some());
+        starts.extend(known.map(|it| {
+            (
+                (topic.id, it.partition_index),
+                it.start_offset.max(NO_OFFSET),
+            )
+        }));
+    }
+    let changed = group_turns::ask(shard, &request.group_id, move |at| async move {
+        at.change_states(IfMissing::Create, |group, turn| {
+            group.begin_reset(turn, starts.into_iter().collect())
+        })
+        .await
+    })
+    .await?;
+    let answers = topics.into_iter().map(|(topic, asked)| {
+        let partitions = asked.partitions.iter().map(|it| {
+            let error = topic
+                .and_then(|topic| {
+                    *changed
+                        .get(&(topic.id, it.partition_index))
+                        .ok_or(ErrorCode::UnknownTopicOrPartition)?
+                })
+                .err();
+            AlteredPartition {
+                partition_index: it.partition_index,
+                error_code: error.map_or(0, ErrorCode::code),
+                error_message: error.map(|it| it.message().to_owned()),
+            }
+        });
+        AlteredTopic {
+            partitions: partitions.collect(),
+            topic_id: topic.map_or(Uuid::ZERO, |it| it.id),
+            topic_name: asked.topic_name,
+        }
+    });
+    Ok(answers.collect())
+}
+
+pub(super) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
+    let response = match delete_topics(&call, call.request()?).await {
+        Ok(responses) => DeleteShareGroupOffsetsResponse {
+            responses,
+            ..Default::default()
+        },
+        Err(it) => DeleteShareGroupOffsetsResponse {
+            error_code: it.error.code(),
+            error_message: Some(it.message),
+            ..Default::default()
+        },
+    };
+    Ok(call.respond(&response))
+}
+
+async fn delete_topics(
+    call: &Call,
+    request: DeleteShareGroupOffsetsRequest,
+) -> Result<Vec<DeletedTopic>, Refusal> {
+    check_offered(call)?;
+    call.rights().group(Delete, &request.group_id)?;
+    let image = call.connection.shard.image();
+    let topics: Vec<_> = request
+        .topics
+        .into_iter()
+        .map(|it| {
+            (
+                call.rights()
+                    .readable(&image, &it.topic_name)
+                    .map(|it| it.id),
+                it.topic_name,
+            )
+        })
+        .collect();
+    let meant: BTreeSet<Uuid> = topics.iter().filter_map(|(id, _)| id.ok()).collect();
+    let changed = delete_states(&call.connection.shard, &request.group_id, move |id| {
+        meant.contains(id)
+    })
+    .await?;
+    let outcome = |id: Result<Uuid, ErrorCode>| -> Result<Uuid, Refusal> {
+        let id = id?;
+        let outcome = changed
+            .range((id, 0)..=(id, i32::MAX))
+            .map(|(_, it)| *it)
+            .reduce(Result::and);
+        outcome.ok_or_else(|| {
+            Refusal::new(
+                ErrorCode::UnknownTopicOrPartition,
+                "There is no offset information to delete.",
+            )
+        })??;
+        Ok(id)
+    };
+    let answers = topics
+        .into_iter()
+        .map(|(id, topic_name)| match outcome(id) {
+            Ok(topic_id) => DeletedTopic {
+                topic_name,
+                topic_id,
+                error_code: 0,
+                error_message: None,
+            },
+            Err(it) => DeletedTopic {
+                topic_name,
+                topic_id: Uuid::ZERO,
+                error_code: it.error.code(),
+                error_message: Some(it.message),
+            },
+        });
+    Ok(answers.collect())
+}
+
+pub(super) async fn delete_states(
+    shard: &Rc<Shard>,
+    group_id: &str,
+    is_meant: impl Fn(&Uuid) -> bool + Send + 'static,
+) -> Result<Changed, Refusal> {
+    group_turns::ask(shard, group_id, move |at| async move {
+        at.change_states(IfMissing::Refuse, |group, turn| {
+            group.begin_deletion(turn, is_meant)
+        })
+        .await
+    })
+    .await
+}

@@ -1,0 +1,138 @@
+//! The settings of share groups: the broker's, and those of single groups. Pure.
+
+use std::time::Duration;
+
+use super::effective::Reader;
+use super::of_group::{Bounded, MembershipSettings, OfGroup, count, millis};
+use crate::metadata::image::ClusterImage;
+
+pub(crate) const RESET: &str = "share.auto.offset.reset";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ShareGroupSettings {
+    pub(crate) membership: MembershipSettings,
+    lock_time: Bounded,
+    deliveries: Bounded,
+    locks: Bounded,
+    /// Of the whole broker.
+    pub(crate) sessions_max: usize,
+    /// After it a change of states that was begun and has not ended is given up.
+    pub(crate) initialize_retry: Duration,
+    pub(crate) updates_per_snapshot: usize,
+    pub(crate) prune_interval: Duration,
+}
+
+/// How records are delivered to one group.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DeliveryRules {
+    pub(crate) lock_time: Duration,
+    pub(crate) deliveries_max: i16,
+    /// Offsets of a partition from the first that is not finished.
+    pub(crate) locks_max: i64,
+    pub(crate) may_renew: bool,
+    pub(crate) reads_committed: bool,
+    pub(crate) reset: Reset,
+}
+
+/// Where a group begins in a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reset {
+    Earliest,
+    Latest,
+    /// So many milliseconds before its first fetch.
+    Back(i64),
+}
+
+impl Reset {
+    /// `earliest`, `latest`, or `by_duration:PnDTnHnMn.nS`.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        match text.trim() {
+            "earliest" => Some(Self::Earliest),
+            "latest" => Some(Self::Latest),
+            other => duration_ms(&other.strip_prefix("by_duration:")?.to_ascii_uppercase())
+                .map(Self::Back),
+        }
+    }
+}
+
+fn duration_ms(text: &str) -> Option<i64> {
+    let text = text
+        .strip_prefix('P')
+        .filter(|it| !it.is_empty() && !it.ends_with('T'))?;
+    let (days, time) = text.split_once('T').unwrap_or((text, ""));
+    let mut seconds = 0.0;
+    for (mut rest, units) in [
+        (days, &[('D', 86_400.0)][..]),
+        (time, &[('H', 3600.0), ('M', 60.0), ('S', 1.0)]),
+    ] {
+        for (letter, length) in units {
+            if let Some((number, behind)) = rest.split_once(*letter) {
+                seconds += number.parse::<f64>().ok()? * length;
+                rest = behind;
+            }
+        }
+        if !rest.is_empty() {
+            return None;
+        }
+    }
+    Duration::try_from_secs_f64(seconds)
+        .ok()?
+        .as_millis()
+        .try_into()
+        .ok()
+}
+
+impl ShareGroupSettings {
+    pub(crate) fn read(read: &Reader<'_>) -> Self {
+        Self {
+            membership: MembershipSettings::read(read, "share"),
+            lock_time: Bounded::read(read, "share", "record.lock.duration.ms"),
+            deliveries: Bounded::read(read, "share", "delivery.count.limit"),
+            locks: Bounded::read(read, "share", "partition.max.record.locks"),
+            sessions_max: count(read, "group.share.max.share.sessions"),
+            initialize_retry: read.duration("group.share.initialize.retry.interval.ms"),
+            updates_per_snapshot: count(
+                read,
+                "share.coordinator.snapshot.update.records.per.snapshot",
+            ),
+            prune_interval: read.duration("share.coordinator.state.topic.prune.interval.ms"),
+        }
+    }
+
+    pub(crate) fn delivery(&self, group_id: &str, image: &ClusterImage) -> DeliveryRules {
+        let group = OfGroup::new(group_id, image);
+        DeliveryRules {
+            lock_time: millis(self.lock_time.of(group)),
+            deliveries_max: i16::try_from(self.deliveries.of(group)).unwrap_or(0),
+            locks_max: self.locks.of(group).into(),
+            may_renew: group
+                .text("share.renew.acknowledge.enable")
+                .is_none_or(|it| it.eq_ignore_ascii_case("true")),
+            reads_committed: group.text("share.isolation.level") == Some("read_committed"),
+            reset: group
+                .text(RESET)
+                .and_then(Reset::parse)
+                .unwrap_or(Reset::Latest),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_duration_is_read_as_java_writes_it() {
+        assert_eq!(
+            Reset::parse("by_duration:P1DT2H3M4.5S"),
+            Some(Reset::Back(93_784_500))
+        );
+        for wrong in ["", "P", "PT", "P1H", "PT1S1H", "PT-1H", "PT1", "P9e99D"] {
+            assert_eq!(
+                Reset::parse(&format!("by_duration:{wrong}")),
+                None,
+                "{wrong}"
+            );
+        }
+    }
+}

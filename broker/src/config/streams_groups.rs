@@ -1,0 +1,43 @@
+//! The settings of streams groups: the broker's, and those of single groups. Pure.
+
+use std::time::Duration;
+
+use super::effective::Reader;
+use super::of_group::{MembershipSettings, OfGroup, millis};
+use super::setting::list_elements;
+use crate::metadata::image::ClusterImage;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct StreamsGroupSettings {
+    pub(crate) membership: MembershipSettings,
+    standbys: i32,
+    standbys_max: i32,
+    initial_delay_ms: i32,
+    /// Whether the broker offers the protocol at all.
+    pub(crate) is_offered: bool,
+}
+
+impl StreamsGroupSettings {
+    pub(crate) fn read(read: &Reader<'_>) -> Self {
+        Self {
+            membership: MembershipSettings::read(read, "streams"),
+            standbys: read.i32("group.streams.num.standby.replicas"),
+            standbys_max: read.i32("group.streams.max.standby.replicas"),
+            initial_delay_ms: read.i32("group.streams.initial.rebalance.delay.ms"),
+            is_offered: list_elements(read.text("group.coordinator.rebalance.protocols"))
+                .any(|it| it == "streams"),
+        }
+    }
+
+    /// Of each task with a state.
+    pub(crate) fn standbys(&self, group_id: &str, image: &ClusterImage) -> i32 {
+        let own = OfGroup::new(group_id, image).number("streams.num.standby.replicas");
+        own.map_or(self.standbys, |own| own.min(self.standbys_max))
+    }
+
+    /// How long the first member of an empty group waits for others.
+    pub(crate) fn initial_delay(&self, group_id: &str, image: &ClusterImage) -> Duration {
+        let own = OfGroup::new(group_id, image).number("streams.initial.rebalance.delay.ms");
+        millis(own.unwrap_or(self.initial_delay_ms))
+    }
+}

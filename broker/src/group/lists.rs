@@ -1,0 +1,19 @@
+//! Pairs as the lists that messages and records have. Pure.
+
+/// Neighbours with the same key become one entry.
+pub(crate) fn by_key<K: PartialEq, V, T>(
+    pairs: impl IntoIterator<Item = (K, V)>,
+    mut entry: impl FnMut(K, Vec<V>) -> T,
+) -> Vec<T> {
+    let mut lists: Vec<(K, Vec<V>)> = Vec::new();
+    for (key, value) in pairs {
+        match lists.last_mut() {
+            Some((last, values)) if *last == key => values.push(value),
+            _ => lists.push((key, vec![value])),
+        }
+    }
+    lists
+        .into_iter()
+        .map(|(key, values)| entry(key, values))
+        .collect()
+}

@@ -1,0 +1,140 @@
+//! Share groups (KIP-932) at the group coordinator: who the members are, and which partitions each of them reads. Pure.
+//!
+//! Several members may read one partition, so nothing is revoked first. Which records are done is not kept here: see
+//! `crate::share`.
+
+mod assignor;
+mod describe;
+pub(crate) mod heartbeat;
+pub(crate) mod states;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use protocol::messages::coordinator::share_group_current_member_assignment_value::ShareGroupCurrentMemberAssignmentValue as Current;
+use protocol::messages::coordinator::share_group_member_metadata_value::ShareGroupMemberMetadataValue as Member;
+use protocol::messages::coordinator::share_group_metadata_value::ShareGroupMetadataValue as Epoch;
+use protocol::messages::coordinator::share_group_state_partition_metadata_value::ShareGroupStatePartitionMetadataValue as States;
+use protocol::messages::coordinator::share_group_target_assignment_member_value::ShareGroupTargetAssignmentMemberValue as Target;
+use protocol::messages::coordinator::share_group_target_assignment_metadata_value::ShareGroupTargetAssignmentMetadataValue as Assigned;
+use protocol::types::Uuid;
+
+use crate::config::groups::GroupSettings;
+use crate::config::of_group::Membership;
+use crate::group::Kind;
+use crate::group::consumer::subscription::hash_of;
+use crate::group::consumer::timers::Timers;
+use crate::group::stored::stored_records;
+use crate::group::turn::{ByTurns, Turn};
+use crate::metadata::image::ClusterImage;
+use crate::partition::table::PartitionId;
+
+stored_records! {
+    Share, ShareRecord,
+    of group {
+        Assigned assigned: Assigned,
+        States states: States,
+        Epoch epoch: Epoch,
+    }
+    of member {
+        Current current: Current,
+        Target targets: Target,
+        Member members: Member,
+    }
+}
+
+type Partitions = BTreeSet<PartitionId>;
+
+#[derive(Debug, Default)]
+pub(crate) struct ShareGroup {
+    pub(super) stored: Stored,
+    timers: Timers,
+    /// States of its partitions are being made or deleted, until then at most; one such change runs at a time.
+    busy_until: Duration,
+    /// The offset of the image and the group's epoch when every subscribed partition had its state.
+    complete_at: Option<(i64, i32)>,
+}
+
+impl ShareGroup {
+    pub(super) fn state(&self) -> &'static str {
+        if self.stored.is_empty() {
+            "Empty"
+        } else {
+            "Stable"
+        }
+    }
+
+    fn topic_names(&self) -> BTreeSet<&str> {
+        self.stored
+            .members
+            .values()
+            .flat_map(|it| &it.subscribed_topic_names)
+            .map(String::as_str)
+            .collect()
+    }
+
+    fn metadata_hash(&self, image: &ClusterImage) -> i64 {
+        hash_of(self.topic_names().into_iter(), image)
+    }
+
+    fn raise_epoch(&mut self, turn: &mut Turn<'_>) {
+        let epoch = Epoch {
+            epoch: self.stored.group_epoch() + 1,
+            metadata_hash: self.metadata_hash(turn.image),
+        };
+        self.stored.write(turn, ShareRecord::Epoch(Some(epoch)));
+    }
+}
+
+impl ByTurns for ShareGroup {
+    const NAME: &str = "share";
+    const REPLACES_CLASSIC: bool = false;
+
+    fn of(kind: &Kind) -> Option<&Self> {
+        if let Kind::Share(group) = kind {
+            Some(group)
+        } else {
+            None
+        }
+    }
+
+    fn of_mut(kind: &mut Kind) -> Option<&mut Self> {
+        if let Kind::Share(group) = kind {
+            Some(group)
+        } else {
+            None
+        }
+    }
+
+    fn into_kind(self) -> Kind {
+        Kind::Share(Box::new(self))
+    }
+
+    fn membership(settings: &GroupSettings, group_id: &str, image: &ClusterImage) -> Membership {
+        settings.share.membership.of(group_id, image)
+    }
+
+    fn timers(&mut self) -> &mut Timers {
+        &mut self.timers
+    }
+
+    fn remove_member(&mut self, turn: &mut Turn<'_>, member_id: &str) {
+        for end in ShareRecord::ends_of_member(member_id) {
+            self.stored.write(turn, end);
+        }
+        self.timers.forget(member_id);
+        self.raise_epoch(turn);
+    }
+
+    fn loaded(&mut self, turn: &Turn<'_>) {
+        for member_id in self.stored.members.keys() {
+            turn.renew_session(&mut self.timers, member_id);
+        }
+    }
+}
+
+fn each_of(topic: Uuid, indexes: &[i32]) -> impl Iterator<Item = PartitionId> {
+    indexes.iter().map(move |index| (topic, *index))
+}

@@ -1,0 +1,137 @@
+//! Share groups, from their heartbeats to their records and back.
+
+use std::time::Duration;
+
+use proptest::prelude::*;
+use protocol::error_code::ErrorCode;
+
+use super::assignor::{Subscriber, assign};
+use super::{Partitions, ShareGroup};
+use crate::group::consumer::requests::Sender;
+use crate::group::consumer::step::Refusal;
+use crate::group::test_bed::{Bed, GROUP, committer, joining};
+use crate::group::turn::{IfMissing, Turn};
+use protocol::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
+use protocol::types::Uuid;
+
+/// The epoch and the number of partitions that the member is told; `fails`: no state can be made.
+fn beat(
+    bed: &mut Bed,
+    member: &str,
+    member_epoch: i32,
+    fails: bool,
+) -> Result<(i32, usize), ErrorCode> {
+    let request = ShareGroupHeartbeatRequest {
+        group_id: GROUP.into(),
+        member_id: member.into(),
+        member_epoch,
+        rack_id: None,
+        subscribed_topic_names: Some(vec!["t".into()]),
+    };
+    let answer = bed.turn(|group: &mut ShareGroup, turn| {
+        let change = group.hear(turn, &request, &Sender::default())?;
+        if !change.is_empty() {
+            group.end_change(turn, &change, |_| fails)?;
+        }
+        group.answer(turn, &request)
+    })?;
+    Ok((
+        answer.member_epoch,
+        answer
+            .assignment
+            .iter()
+            .flat_map(|it| &it.topic_partitions)
+            .map(|it| it.partitions.len())
+            .sum(),
+    ))
+}
+
+#[test]
+fn a_partition_is_assigned_once_its_state_exists() {
+    let mut bed = Bed::new();
+    let (epoch, partitions) = beat(&mut bed, "a", 0, true).unwrap();
+    assert_eq!(partitions, 0);
+    bed.restart();
+    bed.pass(Duration::from_secs(1));
+    assert_eq!(
+        beat(&mut bed, "a", epoch + 1, false),
+        Err(ErrorCode::FencedMemberEpoch)
+    );
+    assert_eq!(beat(&mut bed, "a", epoch, false).unwrap().1, 4);
+}
+
+#[test]
+fn a_silent_member_goes_and_the_group_stays() {
+    let mut bed = Bed::new();
+    let (epoch, _) = beat(&mut bed, "a", 0, false).unwrap();
+    bed.restart();
+    bed.pass(Duration::from_secs(100_000));
+    assert_eq!(
+        beat(&mut bed, "a", epoch, false),
+        Err(ErrorCode::UnknownMemberId)
+    );
+    assert_eq!(
+        bed.groups
+            .find::<ShareGroup>(GROUP)
+            .unwrap()
+            .initialized(&bed.image)
+            .len(),
+        4
+    );
+}
+
+#[test]
+fn an_interrupted_deletion_is_remembered() {
+    let mut bed = Bed::new();
+    let begin = |bed: &mut Bed| {
+        bed.turn(|group: &mut ShareGroup, turn| group.begin_deletion(turn, |_| true))
+    };
+    beat(&mut bed, "a", 0, false).unwrap();
+    assert_eq!(begin(&mut bed), Err(ErrorCode::NonEmptyGroup));
+    beat(&mut bed, "a", -1, false).unwrap();
+    let change = begin(&mut bed).unwrap();
+    assert_eq!(
+        (change.len(), begin(&mut bed)),
+        (4, Err(ErrorCode::CoordinatorLoadInProgress))
+    );
+    bed.restart();
+    assert_eq!(begin(&mut bed).unwrap(), change);
+    bed.turn(|group: &mut ShareGroup, turn| group.end_change(turn, &change, |_| false))
+        .unwrap();
+    assert!(
+        bed.groups
+            .find::<ShareGroup>(GROUP)
+            .unwrap()
+            .has_no_states(&bed.image)
+    );
+    bed.take(bed.groups.delete_group(GROUP, 1).0);
+    bed.restart();
+    assert_eq!(bed.groups.len(), 0);
+}
+
+#[test]
+fn everybody_reads_and_everything_is_read() {
+    for count in 1..20 {
+        let ready: Partitions = (0..count).map(|index| (Uuid::ZERO, index)).collect();
+        let mut assigned = Vec::new();
+        for members in (1..30).chain([7, 25, 2]) {
+            assigned.resize(members, Partitions::new());
+            let subscribers: Vec<_> = assigned
+                .into_iter()
+                .map(|before| Subscriber {
+                    topics: [Uuid::ZERO].into(),
+                    before,
+                })
+                .collect();
+            assigned = assign(&subscribers, &ready);
+            assert_eq!(
+                assigned.iter().flatten().copied().collect::<Partitions>(),
+                ready
+            );
+            let sizes = || assigned.iter().map(Partitions::len);
+            assert!(
+                sizes().min() >= Some(1) && sizes().max().unwrap() - sizes().min().unwrap() <= 1
+            );
+        }
+    }
+}

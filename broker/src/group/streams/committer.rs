@@ -1,0 +1,69 @@
+//! Who may commit and fetch offsets of a streams group. Pure.
+
+use protocol::error_code::ErrorCode;
+
+use super::StreamsGroup;
+use super::layout::inputs;
+use super::tasks::{self, Role};
+use crate::group::consumer::committer::EPOCHS_FROM_VERSION;
+use crate::group::offset_commit::{Committer, OffsetToCommit};
+
+impl StreamsGroup {
+    fn readers_of<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a str> {
+        let all = self.stored.topology.iter().flat_map(|it| &it.subtopologies);
+        all.filter(move |it| inputs(it).any(|name| name == topic))
+            .map(|it| it.subtopology_id.as_str())
+    }
+
+    pub(in crate::group) fn subscribes_to(&self, topic: &str) -> bool {
+        !self.stored.is_empty() && self.readers_of(topic).next().is_some()
+    }
+
+    /// A member that is behind with its epoch may commit for the tasks that it has had since then.
+    pub(in crate::group) fn check_committer(
+        &self,
+        committer: &Committer,
+        offsets: &[OffsetToCommit],
+        in_transaction: bool,
+    ) -> Result<(), ErrorCode> {
+        let epoch = committer.generation_or_epoch;
+        if committer.needs_no_membership(self.stored.is_empty(), in_transaction) {
+            return Ok(());
+        }
+        let current = self
+            .stored
+            .current
+            .get(&committer.member_id)
+            .ok_or(ErrorCode::UnknownMemberId)?;
+        if !in_transaction && committer.version < EPOCHS_FROM_VERSION {
+            return Err(ErrorCode::UnsupportedVersion);
+        }
+        if epoch == current.member_epoch {
+            return Ok(());
+        }
+        let held = tasks::held(current);
+        let is_held = |it: &OffsetToCommit| {
+            self.readers_of(&it.topic).any(|id| {
+                held.get(&(Role::Active, (id.into(), it.partition)))
+                    .is_some_and(|since| *since <= epoch)
+            })
+        };
+        (epoch < current.member_epoch && offsets.iter().all(is_held))
+            .then_some(())
+            .ok_or(ErrorCode::StaleMemberEpoch)
+    }
+
+    pub(in crate::group) fn check_fetcher(
+        &self,
+        member_id: Option<&str>,
+        epoch: i32,
+    ) -> Result<(), ErrorCode> {
+        match member_id.and_then(|id| self.stored.current.get(id)) {
+            None if member_id.is_none() && epoch < 0 => Ok(()),
+            None => Err(ErrorCode::UnknownMemberId),
+            Some(current) => (current.member_epoch == epoch)
+                .then_some(())
+                .ok_or(ErrorCode::StaleMemberEpoch),
+        }
+    }
+}

@@ -1,0 +1,277 @@
+//! What a topology comes to with the topics that exist: the partitions of its internal topics, and its tasks. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use protocol::error_code::ErrorCode;
+use protocol::messages::coordinator::streams_group_topology_value::{Subtopology, TopicInfo};
+use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use protocol::messages::streams_group_heartbeat_response::Status;
+
+use super::request::TASKS_MAX;
+use super::{MISSING_INTERNAL_TOPICS, Topology};
+use crate::group::consumer::step::Refusal;
+use crate::group::consumer::subscription::hash_of;
+use crate::metadata::image::ClusterImage;
+
+const MISSING_SOURCE_TOPICS: i8 = 1;
+const INCORRECTLY_PARTITIONED_TOPICS: i8 = 2;
+/// Repartition topics behind each other; each takes a pass over the topology.
+const DEPTH_MAX: usize = 200;
+
+#[derive(Debug, Default)]
+pub(super) struct Layout {
+    pub(super) metadata_hash: i64,
+    /// Why there are no tasks yet.
+    pub(super) obstacle: Option<Status>,
+    pub(super) to_create: Vec<CreatableTopic>,
+    pub(super) subtopologies: BTreeMap<Rc<str>, Part>,
+}
+
+#[derive(Debug)]
+pub(super) struct Part {
+    pub(super) tasks: i32,
+    pub(super) has_state: bool,
+}
+
+enum Stop {
+    Invalid(&'static str),
+    Waits(i8, String),
+}
+
+/// Partitions, by topic.
+type Counts<'t> = BTreeMap<&'t str, i32>;
+
+/// The topics that its tasks read.
+pub(super) fn inputs(it: &Subtopology) -> impl Iterator<Item = &str> {
+    it.source_topics
+        .iter()
+        .chain(it.repartition_source_topics.iter().map(|it| &it.name))
+        .map(String::as_str)
+}
+
+impl Layout {
+    /// # Errors
+    /// No topics could make this topology work.
+    pub(super) fn new(topology: &Topology, image: &ClusterImage) -> Result<Self, Refusal> {
+        let all = &topology.subtopologies;
+        let changelogs = all
+            .iter()
+            .flat_map(|it| &it.state_changelog_topics)
+            .map(|it| it.name.as_str());
+        let names: BTreeSet<&str> = all.iter().flat_map(inputs).chain(changelogs).collect();
+        let mut layout = Self {
+            metadata_hash: hash_of(names.into_iter(), image),
+            ..Self::default()
+        };
+        match layout.work_out(all, image) {
+            Ok(()) => {}
+            Err(Stop::Waits(status_code, status_detail)) => {
+                layout.obstacle = Some(Status {
+                    status_code,
+                    status_detail,
+                })
+            }
+            Err(Stop::Invalid(message)) => {
+                return Err(Refusal::new(ErrorCode::StreamsInvalidTopology, message));
+            }
+        }
+        Ok(layout)
+    }
+
+    fn work_out(&mut self, all: &[Subtopology], image: &ClusterImage) -> Result<(), Stop> {
+        let mut counts = source_counts(all, image)?;
+        add_repartition_counts(all, &mut counts)?;
+        all.iter().try_for_each(|it| copartition(it, &mut counts))?;
+        let (mut subtopologies, mut internal) = (BTreeMap::new(), BTreeMap::new());
+        for it in all {
+            let tasks =
+                widest(it, &counts).ok_or(Stop::Invalid("A subtopology has no source topics."))?;
+            subtopologies.insert(
+                it.subtopology_id.as_str().into(),
+                Part {
+                    tasks,
+                    has_state: !it.state_changelog_topics.is_empty(),
+                },
+            );
+            let repartitions = it
+                .repartition_source_topics
+                .iter()
+                .filter_map(|topic| Some((topic, *counts.get(topic.name.as_str())?)));
+            for (topic, count) in
+                repartitions.chain(it.state_changelog_topics.iter().map(|topic| (topic, tasks)))
+            {
+                let (_, most) = internal.entry(&topic.name).or_insert((topic, count));
+                *most = count.max(*most);
+            }
+        }
+        if subtopologies
+            .values()
+            .map(|it| it.tasks.unsigned_abs() as usize)
+            .sum::<usize>()
+            > TASKS_MAX
+        {
+            return Err(Stop::Invalid(
+                "The topology has more tasks than a group may have.",
+            ));
+        }
+        let mut missing = Vec::new();
+        for (name, (topic, expected)) in internal {
+            match image.topic(name).map(|it| it.partition_count()) {
+                None => missing.push(creatable(topic, expected)),
+                Some(found) if found == expected => {}
+                Some(found) => {
+                    return Err(Stop::Waits(
+                        INCORRECTLY_PARTITIONED_TOPICS,
+                        format!(
+                            "Existing topic {name} has different number of partitions: expected {expected}, found {found}"
+                        ),
+                    ));
+                }
+            }
+        }
+        if missing.is_empty() {
+            self.subtopologies = subtopologies;
+            return Ok(());
+        }
+        let names = some_of(missing.iter().map(|it| it.name.as_str()));
+        self.to_create = missing;
+        Err(Stop::Waits(
+            MISSING_INTERNAL_TOPICS,
+            format!("Internal topics are missing: {names}"),
+        ))
+    }
+}
+
+fn source_counts<'t>(all: &'t [Subtopology], image: &ClusterImage) -> Result<Counts<'t>, Stop> {
+    let sources = || {
+        all.iter()
+            .flat_map(|it| &it.source_topics)
+            .map(String::as_str)
+    };
+    let missing: BTreeSet<&str> = sources()
+        .filter(|name| image.topic(name).is_none())
+        .collect();
+    if !missing.is_empty() {
+        return Err(Stop::Waits(
+            MISSING_SOURCE_TOPICS,
+            format!(
+                "Source topics {} are missing.",
+                some_of(missing.into_iter())
+            ),
+        ));
+    }
+    Ok(sources()
+        .filter_map(|name| Some((name, image.topic(name)?.partition_count())))
+        .collect())
+}
+
+fn widest(it: &Subtopology, counts: &Counts<'_>) -> Option<i32> {
+    inputs(it)
+        .filter_map(|name| counts.get(name).copied())
+        .max()
+}
+
+/// A repartition topic without a count of its own is as wide as the first subtopology that is found to write it.
+fn add_repartition_counts<'t>(all: &'t [Subtopology], counts: &mut Counts<'t>) -> Result<(), Stop> {
+    let repartitions = || all.iter().flat_map(|it| &it.repartition_source_topics);
+    counts.extend(
+        repartitions()
+            .filter(|it| it.partitions != 0)
+            .map(|it| (it.name.as_str(), it.partitions)),
+    );
+    for _ in 0..DEPTH_MAX {
+        let known = counts.len();
+        for it in all {
+            let Some(count) = widest(it, counts) else {
+                continue;
+            };
+            for sink in &it.repartition_sink_topics {
+                counts.entry(sink).or_insert(count);
+            }
+        }
+        if counts.len() == known {
+            break;
+        }
+    }
+    let is_known =
+        repartitions().all(|it| counts.get(it.name.as_str()).is_some_and(|count| *count > 0));
+    is_known.then_some(()).ok_or(Stop::Invalid("A repartition topic has no number of partitions: nothing writes it, or the topology has a loop."))
+}
+
+/// Topics that are joined have one count; repartition topics without their own follow the others.
+fn copartition<'t>(it: &'t Subtopology, counts: &mut Counts<'t>) -> Result<(), Stop> {
+    for group in &it.copartition_groups {
+        let sources = at(&it.source_topics, &group.source_topics)?
+            .into_iter()
+            .map(|name| (name.as_str(), true));
+        let repartitions = at(
+            &it.repartition_source_topics,
+            &group.repartition_source_topics,
+        )?
+        .into_iter()
+        .map(|it| (it.name.as_str(), it.partitions != 0));
+        let topics: BTreeMap<&str, bool> = sources.chain(repartitions).collect();
+        let counted = |is_fixed| -> Counts<'t> {
+            topics
+                .iter()
+                .filter(|(_, it)| **it == is_fixed)
+                .filter_map(|(name, _)| Some((*name, *counts.get(name)?)))
+                .collect()
+        };
+        let (fixed, free) = (counted(true), counted(false));
+        if fixed.values().min() != fixed.values().max() {
+            let each: Vec<_> = fixed
+                .iter()
+                .map(|(name, count)| format!("{name}={count}"))
+                .collect();
+            return Err(Stop::Waits(
+                INCORRECTLY_PARTITIONED_TOPICS,
+                format!(
+                    "Following topics do not have the same number of partitions: [{{{}}}]",
+                    some_of(each.iter().map(String::as_str))
+                ),
+            ));
+        }
+        if let Some(count) = fixed.values().next().or(free.values().max()) {
+            counts.extend(free.keys().map(|name| (*name, *count)));
+        }
+    }
+    Ok(())
+}
+
+fn at<'t, T>(list: &'t [T], places: &[i16]) -> Result<Vec<&'t T>, Stop> {
+    let found: Option<_> = places
+        .iter()
+        .map(|place| list.get(usize::try_from(*place).ok()?))
+        .collect();
+    found.ok_or(Stop::Invalid(
+        "A copartition group refers to a topic that its subtopology does not have.",
+    ))
+}
+
+fn creatable(topic: &TopicInfo, num_partitions: i32) -> CreatableTopic {
+    let configs = topic.topic_configs.iter().map(|it| CreatableTopicConfig {
+        name: it.key.clone(),
+        value: Some(it.value.clone()),
+    });
+    CreatableTopic {
+        name: topic.name.clone(),
+        num_partitions,
+        replication_factor: if topic.replication_factor == 0 {
+            -1
+        } else {
+            topic.replication_factor
+        },
+        configs: configs.collect(),
+        assignments: Vec::new(),
+    }
+}
+
+fn some_of<'n>(mut names: impl Iterator<Item = &'n str>) -> String {
+    let first = names.by_ref().take(3).collect::<Vec<_>>().join(", ");
+    match names.count() {
+        0 => first,
+        more => format!("{first} and {more} additional topics"),
+    }
+}

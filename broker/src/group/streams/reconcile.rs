@@ -1,0 +1,123 @@
+//! How a member gets from the tasks that it has to its target. Pure.
+//!
+//! It gives up first, and gets a task only when it is free: no two members run it, and no two of one process use its
+//! directory.
+
+use protocol::messages::coordinator::streams_group_current_member_assignment_value::TaskIds;
+
+use super::tasks::{self, Role, Tasks};
+use super::{Current, StreamsGroup, StreamsRecord};
+use crate::config::of_group::millis;
+use crate::group::consumer::timers::Timer;
+use crate::group::turn::Turn;
+
+pub(super) const STABLE: i8 = 1;
+/// It keeps its epoch until it has given up tasks.
+const UNREVOKED: i8 = 2;
+/// It waits for tasks that others have.
+pub(super) const UNRELEASED: i8 = 3;
+
+impl StreamsGroup {
+    /// `owned` is what the member says it runs, if it says so.
+    pub(super) fn reconcile(
+        &mut self,
+        turn: &mut Turn<'_>,
+        id: &str,
+        before: &Current,
+        owned: Option<&Tasks>,
+    ) -> Current {
+        let epoch = self.stored.assignment_epoch();
+        let runs_any = |tasks: &Tasks| {
+            tasks
+                .keys()
+                .any(|key| owned.is_none_or(|owned| owned.contains_key(key)))
+        };
+        if (before.state == STABLE && before.member_epoch == epoch)
+            || runs_any(&tasks::revoked(before))
+        {
+            return before.clone();
+        }
+        let target = tasks::targeted(self.stored.targets.get(id));
+        let (mut kept, revoked): (Tasks, Tasks) = tasks::assigned(before)
+            .into_iter()
+            .partition(|(key, _)| target.contains_key(key));
+        let mut after = Current {
+            member_epoch: before.member_epoch,
+            previous_member_epoch: before.member_epoch,
+            state: UNREVOKED,
+            ..Current::default()
+        };
+        if runs_any(&revoked) {
+            [
+                after.active_tasks_pending_revocation,
+                after.standby_tasks_pending_revocation,
+            ] = recorded(&revoked);
+        } else {
+            let wanted = target
+                .keys()
+                .filter(|key| !kept.contains_key(key))
+                .map(|key| (key.clone(), epoch))
+                .collect();
+            kept.extend(self.free_of(id, wanted));
+            (after.member_epoch, after.state) = (
+                epoch,
+                if kept.len() == target.len() {
+                    STABLE
+                } else {
+                    UNRELEASED
+                },
+            );
+        }
+        [after.active_tasks, after.standby_tasks] = recorded(&kept);
+        if after != *before {
+            self.stored.write(
+                turn,
+                StreamsRecord::Current(id.to_owned(), Some(after.clone())),
+            );
+            self.time_revocation(turn, id);
+        }
+        after
+    }
+
+    fn free_of(&self, id: &str, mut wanted: Tasks) -> Tasks {
+        let process = |id: &str| self.stored.members.get(id).map(|it| &it.process_id);
+        for (other, current) in self.stored.current.iter().filter(|(other, _)| *other != id) {
+            if wanted.is_empty() {
+                break;
+            }
+            let is_neighbour = process(other) == process(id);
+            for (role, task) in tasks::held(current).into_keys() {
+                if is_neighbour {
+                    wanted.remove(&(Role::Standby, task.clone()));
+                }
+                if is_neighbour || role == Role::Active {
+                    wanted.remove(&(Role::Active, task));
+                }
+            }
+        }
+        wanted
+    }
+
+    pub(super) fn time_revocation(&mut self, turn: &Turn<'_>, id: &str) {
+        match self.stored.members.get(id).zip(self.stored.current.get(id)) {
+            Some((member, current)) if current.state == UNREVOKED => self.timers.start(
+                id.to_owned(),
+                Timer::Revocation,
+                turn.now.monotonic + millis(member.rebalance_timeout_ms),
+            ),
+            _ => self.timers.stop(&(id.to_owned(), Timer::Revocation)),
+        }
+    }
+}
+
+fn recorded(tasks: &Tasks) -> [Vec<TaskIds>; 2] {
+    let mut lists = tasks::lists(tasks, |subtopology_id, partitions, epochs| TaskIds {
+        subtopology_id,
+        partitions,
+        assignment_epochs: Some(epochs),
+    });
+    for standby in &mut lists[1] {
+        standby.assignment_epochs = None;
+    }
+    lists
+}

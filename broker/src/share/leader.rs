@@ -1,0 +1,229 @@
+//! What a connection's shard asks of the shards that own its share partitions: acknowledge, acquire, leave. Shell.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_channel::{Receiver, Sender};
+use bytes::Bytes;
+use futures_lite::future;
+use protocol::error_code::ErrorCode;
+use protocol::messages::share_fetch_response::AcquiredRecords;
+use runtime::{clock, tasks};
+
+use super::acknowledgement::Acknowledgements;
+use super::partition::SharePartition;
+use super::session::Session;
+use super::state::ShareKey;
+use super::window::Appetite;
+use crate::config::share_groups::DeliveryRules;
+use crate::metadata::delta::ImageChange;
+use crate::net::connection::Connection;
+use crate::partition::table::PartitionId;
+use crate::shard::Shard;
+use crate::shard::owners::{ask_owners, by_owner};
+
+/// After it a member hears that its acknowledgement is not durable yet.
+const WRITE_TIME: Duration = Duration::from_secs(15);
+
+/// The records of one partition that a fetch has locked, in the whole batches that have them.
+#[derive(Debug, Default)]
+pub(crate) struct Delivery {
+    pub(crate) acquired: Vec<AcquiredRecords>,
+    pub(crate) batches: Vec<Bytes>,
+    pub(super) end_offset: i64,
+}
+
+/// Of the partitions that have records or an error.
+pub(crate) type Deliveries = BTreeMap<PartitionId, Result<Delivery, ErrorCode>>;
+
+/// One pass of a fetch over its partitions, from owner to owner.
+#[derive(Debug)]
+pub(super) struct Taking {
+    pub(super) rules: DeliveryRules,
+    pub(super) appetite: Appetite,
+    pub(super) bytes: usize,
+    pub(super) bytes_max: usize,
+    /// Closed when the pass is over, or nobody waits for it any more.
+    pub(super) wake: Sender<()>,
+    deliveries: Deliveries,
+}
+
+#[derive(Debug)]
+pub(crate) struct Fetch {
+    pub(crate) group: Arc<str>,
+    pub(crate) partitions: Vec<PartitionId>,
+    pub(crate) rules: DeliveryRules,
+    pub(crate) appetite: Appetite,
+    pub(crate) bytes_max: usize,
+    pub(crate) deadline: Duration,
+}
+
+impl Fetch {
+    /// Waits until there are records or an error, the time is up, or the connection ends.
+    pub(crate) async fn acquire(&self, connection: &Connection) -> Deliveries {
+        let (shard, mut was_woken) = (&connection.shard, false);
+        let mut deliveries = Deliveries::new();
+        while !connection.has_ended() {
+            let (wake, woken) = async_channel::bounded(1);
+            deliveries = self.pass(shard, wake.clone()).await.unwrap_or_default();
+            let again = future::or(async { woken.recv().await.is_ok() }, async {
+                connection.ended().await;
+                false
+            });
+            if !deliveries.is_empty()
+                || clock::monotonic() >= self.deadline
+                || tasks::until(self.deadline, again).await != Ok(true)
+            {
+                woken.close();
+                was_woken = !woken.is_empty() || (was_woken && self.partitions.len() > 1);
+                break;
+            }
+            was_woken = true;
+        }
+        if was_woken {
+            // perhaps for records that it has not taken: the next fetch is woken for them
+            visit(
+                shard,
+                &self.group,
+                self.partitions.iter().copied(),
+                SharePartition::look_again,
+            )
+            .await;
+        }
+        deliveries
+    }
+
+    async fn pass(&self, shard: &Rc<Shard>, wake: Sender<()>) -> Option<Deliveries> {
+        let mut taking = Taking {
+            rules: self.rules,
+            appetite: self.appetite.clone(),
+            bytes: 0,
+            bytes_max: self.bytes_max,
+            wake,
+            deliveries: Deliveries::new(),
+        };
+        for (owner, ids) in by_owner(shard, self.partitions.iter().copied(), |id| *id) {
+            if taking.wants_more() {
+                let group = Arc::clone(&self.group);
+                taking = shard
+                    .ask_at_length(owner, |owner| taking.take_here(owner, group, ids))
+                    .await?;
+            }
+        }
+        Some(taking.deliveries)
+    }
+}
+
+impl Taking {
+    fn wants_more(&self) -> bool {
+        self.appetite.records > 0 && self.bytes < self.bytes_max && !self.wake.is_closed()
+    }
+
+    /// Runs on the owner.
+    async fn take_here(mut self, shard: Rc<Shard>, group: Arc<str>, ids: Vec<PartitionId>) -> Self {
+        let mut pieces = shard.long_work.pieces();
+        for id in ids {
+            pieces.spend(1).await;
+            let delivery = match shard.partition(id).await {
+                _ if !self.wants_more() => break,
+                Ok(log) => {
+                    SharePartition::open(&shard, ShareKey::new(&group, id), log, self.rules)
+                        .acquire(&shard, &mut self)
+                        .await
+                }
+                Err(error) => Err(error),
+            };
+            if !delivery.as_ref().is_ok_and(|it| it.acquired.is_empty()) {
+                self.deliveries.insert(id, delivery);
+            }
+        }
+        self
+    }
+}
+
+/// Acknowledgements that count, and are not known to be durable.
+#[derive(Debug)]
+pub(crate) struct Unwritten(Vec<(PartitionId, Result<Receiver<ErrorCode>, ErrorCode>)>);
+
+impl Unwritten {
+    pub(crate) async fn written(self) -> BTreeMap<PartitionId, ErrorCode> {
+        let (deadline, mut all) = (clock::monotonic() + WRITE_TIME, BTreeMap::new());
+        for (id, taken) in self.0 {
+            all.insert(
+                id,
+                match taken {
+                    Ok(written) => tasks::until(deadline, written.recv())
+                        .await
+                        .ok()
+                        .and_then(Result::ok)
+                        .unwrap_or(ErrorCode::CoordinatorNotAvailable),
+                    Err(error) => error,
+                },
+            );
+        }
+        all
+    }
+}
+
+pub(crate) async fn acknowledge(
+    shard: &Rc<Shard>,
+    group: &Arc<str>,
+    member: &Arc<str>,
+    rules: DeliveryRules,
+    all: Vec<(PartitionId, Acknowledgements)>,
+) -> Unwritten {
+    let (group, member) = (Arc::clone(group), Arc::clone(member));
+    let take = move |owner: Rc<Shard>, id, acknowledgements| {
+        let (tell, written) = async_channel::bounded(1);
+        let partition = SharePartition::find(&owner, &ShareKey::new(&group, id))
+            .ok_or(ErrorCode::UnknownTopicOrPartition);
+        let taken =
+            partition.and_then(|it| it.acknowledge(&member, &acknowledgements, rules, &tell));
+        future::ready((id, taken.map(|()| written)))
+    };
+    Unwritten(ask_owners(shard, all, take).await)
+}
+
+/// A session has ended: with its connection, or because its member has said so.
+pub(crate) async fn leave(shard: &Rc<Shard>, session: &Session, is_said: bool) {
+    let holder = session.holder.clone();
+    visit(
+        shard,
+        &session.group,
+        session.visited.iter().copied(),
+        move |partition| partition.leave(&holder, is_said),
+    )
+    .await;
+}
+
+async fn visit(
+    shard: &Rc<Shard>,
+    group: &Arc<str>,
+    ids: impl IntoIterator<Item = PartitionId>,
+    act: impl Fn(&SharePartition) + Clone + Send + 'static,
+) {
+    let group = Arc::clone(group);
+    let on_owner = move |owner: Rc<Shard>, id, ()| {
+        if let Some(partition) = SharePartition::find(&owner, &ShareKey::new(&group, id)) {
+            act(&partition);
+        }
+        future::ready(())
+    };
+    ask_owners(
+        shard,
+        ids.into_iter().map(|id| (id, ())).collect(),
+        on_owner,
+    )
+    .await;
+}
+
+/// Fetches that wait for a partition which is led elsewhere now, or gone, hear of it at once.
+pub(crate) fn image_changed(shard: &Shard, change: &ImageChange) {
+    if !change.partitions_changed.is_empty() || !change.topics_deleted.is_empty() {
+        for partition in shard.shares.partitions.borrow().values() {
+            partition.look_again();
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! The way to the coordinator of a share partition's state, on this broker or another. Shell.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use protocol::error_code::ErrorCode;
+use runtime::{clock, tasks};
+
+use super::state::{Operation, ShareKey, State};
+use super::states::States;
+use super::wire;
+use crate::coordinator::machine::Decision;
+use crate::coordinator::{self, internal_topic, key};
+use crate::shard::Shard;
+
+/// For one answer of another broker, and for all attempts together.
+const PATIENCE: Duration = Duration::from_secs(6);
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+const ASKED_AT_ONCE: usize = 64;
+
+/// The state after a `Read` or a `Summarize`, else an empty one.
+pub(crate) type Answer = Result<State, ErrorCode>;
+
+/// Tries again while the coordinator moves or loads.
+///
+/// # Errors
+/// The coordinator's; `COORDINATOR_NOT_AVAILABLE` when it is not known whether the operation was done.
+pub(super) async fn ask(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> Answer {
+    ask_until(shard, key, operation, clock::monotonic() + PATIENCE).await
+}
+
+/// The same for many; the answers come in no order.
+pub(crate) async fn ask_all(
+    shard: &Rc<Shard>,
+    all: Vec<(ShareKey, Operation)>,
+) -> Vec<(ShareKey, Answer)> {
+    if !all.is_empty() {
+        internal_topic::ensure(shard, &shard.settings.share_state_topic).await; // once for all
+    }
+    let (shard, deadline) = (Rc::clone(shard), clock::monotonic() + PATIENCE);
+    let ask_one = move |(key, operation)| {
+        let shard = Rc::clone(&shard);
+        async move {
+            let answer = ask_until(&shard, &key, &operation, deadline).await;
+            (key, answer)
+        }
+    };
+    tasks::for_each(all.into_iter(), ASKED_AT_ONCE, ask_one).await
+}
+
+async fn ask_until(
+    shard: &Rc<Shard>,
+    key: &ShareKey,
+    operation: &Operation,
+    deadline: Duration,
+) -> Answer {
+    use ErrorCode::{
+        CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator, UnknownTopicOrPartition,
+    };
+    loop {
+        match ask_once(shard, key, operation).await {
+            Err(CoordinatorLoadInProgress | CoordinatorNotAvailable | NotCoordinator) => {}
+            // the coordinator's metadata may be behind
+            Err(UnknownTopicOrPartition) if exists(shard, key) => {}
+            answer => return answer,
+        }
+        if clock::monotonic() > deadline || shard.stop.is_requested() {
+            return Err(CoordinatorNotAvailable);
+        }
+        tasks::sleep(RETRY_PAUSE).await;
+    }
+}
+
+async fn ask_once(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> Answer {
+    let topic = internal_topic::ensure(shard, &shard.settings.share_state_topic).await;
+    let leader = topic.and_then(|it| {
+        Some(
+            it.partition(key::partition_of(&key.to_string(), it.partition_count())?)?
+                .leader,
+        )
+    });
+    match leader {
+        Some(leader) if leader == shard.settings.node_id => {
+            ask_here(shard, key.clone(), operation.clone()).await
+        }
+        Some(leader @ 0..) => {
+            let _connection = shard.shares.remote_requests.acquire(1).await;
+            let answered =
+                tasks::timeout(PATIENCE, Box::pin(wire::ask(shard, leader, key, operation))).await;
+            answered.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))
+        }
+        _ => Err(ErrorCode::CoordinatorNotAvailable),
+    }
+}
+
+/// Of the coordinator on this broker.
+pub(crate) async fn ask_here(shard: &Rc<Shard>, key: ShareKey, operation: Operation) -> Answer {
+    let place = coordinator::place_of::<States>(shard, &key.to_string())?;
+    if key.id.1 < 0 {
+        return Err(ErrorCode::InvalidRequest);
+    } else if !exists(shard, &key) {
+        return Err(ErrorCode::UnknownTopicOrPartition);
+    }
+    let carry_out = move |owner: Rc<Shard>| async move {
+        let running = coordinator::active::<States>(&owner, place.index).await?;
+        let written = running.write(&owner, |states, now| {
+            match states.decide(&key, &operation, now.wall_ms) {
+                Ok(change) => Decision::with(
+                    change.map(|it| (key.clone(), it)).into_iter().collect(),
+                    Ok(()),
+                ),
+                Err(error) => Decision::only(Err(error)),
+            }
+        });
+        written.await??;
+        match operation {
+            Operation::Write(_) | Operation::Initialize { .. } => Ok(State::default()),
+            Operation::Read { .. } | Operation::Summarize | Operation::Delete => {
+                running.read(&owner, |states| states.state(&key)).await
+            }
+        }
+    };
+    shard.ask(place.owner, carry_out).await
+}
+
+fn exists(shard: &Shard, key: &ShareKey) -> bool {
+    shard
+        .image()
+        .topic_by_id(key.id.0)
+        .is_some_and(|topic| topic.partition(key.id.1).is_some())
+}

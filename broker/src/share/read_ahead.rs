@@ -1,0 +1,66 @@
+//! A piece of a log in memory, batch by batch: members that take a few records each share one read. Shell.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use protocol::error_code::ErrorCode;
+use protocol::records::BatchIter;
+
+use crate::partition::{Isolation, Partition};
+use crate::shard::Shard;
+
+const PIECE_BYTES: usize = 128 << 10;
+
+/// Offsets without a hole; those that have nothing for a member are without bytes.
+#[derive(Debug)]
+pub(super) struct ReadAhead {
+    isolation: Isolation,
+    parts: Vec<(Range<i64>, Option<Bytes>)>,
+}
+
+impl ReadAhead {
+    pub(super) async fn read(
+        shard: &Shard,
+        log: &Partition,
+        mut offset: i64,
+        isolation: Isolation,
+    ) -> Result<Self, ErrorCode> {
+        let (slice, aborted) = match isolation == Isolation::ReadCommitted {
+            true => log.read_committed(offset, PIECE_BYTES, true).await?,
+            false => (log.read(offset, PIECE_BYTES, true).await?, Vec::new()),
+        };
+        let piece = slice.to_vec(&shard.ring, &shard.pool).await;
+        let piece = Bytes::from(piece.map_err(|_| ErrorCode::KafkaStorageError)?);
+        let mut parts = Vec::new();
+        for (_, header, batch) in BatchIter::new(&piece) {
+            if offset < header.base_offset {
+                parts.push((offset..header.base_offset, None));
+            }
+            offset = header.next_offset();
+            let is_aborted = header.is_transactional()
+                && aborted.iter().any(|it| {
+                    it.producer_id == header.producer_id
+                        && (it.first_offset..it.last_offset).contains(&header.base_offset)
+                });
+            let has_records = !is_aborted && !header.is_control() && header.records_count > 0;
+            parts.push((
+                header.base_offset..offset,
+                has_records.then(|| piece.slice_ref(batch)),
+            ));
+        }
+        Ok(Self { isolation, parts })
+    }
+
+    /// From the part on that has this offset; none when no part has.
+    pub(super) fn from(&self, offset: i64, isolation: Isolation) -> &[(Range<i64>, Option<Bytes>)] {
+        match &self.parts[self
+            .parts
+            .partition_point(|(offsets, _)| offsets.end <= offset)..]
+        {
+            parts @ [(first, _), ..] if first.start <= offset && isolation == self.isolation => {
+                parts
+            }
+            _ => &[],
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Share sessions: the partitions that a member fetches from, so that a request names only what changes. A session lives and
+//! ends with its connection. Pure but for the count of all of the broker's.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
+
+use protocol::error_code::ErrorCode;
+
+use super::window::Holder;
+use crate::partition::table::PartitionId;
+
+pub(crate) const FIRST_EPOCH: i32 = 0;
+pub(crate) const LAST_EPOCH: i32 = -1;
+
+static OPEN: AtomicUsize = AtomicUsize::new(0);
+static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
+
+#[derive(Debug)]
+pub(crate) struct Session {
+    pub(crate) group: Arc<str>,
+    pub(crate) holder: Holder,
+    next_epoch: i32,
+    pub(crate) fetched: BTreeSet<PartitionId>,
+    /// Those where it may have records, also if it fetches from them no more.
+    pub(crate) visited: BTreeSet<PartitionId>,
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        OPEN.fetch_sub(1, Relaxed);
+    }
+}
+
+/// A group's id and a member's.
+pub(crate) type Whose = (String, String);
+
+/// Those of one connection.
+#[derive(Debug, Default)]
+pub(crate) struct Sessions(BTreeMap<Whose, Session>);
+
+impl Sessions {
+    /// Takes a request into its session, which the first epoch opens. One that takes the place of another has its locks.
+    pub(crate) fn enter(
+        &mut self,
+        whose: &Whose,
+        epoch: i32,
+        open_max: usize,
+    ) -> Result<&mut Session, ErrorCode> {
+        if epoch == FIRST_EPOCH && !self.0.contains_key(whose) {
+            OPEN.try_update(Relaxed, Relaxed, |open| {
+                (open < open_max).then_some(open + 1)
+            })
+            .map_err(|_| ErrorCode::ShareSessionLimitReached)?;
+            let holder = Holder {
+                member: whose.1.as_str().into(),
+                session: NEXT_NUMBER.fetch_add(1, Relaxed),
+            };
+            let session = Session {
+                group: whose.0.as_str().into(),
+                holder,
+                next_epoch: FIRST_EPOCH,
+                fetched: BTreeSet::new(),
+                visited: BTreeSet::new(),
+            };
+            self.0.insert(whose.clone(), session);
+        }
+        let session = self
+            .0
+            .get_mut(whose)
+            .ok_or(ErrorCode::ShareSessionNotFound)?;
+        match epoch {
+            FIRST_EPOCH | LAST_EPOCH => session.fetched.clear(),
+            _ if epoch == session.next_epoch => {}
+            _ => return Err(ErrorCode::InvalidShareSessionEpoch),
+        }
+        session.next_epoch = epoch.checked_add(1).unwrap_or(1);
+        Ok(session)
+    }
+
+    /// Unless it was opened again behind its last request.
+    pub(crate) fn remove_closed(&mut self, whose: &Whose) -> Option<Session> {
+        (self.0.get(whose)?.next_epoch == FIRST_EPOCH).then(|| self.0.remove(whose))?
+    }
+
+    pub(crate) fn into_all(self) -> impl Iterator<Item = Session> {
+        self.0.into_values()
+    }
+}

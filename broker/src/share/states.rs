@@ -1,0 +1,296 @@
+//! The share coordinator's rules: the states of one partition of `__share_group_state`, as snapshots and updates in Kafka's
+//! format. Pure.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use protocol::codec::{DecodeError, Message as _, Reader};
+use protocol::error_code::ErrorCode;
+use protocol::messages::coordinator::share_snapshot_key::ShareSnapshotKey;
+use protocol::messages::coordinator::share_snapshot_value::ShareSnapshotValue;
+use protocol::messages::coordinator::share_update_key::ShareUpdateKey;
+use protocol::messages::coordinator::share_update_value::{self, ShareUpdateValue};
+
+use super::state::{NO_OFFSET, Operation, ShareKey, State, StateBatch, combined, converted};
+use crate::config::Settings;
+use crate::config::share_groups::ShareGroupSettings;
+use crate::coordinator::machine::{Decision, EncodedRecord, Machine, Now, Replay, Transaction};
+use crate::group::record::{decode_value, versioned};
+use crate::metadata::image::ClusterImage;
+
+/// In a request: not to be compared, and not to be taken up.
+const NO_EPOCH: i32 = -1;
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Change {
+    Snapshot(ShareSnapshotValue),
+    Update(ShareUpdateValue),
+    End,
+}
+
+/// The log is due to be made short.
+#[derive(Debug)]
+pub(crate) struct Prune;
+
+#[derive(Debug)]
+pub(crate) struct States {
+    /// Each with the number of its updates since the last snapshot.
+    states: BTreeMap<ShareKey, (ShareSnapshotValue, usize)>,
+    updates_max: usize,
+    prune_interval: Duration,
+    prune_at: Duration,
+    /// Records in the log; one for each state would do.
+    records: usize,
+}
+
+impl States {
+    pub(super) fn empty(settings: &ShareGroupSettings) -> Self {
+        Self {
+            states: BTreeMap::new(),
+            updates_max: settings.updates_per_snapshot,
+            prune_interval: settings.prune_interval,
+            prune_at: Duration::ZERO,
+            records: 0,
+        }
+    }
+
+    /// What an operation writes, if anything.
+    pub(super) fn decide(
+        &self,
+        key: &ShareKey,
+        operation: &Operation,
+        wall_ms: i64,
+    ) -> Result<Option<Change>, ErrorCode> {
+        let is_older = |given: i32, known: i32| given != NO_EPOCH && given < known;
+        let known = self.states.get(key);
+        let (state, updates) = match (operation, known) {
+            (Operation::Summarize, _) | (Operation::Delete, None) => return Ok(None),
+            (Operation::Delete, _) => return Ok(Some(Change::End)),
+            (Operation::Initialize { state_epoch, .. }, Some((state, _)))
+                if is_older(*state_epoch, state.state_epoch) =>
+            {
+                return Err(ErrorCode::FencedStateEpoch);
+            }
+            (
+                &Operation::Initialize {
+                    state_epoch,
+                    start_offset,
+                },
+                _,
+            ) => {
+                return Ok(Some(Change::Snapshot(ShareSnapshotValue {
+                    snapshot_epoch: known
+                        .map_or(0, |(state, _)| state.snapshot_epoch.wrapping_add(1)),
+                    state_epoch,
+                    start_offset,
+                    delivery_complete_count: if start_offset == NO_OFFSET { -1 } else { 0 },
+                    create_timestamp: wall_ms,
+                    write_timestamp: wall_ms,
+                    ..Default::default()
+                })));
+            }
+            (_, known) => known.ok_or(ErrorCode::InvalidRequest)?,
+        };
+        let mut update = ShareUpdateValue {
+            snapshot_epoch: state.snapshot_epoch,
+            leader_epoch: state.leader_epoch,
+            start_offset: state.start_offset,
+            delivery_complete_count: state.delivery_complete_count,
+            state_batches: Vec::new(),
+        };
+        if let Operation::Read { leader_epoch } | Operation::Write(State { leader_epoch, .. }) =
+            operation
+        {
+            if is_older(*leader_epoch, state.leader_epoch) {
+                return Err(ErrorCode::FencedLeaderEpoch);
+            }
+            update.leader_epoch = state.leader_epoch.max(*leader_epoch);
+        }
+        if let Operation::Write(written) = operation {
+            if is_older(written.state_epoch, state.state_epoch) {
+                return Err(ErrorCode::FencedStateEpoch);
+            }
+            // a write that was given up and comes late must not bring finished records back
+            if written.start_offset == NO_OFFSET || written.start_offset >= state.start_offset {
+                update.start_offset = state.start_offset.max(written.start_offset);
+                update.delivery_complete_count = written.finished;
+            }
+            update.state_batches = converted!(written.batches, share_update_value::StateBatch);
+        } else if update.leader_epoch == state.leader_epoch {
+            return Ok(None);
+        }
+        Ok(Some(match *updates < self.updates_max {
+            true => Change::Update(update),
+            false => snapshot(updated(state, &update), wall_ms),
+        }))
+    }
+
+    pub(super) fn state(&self, key: &ShareKey) -> State {
+        let unknown = || State {
+            start_offset: NO_OFFSET,
+            finished: -1,
+            ..State::default()
+        };
+        self.states.get(key).map_or_else(unknown, |(it, _)| State {
+            state_epoch: it.state_epoch,
+            leader_epoch: it.leader_epoch,
+            start_offset: it.start_offset,
+            finished: it.delivery_complete_count,
+            batches: it.state_batches.clone(),
+        })
+    }
+
+    /// The keys that are to be written again so that all records before can go; none when that is not due, or gains nothing.
+    pub(super) fn begin_pruning(
+        &mut self,
+        now: Now,
+        image: &ClusterImage,
+    ) -> Option<Vec<ShareKey>> {
+        if self.prune_at != Duration::MAX {
+            return None;
+        }
+        self.prune_at = now.monotonic + self.prune_interval;
+        let needed = self
+            .states
+            .keys()
+            .filter(|key| image.topic_by_id(key.id.0).is_some())
+            .count();
+        (self.records > needed).then(|| {
+            self.records = 0;
+            self.states.keys().cloned().collect()
+        })
+    }
+
+    /// A snapshot of each; the states of deleted topics end.
+    pub(super) fn written_again(
+        &self,
+        keys: &[ShareKey],
+        now: Now,
+        image: &ClusterImage,
+    ) -> Decision<Self, ()> {
+        let records = keys.iter().filter_map(|key| {
+            let (state, _) = self.states.get(key)?;
+            let topic = image.topic_by_id(key.id.0);
+            Some((
+                key.clone(),
+                topic.map_or(Change::End, |_| snapshot(state.clone(), now.wall_ms)),
+            ))
+        });
+        Decision {
+            is_divisible: true,
+            ..Decision::with(records.collect(), ())
+        }
+    }
+}
+
+fn snapshot(state: ShareSnapshotValue, write_timestamp: i64) -> Change {
+    Change::Snapshot(ShareSnapshotValue {
+        snapshot_epoch: state.snapshot_epoch.wrapping_add(1),
+        write_timestamp,
+        ..state
+    })
+}
+
+fn updated(state: &ShareSnapshotValue, update: &ShareUpdateValue) -> ShareSnapshotValue {
+    let start_offset = if update.start_offset == NO_OFFSET {
+        state.start_offset
+    } else {
+        update.start_offset
+    };
+    let changed: Vec<_> = converted!(update.state_batches, StateBatch);
+    ShareSnapshotValue {
+        leader_epoch: state.leader_epoch.max(update.leader_epoch),
+        start_offset,
+        delivery_complete_count: update.delivery_complete_count,
+        state_batches: combined(state.state_batches.iter().chain(&changed), start_offset),
+        ..*state
+    }
+}
+
+impl Machine for States {
+    type Record = (ShareKey, Change);
+    type Effect = Prune;
+
+    fn new(settings: &Settings, _: &Arc<ClusterImage>) -> Self {
+        Self::empty(&settings.groups.share)
+    }
+
+    /// Both kinds of keys have the same fields.
+    fn encode((key, change): &Self::Record) -> EncodedRecord {
+        let (kind, value) = match change {
+            Change::Snapshot(value) => (ShareSnapshotKey::TYPE, Some(versioned(0, value, 0))),
+            Change::Update(value) => (ShareUpdateKey::TYPE, Some(versioned(0, value, 0))),
+            Change::End => (ShareSnapshotKey::TYPE, None),
+        };
+        let key = ShareSnapshotKey {
+            group_id: key.group.to_string(),
+            topic_id: key.id.0,
+            partition: key.id.1,
+        };
+        EncodedRecord {
+            key: versioned(kind, &key, 0),
+            value,
+        }
+    }
+
+    fn decode(key: &Bytes, value: Option<&Bytes>) -> Result<Option<Self::Record>, DecodeError> {
+        let mut reader = Reader::new(key.clone());
+        let change = match (reader.i16()?, value) {
+            (ShareSnapshotKey::TYPE, Some(value)) => Change::Snapshot(decode_value(value)?),
+            (ShareSnapshotKey::TYPE, None) => Change::End,
+            (ShareUpdateKey::TYPE, Some(value)) => Change::Update(decode_value(value)?),
+            _ => return Ok(None),
+        };
+        let key = ShareSnapshotKey::decode(&mut reader, 0)?;
+        Ok(Some((
+            ShareKey {
+                group: key.group_id.into(),
+                id: (key.topic_id, key.partition),
+            },
+            change,
+        )))
+    }
+
+    fn replay(&mut self, (key, change): Self::Record, _: Option<Transaction>, _: Replay) {
+        self.records += 1;
+        match change {
+            Change::Snapshot(state) => drop(self.states.insert(key, (state, 0))),
+            Change::End => drop(self.states.remove(&key)),
+            Change::Update(update) => {
+                // without a state its snapshot was pruned, and a later one follows
+                if let Some((state, updates)) = self.states.get_mut(&key) {
+                    (*state, *updates) = (updated(state, &update), *updates + 1);
+                }
+            }
+        }
+    }
+
+    fn end_transaction(&mut self, _: Transaction, _: bool) {}
+
+    fn loaded(&mut self, now: Now, _: &ClusterImage) {
+        self.prune_at = now.monotonic + self.prune_interval;
+    }
+
+    /// None while a pruning is due and has not begun.
+    fn next_deadline(&mut self) -> Option<Duration> {
+        Some(self.prune_at).filter(|at| *at != Duration::MAX)
+    }
+
+    fn expire(&mut self, _: Now, _: &ClusterImage) -> Decision<Self, ()> {
+        self.prune_at = Duration::MAX;
+        Decision {
+            effects: vec![Prune],
+            ..Decision::only(())
+        }
+    }
+
+    fn abandon(&mut self) -> Vec<Prune> {
+        Vec::new()
+    }
+
+    fn undone(_: Prune) -> Option<Prune> {
+        None
+    }
+}

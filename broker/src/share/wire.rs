@@ -1,0 +1,94 @@
+//! Operations on states as requests to the share coordinator of another broker, which may be one of Apache Kafka. Shell.
+
+use protocol::error_code::ErrorCode;
+use protocol::messages::{
+    delete_share_group_state_request as delete, initialize_share_group_state_request as initialize,
+    read_share_group_state_request as read, read_share_group_state_summary_request as summarize,
+    write_share_group_state_request as write,
+};
+
+use super::persister::Answer;
+use super::state::{Operation, ShareKey, State, StateBatch, converted};
+use crate::replication::peers;
+use crate::shard::Shard;
+
+pub(super) async fn ask(
+    shard: &Shard,
+    broker: i32,
+    key: &ShareKey,
+    operation: &Operation,
+) -> Answer {
+    let (topic_id, partition) = key.id;
+    /// The five APIs have one shape: the answer for the one partition that is asked about.
+    macro_rules! ask {
+        ($api:ident::{$request:ident, $topic:ident}, $partition:expr) => {{
+            let partitions = vec![$partition];
+            let topics = vec![$api::$topic {
+                topic_id,
+                partitions,
+            }];
+            let group_id = key.group.to_string();
+            let answer = peers::ask(shard, broker, &$api::$request { group_id, topics }).await;
+            let answer = answer
+                .ok()
+                .and_then(|mut it| it.results.pop()?.partitions.pop());
+            let answer = answer.ok_or(ErrorCode::CoordinatorNotAvailable)?;
+            match ErrorCode::from_code(answer.error_code) {
+                Some(ErrorCode::None) => answer,
+                error => return Err(error.unwrap_or(ErrorCode::UnknownServerError)),
+            }
+        }};
+    }
+    let mut state = State::default();
+    match *operation {
+        Operation::Initialize {
+            state_epoch,
+            start_offset,
+        } => {
+            let asked = initialize::PartitionData {
+                partition,
+                state_epoch,
+                start_offset,
+            };
+            ask!(initialize::{InitializeShareGroupStateRequest, InitializeStateData}, asked);
+        }
+        Operation::Read { leader_epoch } => {
+            let asked = read::PartitionData {
+                partition,
+                leader_epoch,
+            };
+            let read = ask!(read::{ReadShareGroupStateRequest, ReadStateData}, asked);
+            (state.state_epoch, state.start_offset) = (read.state_epoch, read.start_offset);
+            state.batches = converted!(read.state_batches, StateBatch);
+        }
+        Operation::Write(ref changed) => {
+            ask!(write::{WriteShareGroupStateRequest, WriteStateData}, written(partition, changed));
+        }
+        Operation::Delete => {
+            let asked = delete::PartitionData { partition };
+            ask!(delete::{DeleteShareGroupStateRequest, DeleteStateData}, asked);
+        }
+        Operation::Summarize => {
+            let asked = summarize::PartitionData {
+                partition,
+                leader_epoch: 0,
+            };
+            let read =
+                ask!(summarize::{ReadShareGroupStateSummaryRequest, ReadStateSummaryData}, asked);
+            (state.leader_epoch, state.start_offset) = (read.leader_epoch, read.start_offset);
+            state.finished = read.delivery_complete_count;
+        }
+    }
+    Ok(state)
+}
+
+fn written(partition: i32, changed: &State) -> write::PartitionData {
+    write::PartitionData {
+        partition,
+        state_epoch: changed.state_epoch,
+        leader_epoch: changed.leader_epoch,
+        start_offset: changed.start_offset,
+        delivery_complete_count: changed.finished,
+        state_batches: converted!(changed.batches, write::StateBatch),
+    }
+}
