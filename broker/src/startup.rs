@@ -73,11 +73,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
         .transpose()?;
     storage::recovery::check_format(&settings.data_dir)?;
     let listeners = bind(&mut settings)?;
-    if settings
-        .listeners
-        .iter()
-        .any(|listener| listener.controller)
-    {
+    if settings.listeners.iter().any(|it| it.controller) {
         storage::recovery::mark_in_cluster(&settings.data_dir)?;
     }
     let ports = settings

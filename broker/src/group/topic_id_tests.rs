@@ -14,7 +14,10 @@ fn recorded(bed: &Bed, partition: i32) -> Option<(i64, Uuid)> {
         GroupRecord::OffsetCommit { key, value } => {
             ((&*key.topic, key.partition) == ("t", partition)).then_some(value)
         }
-        GroupRecord::GroupMetadata { .. } | GroupRecord::Consumer { .. } => None,
+        GroupRecord::GroupMetadata { .. }
+        | GroupRecord::Consumer { .. }
+        | GroupRecord::Share(..)
+        | GroupRecord::Streams(..) => None,
     });
     let value = of_partition.next()?.as_ref()?;
     Some((value.offset, value.topic_id))

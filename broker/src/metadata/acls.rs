@@ -89,6 +89,10 @@ pub(crate) fn covers(acl: &Acl, name: &str) -> bool {
 pub(crate) struct AclsImage {
     by_id: BucketMap<Uuid, Arc<Acl>>,
     /// By the name in the pattern, in the order of the ids.
+    #[expect(
+        clippy::rc_buffer,
+        reason = "it grows in place while no older image shares it"
+    )]
     by_name: BucketMap<Arc<str>, Arc<Vec<Arc<Acl>>>>,
     /// How many prefixes there are of each length: only those beginnings of a name are looked up.
     prefix_lengths: Arc<BTreeMap<usize, usize>>,

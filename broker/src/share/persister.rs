@@ -45,7 +45,7 @@ pub(crate) async fn ask_all(
             (key, answer)
         }
     };
-    tasks::for_each(all.into_iter(), ASKED_AT_ONCE, ask_one).await
+    tasks::for_each(all, ASKED_AT_ONCE, ask_one).await
 }
 
 async fn ask_until(

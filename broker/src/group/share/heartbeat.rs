@@ -2,6 +2,8 @@
 //!
 //! It has two halves. Between them the states of new partitions are made, so the first answer has the assignment already.
 
+use std::collections::BTreeSet;
+
 use protocol::error_code::ErrorCode;
 use protocol::messages::coordinator::share_group_current_member_assignment_value as current;
 use protocol::messages::coordinator::share_group_target_assignment_member_value::TopicPartition;
@@ -124,36 +126,7 @@ impl ShareGroup {
             self.stored.assignment_epoch(),
             self.stored.current.get(id).cloned().unwrap_or_default(),
         );
-        let subscribed = |topic| {
-            let member = self
-                .stored
-                .members
-                .get(id)
-                .zip(turn.image.topic_by_id(topic));
-            member.is_some_and(|(member, topic)| {
-                request.subscribed_topic_names.is_none()
-                    || member
-                        .subscribed_topic_names
-                        .binary_search_by(|it| it.as_str().cmp(&topic.name))
-                        .is_ok()
-            })
-        };
-        let mut assigned_partitions = before.assigned_partitions.clone();
-        if member_epoch != before.member_epoch {
-            let target = self
-                .stored
-                .targets
-                .get(id)
-                .into_iter()
-                .flat_map(|it| &it.topic_partitions);
-            assigned_partitions = target
-                .map(|it| current::TopicPartitions {
-                    topic_id: it.topic_id,
-                    partitions: it.partitions.clone(),
-                })
-                .collect();
-        }
-        assigned_partitions.retain(|it| subscribed(it.topic_id));
+        let assigned_partitions = self.next_partitions(turn, request, &before);
         let is_changed = assigned_partitions != before.assigned_partitions;
         // who comes with its previous epoch has missed an answer
         let must_tell = is_changed
@@ -183,6 +156,44 @@ impl ShareGroup {
             assignment,
             ..Default::default()
         })
+    }
+
+    /// Its target, without topics that are gone or that it has given up since that was made.
+    fn next_partitions(
+        &self,
+        turn: &Turn<'_>,
+        request: &Request,
+        before: &Current,
+    ) -> Vec<current::TopicPartitions> {
+        let mut assigned = match self.stored.assignment_epoch() == before.member_epoch {
+            true => before.assigned_partitions.clone(),
+            false => {
+                let target = self
+                    .stored
+                    .targets
+                    .get(&request.member_id)
+                    .into_iter()
+                    .flat_map(|it| &it.topic_partitions);
+                target
+                    .map(|it| current::TopicPartitions {
+                        topic_id: it.topic_id,
+                        partitions: it.partitions.clone(),
+                    })
+                    .collect()
+            }
+        };
+        let names: Option<BTreeSet<&str>> = request
+            .subscribed_topic_names
+            .as_ref()
+            .map(|it| it.iter().map(String::as_str).collect());
+        assigned.retain(|it| {
+            turn.image.topic_by_id(it.topic_id).is_some_and(|topic| {
+                names
+                    .as_ref()
+                    .is_none_or(|names| names.contains(&*topic.name))
+            })
+        });
+        assigned
     }
 
     fn assign(&mut self, turn: &mut Turn<'_>) {

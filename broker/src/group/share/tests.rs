@@ -2,15 +2,14 @@
 
 use std::time::Duration;
 
-use proptest::prelude::*;
 use protocol::error_code::ErrorCode;
 
 use super::assignor::{Subscriber, assign};
 use super::{Partitions, ShareGroup};
 use crate::group::consumer::requests::Sender;
-use crate::group::consumer::step::Refusal;
-use crate::group::test_bed::{Bed, GROUP, committer, joining};
-use crate::group::turn::{IfMissing, Turn};
+
+use crate::group::test_bed::{Bed, GROUP};
+
 use protocol::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
 use protocol::types::Uuid;
 

@@ -139,18 +139,7 @@ impl StreamsGroup {
             Some((offset, layout)) if *offset == turn.image.applied.offset => Rc::clone(layout),
             _ => Rc::new(Layout::new(topology, turn.image)?),
         };
-        let mut owned = owned.into_iter().flat_map(Tasks::keys);
-        let are_known = owned.all(|(_, task)| {
-            layout
-                .subtopologies
-                .get(&task.0)
-                .is_some_and(|it| (0..it.tasks).contains(&task.1))
-        });
-        require(
-            are_known || layout.obstacle.is_some(),
-            ErrorCode::InvalidRequest,
-            "The member lists a task that the topology does not have.",
-        )?;
+        owned.map_or(Ok(()), |owned| layout.check_tasks(owned))?;
         let standbys = LastAssignmentConfig {
             key: String::from("num.standby.replicas"),
             value: turn

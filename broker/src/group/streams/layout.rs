@@ -9,9 +9,11 @@ use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicCo
 use protocol::messages::streams_group_heartbeat_response::Status;
 
 use super::request::TASKS_MAX;
+use super::tasks::Tasks;
 use super::{MISSING_INTERNAL_TOPICS, Topology};
 use crate::group::consumer::step::Refusal;
 use crate::group::consumer::subscription::hash_of;
+use crate::group::turn::require;
 use crate::metadata::image::ClusterImage;
 
 const MISSING_SOURCE_TOPICS: i8 = 1;
@@ -77,6 +79,19 @@ impl Layout {
             }
         }
         Ok(layout)
+    }
+
+    pub(super) fn check_tasks(&self, owned: &Tasks) -> Result<(), Refusal> {
+        let are_known = owned.keys().all(|(_, task)| {
+            self.subtopologies
+                .get(&task.0)
+                .is_some_and(|it| (0..it.tasks).contains(&task.1))
+        });
+        require(
+            are_known || self.obstacle.is_some(),
+            ErrorCode::InvalidRequest,
+            "The member lists a task that the topology does not have.",
+        )
     }
 
     fn work_out(&mut self, all: &[Subtopology], image: &ClusterImage) -> Result<(), Stop> {
@@ -233,7 +248,7 @@ fn copartition<'t>(it: &'t Subtopology, counts: &mut Counts<'t>) -> Result<(), S
                 ),
             ));
         }
-        if let Some(count) = fixed.values().next().or(free.values().max()) {
+        if let Some(count) = fixed.values().next().or_else(|| free.values().max()) {
             counts.extend(free.keys().map(|name| (*name, *count)));
         }
     }

@@ -145,9 +145,10 @@ impl ByTurns for StreamsGroup {
     }
 
     fn loaded(&mut self, turn: &Turn<'_>) {
-        for member_id in self.stored.members.keys().cloned().collect::<Vec<_>>() {
-            turn.renew_session(&mut self.timers, &member_id);
-            self.time_revocation(turn, &member_id);
+        for member_id in self.stored.members.keys() {
+            turn.renew_session(&mut self.timers, member_id);
+            self.stored
+                .time_revocation(turn, &mut self.timers, member_id);
         }
         // not one that a member has from the coordinator before
         self.endpoint_epoch = i32::try_from(turn.now.wall_ms % i64::from(i32::MAX)).unwrap_or(0);

@@ -6,9 +6,9 @@
 use protocol::messages::coordinator::streams_group_current_member_assignment_value::TaskIds;
 
 use super::tasks::{self, Role, Tasks};
-use super::{Current, StreamsGroup, StreamsRecord};
+use super::{Current, Stored, StreamsGroup, StreamsRecord};
 use crate::config::of_group::millis;
-use crate::group::consumer::timers::Timer;
+use crate::group::consumer::timers::{Timer, Timers};
 use crate::group::turn::Turn;
 
 pub(super) const STABLE: i8 = 1;
@@ -74,7 +74,7 @@ impl StreamsGroup {
                 turn,
                 StreamsRecord::Current(id.to_owned(), Some(after.clone())),
             );
-            self.time_revocation(turn, id);
+            self.stored.time_revocation(turn, &mut self.timers, id);
         }
         after
     }
@@ -97,15 +97,17 @@ impl StreamsGroup {
         }
         wanted
     }
+}
 
-    pub(super) fn time_revocation(&mut self, turn: &Turn<'_>, id: &str) {
-        match self.stored.members.get(id).zip(self.stored.current.get(id)) {
-            Some((member, current)) if current.state == UNREVOKED => self.timers.start(
+impl Stored {
+    pub(super) fn time_revocation(&self, turn: &Turn<'_>, timers: &mut Timers, id: &str) {
+        match self.members.get(id).zip(self.current.get(id)) {
+            Some((member, current)) if current.state == UNREVOKED => timers.start(
                 id.to_owned(),
                 Timer::Revocation,
                 turn.now.monotonic + millis(member.rebalance_timeout_ms),
             ),
-            _ => self.timers.stop(&(id.to_owned(), Timer::Revocation)),
+            _ => timers.stop(&(id.to_owned(), Timer::Revocation)),
         }
     }
 }

@@ -53,6 +53,16 @@ pub(crate) fn validate(request: &Request) -> Result<(), Refusal> {
         topics(request).all(|it| topic_names::validate(it).is_ok()),
         "The topology has names that no topic can have.",
     )?;
+    validate_member(request)?;
+    of_topology(
+        subtopologies(request)
+            .flat_map(|it| &it.state_changelog_topics)
+            .all(|it| it.partitions == 0),
+        "A changelog topic must have an undefined partition count.",
+    )
+}
+
+fn validate_member(request: &Request) -> Result<(), Refusal> {
     let check = |holds, message| require(holds, ErrorCode::InvalidRequest, message);
     check(
         request.instance_id.is_none(),
@@ -121,12 +131,7 @@ pub(crate) fn validate(request: &Request) -> Result<(), Refusal> {
                 .all(|it| it.as_ref().is_some_and(Vec::is_empty)),
         "The lists of tasks must be empty when (re-)joining.",
     )?;
-    of_topology(
-        subtopologies(request)
-            .flat_map(|it| &it.state_changelog_topics)
-            .all(|it| it.partitions == 0),
-        "A changelog topic must have an undefined partition count.",
-    )
+    Ok(())
 }
 
 /// `None` when they are as before.

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use proptest::prelude::*;
 use protocol::error_code::ErrorCode;
 
 use super::assignor::{Candidate, assign};
@@ -10,9 +9,9 @@ use super::layout::{Layout, Part};
 use super::tasks::{Role, Tasks};
 use super::{StreamsGroup, request};
 use crate::group::consumer::requests::Sender;
-use crate::group::consumer::step::Refusal;
-use crate::group::test_bed::{Bed, GROUP, committer, joining};
-use crate::group::turn::{IfMissing, Turn};
+
+use crate::group::test_bed::{Bed, GROUP, joining};
+
 use protocol::messages::streams_group_heartbeat_request::{
     CopartitionGroup, StreamsGroupHeartbeatRequest as Request, Subtopology, TaskIds, TopicInfo,
     Topology,

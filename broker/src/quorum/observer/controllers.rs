@@ -84,7 +84,7 @@ pub(super) struct Link {
 #[derive(Debug)]
 pub(super) enum Way {
     Own(ControlHandle),
-    Remote(Connection),
+    Remote(Box<Connection>),
 }
 
 impl Link {
@@ -268,8 +268,8 @@ impl Controllers {
     async fn open_way(&self, place: &Place) -> Result<Way, CallError> {
         Ok(match place {
             Place::Here => Way::Own(self.own.clone().ok_or(CallError::Elsewhere)?),
-            Place::At(host, address) => Way::Remote(self.open(host, *address).await?),
-            Place::Named(host, port) => Way::Remote(self.connect(host, *port).await?),
+            Place::At(host, address) => Way::Remote(Box::new(self.open(host, *address).await?)),
+            Place::Named(host, port) => Way::Remote(Box::new(self.connect(host, *port).await?)),
         })
     }
 

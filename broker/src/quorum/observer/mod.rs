@@ -286,7 +286,7 @@ async fn join(
     };
     let publisher = Publisher::new(publish);
     let (view, following) = match own {
-        Some(own) => begin_with_own(ring, &options, own, publisher),
+        Some(own) => begin_with_own(&ring, &options, own, publisher),
         None => {
             let controllers = Controllers::new(ring, &options, None);
             let mut obstacle = Obstacle::default();
@@ -326,7 +326,7 @@ async fn join(
 
 /// The metadata comes from the controller of this process.
 fn begin_with_own(
-    ring: Ring,
+    ring: &Ring,
     options: &ObserverOptions,
     own: OwnController,
     publisher: Publisher,
