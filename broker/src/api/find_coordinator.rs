@@ -52,7 +52,7 @@ async fn find(call: &Call, key_type: i8, key: &str) -> Coordinator {
         _ => Ok(()),
     };
     if let Err(error) = right {
-        let has_text = call.header.api_version < BATCHED_FROM_VERSION;
+        let has_text = call.header.api_version < BATCHED_FROM_VERSION || key_type == KEY_TYPE_SHARE;
         return refused(
             key,
             error,

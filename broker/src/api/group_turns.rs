@@ -18,6 +18,7 @@ use crate::group::consumer::step::Refusal;
 use crate::group::share::ShareGroup;
 use crate::group::share::states::Change;
 use crate::group::turn::{ByTurns, IfMissing, Turn};
+use crate::metadata::acls::Operation::Describe;
 use crate::metadata::image::ClusterImage;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
@@ -80,6 +81,16 @@ pub(super) async fn read<G: ByTurns + 'static, R: Send + 'static>(
             .await?
     })
     .await
+}
+
+/// A group with a topic that the client may not describe is not shown at all.
+pub(super) fn check_shown(call: &Call, topic: &str) -> Result<(), Refusal> {
+    call.rights().topic(Describe, topic).map_err(|error| {
+        Refusal::new(
+            error,
+            "The client may not describe all topics of the group.",
+        )
+    })
 }
 
 pub(super) fn sender(call: &Call) -> Sender {

@@ -96,6 +96,6 @@ async fn describe_one(call: &Call, group_id: &str) -> Result<DescribedGroup, Ref
         .members
         .iter()
         .flat_map(|it| &it.assignment.topic_partitions)
-        .try_for_each(|it| call.rights().topic(Describe, &it.topic_name))?;
+        .try_for_each(|it| group_turns::check_shown(call, &it.topic_name))?;
     Ok(group)
 }

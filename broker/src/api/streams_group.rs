@@ -155,7 +155,7 @@ async fn describe_one(call: &Call, group_id: &str) -> Result<DescribedGroup, Ref
             .iter()
             .chain(&it.repartition_sink_topics)
             .chain(internal)
-            .try_for_each(|name| call.rights().topic(Describe, name))?;
+            .try_for_each(|name| group_turns::check_shown(call, name))?;
     }
     Ok(group)
 }
