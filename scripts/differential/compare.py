@@ -10,7 +10,7 @@ from values import RECORD_TIME_MS
 IGNORED = {"throttle_time_ms", "host", "port"}
 # Only whether there is something.
 PRESENCE = {"error_message", "batch_index_error_message", "cluster_id", "session_id", "log_dir", "documentation", "subscription_id", "client_instance_id",
-            "client_host", "directory_id", "replica_directory_id", "voter_directory_id"}
+            "client_host", "directory_id", "replica_directory_id", "voter_directory_id", "acknowledge_error_message", "status_detail"}
 # Only the sign: a time, a size, a counter of the broker's own.
 SIGN = {"log_append_time_ms", "finalized_features_epoch", "total_bytes", "usable_bytes", "last_timestamp", "transaction_start_time_ms", "last_fetch_timestamp",
         "last_caught_up_timestamp", "broker_epoch", "expiry_timestamp_ms", "issue_timestamp_ms", "max_timestamp_ms", "expiry_timestamp", "issue_timestamp",
@@ -120,8 +120,9 @@ class Known:
                 api, pattern, reason = line.split(maxsplit=2)
                 self.entries.append((api, pattern, reason))
 
-    def reason(self, api, path):
+    def reason(self, api, path, theirs):
+        names = [path, f"{path}={theirs}"] if isinstance(theirs, int) else [path]
         for known_api, pattern, reason in self.entries:
-            if known_api in (api, "*") and fnmatch.fnmatchcase(path, pattern):
+            if known_api in (api, "*") and fnmatch.filter(names, pattern):
                 return reason
         return None

@@ -10,7 +10,7 @@ from side import NOT_YET, resolved
 READ_ONLY = {"ListOffsets", "Metadata", "FindCoordinator", "DescribeGroups", "ListGroups", "DescribeConfigs", "DescribeLogDirs", "OffsetForLeaderEpoch", "OffsetFetch",
              "DescribeClientQuotas", "DescribeUserScramCredentials", "DescribeQuorum", "DescribeCluster", "DescribeProducers", "DescribeTransactions",
              "ListTransactions", "ConsumerGroupDescribe", "ListConfigResources", "DescribeTopicPartitions", "ListPartitionReassignments", "Fetch",
-             "DescribeAcls", "DescribeDelegationToken"}
+             "DescribeAcls", "DescribeDelegationToken", "ShareGroupDescribe", "StreamsGroupDescribe", "DescribeShareGroupOffsets"}
 # Changes of the cluster's metadata, which a broker takes up a moment after it has answered.
 SETTLES = {"CreateTopics", "DeleteTopics", "CreatePartitions", "IncrementalAlterConfigs", "AlterConfigs", "AlterClientQuotas", "AlterUserScramCredentials",
            "UpdateFeatures", "ElectLeaders", "AlterPartitionReassignments"}
@@ -59,12 +59,23 @@ class Judge:
         """One comparison, with the differences that it has found."""
         self.compared[api, version] += 1
         for path, ours, theirs in found:
-            reason = self.known.reason(api, path)
+            reason = self.known.reason(api, path, theirs)
             if reason:
                 self.explained[api, reason] += 1
             else:
                 self.unexplained.append((api, version, path))
                 self.report(api, path, f"{api} v{version} {path}: Millrace {ours!r}, Kafka {theirs!r}\n    asked: {request}")
+
+    def until(self, api, request, is_reached):
+        """Asks each broker until its answer is the awaited one, and compares nothing: for what each does at its own pace."""
+        answers, deadline = [], time.monotonic() + REBALANCE_SECONDS
+        for side in (self.ours, self.theirs):
+            while not is_reached(answer := side.ask(self.keys[api], self.versions(api)[-1], resolved(request, side))):
+                if time.monotonic() > deadline:
+                    raise TimeoutError(f"{side.name}: {api} {request} stays at {answer}")
+                time.sleep(PAUSE_SECONDS)
+            answers.append(answer)
+        return answers
 
     def rebalances_end(self):
         """Waits until no group is in a rebalance: each broker removes who does not go on with it when its own clock says so."""
@@ -77,7 +88,7 @@ class Judge:
                 time.sleep(PAUSE_SECONDS)
 
     def _all_known(self, api, found):
-        return all(self.known.reason(api, path) for path, _, _ in found)
+        return all(self.known.reason(api, path, theirs) for path, _, theirs in found)
 
     def _answers(self, api, version, request):
         sides = self.ours, self.theirs

@@ -11,6 +11,8 @@ sys.path.insert(0, str(HERE.parent / "lib"))
 import paths
 import schema
 import sequences
+import share_sequences
+import streams_sequences
 from broker import Broker, fresh_directory
 from compare import Known
 from judge import Judge, reporter, summary
@@ -21,7 +23,13 @@ SETTINGS = {"num.partitions": 1, "group.initial.rebalance.delay.ms": 0, "group.m
             "offsets.topic.num.partitions": 5, "transaction.state.log.num.partitions": 5,
             # a broker alone; Apache Kafka's defaults are for three
             "offsets.topic.replication.factor": 1, "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1,
-            "share.coordinator.state.topic.replication.factor": 1, "share.coordinator.state.topic.min.isr": 1}
+            "share.coordinator.state.topic.replication.factor": 1, "share.coordinator.state.topic.min.isr": 1,
+            "share.coordinator.state.topic.num.partitions": 5,
+            # no answer about a share or streams group depends on a clock
+            "group.share.assignment.interval.ms": 0, "group.streams.assignment.interval.ms": 0, "group.streams.initial.rebalance.delay.ms": 0,
+            **{f"group.{kind}.{bound}{time}.ms": 3_600_000 for bound in ("", "max.")
+               for kind, time in (("share", "session.timeout"), ("streams", "session.timeout"), ("share", "record.lock.duration"))}}
+BEFORE = share_sequences.BEFORE | streams_sequences.BEFORE
 # Would end the broker's part in its own cluster, or the connection's.
 NOT_MADE_UP = {"UnregisterBroker", "AddRaftVoter", "RemoveRaftVoter", "SaslHandshake", "SaslAuthenticate"}
 
@@ -53,8 +61,11 @@ def main():
 
 def compare_all(judge, messages, options):
     sequences.fixture(sequences.Run(judge, 0))
-    ages = max(len(judge.versions(api)) for api in judge.shared())
-    for sequence in sequences.ALL if not options.only else []:
+    share_sequences.fixture(sequences.Run(judge, 0))
+    plan = {**dict.fromkeys(sequences.ALL, max(len(judge.versions(api)) for api in judge.shared())),
+            **dict.fromkeys(share_sequences.ALL, len(judge.versions("ShareFetch"))),
+            **dict.fromkeys(streams_sequences.ALL, len(judge.versions("StreamsGroupHeartbeat")))}
+    for sequence, ages in plan.items() if not options.only else []:
         began = time.monotonic()
         for age in range(ages):
             sequence(sequences.Run(judge, age))
@@ -65,6 +76,8 @@ def compare_all(judge, messages, options):
         maker = Maker(random.Random(f"{options.seed} {api}"), messages["request", judge.keys[api]])
         for version in judge.versions(api):
             for _ in range(options.requests):
+                if api in BEFORE:
+                    BEFORE[api](sequences.Run(judge, 0))
                 judge.ask(api, version, maker.request(version))
                 if api == "JoinGroup":
                     judge.rebalances_end()

@@ -18,6 +18,7 @@ PARTITIONS = [0, 0, 0, 1, 2]
 # Of producers; which ones a broker gives away is its own affair.
 NOBODYS_IDS = [1 << 40, 1 << 41]
 BROKER = [1]
+QUEUE = "queue"
 
 # field: (sensible values, odd values); `API.field` goes before `field`
 POOLS = {
@@ -140,6 +141,44 @@ POOLS = {
     "cluster_id": ([None], ["another"]),
     "replica_epoch": ([-1], [7]),
 }
+# For the APIs of share and streams groups these go before the others.
+OF_NEW_GROUPS = {
+    "group_id": ([Ref("new group")], ["", "never-made"]),
+    "group_ids": ([Ref("new group"), "never-made"], []),
+    "member_id": (["first"], ["", "nobody", "m" * 37]),
+    "member_epoch": ([0], [-1, 5, -2, -3]),
+    "rack_id": ([None, "rack"], [""]),
+    "subscribed_topic_names": ([QUEUE], []),
+    "topic_id": ([Ref(f"topic {QUEUE}")], [UNKNOWN_ID, ZERO_ID]),
+    "topic_name": ([QUEUE], ["never-made", "", "bad name!"]),
+    "partition_index": ([0], [7, -1]),
+    "partition": ([0], [7, -1]),
+    "partitions": ([0], []),  # Apache Kafka never answers for the offsets of one that is not there
+    "share_session_epoch": ([1, 1, 1, -1], [0, 9, -2]),
+    "max_records": ([1, 500], [0, -1]),
+    "batch_size": ([1, 500], [0, -1]),
+    "share_acquire_mode": ([0, 1], [2]),
+    "is_renew_ack": ([False], [True]),
+    "first_offset": ([0, 2], [-1, 99]),
+    "last_offset": ([2, 3, 11], [-1, 99]),
+    "acknowledge_types": ([0, 1, 3], []),  # whether a fetch gets what it releases depends on luck
+    "state_epoch": ([9], [-1, 0]),
+    "start_offset": ([0, 5], [-1, -2, 99]),
+    "delivery_state": ([0, 2, 4], [1, 9]),
+    "delivery_count": ([1, 2], [0, -1]),
+    "rebalance_timeout_ms": ([600000], [-1]),
+    "subtopology_id": (["0"], [""]),
+    "source_topics": (["alpha", "beta", "never-made"], []),
+    "name": (["with.dot"], []),
+    "process_id": (["process"], ["", None]),
+}
+# What a field has unless it is the odd one.
+USUALLY = {"ShareFetch.forgotten_topics_data": [], "StreamsGroupHeartbeat.task_offsets": None, "StreamsGroupHeartbeat.task_end_offsets": None,
+           "StreamsGroupHeartbeat.user_endpoint": None,
+           **{f"StreamsGroupHeartbeat.{name}": [] for name in ("active_tasks", "standby_tasks", "warmup_tasks", "source_topic_regex", "copartition_groups",
+                                                               "state_changelog_topics", "repartition_sink_topics", "repartition_source_topics")}}
+# Among how many of its first fields a long request has the odd one.
+REACH = {"ShareFetch": 19, "WriteShareGroupState": 14, "StreamsGroupHeartbeat": 30}
 ALWAYS = {"UpdateFeatures.validate_only": True}
 TOPIC_FIELDS = {"topic", "topic_name", "name", "topic_names"}
 CONFIGS = [("retention.ms", "86400000"), ("cleanup.policy", "compact"), ("max.message.bytes", "100000"), ("min.insync.replicas", "1")]
@@ -155,11 +194,12 @@ class Maker:
         self.random = random
         self.message = message
         self.api = message.name.removesuffix("Request")
+        self.own_pools = OF_NEW_GROUPS if "Share" in self.api or "Streams" in self.api else {}
         self.odd_after = None
 
     def request(self, version):
         # counts down the fields; the one it ends at is odd
-        self.odd_after = self.random.randrange(12) if self.random.random() < 0.4 else None
+        self.odd_after = self.random.randrange(REACH.get(self.api, 12)) if self.random.random() < 0.4 else None
         return self._structure(self.message.name, version)
 
     def _structure(self, name, version):
@@ -185,6 +225,8 @@ class Maker:
         if qualified in ALWAYS:
             return ALWAYS[qualified]
         odd = self._is_odd()
+        if qualified in USUALLY and not odd:
+            return USUALLY[qualified]
         nullable = field.nullable[0] <= version <= field.nullable[1]
         if field.is_array:
             if odd and nullable:
@@ -200,9 +242,9 @@ class Maker:
     def _primitive(self, field, odd):
         if field.type == "records":
             return batch() if not odd else self.random.choice([None, b"", b"nonsense", batch()[:-1]])
-        if field.name in TOPIC_FIELDS and field.type == "string":
+        if field.name in TOPIC_FIELDS - self.own_pools.keys() and field.type == "string":
             return self.random.choice(ODD_TOPICS if odd else NEW_TOPICS.get(self.api, TOPICS))
-        pools = POOLS.get(f"{self.api}.{field.name}", POOLS.get(field.name, ([], [])))
+        pools = self.own_pools.get(field.name) or POOLS.get(f"{self.api}.{field.name}", POOLS.get(field.name, ([], [])))
         sensible, unusual = ([value for value in pool if _fits(field.type, value)] for pool in pools)
         if field.type == "float64":
             sensible, unusual = [1024.0], [-1.0]

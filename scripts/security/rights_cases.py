@@ -145,7 +145,7 @@ def new_acl(pair: Pair, number: int) -> None:
 
 NAMELESS = stray_acl(0)._replace(resource_name="")
 STRAYS = acls.EVERY._replace(principal="User:stray")
-MEMBER = {"group_id": "club-stable", "generation_id": 1, "member_id": Ref("member")}
+MEMBER: Fields = {"group_id": "club-stable", "generation_id": 1, "member_id": Ref("member")}
 ENDS = "ListOffsets", 7, usual.ends(*TOPICS)
 STARTS = "ListOffsets", 7, {"replica_id": -1, "topics": topics(partitions=[{"timestamp": -2}])}
 OFFSETS = "OffsetFetch", 8, offsets(None)
