@@ -26,7 +26,7 @@ import org.apache.kafka.streams.state.KeyValueStore;
 import org.apache.kafka.streams.state.WindowStore;
 
 /**
- * One instance of a Streams application with {@code exactly_once_v2}: {@code StreamsApplication BOOTSTRAP PREFIX STATE}, until its
+ * One instance of a Streams application with {@code exactly_once_v2}: {@code StreamsApplication BOOTSTRAP PREFIX STATE PROTOCOL}, until its
  * standard input ends. {@code streams_data.py} makes its topics, feeds it, and knows what must come out:
  * <ul>
  * <li>orders ("customer amount" by order), repartitioned by customer and joined with the table of customers (a region by customer);
@@ -41,7 +41,7 @@ public final class StreamsApplication {
     private static final Serde<String> TEXT = Serdes.String();
 
     public static void main(String[] arguments) throws Exception {
-        KafkaStreams streams = new KafkaStreams(topology(arguments[1]), config(arguments[0], arguments[1], arguments[2]));
+        KafkaStreams streams = new KafkaStreams(topology(arguments[1]), config(arguments[0], arguments[1], arguments[2], arguments[3]));
         streams.setUncaughtExceptionHandler(error -> {
             error.printStackTrace();
             return StreamThreadExceptionResponse.REPLACE_THREAD;
@@ -96,7 +96,7 @@ public final class StreamsApplication {
         return Long.parseLong(parts[0]) + 1 + " " + (Long.parseLong(parts[1]) + Long.parseLong(amount));
     }
 
-    private static Properties config(String bootstrap, String prefix, String state) {
+    private static Properties config(String bootstrap, String prefix, String state, String protocol) {
         Map<String, Object> config = new HashMap<>();
         config.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, bootstrap);
         config.put(StreamsConfig.APPLICATION_ID_CONFIG, prefix);
@@ -107,8 +107,11 @@ public final class StreamsApplication {
         config.put(StreamsConfig.REPARTITION_PURGE_INTERVAL_MS_CONFIG, 1_000);
         config.put("reconnect.backoff.max.ms", 500);
         config.put("auto.offset.reset", "earliest");
-        config.put("session.timeout.ms", 6_000);
-        config.put("heartbeat.interval.ms", 1_000);
+        config.put(StreamsConfig.GROUP_PROTOCOL_CONFIG, protocol);
+        if (protocol.equals("classic")) { // a streams group has them from the broker
+            config.put("session.timeout.ms", 6_000);
+            config.put("heartbeat.interval.ms", 1_000);
+        }
         Properties properties = new Properties();
         properties.putAll(config);
         return properties;

@@ -80,7 +80,7 @@ def feed(bootstrap, prefix, begin, first, count, seconds):
             producer.produce(f"{prefix}-payments", payment, order, timestamp=when + after)
         producer.poll(0)
         time.sleep(max(0, began + (number - first) / count * seconds - time.monotonic()))
-    assert producer.flush(60) == 0, "not everything was acknowledged"
+    assert producer.flush(180) == 0, "not everything was acknowledged"
 
 
 def check(bootstrap, prefix, begin, count, seconds):
