@@ -47,8 +47,6 @@ class Node(Process):
         self.data = cluster.directory / f"{kind}-{node_id}"
         self.settings = {"node.id": node_id, "log.dirs": self.data, **settings}
         self.file = cluster.directory / f"{kind}-{node_id}.properties"
-        # What a new cluster of Apache Kafka would have, and is to do without.
-        self.features_off: list[str] = []
         # SCRAM users of a new cluster, as `--add-scram` takes them.
         self.first_users: list[str] = []
         self.millrace = paths.MILLRACE
@@ -101,10 +99,9 @@ class Node(Process):
 
     def _quorum(self) -> list[str]:
         """How the node is told of its quorum when it is formatted."""
-        features = [option for name in self.features_off for option in ("--feature", f"{name}=0")]
         if VOTERS in self.settings:
-            return features
-        return [*features, "--standalone" if "controller" in str(self.settings["process.roles"]) else "--no-initial-controllers"]
+            return []
+        return ["--standalone" if "controller" in str(self.settings["process.roles"]) else "--no-initial-controllers"]
 
     def _logging(self) -> pathlib.Path:
         file = self.data.parent / "log4j2.properties"

@@ -20,8 +20,6 @@ PATIENCE = 5  # seconds that a node has for an answer
 METADATA = "__cluster_metadata-0"
 CONTROL, LEADER_CHANGE = 1 << 5, 2
 RECORDS = 61  # bytes of a batch before its first record
-# Of a new cluster of Apache Kafka, what Millrace has not.
-WITHOUT = ["share.version", "streams.version"]
 
 
 class Quorum:
@@ -30,8 +28,6 @@ class Quorum:
     def __init__(self, name: str, kinds: list[str], first_port: int = paths.FIRST_PORT, as_shipped: bool = False) -> None:
         self.cluster = Cluster(fresh_directory(name), first_port, JAVA_AS_SHIPPED if as_shipped else None)
         self.nodes = {node.node_id: node for node in self.cluster.quorum(dict(enumerate(kinds, 1)))}
-        for node in self.nodes.values():
-            node.features_off = WITHOUT
         self.made: list[str] = []
 
     def __enter__(self) -> Quorum:

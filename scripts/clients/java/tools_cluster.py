@@ -34,7 +34,8 @@ class ClusterTools:
     def features(self):
         shown = self.run("FeatureCommand", "describe")
         levels = dict(re.findall(r"Feature: (\S+)\s.*FinalizedVersionLevel: (\S+)", shown))
-        expected = {"metadata.version": "4.3-IV0", "group.version": "1", "transaction.version": "2", "eligible.leader.replicas.version": "1"}
+        expected = {"metadata.version": "4.3-IV0", "group.version": "1", "transaction.version": "2", "eligible.leader.replicas.version": "1",
+                    "share.version": "1", "streams.version": "1"}
         assert expected.items() <= levels.items(), levels
         dry = self.run("FeatureCommand", "downgrade", "--feature", "group.version=0", "--dry-run")
         assert "group.version can be downgraded to 0." in dry, dry
@@ -44,7 +45,8 @@ class ClusterTools:
 
     def api_versions(self):
         shown = self.run("BrokerApiVersionsCommand")
-        for line in ("Produce(0): 0 to 13", "Fetch(1): 4 to 18", "Metadata(3): 0 to 13", "DescribeLogDirs(35): 1 to 5", "UpdateFeatures(57): 0 to 2"):
+        for line in ("Produce(0): 0 to 13", "Fetch(1): 4 to 18", "Metadata(3): 0 to 13", "DescribeLogDirs(35): 1 to 5", "UpdateFeatures(57): 0 to 2",
+                     "ShareFetch(78): 1 to 2", "StreamsGroupHeartbeat(88): 0 "):
             assert line in shown, (line, shown)
         assert "UNSUPPORTED" in shown  # the tool knows APIs that only controllers serve
 
