@@ -33,6 +33,8 @@ def masked(field, value, side):
     if isinstance(value, dict):
         is_acl = "permission_type" in value  # whose host is not the broker's
         return {name: masked(name, inner, side) for name, inner in value.items() if is_acl or name not in IGNORED}
+    if field == "acquired_records":  # where a run is cut is a broker's own affair
+        return tuple((offset, run["delivery_count"]) for run in value for offset in range(run["first_offset"], run["last_offset"] + 1))
     if isinstance(value, list):
         return [masked(field, inner, side) for inner in value]
     if field in PRESENCE:

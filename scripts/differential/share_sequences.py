@@ -51,9 +51,9 @@ def fixture(run: Run) -> None:
         run.ask("FindCoordinator", request)
 
 
-def begin(run: Run, offset: int = 0) -> str:
+def begin(run: Run, offset: int = 0, name: str = "share") -> str:
     """A new group with state for the queue; made-up requests are about the latest one."""
-    group = f"share-{next(NUMBERS)}"
+    group = f"{name}-{next(NUMBERS)}"
     run.note("new group", None, lambda _: group, is_id=False)
     alter(run, group, offset)
     run.judge.until("DescribeShareGroupOffsets", {"groups": [{"group_id": group, "topics": None}]},
@@ -61,10 +61,8 @@ def begin(run: Run, offset: int = 0) -> str:
     return group
 
 
-def take_all(run: Run) -> Session:
-    session = Session(run, begin(run))
-    session.fetch()
-    return session
+def take_all(run: Run) -> None:
+    Session(run, begin(run)).fetch()
 
 
 def alter(run: Run, group: str, offset: int) -> None:
@@ -126,7 +124,8 @@ def share_sessions(run: Run) -> None:
 
 
 def share_acknowledgements(run: Run) -> None:
-    session = take_all(run)
+    session = Session(run, begin(run, name="moving"))
+    session.fetch()
     other = Session(run, session.who["group_id"], "second")
     other.fetch(max_wait_ms=20)
     other.acknowledge((0, 0, [ACCEPT]))
@@ -182,7 +181,7 @@ def share_state(run: Run) -> None:
     ask("Read", leader_epoch=1)
     ask("Initialize", state_epoch=4, start_offset=7)
     for verb in ("Read", "Delete", "Delete", "Read"):
-        ask(verb, leader_epoch=2)
+        ask(verb, leader_epoch=3)
 
 
 ALL = (share_members, share_sessions, share_acknowledgements, share_limits, share_state)

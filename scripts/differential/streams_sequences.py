@@ -25,6 +25,12 @@ class Member:
         if answers[1]["error_code"] == 0:
             self.run.note(self.epoch.variable, answers, lambda answer: answer["member_epoch"], is_id=False)
 
+    def wait_for_tasks(self) -> None:
+        """Apache Kafka may take a heartbeat more than Millrace."""
+        request = {**self.who, "member_epoch": self.epoch, **NO_TASKS}
+        answers = self.run.judge.until("StreamsGroupHeartbeat", request, lambda answer: answer["active_tasks"])
+        self.run.note(self.epoch.variable, answers, lambda answer: answer["member_epoch"], is_id=False)
+
     def look(self) -> None:
         self.run.ask("StreamsGroupDescribe", {"group_ids": [self.who["group_id"], "missing"], "include_authorized_operations": True})
 
@@ -51,7 +57,8 @@ def streams_members(run: Run) -> None:
     group = name_a_group(run)
     commit(run, group, -1, "")
     first, second = Member(run, group), Member(run, group, "second")
-    first.join(PLAIN, user_endpoint={"host": "first", "port": 1}, client_tags=[{"key": "zone", "value": "a"}])
+    first.join(PLAIN, client_tags=[{"key": "zone", "value": "a"}])
+    first.join(PLAIN, user_endpoint={"host": "first", "port": 1})
     beats: list[Fields] = [owning(0, 1, 2), {}, owning(7), owning(0, part="9"), {"active_tasks": []}, {"member_epoch": 99},
                            {"member_id": "nobody"}]
     for fields in beats:
@@ -92,8 +99,7 @@ def streams_topics(run: Run) -> None:
     run.judge.until("Metadata", made, lambda answer: all(topic["partitions"] for topic in answer["topics"]))
     run.ask("Metadata", made)
     run.ask("DescribeConfigs", {"resources": [{"resource_type": 2, "resource_name": changelog, "configuration_keys": None}]})
-    answers = run.judge.until("StreamsGroupHeartbeat", {**maker.who, "member_epoch": maker.epoch}, lambda answer: answer["active_tasks"])
-    run.note(maker.epoch.variable, answers, lambda answer: answer["member_epoch"], is_id=False)
+    maker.wait_for_tasks()
     maker.look()
     first, second = Member(run, group), Member(run, group, "second")
     for member in (first, second):
@@ -103,7 +109,7 @@ def streams_topics(run: Run) -> None:
     first.leave()
     second.beat()
     second.look()
-    second.beat(**NO_TASKS)
+    second.wait_for_tasks()
     second.look()
 
 
