@@ -173,6 +173,7 @@ def share_state(run: Run) -> None:
     write(0)
     for state_epoch in (3, 2):
         ask("Initialize", state_epoch=state_epoch, start_offset=1)
+    ask("Read", leader_epoch=2)
     write(1, (1, 9, 0, 1))
     write(-1, (3, 4, 2, 1), (5, 5, 2, 1), (8, 12, 0, 2))
     write(4, (9, 9, 4, 1), (20, 21, 4, 5))
