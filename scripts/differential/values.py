@@ -144,6 +144,7 @@ POOLS = {
 # For the APIs of share and streams groups these go before the others.
 OF_NEW_GROUPS = {
     "group_id": ([Ref("new group")], ["", "never-made"]),
+    "ShareGroupHeartbeat.group_id": ([Ref("new group")], [""]),  # to a group without state Apache Kafka assigns later
     "group_ids": ([Ref("new group"), "never-made"], []),
     "member_id": (["first"], ["", "nobody", "m" * 37]),
     "member_epoch": ([0], [-1, 5, -2, -3]),
@@ -194,7 +195,7 @@ class Maker:
         self.random = random
         self.message = message
         self.api = message.name.removesuffix("Request")
-        self.own_pools = OF_NEW_GROUPS if "Share" in self.api or "Streams" in self.api else {}
+        self.pools = POOLS | OF_NEW_GROUPS if "Share" in self.api or "Streams" in self.api else POOLS
         self.odd_after = None
 
     def request(self, version):
@@ -242,9 +243,9 @@ class Maker:
     def _primitive(self, field, odd):
         if field.type == "records":
             return batch() if not odd else self.random.choice([None, b"", b"nonsense", batch()[:-1]])
-        if field.name in TOPIC_FIELDS - self.own_pools.keys() and field.type == "string":
+        if field.name in TOPIC_FIELDS - self.pools.keys() and field.type == "string":
             return self.random.choice(ODD_TOPICS if odd else NEW_TOPICS.get(self.api, TOPICS))
-        pools = self.own_pools.get(field.name) or POOLS.get(f"{self.api}.{field.name}", POOLS.get(field.name, ([], [])))
+        pools = self.pools.get(f"{self.api}.{field.name}", self.pools.get(field.name, ([], [])))
         sensible, unusual = ([value for value in pool if _fits(field.type, value)] for pool in pools)
         if field.type == "float64":
             sensible, unusual = [1024.0], [-1.0]

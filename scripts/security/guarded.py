@@ -27,9 +27,8 @@ SETTINGS = {
     "listener.name.secured.connections.max.reauth.ms": 3_600_000,
     "listener.name.brief.connections.max.reauth.ms": BRIEF_SECONDS * 1000,
     "group.initial.rebalance.delay.ms": 0,
-    "group.streams.initial.rebalance.delay.ms": 0,
-    "offsets.topic.num.partitions": 2,
     "share.coordinator.state.topic.num.partitions": 2,
+    "offsets.topic.num.partitions": 2,
     "transaction.state.log.num.partitions": 2,
 }
 

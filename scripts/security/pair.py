@@ -18,8 +18,8 @@ class KnownHere(Known):
     """A path begins with the situation, so that a known difference covers no more than it has to."""
     situation = ""
 
-    def reason(self, api: str, path: str, *answered: object) -> str | None:
-        return super().reason(api, self.situation + path, *answered)
+    def reason(self, api: str, path: str, theirs: object) -> str | None:
+        return super().reason(api, self.situation + path, theirs)
 
 
 class Pair(Judge):
@@ -31,7 +31,7 @@ class Pair(Judge):
         self.sides = [scene.caller(ADMIN) for scene in self.scenes]
         self.who = ADMIN.user
         report = reporter(collections.Counter())
-        super().__init__(*self.sides, MESSAGES, KnownHere(KNOWN), lambda api, path,
+        super().__init__(self.sides[0], self.sides[1], MESSAGES, KnownHere(KNOWN), lambda api, path,
                          line: report(api, path, f"{line[:1500]}\n    by: {self.who}"))
 
     def become(self, login: Login | None, listener: str = "LOGINS", source: str = "127.0.0.1", who: str = "") -> None:
