@@ -185,7 +185,7 @@ mod tests {
 
     #[test]
     fn a_release_brings_its_levels() {
-        let newest = "metadata.version=30 eligible.leader.replicas.version=1 group.version=1 transaction.version=2";
+        let newest = "metadata.version=30 eligible.leader.replicas.version=1 group.version=1 share.version=1 streams.version=1 transaction.version=2";
         assert_eq!(of_release("4.3").unwrap(), newest);
         assert_eq!(of_release("4.3.7").unwrap(), newest);
         assert_eq!(of_release("3.7").unwrap(), "metadata.version=19");
@@ -228,6 +228,7 @@ mod tests {
             off,
             [
                 ("metadata.version".to_owned(), 30),
+                ("streams.version".to_owned(), 1),
                 ("transaction.version".to_owned(), 2)
             ]
         );
