@@ -37,7 +37,11 @@ pub(crate) async fn settle(site: Rc<Site>, finale: Rc<Finale>) {
         client.pause((100, 200)).await;
     }
     wait_until_in_sync(&client, &finale).await;
-    client.refresh().await;
+    while client.topics.borrow().is_empty() {
+        finale.note(String::from("the topics"));
+        client.pause((1, 50)).await;
+        client.refresh().await;
+    }
     let last = write_everywhere(&client, &finale).await;
     for isolation in [Isolation::Uncommitted, Isolation::Committed] {
         read_everything(&client, isolation, &last, &finale).await;
