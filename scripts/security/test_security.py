@@ -9,6 +9,7 @@ import in_force
 import kept_secrets
 import refused_starts
 import servers
+import tls_streams
 import with_tools
 
 PARTS = {
@@ -27,6 +28,9 @@ PARTS = {
     "audit": in_force.audited,
     "restart": in_force.restarted,
     "half-open": connections.half_open,
+    "handshakes": tls_streams.handshake_flood,
+    "slow-reader": tls_streams.slow_reader,
+    "cut": tls_streams.cut_streams,
     "limits": connections.limits,
     "idle": connections.idle,
     "secrets": kept_secrets.secrets_stay,
