@@ -158,6 +158,12 @@ fn a_replica_that_has_caught_up_on_a_new_disk_can_lead() {
     ]);
 }
 
+/// A replica moves away and comes back empty while the answer to its last fetch is held up.
+#[test]
+fn a_late_answer_leaves_no_gap_in_a_replica_that_came_back() {
+    assert!(run(&Plan::from_seed(8741), &pool()).violation.is_none());
+}
+
 /// Broker 2 falls behind and catches up, and has left when the controller hears of that.
 #[test]
 fn a_follower_that_was_refused_joins_later() {

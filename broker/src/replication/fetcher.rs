@@ -5,7 +5,7 @@
 //! So `acks=all` means "on the disk" for this replica whoever leads.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -51,6 +51,8 @@ struct Fetcher {
     leader: i32,
     plan: RefCell<Plan>,
     followed: RefCell<HashMap<PartitionId, Rc<Partition>>>,
+    /// Since the last request. Should one of them come back, its answer is for another log than the one that it has now.
+    forgotten: RefCell<BTreeSet<PartitionId>>,
     /// How often the leader had nothing left to lead for this shard.
     desertions: Cell<u64>,
     /// Notified when there is something to fetch, or nothing any more.
@@ -80,6 +82,7 @@ impl Fetchers {
                 leader,
                 plan: RefCell::default(),
                 followed: RefCell::default(),
+                forgotten: RefCell::default(),
                 desertions: Cell::default(),
                 changed: Event::default(),
             });
@@ -124,6 +127,9 @@ impl Fetcher {
     fn forget(&self, id: PartitionId) {
         self.plan.borrow_mut().remove(id);
         let was_followed = self.followed.borrow_mut().remove(&id).is_some();
+        if was_followed {
+            self.forgotten.borrow_mut().insert(id);
+        }
         if was_followed && self.followed.borrow().is_empty() {
             self.desertions.set(self.desertions.get() + 1);
             self.changed.notify();
@@ -169,6 +175,7 @@ impl Fetcher {
                 .plan
                 .borrow_mut()
                 .request(replica, settings, position_of);
+            self.forgotten.borrow_mut().clear();
             // a leader that has lost its power never answers, and may lead again soon
             let answered = async { Some(connection.call(&request).await) };
             let deserted = async {
@@ -183,6 +190,15 @@ impl Fetcher {
                 let session_id = response.session_id;
                 self.take(shard, &mut connection, response).await?;
                 self.plan.borrow_mut().answered(session_id);
+                if self
+                    .forgotten
+                    .borrow()
+                    .iter()
+                    .any(|id| self.followed(*id).is_some())
+                {
+                    // the leader takes for told what was passed over
+                    self.plan.borrow_mut().begin_session();
+                }
             } else {
                 // the leader has forgotten the session
                 self.plan.borrow_mut().begin_session();
@@ -234,8 +250,9 @@ impl Fetcher {
         for topic in response.responses {
             for data in topic.partitions {
                 let id = (topic.topic_id, data.partition_index);
-                let Some(partition) = self.followed(id) else {
-                    continue; // it has another leader since the request
+                let is_as_asked = !self.forgotten.borrow().contains(&id);
+                let Some(partition) = self.followed(id).filter(|_| is_as_asked) else {
+                    continue; // it has had another leader since the request, or has moved away
                 };
                 match judge(&data) {
                     Verdict::Append => {
