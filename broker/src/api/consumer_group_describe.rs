@@ -10,6 +10,7 @@ use protocol::messages::consumer_group_describe_response::{
 
 use crate::api::consumer_group_heartbeat::is_offered;
 use crate::api::describe_groups::ENTRIES_PER_GROUP;
+use crate::api::group_turns::check_shown;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator;
 use crate::group::Groups;
@@ -60,15 +61,13 @@ async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, Error
         .flat_map(|it| [&it.assignment, &it.target_assignment]);
     let right = assignments
         .flat_map(|it| &it.topic_partitions)
-        .try_for_each(|it| rights.topic(Describe, &it.topic_name));
+        .try_for_each(|it| check_shown(call, &it.topic_name));
     Ok(match right {
         Ok(()) => described,
-        Err(error) => DescribedGroup {
+        Err(refusal) => DescribedGroup {
             group_id: described.group_id,
-            error_code: error.code(),
-            error_message: Some(String::from(
-                "The client may not describe all topics of the group.",
-            )),
+            error_code: refusal.error.code(),
+            error_message: Some(refusal.message),
             ..DescribedGroup::default()
         },
     })

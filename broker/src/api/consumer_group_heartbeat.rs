@@ -12,7 +12,8 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use protocol::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 
-use crate::api::member::{java_address, random_uuid};
+use crate::api::group_turns;
+use crate::api::member::random_uuid;
 use crate::api::rights::Rights;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator;
@@ -40,9 +41,8 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
         return Ok(call.respond(&refused(error, None)));
     }
     let sender = Sender {
-        client_id: call.header.client_id.clone().unwrap_or_default(),
-        client_host: java_address(call.connection.peer.ip()),
         fresh_id: random_uuid(shard),
+        ..group_turns::sender(&call)
     };
     let response = match ask(&call, request, sender).await {
         Ok(Ok(response)) => response,

@@ -121,6 +121,18 @@ pub(crate) fn require(holds: bool, error: ErrorCode, message: &str) -> Result<()
         .ok_or_else(|| Refusal::new(error, message))
 }
 
+pub(super) fn check_ids(
+    member_id: &str,
+    group_id: &str,
+    rack_id: Option<&str>,
+) -> Result<(), Refusal> {
+    let check =
+        |id: &str, message| require(!id.trim().is_empty(), ErrorCode::InvalidRequest, message);
+    check(member_id, "MemberId can't be empty.")?;
+    check(group_id, "GroupId can't be empty.")?;
+    rack_id.map_or(Ok(()), |id| check(id, "RackId can't be empty."))
+}
+
 pub(super) fn check_epoch(is_right: bool) -> Result<(), Refusal> {
     require(
         is_right,

@@ -18,7 +18,7 @@ use super::{Assigned, Current, ShareGroup, ShareRecord, Target, each_of};
 use crate::group::consumer::requests::Sender;
 use crate::group::consumer::step::Refusal;
 use crate::group::lists::by_key;
-use crate::group::turn::{ByTurns as _, Turn, check_epoch, require};
+use crate::group::turn::{ByTurns as _, Turn, check_epoch, check_ids, require};
 
 const LEAVING: i32 = -1;
 
@@ -26,20 +26,10 @@ const LEAVING: i32 = -1;
 /// What is wrong with a heartbeat whatever the group.
 pub(crate) fn validate(request: &Request) -> Result<(), Refusal> {
     let check = |holds, message| require(holds, ErrorCode::InvalidRequest, message);
-    check(
-        !request.member_id.trim().is_empty(),
-        "MemberId can't be empty.",
-    )?;
-    check(
-        !request.group_id.trim().is_empty(),
-        "GroupId can't be empty.",
-    )?;
-    check(
-        request
-            .rack_id
-            .as_ref()
-            .is_none_or(|it| !it.trim().is_empty()),
-        "RackId can't be empty.",
+    check_ids(
+        &request.member_id,
+        &request.group_id,
+        request.rack_id.as_deref(),
     )?;
     check(
         request.member_epoch != 0

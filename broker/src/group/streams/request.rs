@@ -13,7 +13,7 @@ use super::tasks::{self, Tasks};
 use super::{Member, Topology};
 use crate::group::consumer::requests::Sender;
 use crate::group::consumer::step::Refusal;
-use crate::group::turn::require;
+use crate::group::turn::{check_ids, require};
 use crate::metadata::image::is_internal_topic;
 use crate::metadata::topic_names;
 
@@ -80,20 +80,10 @@ fn validate_member(request: &Request) -> Result<(), Refusal> {
         subtopologies(request).all(|it| it.source_topic_regex.is_empty()),
         "Regular expressions for source topics are not supported yet.",
     )?;
-    check(
-        !request.member_id.trim().is_empty(),
-        "MemberId can't be empty.",
-    )?;
-    check(
-        !request.group_id.trim().is_empty(),
-        "GroupId can't be empty.",
-    )?;
-    check(
-        request
-            .rack_id
-            .as_ref()
-            .is_none_or(|it| !it.trim().is_empty()),
-        "RackId can't be empty.",
+    check_ids(
+        &request.member_id,
+        &request.group_id,
+        request.rack_id.as_deref(),
     )?;
     check(request.member_epoch >= LEAVING, "MemberEpoch is invalid.")?;
     let lists = [
