@@ -48,7 +48,7 @@ def half_open(servers: Servers) -> str:
     sorts = [("LOGINS", b"", b""), ("SECURED", client_hello(scene)[:100], b""), ("LOGINS", half_token, b""), ("LOGINS", half_token, b"x")]
     memory, waiting = [scene.node.rss_mib()], {}
     for listener, first, later in sorts * EACH:
-        connection = scene.caller(listener=listener).connected(PATIENCE)
+        connection = socket.create_connection(("127.0.0.1", scene.port(listener)), PATIENCE)
         connection.sendall(first)
         waiting[connection] = later
     count, began = len(waiting), time.monotonic()
