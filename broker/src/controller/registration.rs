@@ -55,7 +55,10 @@ pub(crate) fn register_broker(
         _ => {
             records = clean_up(image, request, situation.settings);
             record.broker_epoch = offset_behind(&records, situation.next_offset);
-            situation.sessions.ended(id);
+            // else a late request of the process before it could take its place until its first heartbeat
+            situation
+                .sessions
+                .heard(id, record.broker_epoch, -1, situation.now);
         }
     }
     let response = BrokerRegistrationResponse {
