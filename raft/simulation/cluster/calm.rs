@@ -7,7 +7,7 @@ use super::{Cluster, ELECTION_TIMEOUT, Event, FETCH_WAIT};
 
 /// The longest that an election may take to begin anew.
 const LONGEST_TIMEOUT: u64 = 2 * ELECTION_TIMEOUT;
-/// Until there is a leader that has committed something.
+/// Until there is a leader that has committed something, or whose followers are still copying what they have missed.
 const LEADER_WITHIN: u64 = 3 * LONGEST_TIMEOUT;
 /// Then the clients write on,
 const WRITES_LAST: u64 = 600_000;
@@ -93,10 +93,13 @@ impl Cluster {
 
     pub(super) fn check_leader_due(&mut self) -> Result<(), Violation> {
         let leader = self.leader();
+        let teaching = leader
+            .and_then(|id| self.epoch_of_catching_up(id))
+            .zip(leader);
         let Some(calm) = &mut self.calm else {
             return Ok(());
         };
-        match calm.leader {
+        match teaching.or(calm.leader) {
             Some((epoch, id)) if leader == Some(id) => {
                 calm.due_epoch = epoch;
                 Ok(())
@@ -107,6 +110,18 @@ impl Cluster {
                 Err(broken("progress", detail))
             }
         }
+    }
+
+    /// The epoch of a leader that has a follower whose log has not reached that epoch. How long that takes depends on the
+    /// length of the log, not on a timeout; that it ends, and in this epoch, is checked at the end.
+    fn epoch_of_catching_up(&self, leader: i32) -> Option<i32> {
+        let epoch = self.server(leader).machine.as_ref()?.standing().epoch;
+        let catches_up = |server: &Server| {
+            let standing = server.machine.as_ref().map(Machine::standing);
+            standing.is_some_and(|it| (it.epoch, it.leader) == (epoch, Some(leader)))
+                && server.believed.end().epoch < epoch
+        };
+        self.servers.iter().any(catches_up).then_some(epoch)
     }
 
     /// Each server with its epoch, the end of its log and the voters that it knows.
