@@ -267,6 +267,12 @@ impl Log {
         self.deleted.get()
     }
 
+    /// Whether a write has failed: nothing is appended until a restart.
+    #[must_use]
+    pub fn has_failed(&self) -> bool {
+        self.state.borrow().failed || self.store.is_failed()
+    }
+
     pub fn id(&self) -> &LogId {
         &self.id
     }

@@ -79,9 +79,15 @@ impl Producers {
         let Some(producer) = self.by_id.get(&producer_id) else {
             return Ok(Sequence::New);
         };
-        if expiry.expired(producer) {
-            return Ok(Sequence::New);
+        match Self::follows(producer, header) {
+            // a batch that is known stays known: the producer may only seem silent, to a clock that has jumped
+            Err(_) if expiry.expired(producer) => Ok(Sequence::New),
+            checked => checked,
         }
+    }
+
+    fn follows(producer: &Producer, header: &BatchHeader) -> Result<Sequence, SequenceError> {
+        let producer_id = header.producer_id;
         if header.producer_epoch < producer.epoch {
             return Err(SequenceError::StaleEpoch {
                 producer_id,
@@ -427,6 +433,8 @@ mod tests {
             producers.check(&batch(0, 9, 1, -1), later),
             Ok(Sequence::New)
         );
+        let again = producers.check(&batch(0, 0, 1, -1), later);
+        assert!(matches!(again, Ok(Sequence::Duplicate(_))));
         producers.expire(later);
         assert!(producers.is_empty());
     }
