@@ -12,6 +12,7 @@ mod host;
 mod logging;
 mod maintenance;
 mod metadata;
+mod metrics;
 mod net;
 mod partition;
 mod pattern;

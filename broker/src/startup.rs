@@ -25,6 +25,7 @@ use crate::config::effective::{Durability, Listener};
 use crate::config::listeners::SecurityProtocol;
 use crate::controller::{ControllerSettings, TopicLimits};
 use crate::host::directory::DirectoryLock;
+use crate::host::file_system::FileSystem;
 use crate::host::{self, Resource, cores};
 use crate::logging;
 use crate::maintenance::cleaner::Cleaner;
@@ -32,6 +33,8 @@ use crate::maintenance::scrubber::Scrubber;
 use crate::metadata::config_catalog::ConfigCatalog;
 use crate::metadata::delta::ImageChange;
 use crate::metadata::image::{BrokerEndpoint, ClusterImage};
+use crate::metrics::http;
+use crate::metrics::monitor::{Monitor, Stage};
 use crate::net::listener;
 use crate::partition::table::PartitionId;
 use crate::quorum::cluster_link::ClusterLink;
@@ -62,16 +65,8 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     leave_closed(&mut settings);
     let security = security::load(&settings.listeners, settings.layers())?;
     check_outbound(&settings, &security)?;
-    match settings.cluster.has_controller {
-        true => data_dirs::check(&settings.data_dir, &settings.metadata_dir)?,
-        false => data_dirs::check_joining(&settings.data_dir)?,
-    }
-    let lock = DirectoryLock::take(&settings.data_dir)?;
-    let is_apart = !data_dirs::is_same(&settings.data_dir, &settings.metadata_dir);
-    let _metadata_lock = is_apart
-        .then(|| DirectoryLock::take(&settings.metadata_dir))
-        .transpose()?;
-    storage::recovery::check_format(&settings.data_dir)?;
+    let (lock, metadata_lock) = take_directories(&settings)?;
+    let is_apart = metadata_lock.is_some();
     let listeners = bind(&mut settings)?;
     if settings.listeners.iter().any(|it| it.controller) {
         storage::recovery::mark_in_cluster(&settings.data_dir)?;
@@ -83,6 +78,8 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     let settings = Arc::new(settings);
     let cores = shard_cores(&settings);
     let shards = Shards::spawn(&settings, cores.as_deref(), &lock)?;
+    let monitor = shards.monitor(&settings, &security);
+    let http = http::start(&settings, Arc::clone(&monitor))?;
     let mut is_to_stop = || signals.pending().next().is_some();
     let sockets = controller_sockets(&settings, &listeners)?;
     let Some(link) = link_to_cluster(
@@ -107,6 +104,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     if link.serve(is_to_stop)? {
         lanes.tell(ACCEPTOR, move |shard| run::accept(shard, listeners));
         link.observer.hand_over();
+        monitor.enter(Stage::Running);
         logging::ready(settings.node_id);
         let took = clock::monotonic();
         let started = Started {
@@ -114,15 +112,34 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
             cores,
             io,
             took,
+            http,
+            file_system: FileSystem::of(&settings.data_dir.join(host::directory::LOCK_FILE))
+                .weakness(),
         };
         banner::show(&settings, &started);
         wait(signals);
     }
+    monitor.enter(Stage::Stopping);
     link.leave(settings.shutdown_timeout.mul_f64(LEAVING_PART));
     let is_clean = stop(&lanes, threads);
     link.stop(is_clean);
     tracing::info!("stopped");
     Ok(())
+}
+
+/// The lock of the data, and that of the metadata where it lies apart.
+fn take_directories(settings: &Settings) -> anyhow::Result<(DirectoryLock, Option<DirectoryLock>)> {
+    match settings.cluster.has_controller {
+        true => data_dirs::check(&settings.data_dir, &settings.metadata_dir)?,
+        false => data_dirs::check_joining(&settings.data_dir)?,
+    }
+    let lock = DirectoryLock::take(&settings.data_dir)?;
+    let is_apart = !data_dirs::is_same(&settings.data_dir, &settings.metadata_dir);
+    let metadata_lock = is_apart
+        .then(|| DirectoryLock::take(&settings.metadata_dir))
+        .transpose()?;
+    storage::recovery::check_format(&settings.data_dir)?;
+    Ok((lock, metadata_lock))
 }
 
 /// Raises what may be raised. What is missing is told loudly only where it limits this broker; and
@@ -303,6 +320,16 @@ impl Shards {
             assemblies,
             reports,
         })
+    }
+
+    fn monitor(&self, settings: &Arc<Settings>, security: &SharedSecurity) -> Arc<Monitor> {
+        let driver = self.io.split([' ', ',']).next().unwrap_or_default();
+        Arc::new(Monitor::new(
+            Arc::clone(settings),
+            Arc::clone(security),
+            Arc::clone(&self.lanes),
+            driver.to_owned(),
+        ))
     }
 
     fn serve(
@@ -500,6 +527,7 @@ pub(crate) fn control_options(settings: &Settings) -> ControlOptions {
             catalog: ConfigCatalog::new(settings.layers().clone()),
         },
         snapshot_bytes: settings.metadata_log.snapshot_after_bytes,
+        fallback: settings.ring_fallback(),
     }
 }
 

@@ -16,6 +16,8 @@ pub use crate::role::progress::Progress;
 pub struct Status {
     /// Role, epoch and leader.
     pub standing: Standing,
+    /// For whom it has voted in this epoch.
+    pub voted: Option<ReplicaKey>,
     /// Everything before it is committed.
     pub committed: i64,
     /// On a leader: as it tells it to others, which is nothing before something of its epoch is committed.
@@ -50,6 +52,7 @@ impl Status {
                 epoch: replica.epoch(),
                 leader: replica.leader,
             },
+            voted: replica.voted(),
             committed: replica.committed(),
             high_watermark,
             log_end: replica.log_end(),

@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 
+use protocol::partitioner::partition_of;
 use protocol::records::{BatchBuilder, BatchOptions, NO_PRODUCER_ID, NO_SEQUENCE};
 
 use super::batch::{Batch, NewRecord, OpenBatch};
@@ -112,7 +113,7 @@ impl Accumulator {
     /// The lane of the next record.
     pub(crate) fn choose(&self, key: Option<&[u8]>) -> usize {
         match key {
-            Some(key) => keys::partition_of(key, self.lanes.len()),
+            Some(key) => partition_of(key, self.lanes.len()),
             None => self.sticky,
         }
     }

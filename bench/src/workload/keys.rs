@@ -74,37 +74,6 @@ impl KeySource {
     }
 }
 
-/// Where Kafka's own clients put a key: the murmur2 hash of its bytes.
-pub(crate) fn partition_of(key: &[u8], partitions: usize) -> usize {
-    let positive = murmur2(key) & 0x7fff_ffff;
-    positive as usize % partitions.max(1)
-}
-
-fn murmur2(key: &[u8]) -> u32 {
-    const M: u32 = 0x5bd1_e995;
-    const SEED: u32 = 0x9747_b28c;
-    let length = u32::try_from(key.len()).unwrap_or(u32::MAX);
-    let mut hash = SEED ^ length;
-    let mut words = key.chunks_exact(4);
-    for word in words.by_ref() {
-        let mut bytes = [0; 4];
-        bytes.copy_from_slice(word);
-        let mut mixed = u32::from_le_bytes(bytes).wrapping_mul(M);
-        mixed ^= mixed >> 24;
-        hash = hash.wrapping_mul(M) ^ mixed.wrapping_mul(M);
-    }
-    let rest = words.remainder();
-    if !rest.is_empty() {
-        for (shift, byte) in rest.iter().enumerate() {
-            hash ^= u32::from(*byte) << (8 * shift);
-        }
-        hash = hash.wrapping_mul(M);
-    }
-    hash ^= hash >> 13;
-    hash = hash.wrapping_mul(M);
-    hash ^ (hash >> 15)
-}
-
 impl FromStr for Keys {
     type Err = String;
 
@@ -181,18 +150,6 @@ mod tests {
         }
         for text in ["", "uniform 0", "zipf 1", "uniform 2M", "hot"] {
             assert!(text.parse::<Keys>().is_err(), "{text}");
-        }
-    }
-
-    #[test]
-    fn keys_go_where_kafkas_clients_put_them() {
-        for (key, hash) in [
-            ("21", -973_932_308),
-            ("foobar", -790_332_482),
-            ("a-little-bit-long-string", -985_981_536),
-            ("abc", 479_470_107),
-        ] {
-            assert_eq!(murmur2(key.as_bytes()).cast_signed(), hash, "{key}");
         }
     }
 

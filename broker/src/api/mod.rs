@@ -48,7 +48,7 @@ pub(crate) mod rights;
 pub(crate) mod sasl;
 mod share_fetch;
 mod share_group;
-mod share_group_lag;
+pub(crate) mod share_group_lag;
 mod share_group_offsets;
 mod share_group_state;
 mod stored_batch;
@@ -284,6 +284,7 @@ pub(crate) async fn answer(
     let mut reader = Reader::new(frame.bytes);
     let header = RequestHeader::decode(&mut reader).map_err(not_a_header)?;
     let key = served(&header, connection)?;
+    connection.takes(key, &header);
     let body = reader.rest();
     if key == ApiKey::Fetch && body.len() > FETCH_BYTES_MAX {
         return Err(CloseReason::FetchTooLarge(body.len()));

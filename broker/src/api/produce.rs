@@ -23,6 +23,7 @@ use storage::log::Appended;
 
 use crate::api::{Answer, Call, CloseReason, Outcome, stored_batch};
 use crate::metadata::acls::Operation::Write;
+use crate::metrics::meters::OfTopic;
 use crate::net::response::Response;
 use crate::partition::config::produce_rules;
 use crate::partition::table::PartitionId;
@@ -282,6 +283,18 @@ impl Append {
             return Err(ErrorCode::OutOfOrderSequenceNumber);
         }
         let appended = partition.append(&self.records, &self.batch, now_ms)?;
+        let (records, bytes) = (
+            self.batch.header.records_count.unsigned_abs().into(),
+            self.records.len() as u64,
+        );
+        shard.meters.borrow_mut().count(
+            self.id.0,
+            &[
+                (OfTopic::Produces, 1),
+                (OfTopic::MessagesIn, records),
+                (OfTopic::BytesIn, bytes),
+            ],
+        );
         Ok(InLog::new(partition, appended))
     }
 }
@@ -327,6 +340,22 @@ fn outcome(appended: Result<Appended, ErrorCode>) -> ProduceOutcome {
 }
 
 fn finish(call: &Call, request: &ProduceRequest, outcomes: &[ProduceOutcome]) -> Outcome {
+    let shard = &call.connection.shard;
+    for (partition, outcome) in request
+        .partitions
+        .iter()
+        .zip(outcomes)
+        .filter(|it| it.1.error_code != ErrorCode::None)
+    {
+        let topic = shard
+            .image()
+            .resolve(request.topic_of(partition))
+            .map(|it| it.id);
+        shard
+            .meters
+            .borrow_mut()
+            .failed(call.key, topic.ok(), outcome.error_code);
+    }
     if request.acks == ACKS_NONE {
         let failed = outcomes
             .iter()

@@ -171,3 +171,16 @@ fn without_position(partition_index: i32, error: Option<ErrorCode>) -> Partition
         error_message: error.map(|it| it.message().to_owned()),
     }
 }
+
+/// Those that are known, for the metrics.
+pub(crate) async fn lags(shard: &Rc<Shard>, group_id: &str) -> Vec<(PartitionId, i64)> {
+    let ids = group_turns::read(shard, group_id, ShareGroup::initialized)
+        .await
+        .unwrap_or_default();
+    positions(shard, group_id, ids)
+        .await
+        .into_iter()
+        .map(|(id, it)| (id, it.lag))
+        .filter(|it| it.1 >= 0)
+        .collect()
+}

@@ -1,5 +1,5 @@
 //! `GetTelemetrySubscriptions` (71) and `PushTelemetry` (72): what a client is to measure (KIP-714),
-//! and the measurements, which are checked and dropped. Shell.
+//! and the measurements, which go to the metrics. Shell.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::get_telemetry_subscriptions_request::GetTelemetrySubscriptionsRequest;
@@ -13,6 +13,7 @@ use runtime::clock;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::client_metrics::instances::Push;
 use crate::client_metrics::subscriptions::{ClientAttributes, Wanted};
+use crate::metrics::pushed;
 
 /// The codecs that clients may use, the one that is liked best first, as Kafka has them.
 const CODECS: [Compression; 4] = [
@@ -67,7 +68,7 @@ pub(crate) fn push(call: &Call) -> Result<Outcome, CloseReason> {
     let mut instances = shard.telemetry.instances.borrow_mut();
     let sent = instances
         .send(push, &wanted, bytes_max, clock::now_ms())
-        .and_then(|()| check_payload(&request, bytes_max));
+        .and_then(|()| export(call, &request, bytes_max));
     Ok(call.respond(&PushTelemetryResponse {
         error_code: sent.err().unwrap_or(ErrorCode::None).code(),
         ..Default::default()
@@ -75,17 +76,27 @@ pub(crate) fn push(call: &Call) -> Result<Outcome, CloseReason> {
 }
 
 /// What is compressed must come out again, within bounds.
-fn check_payload(request: &PushTelemetryRequest, bytes_max: usize) -> Result<(), ErrorCode> {
+fn export(call: &Call, request: &PushTelemetryRequest, bytes_max: usize) -> Result<(), ErrorCode> {
     let codec = Compression::from_id(request.compression_type.into());
     if request.metrics.is_empty() {
         return Ok(());
     }
     let decompressed_max = bytes_max.saturating_mul(DECOMPRESSED_FACTOR);
+    let offer = |payload: &[u8]| {
+        pushed::offer(
+            call.header.client_id.as_deref().unwrap_or_default(),
+            request.client_instance_id,
+            payload,
+        )
+    };
     match codec {
         None => Err(ErrorCode::UnsupportedCompressionType),
-        Some(Compression::None) => Ok(()),
+        Some(Compression::None) => {
+            offer(&request.metrics);
+            Ok(())
+        }
         Some(codec) => decompress(codec, &request.metrics, decompressed_max)
-            .map(drop)
+            .map(|payload| offer(&payload))
             .map_err(|_| ErrorCode::InvalidRecord),
     }
 }

@@ -6,6 +6,7 @@ use protocol::api_key::ApiKey;
 use runtime::clock;
 
 use super::Call;
+use crate::metrics::meters::OfClient;
 use crate::quota::rate::{Rate, throttle_time_ms};
 
 impl Call {
@@ -17,11 +18,12 @@ impl Call {
             connection.shard.settings.access.client_quotas,
             &self.caller.principal,
             client_id.unwrap_or_default(),
+            &connection.shard.meters,
         );
         if self.key == ApiKey::Produce
             && let Some(rate) = self.rates.as_ref().and_then(|it| it.produced.as_ref())
         {
-            self.mute(rate.take(bytes as f64, clock::monotonic()));
+            self.take(OfClient::Produce, rate, bytes);
         }
     }
 
@@ -53,7 +55,15 @@ impl Call {
 
     pub(super) fn count_fetched(&self, bytes: impl FnOnce() -> usize) {
         if let Some(rate) = self.fetch_rate() {
-            self.mute(rate.take(bytes() as f64, clock::monotonic()));
+            self.take(OfClient::Fetch, rate, bytes());
+        }
+    }
+
+    fn take(&self, kind: OfClient, rate: &Rate, bytes: usize) {
+        let rest = rate.take(bytes as f64, clock::monotonic());
+        self.mute(rest);
+        if let Some(rates) = &self.rates {
+            rates.usage.add(kind, bytes as f64, rest);
         }
     }
 

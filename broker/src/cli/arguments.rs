@@ -3,8 +3,11 @@
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
+use tools::commands::arguments::{ClientCommand, ConfigCommand};
 
+use super::check::{CheckArguments, TuneArguments};
 use super::cluster::arguments::ClusterCommand;
+use super::generate::GenerateCommand;
 use super::log::arguments::LogCommand;
 use crate::config::load::Override;
 
@@ -42,9 +45,9 @@ pub(crate) struct CommandLine {
 pub(crate) enum Command {
     /// Start a broker (also what `millrace` alone does)
     Start(StartArguments),
-    /// Check a configuration and print what counts
+    /// Check a configuration and print what counts; get and set that of a running cluster
     Config(ConfigArguments),
-    /// Run a cluster on this machine
+    /// Run a cluster on this machine, look at one, take a node out
     #[command(subcommand)]
     Cluster(ClusterCommand),
     /// Look at the files of logs, check them, repair them; without a broker
@@ -53,6 +56,15 @@ pub(crate) enum Command {
     /// Prepare the directories of a cluster's node, or show whose they are
     #[command(subcommand)]
     Storage(StorageCommand),
+    #[command(flatten)]
+    Client(ClientCommand),
+    /// Look at this machine's limits, clock, disk and network settings; exits with 3 when something could be better
+    Check(CheckArguments),
+    /// Show or set the kernel's settings that `check` finds wanting
+    Tune(TuneArguments),
+    /// Make completions, manual pages, and Kafka's scripts
+    #[command(subcommand)]
+    Generate(GenerateCommand),
 }
 
 #[derive(Args, Clone, Debug, Default)]
@@ -87,7 +99,10 @@ pub(crate) struct StartArguments {
 }
 
 #[derive(Args, Clone, Debug, Default)]
+#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct ConfigArguments {
+    #[command(subcommand)]
+    pub(crate) running: Option<ConfigCommand>,
     #[command(flatten)]
     pub(crate) start: StartArguments,
     /// Print every setting, not only those that were given

@@ -19,6 +19,10 @@ pub(crate) struct Started {
     pub(crate) io: String,
     /// From the start of the process to the first connection that could be served.
     pub(crate) took: Duration,
+    /// Where metrics and the console are.
+    pub(crate) http: Option<String>,
+    /// What that of the data lacks.
+    pub(crate) file_system: Option<String>,
 }
 
 /// Prints the banner; as one log event where lines have to be JSON.
@@ -88,6 +92,11 @@ pub(crate) fn text(settings: &Settings, started: &Started) -> String {
     line("shards", &shards);
     line("durability", durability);
     line("io", &started.io);
+    started
+        .file_system
+        .iter()
+        .for_each(|it| line("file system", it));
+    started.http.iter().for_each(|it| line("console", it));
     if let Some((address, protocol)) = first {
         let kcat = if protocol == SecurityProtocol::Plaintext {
             format!("kcat -b {address} -L")
@@ -141,6 +150,8 @@ mod tests {
             cores: Some(vec![0, 1]),
             io: "io_uring (defer_taskrun)".to_owned(),
             took: Duration::from_millis(21),
+            http: None,
+            file_system: None,
         };
         let banner = text(&settings("PLAINTEXT://127.0.0.1:0"), &started);
         let lines: Vec<_> = banner.lines().collect();
@@ -159,6 +170,8 @@ mod tests {
             cores: None,
             io,
             took,
+            http: None,
+            file_system: None,
         };
         let banner = text(&settings("PLAINTEXT://0.0.0.0:19092"), &started);
         assert!(

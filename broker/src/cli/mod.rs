@@ -5,7 +5,9 @@
 
 mod arguments;
 pub(crate) mod banner;
+mod check;
 mod cluster;
+mod generate;
 mod log;
 mod row;
 mod show;
@@ -17,13 +19,19 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
+use tools::PropertyReader;
+use tools::scripts::SCRIPTS;
 
 use crate::config::Settings;
 use crate::config::effective::Machine;
+use crate::config::layers::Layers;
+use crate::config::load::read_file;
 use crate::config::load::{Inputs, MOUNTED_FILE, load};
 use crate::config::problem::{ConfigError, Notice, Weight};
+use crate::config::properties;
 use crate::host::{cores, host_name, memory};
 use crate::logging;
+use crate::security::outbound;
 use arguments::{Command, CommandLine, ConfigArguments, StartArguments};
 
 /// Failed while starting or running. (0: stopped as asked.)
@@ -31,9 +39,33 @@ const FAILED: u8 = 1;
 /// Wrong usage or configuration: nothing was started or written.
 const WRONG_CONFIGURATION: u8 = 2;
 
+const PROPERTY_READER: PropertyReader = PropertyReader {
+    file: |path| {
+        Ok(properties::parse(&read_file(path)?)
+            .into_iter()
+            .map(|it| (it.name, it.value))
+            .collect())
+    },
+    security: |all| {
+        outbound::of_tool(&Layers::of(
+            all.iter()
+                .map(|(name, value)| (name.as_str(), value.as_str())),
+        ))
+    },
+};
+
 /// Does what the command line says; `start` runs a broker until it is told to stop.
 pub(crate) fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
-    let line = match CommandLine::try_parse() {
+    let mut line: Vec<_> = env::args_os().collect();
+    let program = PathBuf::from(line.first().cloned().unwrap_or_default());
+    let is_called = |name: &str| program.file_stem().is_some_and(|it| it == name);
+    if let Some((name, run)) = SCRIPTS.iter().find(|it| is_called(it.0)) {
+        return run(name, &line, PROPERTY_READER);
+    }
+    if let Some((_, command)) = generate::OWN_SCRIPTS.iter().find(|it| is_called(it.0)) {
+        line.insert(1, command.into());
+    }
+    let line = match CommandLine::try_parse_from(line) {
         Ok(line) => line,
         Err(error) => {
             // Help and version are such errors too, with code 0. Nobody is left to tell when
@@ -45,6 +77,14 @@ pub(crate) fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCod
     match line.command {
         None => run_broker(&line.start, start),
         Some(Command::Start(arguments)) => run_broker(&arguments, start),
+        Some(Command::Client(command)) => command.run(PROPERTY_READER),
+        Some(Command::Check(arguments)) => exit_code(check::check(&arguments)),
+        Some(Command::Tune(arguments)) => exit_code(check::tune(&arguments)),
+        Some(Command::Generate(command)) => exit_code(generate::run(command)),
+        Some(Command::Config(ConfigArguments {
+            running: Some(command),
+            ..
+        })) => command.run(PROPERTY_READER),
         Some(Command::Config(arguments)) => print_config(&arguments),
         Some(Command::Cluster(command)) => cluster::run(&command),
         Some(Command::Log(command)) => log::run(&command),
@@ -159,4 +199,11 @@ fn complain(text: &str, code: u8) -> ExitCode {
         drop(writeln!(stderr, "millrace: {line}"));
     }
     ExitCode::from(code)
+}
+
+fn exit_code(done: anyhow::Result<u8>) -> ExitCode {
+    done.map_or_else(
+        |error| complain(&format!("{error:#}"), FAILED),
+        ExitCode::from,
+    )
 }

@@ -1,5 +1,5 @@
 //! Client metrics (KIP-714): which clients are asked for what, and how often each may send it. What
-//! they send is checked and dropped; nothing shows it yet. As long as there is no subscription,
+//! they send is exported with the metrics. As long as there is no subscription,
 //! clients that connect are not told that they could send any, as by a Kafka without a receiver. Pure.
 
 pub(crate) mod instances;

@@ -10,6 +10,7 @@ use super::groups::GroupSettings;
 use super::internal_topics::InternalTopic;
 use super::layers::{Layers, Value};
 use super::listeners::{Endpoint, SecurityProtocol};
+use super::monitoring::MonitoringSettings;
 use super::notices;
 use super::of_listener::OfListener;
 use super::problem::{Notice, Problem};
@@ -161,6 +162,7 @@ pub(crate) struct Settings {
     pub(crate) metadata_log: MetadataLogSettings,
     pub(crate) cleaner: CleanerSettings,
     pub(crate) scrub: ScrubSettings,
+    pub(crate) monitoring: MonitoringSettings,
     pub(crate) groups: GroupSettings,
     pub(crate) group_offsets_topic: InternalTopic,
     pub(crate) transaction_state_topic: InternalTopic,
@@ -316,10 +318,8 @@ impl Settings {
             cluster: ClusterSettings::read(&read),
             replication: ReplicationSettings::read(&read),
             cleaner: read.cleaner(),
-            scrub: ScrubSettings {
-                bytes_per_second: read.double("millrace.scrub.bytes.per.second"),
-                interval: read.duration("millrace.scrub.interval.ms"),
-            },
+            monitoring: MonitoringSettings::read(&read),
+            scrub: read.scrub(),
             producer_id_expiration: read.duration("producer.id.expiration.ms"),
             retention_check_interval: read.duration("log.retention.check.interval.ms"),
             initial_task_delay: read.duration("log.initial.task.delay.ms"),
@@ -405,6 +405,13 @@ impl<'a> Reader<'a> {
 
     fn double(&self, name: &str) -> f64 {
         self.text(name).parse().unwrap_or(0.0)
+    }
+
+    fn scrub(&self) -> ScrubSettings {
+        ScrubSettings {
+            bytes_per_second: self.double("millrace.scrub.bytes.per.second"),
+            interval: self.duration("millrace.scrub.interval.ms"),
+        }
     }
 
     fn cleaner(&self) -> CleanerSettings {

@@ -16,6 +16,7 @@ pub(crate) mod layers;
 pub(crate) mod listeners;
 pub(crate) mod load;
 mod memory;
+pub(crate) mod monitoring;
 mod notices;
 pub(crate) mod of_group;
 pub(crate) mod of_listener;

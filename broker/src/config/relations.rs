@@ -27,6 +27,7 @@ pub(crate) fn check(layers: &Layers, problems: &mut Vec<Problem>) {
         cluster_id(layers),
         cluster::check(layers),
         access::check(layers),
+        super::monitoring::check(layers),
         directories(layers),
         request_memory(layers),
         ip_overrides(layers),

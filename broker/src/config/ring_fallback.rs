@@ -10,6 +10,7 @@ impl Settings {
     pub(crate) fn ring_fallback(&self) -> Fallback {
         let text = |name| self.value_of(name).map_or("", |value| value.text.trim());
         match text("millrace.io") {
+            "epoll" => Fallback::EPOLL,
             "linux-5.10" => Fallback::linux_5_10(),
             "linux-5.19" => Fallback::linux_5_19(),
             _ => {

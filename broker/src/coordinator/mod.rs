@@ -29,7 +29,9 @@ use runtime::tasks::Elapsed;
 use self::machine::{Machine, Transaction};
 use self::running::Running;
 use crate::metadata::delta::ImageChange;
+use crate::metadata::image::TRANSACTION_STATE_TOPIC;
 use crate::metadata::image::{ClusterImage, TopicImage};
+use crate::metrics::tally::Tally;
 use crate::shard::Shard;
 use crate::shard::owners::by_owner;
 
@@ -218,6 +220,11 @@ async fn load_partition<M: Coordinated>(shard: &Rc<Shard>, index: i32) -> Loaded
             let records = partition.high_watermark().get() - partition.bounds().log_start_offset;
             let millis = (clock::monotonic().saturating_sub(begun)).as_millis();
             let topic = M::TOPIC;
+            if topic == TRANSACTION_STATE_TOPIC {
+                Tally::TransactionLoads.add(1);
+                Tally::TransactionLoadMicros.add(millis * 1000);
+                Tally::TransactionLoadMicrosMax.raise(millis * 1000);
+            }
             tracing::debug!(topic, index, records, millis, "coordinator loaded");
             Loaded::Active(Running::start(shard, index, partition, machine))
         }

@@ -1,8 +1,11 @@
 //! `DescribeGroups` and `ListGroups`. Pure.
 
+use std::ops::Bound;
+
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_groups_response::DescribedGroup;
 use protocol::messages::list_groups_response::ListedGroup;
+use protocol::types::Uuid;
 
 use crate::group::consumer::embedded::PROTOCOL_TYPE;
 use crate::group::{Group, Groups, Kind};
@@ -28,7 +31,46 @@ impl ListFilter {
     }
 }
 
+/// What the metrics tell of a group.
+#[derive(Debug)]
+pub(crate) struct GroupSummary {
+    pub(crate) listed: ListedGroup,
+    /// Of a consumer group.
+    pub(crate) members: Option<usize>,
+    pub(crate) offsets: Vec<((Uuid, i32), i64)>,
+}
+
 impl Groups {
+    /// The next group in the order of their ids.
+    pub(crate) fn summary_after(
+        &self,
+        last: Option<&str>,
+        offsets_max: usize,
+    ) -> Option<GroupSummary> {
+        let (_, group) = self
+            .groups
+            .range::<str, _>((
+                last.map_or(Bound::Unbounded, Bound::Excluded),
+                Bound::Unbounded,
+            ))
+            .next()?;
+        let offsets = group.offsets.iter().flat_map(|(_, of)| {
+            of.partitions
+                .iter()
+                .map(|(index, it)| ((of.topic_id, *index), it.offset))
+        });
+        let members = match &group.kind {
+            Kind::Classic(it) => Some(it.member_count()),
+            Kind::Consumer(it) => Some(it.member_count()),
+            Kind::Share(_) | Kind::Streams(_) => None,
+        };
+        Some(GroupSummary {
+            listed: group.listed(),
+            members,
+            offsets: offsets.take(offsets_max).collect(),
+        })
+    }
+
     /// A classic group, with its members.
     pub(crate) fn describe_classic(&self, group_id: &str, version: i16) -> DescribedGroup {
         match self.get(group_id).map(|group| &group.kind) {

@@ -4,14 +4,17 @@
 pub(crate) mod child;
 pub(crate) mod cores;
 pub(crate) mod directory;
+pub(crate) mod file_system;
 pub(crate) mod host_name;
 pub(crate) mod memory;
 pub(crate) mod ports;
 pub(crate) mod resolver;
 mod system;
+pub(crate) mod usage;
 
 pub(crate) use system::{
-    Resource, is_ignored, pin_to_core, raise, reserve, thread_time, work_in_batches,
+    Resource, give_way, is_clock_set, is_ignored, pin_to_core, raise, reserve, thread_time,
+    work_in_batches,
 };
 
 /// Descriptors that the broker asks for: connections, and three files for each open partition.

@@ -227,6 +227,25 @@ pub(crate) fn thread_time() -> Duration {
         + Duration::from_nanos(time.tv_nsec.unsigned_abs())
 }
 
+/// Lets the shards go before the calling thread, and before those that it starts.
+/// `niceness` is from 1 to 19.
+pub(crate) fn give_way(niceness: i32) {
+    // SAFETY: no memory is passed; 0 is the calling thread.
+    if unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, niceness) } != 0 {
+        tracing::warn!(
+            "a background thread keeps its priority: {}",
+            io::Error::last_os_error()
+        );
+    }
+}
+
+/// Whether something keeps the wall clock right.
+pub(crate) fn is_clock_set() -> bool {
+    let mut asked = MaybeUninit::<libc::timex>::zeroed();
+    // SAFETY: a valid place to write to; without a mode in it nothing is changed.
+    unsafe { libc::adjtimex(asked.as_mut_ptr()) != libc::TIME_ERROR }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,5 @@
 //! A thread of the lowest priority with a small ring of its own, for work that requests must not wait
 //! for. Shell.
-#![expect(unsafe_code, reason = "setpriority of one thread has no safe wrapper")]
 
 use std::fs::File;
 use std::os::fd::AsFd as _;
@@ -23,7 +22,7 @@ pub(crate) fn start(
 ) -> anyhow::Result<()> {
     let (ready, started) = mpsc::sync_channel(1);
     let thread = move || {
-        be_nice(name);
+        crate::host::give_way(NICEST);
         match make_ring(&options, &lock) {
             Ok(ring) => {
                 drop(ready.send(None));
@@ -46,14 +45,4 @@ fn make_ring(options: &RingOptions, lock: &File) -> anyhow::Result<Ring> {
     ring.hold(lock.as_fd())
         .context("cannot hold the data directory's lock")?;
     Ok(ring)
-}
-
-/// Requests go first, whatever is done here.
-fn be_nice(name: &str) {
-    // SAFETY: no memory is passed; 0 is the calling thread.
-    let result = unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, NICEST) };
-    if result != 0 {
-        let error = std::io::Error::last_os_error();
-        tracing::warn!("the thread {name} keeps its priority: {error}");
-    }
 }

@@ -11,6 +11,8 @@ use std::rc::Rc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
+use protocol::api_key::ApiKey;
+use protocol::frame::RequestHeader;
 use runtime::clock;
 use runtime::ring::Socket;
 use runtime::tasks;
@@ -19,6 +21,8 @@ use tls::RecordError;
 use crate::api::controller::look_for;
 use crate::api::rights::Granted;
 use crate::api::{self, Outcome};
+use crate::metrics::meters;
+use crate::metrics::timing::{Taken, Timing};
 use crate::net::close_log;
 use crate::net::frames::{FrameError, FrameReader};
 use crate::net::handshake::{self, HandshakeFailure, Secured};
@@ -58,6 +62,9 @@ pub(crate) struct Connection {
     pub(crate) listener: usize,
     /// Name and version of the client's software, once it has told them.
     pub(crate) client_software: RefCell<(String, String)>,
+    /// Its last request, and the beginning of the client id in it.
+    pub(crate) taken: Cell<Taken>,
+    pub(crate) client_id: RefCell<String>,
     /// The broker whose heartbeats come on it.
     pub(crate) heard_broker: Cell<Option<HeardBroker>>,
     /// Anonymous until a certificate or a login says who it is.
@@ -84,6 +91,12 @@ impl Connection {
     /// Whether it came in on a listener for the nodes of the cluster.
     pub(crate) fn is_of_controller(&self) -> bool {
         self.shard.settings.listeners[self.listener].controller
+    }
+
+    pub(crate) fn takes(&self, key: ApiKey, header: &RequestHeader) {
+        self.taken.set(Taken::new(key, header.correlation_id));
+        meters::short(header.client_id.as_deref().unwrap_or_default())
+            .clone_into(&mut self.client_id.borrow_mut());
     }
 
     pub(crate) fn caller(&self) -> Rc<Caller> {
@@ -221,6 +234,8 @@ pub(crate) fn open(shard: &Rc<Shard>, socket: Socket, peer: SocketAddr, listener
         peer,
         listener,
         client_software: RefCell::default(),
+        taken: Cell::new(Taken::new(ApiKey::ApiVersions, 0)),
+        client_id: RefCell::default(),
         heard_broker: Cell::new(None),
         caller: RefCell::new(Rc::new(Caller::new(Principal::anonymous(), peer.ip()))),
         login_due: Cell::new(None),
@@ -244,6 +259,15 @@ async fn serve(connection: Rc<Connection>) {
         .connections
         .borrow_mut()
         .insert(Rc::clone(&connection));
+    let count = |which: usize| {
+        shard
+            .meters
+            .borrow_mut()
+            .connections
+            .entry(connection.listener)
+            .or_default()[which] += 1
+    };
+    count(0);
     if shard.stop.is_requested() {
         connection.stop_reading(); // accepted before the stop, handed over after it
     }
@@ -262,6 +286,7 @@ async fn serve(connection: Rc<Connection>) {
         look_for(&shard, broker);
     }
     shard.clients.connections.borrow_mut().remove(registered);
+    count(1);
     shard.release_connection(connection.peer.ip(), connection.listener);
 }
 
@@ -363,11 +388,27 @@ async fn read_requests(
         if is_muted() && !connection.rest().await {
             break;
         }
-        if !api::overlaps_produces(&frame) && !outbox.produces_are_done().await {
-            return Ok(());
+        let [received, mut begun] = [clock::monotonic(); 2];
+        if !api::overlaps_produces(&frame) {
+            if !outbox.produces_are_done().await {
+                return Ok(());
+            }
+            begun = clock::monotonic();
         }
         // in a box, which the next request of any connection gets again while it is still in the cache
-        outbox.push(Box::pin(api::answer(connection, frame)).await?);
+        let answer = Box::pin(api::answer(connection, frame)).await?;
+        let handled = clock::monotonic();
+        let ready = matches!(answer, api::Answer::Ready(_)).then_some(handled);
+        outbox.push(
+            Some(Timing {
+                taken: connection.taken.get(),
+                received,
+                begun,
+                handled,
+                ready,
+            }),
+            answer,
+        );
     }
     Ok(())
 }
@@ -375,9 +416,11 @@ async fn read_requests(
 async fn write_answers(connection: &Connection, outbox: Outbox, mut outlet: Outlet) {
     let mut next = outbox.next().await;
     while let Some(outcome) = next {
+        let mut sending = None;
         next = match outcome {
             Outcome::Respond(mut response) => {
                 let behind = append_ready_answers(&mut response, &outbox).await;
+                sending = Some(clock::monotonic());
                 let sent = response.send(&connection.shard, &mut outlet);
                 if sent.await.is_err() {
                     break;
@@ -390,6 +433,8 @@ async fn write_answers(connection: &Connection, outbox: Outbox, mut outlet: Outl
                 break;
             }
         };
+        let now = clock::monotonic();
+        outbox.sent(|it| meters::answered(connection, &it, &(sending.unwrap_or(now)..now)));
         if next.is_none() {
             next = outbox.next().await;
         }

@@ -16,6 +16,7 @@ use socket2::{Domain, Protocol, SockRef, TcpKeepalive, Type};
 
 use crate::config::effective::SocketSettings;
 use crate::host;
+use crate::metrics::tally::Tally;
 use crate::net::{close_log, connection};
 use crate::shard::Shard;
 use crate::shard::connection_counts::LimitReached;
@@ -112,10 +113,7 @@ fn explain(address: SocketAddr, error: &io::Error) -> anyhow::Error {
 
 /// Accepts on one listener until the broker stops. A task of shard 0.
 pub(crate) async fn accept(shard: Rc<Shard>, listening: TcpListener, listener: usize) {
-    let listening = match Listener::from_std(listening) {
-        Ok(listening) => listening,
-        Err(error) => return tracing::error!("cannot accept connections: {error}"),
-    };
+    let listening = Listener::from_std(listening);
     let mut stream = shard.ring.accept_multi(&listening);
     let mut troubles = Troubles::default();
     while !shard.stop.is_requested() {
@@ -200,6 +198,7 @@ async fn assign(
             Err(limit @ LimitReached::Address) => return close_log::closed(peer, &limit),
         }
     };
+    Tally::AcceptorBlockedMicros.add(clock::monotonic().saturating_sub(now).as_micros());
     if target == shard.index {
         connection::open(shard, socket, peer, listener);
         return;

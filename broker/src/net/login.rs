@@ -84,7 +84,10 @@ impl Login {
 }
 
 fn send(outbox: &Outbox, reply: Bytes) {
-    outbox.push(Answer::Ready(Outcome::Respond(Response {
-        parts: vec![Part::Bytes(reply)],
-    })));
+    outbox.push(
+        None,
+        Answer::Ready(Outcome::Respond(Response {
+            parts: vec![Part::Bytes(reply)],
+        })),
+    );
 }

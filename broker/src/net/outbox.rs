@@ -1,8 +1,10 @@
-//! The answers of one connection on their way out, in request order. Pure but for its wakers.
+//! The answers of one connection on their way out, in request order. Pure but for its wakers and the clock.
 //!
 //! A bounded queue between the connection's reader and its writer: when it is full the reader
 //! stops taking requests off the socket, so a client that pipelines without reading its answers
 //! is held back by its own TCP window. It is full by number, or by the memory that its answers hold.
+
+use runtime::clock;
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -10,6 +12,7 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
 use crate::api::{Answer, Outcome};
+use crate::metrics::timing::Timing;
 
 /// What the answers of one connection that wait may hold; one more may always come.
 const BYTES_MAX: usize = 256 * 1024;
@@ -28,6 +31,10 @@ struct State {
     produces: usize,
     /// The one that the writer waits for: it has left the queue.
     awaited: Option<Answer>,
+    /// Of every answer until it is sent; those of a login have none.
+    timings: VecDeque<Option<Timing>>,
+    /// How many of these the writer has taken.
+    taken: usize,
     closed: bool,
     reader: Option<Waker>,
     writer: Option<Waker>,
@@ -102,7 +109,8 @@ impl Outbox {
 
     /// Queues the answer to the request just read. A writer that waits for it is woken when it is there: what it
     /// waits for is begun here, while that is still in the cache.
-    pub(crate) fn push(&self, mut answer: Answer) {
+    pub(crate) fn push(&self, timing: Option<Timing>, mut answer: Answer) {
+        self.state.borrow_mut().timings.push_back(timing);
         let writer = self.state.borrow_mut().writer.take();
         if let Some(writer) = &writer {
             match answer.poll_outcome(&mut Context::from_waker(writer)) {
@@ -148,6 +156,11 @@ impl Outbox {
                 if is_produce {
                     self.state.borrow_mut().produce_is_done();
                 }
+                let state = &mut *self.state.borrow_mut();
+                if let Some(Some(timing)) = state.timings.get_mut(state.taken) {
+                    timing.ready.get_or_insert_with(clock::monotonic);
+                }
+                state.taken += 1;
                 return Poll::Ready(Some(outcome));
             }
             Some(Err(later)) => {
@@ -161,6 +174,16 @@ impl Outbox {
         }
         state.writer = Some(context.waker().clone());
         Poll::Pending
+    }
+
+    /// All that the writer has taken has left.
+    pub(crate) fn sent(&self, note: impl FnMut(Timing)) {
+        let state = &mut *self.state.borrow_mut();
+        state
+            .timings
+            .drain(..std::mem::take(&mut state.taken))
+            .flatten()
+            .for_each(note);
     }
 
     /// Ends the queue: what is in it is still taken, nothing more comes.

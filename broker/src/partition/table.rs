@@ -69,6 +69,15 @@ impl PartitionTable {
         open.collect()
     }
 
+    /// How many cannot be opened until a restart.
+    pub(crate) fn failed(&self) -> usize {
+        self.entries
+            .borrow()
+            .values()
+            .filter(|it| matches!(it, Entry::Failed(Unopened::UntilRestart)))
+            .count()
+    }
+
     /// Notes that a partition is being opened; `false` when that is under way or done already.
     pub(crate) fn begin_opening(&self, id: PartitionId) -> bool {
         let mut entries = self.entries.borrow_mut();

@@ -5,6 +5,9 @@
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 pub(crate) async fn run<R: Send + 'static>(work: impl FnOnce() -> R + Send + 'static) -> R {
+    if !super::executor::is_glommio() {
+        return work(); // the thread has no other task
+    }
     let caught = || catch_unwind(AssertUnwindSafe(work));
     match glommio::executor().spawn_blocking(caught).await {
         Ok(result) => result,
@@ -23,7 +26,7 @@ mod tests {
     fn a_panic_in_a_blocking_call_reaches_the_task_that_waits_for_it() {
         let (sender, receiver) = std::sync::mpsc::channel();
         let thread = std::thread::spawn(move || {
-            let executor = executor::make().unwrap();
+            let executor = executor::make(Default::default()).unwrap();
             let outcome = catch_unwind(AssertUnwindSafe(|| {
                 executor.run(run(|| assert_eq!(1, 2, "meant to fail")));
             }));

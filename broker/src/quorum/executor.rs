@@ -1,8 +1,10 @@
-//! The control thread's executor, with its settings and the poke that keeps it going. Shell.
+//! The control thread's executor: glommio, or the shards' own where there is no io_uring;
+//! with its settings and the poke that keeps it going. Shell.
 //! Works around a trap of the executor: it can park while tasks are runnable. One waker is kept and
 //! woken from an OS thread, which bounds such a stall by `POKE`. Latency queues, which make the trap
 //! likely, are not used; the preemption timer is long, as nothing here is hot.
 
+use std::cell::Cell;
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -11,6 +13,8 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use glommio::{LocalExecutor, LocalExecutorBuilder, Placement, PoolPlacement};
+use runtime::ring::{Fallback, Feature, Ring, RingOptions};
+use runtime::tasks;
 
 /// Registered three times; small enough for the usual limit of locked memory, 8 MiB.
 const IO_MEMORY_BYTES: usize = 1 << 20;
@@ -19,7 +23,45 @@ const PREEMPT_TIMER: Duration = Duration::from_millis(100);
 /// A poke costs some 250 us of CPU, and they are nearly all that an idle broker does.
 const POKE: Duration = Duration::from_millis(250);
 
-pub(crate) fn make() -> Result<LocalExecutor, String> {
+thread_local! { static IS_GLOMMIO: Cell<bool> = const { Cell::new(true) }; }
+
+pub(crate) enum Executor {
+    Glommio(LocalExecutor),
+    Epoll(Ring),
+}
+
+impl Executor {
+    pub(crate) fn run<T>(&self, task: impl Future<Output = T>) -> T {
+        IS_GLOMMIO.set(matches!(self, Self::Glommio(_)));
+        match self {
+            Self::Glommio(executor) => executor.run(task),
+            Self::Epoll(ring) => tasks::block_on(ring, task),
+        }
+    }
+}
+
+/// Of the executor that runs on this thread.
+pub(crate) fn is_glommio() -> bool {
+    IS_GLOMMIO.get()
+}
+
+pub(crate) async fn sleep(time: Duration) {
+    match is_glommio() {
+        true => glommio::timer::sleep(time).await,
+        false => tasks::sleep(time).await,
+    }
+}
+
+pub(crate) fn make(fallback: Fallback) -> Result<Executor, String> {
+    let ring = Ring::new(&RingOptions {
+        entries: 2,
+        small_buffers: 1,
+        fallback,
+    })
+    .map_err(|error| error.to_string())?;
+    if !ring.features().has(Feature::Uring) {
+        return Ok(Executor::Epoll(ring));
+    }
     LocalExecutorBuilder::new(Placement::Unbound)
         .name("control")
         .io_memory(IO_MEMORY_BYTES)
@@ -27,6 +69,7 @@ pub(crate) fn make() -> Result<LocalExecutor, String> {
         .preempt_timer(PREEMPT_TIMER)
         .blocking_thread_pool_placement(PoolPlacement::Unbound(1))
         .make()
+        .map(Executor::Glommio)
         .map_err(|error| error.to_string())
 }
 
@@ -96,7 +139,7 @@ mod tests {
 
     #[test]
     fn an_executor_that_sleeps_is_woken_again_and_again() {
-        let pokes = make().unwrap().run(async {
+        let pokes = make(Fallback::NONE).unwrap().run(async {
             let pokes = Rc::new(Cell::new(0));
             let counter = Rc::clone(&pokes);
             let poke = Poke::start(move || counter.set(counter.get() + 1)).unwrap();

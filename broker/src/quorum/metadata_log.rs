@@ -498,7 +498,7 @@ mod tests {
             let directory = tempfile::tempdir().unwrap();
             let path = directory.path();
             let recovered = recover(path, NODE).unwrap();
-            executor::make().unwrap().run(async {
+            executor::make(Default::default()).unwrap().run(async {
                 let mut log = MetadataLog::open(path, recovered, WhenFull::Fail).unwrap();
                 for first in [0, 3] {
                     let batches = [batch(first), batch(first + 1), batch(first + 2)];

@@ -1,4 +1,4 @@
-//! The quorum of controllers: the control thread, one glommio executor that runs this node of it and, while this node
+//! The quorum of controllers: the control thread, one executor that runs this node of it and, while this node
 //! leads, the active controller. Owns the thread, its start and its end. Shell; others talk to it only by the queue, and it
 //! tells by a channel. No type of the executor leaves this folder.
 
@@ -12,6 +12,7 @@ pub(crate) mod data_dirs;
 pub(crate) mod dead_broker;
 mod describe_quorum;
 mod executor;
+mod figures;
 pub(crate) mod first_quorum;
 pub(crate) mod formatted;
 mod loader;
@@ -58,6 +59,7 @@ use crate::config::cluster::{ControllerAddress, QuorumTimeouts};
 use crate::controller::ControllerSettings;
 use crate::metadata::image::BrokerEndpoint;
 use crate::metadata::image::ClusterImage;
+use crate::metrics::tally::Tally;
 use crate::quorum::executor::Poke;
 use crate::quorum::meta_properties::MetaProperties;
 use crate::quorum::raft_driver::{DriverError, RaftDriver, Told};
@@ -91,6 +93,7 @@ pub(crate) struct ControlOptions {
     pub(crate) settings: ControllerSettings,
     /// Bytes of log after which a snapshot is taken.
     pub(crate) snapshot_bytes: u64,
+    pub(crate) fallback: runtime::ring::Fallback,
 }
 
 /// The running control thread.
@@ -163,11 +166,12 @@ type Started = mpsc::SyncSender<Result<OwnController, ControlError>>;
 fn run(options: ControlOptions, queue: ControlQueue, handle: ControlHandle, started: &Started) {
     // The receiver waits for this one message, or is gone because its thread is.
     let tell = |outcome| drop(started.send(outcome));
+    let fallback = options.fallback;
     let prepared = match startup::prepare(options) {
         Ok(prepared) => prepared,
         Err(error) => return tell(Err(error)),
     };
-    let executor = match executor::make() {
+    let executor = match executor::make(fallback) {
         Ok(executor) => executor,
         Err(cause) => return tell(Err(ControlError::Executor { cause })),
     };
@@ -184,12 +188,15 @@ fn run(options: ControlOptions, queue: ControlQueue, handle: ControlHandle, star
             sockets: Vec::new(),
         };
         let driver = startup::start(prepared, sender, when_full);
-        let poke = Poke::start(|| {});
+        let poke = executor::is_glommio()
+            .then(|| Poke::start(|| {}))
+            .transpose();
         match (driver, poke) {
             (Ok(mut driver), Ok(_poke)) => {
                 tell(Ok(own));
                 if let Err(error) = serve(&mut driver, &queue).await {
                     tracing::error!(%error, "metadata can no longer be changed");
+                    Tally::MetadataErrors.add(1);
                     driver.refuse_all();
                     refuse_all(&queue).await;
                 } else if let Err(error) = driver.close().await {
@@ -204,23 +211,29 @@ fn run(options: ControlOptions, queue: ControlQueue, handle: ControlHandle, star
 
 async fn serve(driver: &mut RaftDriver, queue: &ControlQueue) -> Result<(), DriverError> {
     let mut random = random_source();
+    let mut figures = figures::Figures::default();
     driver.tick().await?;
     loop {
         let due = driver.next_tick().saturating_sub(clock::monotonic());
         let pause = due.clamp(TICK_MIN, TICK_MAX);
-        futures_lite::future::or(queue.ready(), glommio::timer::sleep(pause)).await;
+        futures_lite::future::or(queue.ready(), executor::sleep(pause)).await;
+        let begun = clock::monotonic();
         let round: Vec<Event> = std::iter::from_fn(|| queue.take())
             .take(ROUND_EVENTS_MAX)
             .collect();
         if !round.is_empty() {
             driver.handle(round, &mut random).await?;
+            Tally::ControlRounds.add(1);
+            Tally::ControlRoundMicros.add((clock::monotonic() - begun).as_micros());
         } else if queue.is_stopped() {
             return Ok(());
         }
         if driver.next_tick() <= clock::monotonic() {
             driver.tick().await?;
         }
-        queue.tell_leader(driver.leader_id());
+        let status = driver.status();
+        queue.tell_leader(status.standing.leader);
+        figures.note(&status, begun);
     }
 }
 

@@ -7,10 +7,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::sync::mpsc::SyncSender;
 use std::task::Poll;
+use std::time::Duration;
 
 use atomic_waker::AtomicWaker;
 use crossbeam_queue::ArrayQueue;
+use runtime::clock;
 
+use crate::metrics::tally::Tally;
 use crate::quorum::request::{ControlRequest, ControlResponse};
 use crate::quorum::rpc::outgoing::Answered;
 use crate::security::principal::Requester;
@@ -72,7 +75,8 @@ impl Event {
 
 #[derive(Debug)]
 struct Shared {
-    events: ArrayQueue<Event>,
+    /// Each with the moment when it came.
+    events: ArrayQueue<(Event, Duration)>,
     waker: AtomicWaker,
     stopped: AtomicBool,
     /// Who leads the quorum, or -1.
@@ -81,7 +85,7 @@ struct Shared {
 
 impl Shared {
     fn refuse_waiting(&self) {
-        while let Some(event) = self.events.pop() {
+        while let Some((event, _)) = self.events.pop() {
             event.refuse();
         }
     }
@@ -140,7 +144,7 @@ impl ControlHandle {
         if self.shared.stopped.load(Ordering::Acquire) {
             return event.refuse();
         }
-        if let Err(late) = self.shared.events.push(event) {
+        if let Err((late, _)) = self.shared.events.push((event, clock::monotonic())) {
             return late.refuse();
         }
         self.shared.waker.wake();
@@ -189,7 +193,10 @@ impl ControlQueue {
     }
 
     pub(crate) fn take(&self) -> Option<Event> {
-        self.shared.events.pop()
+        let (event, came) = self.shared.events.pop()?;
+        Tally::ControlEvents.add(1);
+        Tally::ControlQueueMicros.add(clock::monotonic().saturating_sub(came).as_micros());
+        Some(event)
     }
 }
 

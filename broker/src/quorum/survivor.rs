@@ -111,7 +111,8 @@ impl Survivor {
         // the log is never of a later epoch than the vote
         let stored = quorum_state::store(&self.directory, Vote { epoch, voted });
         stored.map_err(MetadataLogError::Io)?;
-        let executor = executor::make().map_err(|cause| ControlError::Executor { cause })?;
+        let executor =
+            executor::make(Default::default()).map_err(|cause| ControlError::Executor { cause })?;
         executor.run(async {
             let mut log = MetadataLog::open(&self.directory, recovered, WhenFull::Fail)?;
             log.append(&batches).await?;

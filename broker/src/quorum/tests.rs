@@ -43,6 +43,7 @@ pub(super) fn options(data_dir: &Path) -> ControlOptions {
         },
         settings: settings(),
         snapshot_bytes: 1 << 30,
+        fallback: Default::default(),
     }
 }
 

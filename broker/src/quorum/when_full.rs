@@ -41,7 +41,7 @@ impl WhenFull {
                     "no space left for the metadata log: this controller waits until there is"
                 );
             }
-            glommio::timer::sleep(RETRY).await;
+            super::executor::sleep(RETRY).await;
         }
     }
 }
@@ -66,7 +66,7 @@ mod tests {
     fn a_write_waits_for_space_until_the_stop_and_for_nothing_else() {
         let (control, _queue) = channel();
         let waiting = WhenFull::Wait(control.clone());
-        executor::make().unwrap().run(async {
+        executor::make(Default::default()).unwrap().run(async {
             waiting.run(fails_once(StorageFull)).await.unwrap();
             waiting.run(fails_once(Other)).await.unwrap_err();
             control.stop();

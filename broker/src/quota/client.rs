@@ -15,6 +15,7 @@ use super::rate::Rate;
 use crate::config::access::QuotaWindows;
 use crate::host::thread_time;
 use crate::metadata::client_quotas::ClientQuotasImage;
+use crate::metrics::meters::{Meters, OfClient, Usage};
 use crate::security::principal::Principal;
 
 /// Those of a user with a client id.
@@ -28,6 +29,7 @@ pub(crate) struct Rates {
     pub(crate) fetched: Option<Rate>,
     /// In hundredths of a second of one core.
     time: Option<Rate>,
+    pub(crate) usage: Rc<Usage>,
 }
 
 impl Rates {
@@ -61,6 +63,7 @@ impl Quotas {
         windows: QuotaWindows,
         principal: &Principal,
         client_id: &str,
+        meters: &RefCell<Meters>,
     ) -> Option<Rc<Rates>> {
         let mut rates = self.rates.borrow_mut();
         rates.take_if(|it| {
@@ -79,6 +82,7 @@ impl Quotas {
                 produced: rate(PRODUCED_BYTES),
                 fetched: rate(FETCHED_BYTES),
                 time: rate(REQUEST_PERCENTAGE),
+                usage: meters.borrow_mut().usage_of(principal.parts().1, client_id),
             }));
         }
         self.is_timed
@@ -101,12 +105,16 @@ impl Quotas {
             let polled = task.as_mut().poll(context);
             if let Some(began) = began
                 && let Some(Rates {
-                    time: Some(time), ..
+                    time: Some(time),
+                    usage,
+                    ..
                 }) = self.rates.borrow().as_deref()
             {
-                time.take(
-                    100.0 * thread_time().saturating_sub(began).as_secs_f64(),
-                    clock::monotonic(),
+                let amount = 100.0 * thread_time().saturating_sub(began).as_secs_f64();
+                usage.add(
+                    OfClient::Request,
+                    amount,
+                    time.take(amount, clock::monotonic()),
                 );
             }
             polled

@@ -245,6 +245,7 @@ impl Fetcher {
         connection: &mut Connection,
         response: FetchResponse,
     ) -> Result<(), ConnectionError> {
+        shard.meters.borrow_mut().replica_fetches += 1;
         let mut appending = Vec::new();
         let rests_until = clock::monotonic() + shard.settings.replication.backoff;
         for topic in response.responses {
@@ -291,6 +292,7 @@ impl Fetcher {
             match appended.await {
                 Ok(appended) => {
                     let deleted = follow_bounds(&partition, &data).await;
+                    note_lag(shard, id, &partition, &data);
                     let bytes = data.records.as_ref().map_or(0, Bytes::len);
                     if let Some(until) = held_back_until(shard, id, bytes) {
                         self.plan.borrow_mut().rest(id, until);
@@ -473,4 +475,15 @@ async fn leaders_offset(
     Ok(offset
         .map(|answered| answered.offset)
         .filter(|offset| *offset >= 0))
+}
+
+fn note_lag(shard: &Shard, id: PartitionId, partition: &Partition, data: &PartitionData) {
+    let lags = &mut shard.meters.borrow_mut().replica_lags;
+    match data
+        .high_watermark
+        .saturating_sub(partition.log().end_offset())
+    {
+        lag @ 1.. => lags.insert(id, lag),
+        _ => lags.remove(&id),
+    };
 }

@@ -225,6 +225,7 @@ pub(crate) struct FetchSessions {
     shard: i32,
     shards: i32,
     id_next: i32,
+    evictions: u64,
 }
 
 impl FetchSessions {
@@ -238,6 +239,7 @@ impl FetchSessions {
             shard,
             shards,
             id_next: 1,
+            evictions: 0,
         }
     }
 
@@ -310,7 +312,13 @@ impl FetchSessions {
             return false;
         }
         self.close(id);
+        self.evictions += 1;
         true
+    }
+
+    /// How many there are, and how many were evicted.
+    pub(crate) fn counts(&self) -> (usize, u64) {
+        (self.sessions.len(), self.evictions)
     }
 
     fn unused_id(&mut self) -> i32 {

@@ -42,6 +42,8 @@ use crate::logging::loggers::Loggers;
 use crate::metadata::config_catalog::ConfigCatalog;
 use crate::metadata::delta::ImageChange;
 use crate::metadata::image::{ClusterImage, ConfigResource, ResourceType, TopicImage};
+use crate::metrics::meters::Meters;
+use crate::metrics::tally;
 use crate::net::clients::Clients;
 use crate::partition::Partition;
 use crate::partition::config::log_config;
@@ -100,6 +102,7 @@ pub(crate) struct Shard {
     pub(crate) topic_configs: TopicConfigs,
     pub(crate) computing: Computing,
     pub(crate) telemetry: Telemetry,
+    pub(crate) meters: RefCell<Meters>,
     /// Those of one shard count: see [`LOGGERS_OWNER`].
     pub(crate) loggers: RefCell<Loggers>,
     /// The way to the active controller, wherever it is.
@@ -166,6 +169,7 @@ impl Shard {
             topic_configs: Default::default(),
             computing: Default::default(),
             telemetry: Default::default(),
+            meters: RefCell::default(),
             loggers: RefCell::new(Loggers::read(&settings.log_filter)),
             control: parts.control,
             own_controller: parts.own_controller,
@@ -469,6 +473,12 @@ impl Shard {
         self.topic_configs.forget(&image, change);
         let before = self.image.replace(image);
         self.telemetry.forget();
+        if self.index == ACCEPTOR {
+            let own = self.settings.node_id;
+            let is_active =
+                self.own_controller.as_ref().and_then(ControlHandle::leader) == Some(own);
+            tally::image_changed(&before, change, own, is_active);
+        }
         replication::image_changed(self, &before, change);
         coordinator::image_changed::<Groups>(self, change);
         coordinator::image_changed::<Transactions>(self, change);
@@ -493,6 +503,7 @@ impl Shard {
         let mut logs = Vec::new();
         for topic in topics {
             self.store.note_deleted_topic(topic.id);
+            self.meters.borrow_mut().forget_topic(topic.id);
             for index in 0..topic.partition_count() {
                 self.replication.fetchers.forget((topic.id, index));
                 if self.replication.leaving.contains((topic.id, index)) {

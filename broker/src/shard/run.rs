@@ -99,12 +99,24 @@ pub(crate) fn run(start: ShardStart) -> bool {
 
 fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
     let ring = Ring::new(&start.ring)?;
+    let io = match ring.refusal() {
+        Some(refusal)
+            if start
+                .settings
+                .value_of("millrace.io")
+                .is_some_and(|it| it.text.trim() == "io_uring") =>
+        {
+            anyhow::bail!("{refusal}")
+        }
+        Some(refusal) => format!("{}; as durable, but slower: {refusal}", ring.features()),
+        None => ring.features().to_string(),
+    };
     ring.hold(start.lock.as_fd())
         .context("cannot hold the data directory's lock")?;
     start.reports.send(StartReport::Ring {
         index: start.index,
         notifier: ring.notifier(),
-        io: ring.features().to_string(),
+        io,
     })?;
     let Ok(assembly) = start.assembly.recv() else {
         return Ok(false);

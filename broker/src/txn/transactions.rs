@@ -75,6 +75,10 @@ pub(crate) struct Transactions {
 }
 
 impl Transactions {
+    pub(crate) fn id_count(&self) -> usize {
+        self.by_id.len()
+    }
+
     pub(super) fn with_rules(rules: Rules) -> Self {
         Self {
             rules,

@@ -95,6 +95,7 @@ pub struct Outlet {
     client_id: Rc<str>,
     versions: Rc<Versions>,
     next_request: i32,
+    sent_bytes: u64,
 }
 
 /// The direction of the answers.
@@ -102,6 +103,7 @@ pub struct Inlet {
     incoming: Incoming,
     address: SocketAddr,
     next_answer: i32,
+    received_bytes: u64,
 }
 
 impl fmt::Debug for Outlet {
@@ -159,6 +161,7 @@ impl Connection {
             incoming: wire.incoming,
             address,
             next_answer: 0,
+            received_bytes: 0,
         };
         let outlet = Outlet {
             outgoing: wire.outgoing,
@@ -166,6 +169,7 @@ impl Connection {
             client_id: client_id.into(),
             versions: Rc::default(),
             next_request: 0,
+            sent_bytes: 0,
         };
         let mut connection = Self {
             outlet,
@@ -197,10 +201,19 @@ impl Connection {
         request: &R,
         newest: i16,
     ) -> Result<R::Response, ConnectionError> {
+        self.renew_login().await?;
+        self.exchange(request, newest).await
+    }
+
+    /// Logs in again if the session is about to end. No request may be under way.
+    ///
+    /// # Errors
+    /// The connection is of no more use.
+    pub async fn renew_login(&mut self) -> Result<(), ConnectionError> {
         if let Some(renewal) = self.renewal.take_if(|it| it.due <= clock::monotonic()) {
             self.renewal = Box::pin(log_in(self, renewal.credentials)).await?;
         }
-        self.exchange(request, newest).await
+        Ok(())
     }
 
     pub(crate) async fn exchange<R: Request>(
@@ -216,6 +229,11 @@ impl Connection {
 
     pub fn versions(&self) -> &Rc<Versions> {
         &self.outlet.versions
+    }
+
+    /// The bytes of its requests so far, and those of their answers.
+    pub fn traffic(&self) -> (u64, u64) {
+        (self.outlet.sent_bytes, self.inlet.received_bytes)
     }
 
     /// The name that [`Self::open_secured`] was given.
@@ -280,6 +298,7 @@ impl Outlet {
     /// The connection is of no more use.
     pub async fn send_parts(&mut self, parts: Vec<SendPart>) -> Result<(), ConnectionError> {
         let address = self.address;
+        self.sent_bytes += parts.iter().map(|part| part.len() as u64).sum::<u64>();
         let sent = self.outgoing.send(parts).await;
         sent.map_err(|source| ConnectionError::Io { address, source })
     }
@@ -304,6 +323,7 @@ impl Inlet {
             api: R::KEY,
             source,
         };
+        self.received_bytes += (size_of::<i32>() + frame.len()) as u64;
         let mut reader = Reader::new(frame);
         let header = ResponseHeader::decode(&mut reader, R::KEY, version).map_err(unreadable)?;
         if header.correlation_id != self.next_answer {

@@ -21,6 +21,8 @@ use self::read::{Found, Read, Reader, Records, read_here};
 use crate::api::{Answer, Call, CloseReason, Outcome};
 use crate::metadata::acls::Operation;
 use crate::metadata::image::TopicImage;
+use crate::metrics::meters::OfTopic;
+use crate::metrics::timing::Taken;
 use crate::net::connection::Connection;
 use crate::net::response::{Part, Response};
 use crate::partition::table::PartitionId;
@@ -66,6 +68,11 @@ pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
     if is_follower {
         call.exempt();
     }
+    call.connection.taken.update(|it| Taken {
+        is_of_follower: is_follower,
+        wait_ms: request.max_wait_ms.unsigned_abs(),
+        ..it
+    });
     let allowance = call.fetch_allowance();
     if allowance.is_none() && request.session_epoch <= 0 {
         return Ok(Answer::Ready(refused(&call, ErrorCode::None))); // it begins its session after the rest
@@ -332,11 +339,22 @@ impl Fetch {
         for found in found.into_iter().filter(Found::has_changed) {
             let place = found.read.place;
             self.tell(shard, place, found.answered());
+            let (topic, mut meters) = (found.read.id.0, shard.meters.borrow_mut());
+            let bytes = if self.reader.follower.is_none() {
+                found.bytes() as u64
+            } else {
+                0
+            };
+            meters.count(topic, &[(OfTopic::Fetches, 1), (OfTopic::BytesOut, bytes)]);
+            if let Err(error) = found.result {
+                meters.failed(call.key, Some(topic), error);
+            }
             let (outcome, slice) = self.outcome(place, found.bounds, found.result);
             outcomes.push((place, outcome, slice));
         }
         for &(place, error) in &self.unreadable {
             self.tell(shard, place, Answered::FAILED);
+            shard.meters.borrow_mut().failed(call.key, None, error);
             let partition = self.session.partitions[place].key.partition;
             let outcome = not_asked(partition, error);
             outcomes.push((place, outcome, LogSlice::default()));

@@ -85,7 +85,7 @@ impl Found {
         (!at_end || self.has_changed()).then_some(self)
     }
 
-    fn bytes(&self) -> usize {
+    pub(super) fn bytes(&self) -> usize {
         match &self.result {
             Ok(Records::Slice(slice) | Records::Committed(slice, _)) => slice.bytes,
             Ok(Records::Diverging(_) | Records::Nearer(_)) | Err(_) => 0,

@@ -19,10 +19,6 @@ use runtime::tasks;
 
 use self::admin::{Admin, RING};
 use self::arguments::{ClusterArguments, ClusterCommand};
-use crate::config::layers::Layers;
-use crate::config::load::read_file;
-use crate::config::properties;
-use crate::security::outbound;
 
 /// Something is missing.
 const INCOMPLETE: u8 = 3;
@@ -42,10 +38,7 @@ pub(super) fn run(command: &ClusterCommand) -> ExitCode {
         }
         ClusterCommand::RecoverQuorum(arguments) => recover_quorum::run(arguments).map(|()| 0),
     };
-    match done {
-        Ok(code) => ExitCode::from(code),
-        Err(error) => super::complain(&format!("{error:#}"), super::FAILED),
-    }
+    super::exit_code(done)
 }
 
 fn with_cluster(
@@ -56,14 +49,13 @@ fn with_cluster(
     let file = cluster
         .command_config
         .as_deref()
-        .map(read_file)
+        .map(super::PROPERTY_READER.file)
         .transpose()?;
-    let properties = properties::parse(&file.unwrap_or_default());
-    let properties = Layers::of(properties.iter().map(|it| (&*it.name, &*it.value)));
+
     let admin = Admin::new(
         ring.clone(),
         &cluster.bootstrap_server,
-        outbound::of_tool(&properties)?,
+        (super::PROPERTY_READER.security)(&file.unwrap_or_default())?,
     )?;
     tasks::block_on(&ring, work(admin))
 }

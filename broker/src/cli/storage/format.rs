@@ -7,13 +7,14 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, bail};
 use bytes::Bytes;
+use protocol::releases::name_of;
 use protocol::types::Uuid;
 use raft::{Quorum, Voter, VoterSet};
 
 use super::super::arguments::FormatArguments;
 use super::{directories, initial_controllers, scram};
 use crate::config::Settings;
-use crate::controller::first_features::{Chosen, first_levels, name_of};
+use crate::controller::first_features::{Chosen, first_levels};
 use crate::metadata::records::MetadataRecord;
 use crate::quorum::data_dirs;
 use crate::quorum::first_quorum::{Found, first_quorum};

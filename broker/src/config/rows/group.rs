@@ -1,7 +1,7 @@
 //! Settings of one group, and of one client-metrics subscription: resources of their own in
 //! `DescribeConfigs` and `IncrementalAlterConfigs`. Pure.
 
-use super::{ANY, HONOURED, METRICS, ONE, ZERO, settings};
+use super::{ANY, HONOURED, ONE, ZERO, settings};
 use crate::config::setting::Range;
 
 settings! { GROUP:
@@ -42,10 +42,10 @@ Int "streams.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
 }
 
 settings! { CLIENT_METRICS:
-List "metrics" = "", ANY, ClusterWide, METRICS,
+List "metrics" = "", ANY, ClusterWide, HONOURED,
     "Prefixes of the client metrics that are asked for.";
-Int "interval.ms" = "300000", Range::Between(100, 3_600_000), ClusterWide, METRICS,
+Int "interval.ms" = "300000", Range::Between(100, 3_600_000), ClusterWide, HONOURED,
     "How often clients send their metrics.";
-List "match" = "", ANY, ClusterWide, METRICS,
+List "match" = "", ANY, ClusterWide, HONOURED,
     "Which clients are asked, as name=pattern.";
 }

@@ -62,10 +62,24 @@ Long "millrace.scrub.interval.ms" = "604800000", ONE, ReadOnly, HONOURED,
     "From the beginning of one check of all sealed segments to that of the next; a check that takes longer is followed at once.";
 Int "millrace.shutdown.timeout.ms" = "30000", ONE, ReadOnly, HONOURED,
     "How long a stop may take before what is unfinished is left to recovery.";
-String "millrace.io" = "auto", Range::OneOf(&["auto", "linux-5.19", "linux-5.10"]), ReadOnly, HONOURED,
-    "io_uring features: auto takes what the kernel offers; the others take no more than that kernel has.";
+String "millrace.io" = "auto", Range::OneOf(&["auto", "io_uring", "epoll", "linux-5.19", "linux-5.10"]), ReadOnly, HONOURED,
+    "The driver: auto takes io_uring, and epoll where that is forbidden; io_uring does not start then. A kernel's name takes no more features than it has.";
 List "millrace.io.without" = "", Range::ListOf(IO_FEATURES), ReadOnly, HONOURED,
     "io_uring features to do without although the kernel has them.";
+String "millrace.http.listener" = "127.0.0.1:9644", ANY, ReadOnly, HONOURED,
+    "Address of metrics, health checks and the console: host:port, :port for every interface, or off.";
+Bool "millrace.http.tls" = "false", ANY, ReadOnly, HONOURED,
+    "Serve them by HTTPS, with the certificate of the console's listener.";
+String "millrace.console" = "read", Range::OneOf(&["off", "read", "write"]), ReadOnly, HONOURED,
+    "What the console may do, within the rights of its user.";
+String "millrace.console.listener" = null, ANY, ReadOnly, HONOURED,
+    "The listener by which the console asks the cluster; by default the first with logins, else with TLS, else the first.";
+List "millrace.console.hosts" = "", ANY, ReadOnly, HONOURED,
+    "Host names by which browsers reach the console, beside localhost, addresses and the advertised names.";
+Int "millrace.metrics.series.max" = "2000", Range::AtLeast(100), ReadOnly, HONOURED,
+    "Most series of one metric; with more, the partitions of a topic are added up, and then the last topics.";
+Long "millrace.slow.request.ms" = "1000", ZERO, ReadOnly, HONOURED,
+    "A request that takes longer, beside a wait that it asks for, is logged with its phases.";
 String "millrace.log.level" = "info", NOT_EMPTY, ReadOnly, HONOURED,
     "Log filter: a level, or target=level pairs separated by commas.";
 String "millrace.log.format" = "text", Range::OneOf(&["text", "json"]), ReadOnly, HONOURED,

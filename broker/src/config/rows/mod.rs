@@ -61,4 +61,5 @@ const JVM_PLUGIN: Treatment =
 const CONNECTIONS: Treatment =
     Treatment::Ignored("connections between the nodes of a cluster have limits of their own");
 
-const METRICS: Treatment = Treatment::Later("metrics are not in this version");
+const METRICS: Treatment =
+    Treatment::Ignored("rates and quantiles are always of the last 30 to 60 seconds");

@@ -5,7 +5,8 @@
 //! leader, so it has to.
 
 use bytes::Bytes;
-use protocol::codec::{DecodeError, Message, Reader, Writer};
+use protocol::codec::{DecodeError, Message, Reader};
+use protocol::embedded::{decode, encode};
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions as ReportedPartitions;
 use protocol::messages::data::consumer_protocol_assignment::{
     ConsumerProtocolAssignment, TopicPartition,
@@ -17,16 +18,6 @@ use crate::metadata::image::ClusterImage;
 
 /// The type of protocol that consumers join with.
 pub(crate) const PROTOCOL_TYPE: &str = "consumer";
-
-/// Newer versions only add fields behind the known ones.
-fn decode<M: Message>(bytes: &Bytes) -> Result<M, DecodeError> {
-    let mut reader = Reader::new(bytes.clone());
-    let version = reader.i16()?;
-    if version < 0 {
-        return Err(DecodeError::UnsupportedVersion(version));
-    }
-    M::decode(&mut reader, version.min(M::VERSIONS.max))
-}
 
 /// # Errors
 /// The bytes are no subscription.
@@ -98,8 +89,5 @@ pub(crate) fn assignment(member: &Member, image: &ClusterImage) -> Bytes {
         assigned_partitions: topics.collect(),
         user_data: None,
     };
-    let mut writer = Writer::new();
-    writer.i16(version);
-    assignment.encode(&mut writer, version);
-    writer.freeze()
+    encode(&assignment, version)
 }

@@ -18,6 +18,7 @@ use super::ObserverOptions;
 use super::follower::LeaderAddress;
 use crate::config::cluster::ControllerAddress;
 use crate::host::resolver::resolve;
+use crate::metrics::tally::Tally;
 use crate::quorum::queue::{ControlHandle, Envelope, Reply};
 use crate::quorum::{AskedOfController, ControlRequest, ControlResponse};
 use crate::security::SharedSecurity;
@@ -289,6 +290,11 @@ pub(super) async fn call<R: Request>(
     request: &R,
 ) -> Result<R::Response, CallError> {
     let address = connection.address();
+    let before = connection.traffic();
     let answered = tasks::timeout(ANSWER_LIMIT, Box::pin(connection.call(request))).await;
+    Tally::QuorumRequests.add(1);
+    Tally::QuorumResponses.add(matches!(answered, Ok(Ok(_))));
+    Tally::QuorumBytesOut.add(connection.traffic().0 - before.0);
+    Tally::QuorumBytesIn.add(connection.traffic().1 - before.1);
     Ok(answered.map_err(|_| CallError::Late { address })??)
 }

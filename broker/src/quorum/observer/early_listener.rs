@@ -79,10 +79,7 @@ struct Peer {
 impl EarlyListener {
     /// Accepts until the task is dropped.
     pub(super) async fn serve(self: Rc<Self>, listener: TcpListener) {
-        let listener = match Listener::from_std(listener) {
-            Ok(listener) => listener,
-            Err(error) => return tracing::error!("cannot listen to other controllers: {error}"),
-        };
+        let listener = Listener::from_std(listener);
         let mut stream = self.ring.accept_multi(&listener);
         let mut connections: Vec<Task<_>> = Vec::new();
         loop {

@@ -202,8 +202,8 @@ impl RaftDriver {
             .min(self.node.next_tick())
     }
 
-    pub(crate) fn leader_id(&self) -> Option<i32> {
-        self.node.standing().leader
+    pub(crate) fn status(&self) -> raft::Status {
+        self.node.status()
     }
 
     pub(crate) async fn tick(&mut self) -> Result<(), DriverError> {

@@ -73,6 +73,10 @@ impl Logins {
         self.find(mechanism).is_some()
     }
 
+    pub(crate) fn mechanisms(&self) -> impl Iterator<Item = Mechanism> {
+        self.offered.iter().map(|it| it.mechanism)
+    }
+
     pub(super) fn find(&self, mechanism: &str) -> Option<&Arc<Offered>> {
         self.offered
             .iter()

@@ -1,12 +1,12 @@
 //! TLS as a listener's settings ask for it. Pure and shell; each file says which.
 
 mod cipher_suites;
-mod client;
+pub(crate) mod client;
 mod client_certificates;
 mod der;
 mod materials;
 mod principal_rules;
-mod server;
+pub(crate) mod server;
 mod stores;
 mod subject;
 

@@ -139,7 +139,7 @@ pub(super) fn versions(
 }
 
 /// Whether certificates of clients are required; `None` when none is asked for.
-fn client_auth(settings: &OfListener<'_>, has_logins: bool) -> Option<bool> {
+pub(crate) fn client_auth(settings: &OfListener<'_>, has_logins: bool) -> Option<bool> {
     let name = "ssl.client.auth";
     let text = match has_logins {
         true => settings.own(name).unwrap_or_default(),

@@ -21,6 +21,7 @@ pub struct AcceptStream {
     listener: Listener,
     under_way: Option<OpId>,
     back_off: bool,
+    is_prepared: bool,
 }
 
 impl Ring {
@@ -32,6 +33,7 @@ impl Ring {
             listener,
             under_way: None,
             back_off: false,
+            is_prepared: false,
         }
     }
 }
@@ -43,6 +45,9 @@ impl AcceptStream {
     /// # Errors
     /// As accept(2).
     pub async fn next(&mut self) -> io::Result<Socket> {
+        if !std::mem::replace(&mut self.is_prepared, true) {
+            self.listener.prepare_for(&self.ring)?;
+        }
         loop {
             if std::mem::take(&mut self.back_off) {
                 self.back_off = true;

@@ -34,6 +34,14 @@ pub enum RingError {
 }
 
 impl RingError {
+    /// Whether this process gets no io_uring, whatever it asks for.
+    pub(super) fn is_refusal(&self) -> bool {
+        matches!(
+            self,
+            Self::Missing | Self::Hidden { .. } | Self::TooOld { .. } | Self::Forbidden { .. }
+        )
+    }
+
     pub(super) fn from_setup(error: io::Error) -> Self {
         match error.raw_os_error() {
             Some(libc::ENOSYS) if has_seccomp_profile() => {

@@ -7,7 +7,7 @@ use io_uring::{IoUring, Probe, opcode};
 
 use super::RingError;
 
-/// Something newer than Linux 5.10 that the ring uses where it is there.
+/// Something of the kernel that the ring uses where it is there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u16)]
 pub enum Feature {
@@ -29,9 +29,12 @@ pub enum Feature {
     Truncate = 1 << 7,
     /// Waiting with a timeout in one call (5.11).
     TimedWait = 1 << 8,
+    /// io_uring at all; without it epoll and threads do the work.
+    Uring = 1 << 9,
 }
 
 impl Feature {
+    /// Those that are newer than Linux 5.10.
     pub const ALL: [Self; 9] = [
         Self::DeferTaskrun,
         Self::CoopTaskrun,
@@ -55,6 +58,7 @@ impl Feature {
             Self::MakeDir => "mkdir",
             Self::Truncate => "truncate",
             Self::TimedWait => "timed wait",
+            Self::Uring => "io_uring",
         }
     }
 }
@@ -86,6 +90,9 @@ impl RingFeatures {
 
 impl fmt::Display for RingFeatures {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.has(Feature::Uring) {
+            return f.write_str("epoll, files on threads");
+        }
         let shown = [
             Feature::DeferTaskrun,
             Feature::CoopTaskrun,
@@ -112,6 +119,8 @@ pub struct Fallback(RingFeatures);
 impl Fallback {
     /// Use everything there is.
     pub const NONE: Self = Self(RingFeatures(0));
+    /// Use no io_uring.
+    pub const EPOLL: Self = Self(RingFeatures(Feature::Uring as u16));
 
     pub fn without(features: &[Feature]) -> Self {
         let set = features
@@ -134,7 +143,7 @@ impl Fallback {
         ])
     }
 
-    fn allows(self, feature: Feature) -> bool {
+    pub(super) fn allows(self, feature: Feature) -> bool {
         !self.0.has(feature)
     }
 }
@@ -214,6 +223,7 @@ fn probe(
     let of_5_19 = has(opcode::Socket::CODE);
     let of_6_0 = has(opcode::SendZc::CODE);
     let found = [
+        (Feature::Uring, true),
         (Feature::DeferTaskrun, mode == Some(Feature::DeferTaskrun)),
         (Feature::CoopTaskrun, mode == Some(Feature::CoopTaskrun)),
         (Feature::MultishotReceive, of_6_0),

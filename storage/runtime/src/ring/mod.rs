@@ -1,4 +1,4 @@
-//! One thread's io_uring: files, sockets, wake-ups. Shell.
+//! One thread's io_uring, or epoll where that is forbidden (see `polled`): files, sockets, wake-ups. Shell.
 //!
 //! Operations are futures. Whatever the kernel uses belongs to the ring until the completion
 //! arrives (see `action`), so dropping a future is always safe. A simulation may take the place of
@@ -13,6 +13,7 @@ mod files;
 mod kernel;
 mod notify;
 mod plain;
+mod polled;
 mod receive;
 mod shortage;
 mod simulator;
@@ -54,6 +55,7 @@ use self::action::{Action, SocketAction, Yields};
 use self::buffers::Buffers;
 use self::files::Handle;
 use self::kernel::Kernel;
+use self::polled::Polled;
 use self::shortage::Shortage;
 use self::slots::{Completion, Effect, OpId, Slots};
 use self::together::Syncs;
@@ -79,12 +81,9 @@ impl Default for RingOptions {
 }
 
 /// Who carries the operations out.
-#[expect(
-    clippy::large_enum_variant,
-    reason = "one a ring, and the large one is the usual one"
-)]
 enum Driver {
     Kernel(Kernel),
+    Polled(Polled),
     Simulated(Rc<dyn Simulator>),
 }
 
@@ -122,9 +121,15 @@ impl Ring {
     /// Makes a ring for this thread.
     ///
     /// # Errors
-    /// Says what forbids it and how to allow it.
+    /// Says which limit it meets and how to raise it.
     pub fn new(options: &RingOptions) -> Result<Self, RingError> {
-        let (kernel, features, buffers) = Kernel::new(options)?;
+        if !options.fallback.allows(Feature::Uring) {
+            return Self::polled(None);
+        }
+        let (kernel, features, buffers) = match Kernel::new(options) {
+            Err(error) if error.is_refusal() => return Self::polled(Some(error)),
+            made => made?,
+        };
         let notifier = kernel.with_fd(Notifier::new);
         let notifier = notifier.map_err(RingError::from_setup)?;
         Ok(Self::with(
@@ -133,6 +138,25 @@ impl Ring {
             features,
             buffers,
         ))
+    }
+
+    fn polled(refusal: Option<RingError>) -> Result<Self, RingError> {
+        let polled = Polled::new(refusal).map_err(RingError::from_setup)?;
+        let notifier = Notifier::new(polled.fd()).map_err(RingError::from_setup)?;
+        Ok(Self::with(
+            Driver::Polled(polled),
+            notifier,
+            RingFeatures::of_files(),
+            None,
+        ))
+    }
+
+    /// Why this ring works without the io_uring that it asked for, and how to allow it.
+    pub fn refusal(&self) -> Option<&RingError> {
+        match &self.0.driver {
+            Driver::Polled(polled) => polled.refusal.as_ref(),
+            Driver::Kernel(_) | Driver::Simulated(_) => None,
+        }
     }
 
     /// Makes a ring whose files and connections are a simulation's.
@@ -175,6 +199,7 @@ impl Ring {
     pub fn hold(&self, file: BorrowedFd<'_>) -> io::Result<()> {
         match &self.0.driver {
             Driver::Kernel(kernel) => kernel.hold(file),
+            Driver::Polled(polled) => polled.hold(file),
             Driver::Simulated(_) => Ok(()),
         }
     }
@@ -195,7 +220,7 @@ impl Ring {
     /// The directory cannot be opened, or there can be no more threads.
     pub fn sync_together(&self, directory: &Path) -> io::Result<()> {
         match &self.0.driver {
-            Driver::Kernel(_) => self.0.syncs.make_together(directory),
+            Driver::Kernel(_) | Driver::Polled(_) => self.0.syncs.make_together(directory),
             Driver::Simulated(_) => Ok(()),
         }
     }
@@ -276,6 +301,7 @@ impl Inner {
             Driver::Kernel(kernel) => {
                 kernel.begin(action.entry().user_data(id.user_data()), late);
             }
+            Driver::Polled(polled) => polled.begin(id.user_data(), action),
             Driver::Simulated(simulator) => simulator.begin(id.user_data(), &action.request()),
         }
         id
@@ -290,19 +316,22 @@ impl Inner {
         });
         match &self.driver {
             Driver::Kernel(kernel) => kernel.send_message(target.ring_fd(), index),
-            Driver::Simulated(_) => target.write_event(),
+            Driver::Polled(_) | Driver::Simulated(_) => target.write_event(),
         }
     }
 
     fn cancel(&self, id: OpId) {
-        if let Driver::Kernel(kernel) = &self.driver {
-            kernel.cancel(id);
+        match &self.driver {
+            Driver::Kernel(kernel) => kernel.cancel(id),
+            Driver::Polled(polled) => polled.cancel(id.user_data()),
+            Driver::Simulated(_) => {}
         }
     }
 
     fn submit(&self, want: usize, timeout: Option<Duration>) {
         match &self.driver {
             Driver::Kernel(kernel) => kernel.submit(want, timeout),
+            Driver::Polled(polled) => polled.submit(want, timeout),
             Driver::Simulated(simulator) => simulator.pass(Some(Duration::ZERO)),
         }
     }
@@ -311,6 +340,7 @@ impl Inner {
         let mut batch = self.batch.take();
         match &self.driver {
             Driver::Kernel(kernel) => kernel.take_completions(&mut batch),
+            Driver::Polled(polled) => polled.take_completions(&mut batch),
             Driver::Simulated(simulator) => self.complete_due(&**simulator, &mut batch),
         }
         let count = batch.len();
@@ -370,7 +400,7 @@ impl Inner {
     /// What an open gave.
     fn handle(&self, result: i32) -> Handle {
         match &self.driver {
-            Driver::Kernel(_) => Handle::Kernel(Arc::new(sys::own(result))),
+            Driver::Kernel(_) | Driver::Polled(_) => Handle::Kernel(Arc::new(sys::own(result))),
             Driver::Simulated(_) => Handle::Simulated(result),
         }
     }
@@ -406,9 +436,9 @@ impl Drop for Inner {
     /// Cancels what may wait for ever and waits for the rest, so that the kernel no longer uses
     /// the memory that goes with the slots.
     fn drop(&mut self) {
-        let Driver::Kernel(kernel) = &self.driver else {
+        if matches!(self.driver, Driver::Simulated(_)) {
             return;
-        };
+        }
         let ids: Vec<OpId> = self.slots.borrow().ids().collect();
         for id in ids {
             self.cancel(id);
@@ -417,7 +447,7 @@ impl Drop for Inner {
             self.submit(1, None);
             self.reap();
         }
-        if let Some(buffers) = &self.buffers
+        if let (Driver::Kernel(kernel), Some(buffers)) = (&self.driver, &self.buffers)
             && let Err(error) = kernel.unregister(buffers)
         {
             tracing::error!("the receive buffers stay registered: {error}");

@@ -36,7 +36,7 @@ pub struct FileInfo {
 impl Ring {
     fn simulator(&self) -> Option<&dyn Simulator> {
         match &self.0.driver {
-            Driver::Kernel(_) => None,
+            Driver::Kernel(_) | Driver::Polled(_) => None,
             Driver::Simulated(simulator) => Some(&**simulator),
         }
     }

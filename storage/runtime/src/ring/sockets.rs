@@ -26,17 +26,18 @@ impl Listener {
     /// # Errors
     /// As bind(2).
     pub fn bind(address: impl ToSocketAddrs) -> io::Result<Self> {
-        Self::from_std(TcpListener::bind(address)?)
+        TcpListener::bind(address).map(Self::from_std)
     }
 
     /// Takes over a listener.
-    ///
-    /// # Errors
-    /// As fcntl(2).
-    pub fn from_std(listener: TcpListener) -> io::Result<Self> {
-        // A ring's accept on a non-blocking listener answers EAGAIN instead of waiting.
-        listener.set_nonblocking(false)?;
-        Ok(Self(Rc::new(listener)))
+    pub fn from_std(listener: TcpListener) -> Self {
+        Self(Rc::new(listener))
+    }
+
+    /// io_uring's accept on a non-blocking listener answers EAGAIN instead of waiting; beside epoll it has to.
+    pub(super) fn prepare_for(&self, ring: &Ring) -> io::Result<()> {
+        self.0
+            .set_nonblocking(matches!(ring.0.driver, Driver::Polled(_)))
     }
 
     /// # Errors
@@ -283,7 +284,9 @@ impl Ring {
                 let read = read?;
                 socket.send(&sent[..read]).map(|()| read)
             }
-            (Handle::Simulated(_), Driver::Kernel(_)) => Err(io::ErrorKind::Unsupported.into()),
+            (Handle::Simulated(_), Driver::Kernel(_) | Driver::Polled(_)) => {
+                Err(io::ErrorKind::Unsupported.into())
+            }
         }
     }
 }

@@ -4,6 +4,7 @@
 use std::io;
 use std::mem::{ManuallyDrop, MaybeUninit};
 use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
+use std::time::Duration;
 
 /// `fcntl`: which signal tells of a broken lease. The libc crate lacks it.
 const F_SETSIG: i32 = 10;
@@ -135,4 +136,87 @@ pub(super) fn socket_address(
     // SAFETY: zeroed, which is a valid value, and partly overwritten.
     let storage = unsafe { storage.assume_init() };
     (storage, len as libc::socklen_t)
+}
+
+pub(super) fn epoll() -> io::Result<OwnedFd> {
+    // SAFETY: no pointers.
+    let fd = unsafe { libc::epoll_create1(libc::EPOLL_CLOEXEC) };
+    check(fd as isize)?;
+    Ok(own(fd))
+}
+
+pub(super) fn epoll_change(
+    epoll: BorrowedFd<'_>,
+    how: i32,
+    fd: i32,
+    events: u32,
+) -> io::Result<()> {
+    let mut event = libc::epoll_event {
+        events,
+        u64: fd.cast_unsigned().into(),
+    };
+    // SAFETY: `event` is valid during the call.
+    check(unsafe { libc::epoll_ctl(epoll.as_raw_fd(), how, fd, &raw mut event) } as isize).map(drop)
+}
+
+/// Calls `ready` with each descriptor that has events, and with those. A signal ends the wait.
+pub(super) fn epoll_wait(
+    epoll: BorrowedFd<'_>,
+    timeout: Option<Duration>,
+    mut ready: impl FnMut(i32, u32),
+) {
+    const EVENTS_MAX: u8 = 128;
+    let fd = epoll.as_raw_fd();
+    let mut millis = timeout.map_or(-1, |time| {
+        i32::try_from(time.as_micros().div_ceil(1000)).unwrap_or(i32::MAX)
+    });
+    // epoll counts in milliseconds, which is too coarse for a short wait
+    if let (Some(time), 1..=5) = (timeout, millis) {
+        let mut polled = libc::pollfd {
+            fd,
+            events: libc::POLLIN,
+            revents: 0,
+        };
+        let time = libc::timespec {
+            tv_sec: 0,
+            tv_nsec: time.subsec_nanos().into(),
+        };
+        // SAFETY: both are valid during the call.
+        unsafe { libc::ppoll(&raw mut polled, 1, &raw const time, std::ptr::null()) };
+        millis = 0;
+    }
+    let mut events = [libc::epoll_event { events: 0, u64: 0 }; EVENTS_MAX as usize];
+    // SAFETY: there is room for so many.
+    let count = unsafe { libc::epoll_wait(fd, events.as_mut_ptr(), EVENTS_MAX.into(), millis) };
+    for event in &events[..usize::try_from(count).unwrap_or(0)] {
+        ready(i32::try_from(event.u64).unwrap_or(-1), event.events);
+    }
+}
+
+/// Frees this thread of what it has inherited from a shard: its one core, and the policy under which a thread that wakes up
+/// waits for its turn. Where that fails it is merely slower.
+pub(super) fn run_anywhere_at_once() {
+    let (mut cores, bytes) = (
+        MaybeUninit::<libc::cpu_set_t>::zeroed(),
+        size_of::<libc::cpu_set_t>(),
+    );
+    // SAFETY: `cores` has so many bytes.
+    if unsafe {
+        libc::sched_getaffinity(std::process::id().cast_signed(), bytes, cores.as_mut_ptr())
+    } == 0
+    {
+        // SAFETY: as above.
+        unsafe { libc::sched_setaffinity(0, bytes, cores.as_ptr()) };
+    }
+    // SAFETY: no pointers.
+    if unsafe { libc::sched_getscheduler(0) } == libc::SCHED_BATCH {
+        // SAFETY: the parameter is valid during the call.
+        unsafe {
+            libc::sched_setscheduler(
+                0,
+                libc::SCHED_OTHER,
+                &libc::sched_param { sched_priority: 0 },
+            )
+        };
+    }
 }

@@ -151,6 +151,11 @@ pub async fn start<T: 'static>(ring: &Ring, future: impl Future<Output = T> + 's
     task
 }
 
+/// How many tasks of this thread wait for their turn: those that bring new work, and those that finish work.
+pub fn queued() -> (usize, usize) {
+    LOCAL.with(|local| (local.ready.borrow().len(), local.finishers.borrow().len()))
+}
+
 /// Lets the other ready tasks run first.
 pub async fn yield_now() {
     let mut yielded = false;

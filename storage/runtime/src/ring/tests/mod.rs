@@ -13,6 +13,7 @@ use crate::tasks::block_on;
 fn fallbacks() -> Vec<Fallback> {
     vec![
         Fallback::NONE,
+        Fallback::EPOLL,
         Fallback::linux_5_19(),
         Fallback::linux_5_10(),
         Fallback::without(&[Feature::DeferTaskrun]),

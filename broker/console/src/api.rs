@@ -1,0 +1,238 @@
+//! What the console's page asks for. There is no session: each call brings its login, which the broker checks. Shell.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::anyhow;
+use client::{ConnectionError, Credentials};
+use hyper::StatusCode;
+use hyper::http::uri::Authority;
+use sasl::{Mechanism, Secret};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tools::cluster::Cluster;
+use tools::cluster::configs::Kind;
+use tools::records::producer::Producer;
+use tools::views;
+
+use crate::messages::Search;
+use crate::routes::{JSON, Reply, TEXT};
+use crate::{Entrance, Node};
+
+const PATIENCE: Duration = Duration::from_secs(5);
+
+#[derive(Deserialize)]
+struct Asked {
+    login: Option<Login>,
+    call: Call,
+}
+
+#[derive(Deserialize)]
+struct Login {
+    mechanism: String,
+    user: Name,
+    secret: String,
+}
+
+/// A text that fits into a request's string.
+#[derive(Deserialize)]
+#[serde(try_from = "String")]
+pub(crate) struct Name(pub(crate) String);
+
+impl TryFrom<String> for Name {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        if text.len() > protocol::codec::STRING_BYTES_MAX {
+            Err("a text is too long")
+        } else {
+            Ok(Self(text))
+        }
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Call {
+    About,
+    History,
+    Brokers,
+    Topics,
+    Groups,
+    Acls,
+    Quotas,
+    LogDirs,
+    Partitions(Name),
+    Group(Name),
+    Configs(Kind, Name),
+    Messages(Search),
+    PlanReset(Reset),
+    Change(Change),
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Change {
+    CreateTopic {
+        topic: Name,
+        partitions: Option<i32>,
+        replicas: Option<i16>,
+    },
+    DeleteTopic(Name),
+    SetConfig {
+        topic: Name,
+        name: Name,
+        value: Option<Name>,
+    },
+    Write {
+        topic: Name,
+        key: Option<String>,
+        value: String,
+    },
+    Reset(Reset),
+}
+
+#[derive(Deserialize)]
+struct Reset {
+    group: Name,
+    topic: Option<Name>,
+    to: String,
+}
+
+pub(crate) fn answer(node: &dyn Node, host: &str, body: &[u8]) -> Reply {
+    let answered =
+        serde_json::from_slice(body).map_err(|error| (StatusCode::BAD_REQUEST, error.into()));
+    match answered.and_then(|asked| admit(node, host, asked)) {
+        Ok(value) => (StatusCode::OK, JSON, value.to_string()),
+        Err((status, error)) => (status, TEXT, format!("{error:#}")),
+    }
+}
+
+fn admit(
+    node: &dyn Node,
+    host: &str,
+    Asked { login, call }: Asked,
+) -> Result<Value, (StatusCode, anyhow::Error)> {
+    let forbidden = |error| (StatusCode::FORBIDDEN, error);
+    let Entrance {
+        mut route,
+        mechanisms,
+        may_write,
+        hosts,
+    } = node.entrance().map_err(forbidden)?;
+    if !is_known(host, &hosts) {
+        return Err(forbidden(anyhow!(
+            "this name is not in millrace.console.hosts"
+        )));
+    }
+    if matches!(call, Call::Change(_)) && !may_write {
+        return Err(forbidden(anyhow!("changes need millrace.console=write")));
+    }
+    let about = json!({"mechanisms": mechanisms.iter().map(|it| it.name()).collect::<Vec<_>>(), "mayWrite": may_write});
+    route.security.credentials = login
+        .and_then(|it| it.credentials(&mechanisms))
+        .map(Arc::new);
+    if route.security.credentials.is_none()
+        && !mechanisms.is_empty()
+        && !matches!(call, Call::About)
+    {
+        return Err((StatusCode::UNAUTHORIZED, anyhow!("log in")));
+    }
+    let answered = Cluster::new(route, PATIENCE)
+        .and_then(|mut cluster| carry_out(node, &mut cluster, call, about));
+    answered.map_err(|error| match error.downcast_ref() {
+        Some(ConnectionError::Login { reason, .. }) => {
+            (StatusCode::UNAUTHORIZED, anyhow!("{reason}"))
+        }
+        Some(_) | None => (StatusCode::UNPROCESSABLE_ENTITY, error),
+    })
+}
+
+/// Under a name of his own that he points here, a stranger's page would count as ours in the operator's browser.
+fn is_known(host: &str, hosts: &[String]) -> bool {
+    host.parse::<Authority>().is_ok_and(|it| {
+        let name = it.host().trim_matches(['[', ']']);
+        name == "localhost"
+            || name.parse::<IpAddr>().is_ok()
+            || hosts.iter().any(|it| it.eq_ignore_ascii_case(name))
+    })
+}
+
+impl Login {
+    fn credentials(self, offered: &[Mechanism]) -> Option<Credentials> {
+        let (user, password) = (self.user.0, Secret::new(self.secret));
+        Some(
+            match *offered.iter().find(|it| it.name() == self.mechanism)? {
+                Mechanism::Plain => Credentials::Plain { user, password },
+                Mechanism::Scram(scram) => Credentials::Scram {
+                    scram,
+                    user,
+                    password,
+                },
+                Mechanism::OAuthBearer => Credentials::Bearer(Box::new(move || password.clone())),
+            },
+        )
+    }
+}
+
+fn carry_out(
+    node: &dyn Node,
+    cluster: &mut Cluster,
+    call: Call,
+    about: Value,
+) -> anyhow::Result<Value> {
+    let table = match call {
+        Call::About => return Ok(about),
+        Call::History => return cluster.log_in().map(|()| node.history()),
+        Call::Messages(search) => return search.run(cluster),
+        Call::Change(change) => return change.make(cluster).map(|()| Value::Null),
+        Call::Brokers => views::brokers(cluster),
+        Call::Topics => views::topics(cluster),
+        Call::Groups => views::groups(cluster),
+        Call::Acls => views::acls(cluster),
+        Call::Quotas => views::quotas(cluster),
+        Call::LogDirs => views::log_dirs(cluster),
+        Call::Partitions(topic) => views::partitions(cluster, &topic.0),
+        Call::Group(group) => views::group(cluster, &group.0),
+        Call::Configs(kind, name) => views::configs(cluster, kind, &name.0, true),
+        Call::PlanReset(reset) => reset.plan(cluster).map(|it| views::offsets(&it)),
+    };
+    Ok(serde_json::to_value(table?)?)
+}
+
+impl Reset {
+    fn plan(&self, cluster: &mut Cluster) -> anyhow::Result<tools::cluster::offsets::Offsets> {
+        let topic = self.topic.as_ref().map(|it| it.0.clone());
+        cluster.plan_reset(&self.group.0, topic.as_slice(), self.to.parse()?)
+    }
+}
+
+impl Change {
+    fn make(self, cluster: &mut Cluster) -> anyhow::Result<()> {
+        match self {
+            Self::CreateTopic {
+                topic,
+                partitions,
+                replicas,
+            } => cluster.create_topic(&topic.0, (partitions, replicas), Vec::new(), &[]),
+            Self::DeleteTopic(topic) => cluster.delete_topics(vec![topic.0]),
+            Self::SetConfig { topic, name, value } => {
+                cluster.alter_configs(Kind::Topic, &topic.0, [(name.0, value.map(|it| it.0))])
+            }
+            Self::Reset(reset) => {
+                let plan = reset.plan(cluster)?;
+                cluster.commit(&reset.group.0, None, &plan)
+            }
+            Self::Write { topic, key, value } => {
+                let mut producer = Producer::new(cluster, &topic.0)?;
+                producer.add(
+                    key.as_ref().map(String::as_bytes),
+                    Some(value.as_bytes()),
+                    &[],
+                );
+                producer.flush(cluster).map(drop)
+            }
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! From a request's path to its answer. Shell.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Full, Limited};
+use hyper::body::Incoming;
+use hyper::header::{CONTENT_TYPE, HOST};
+use hyper::{Method, Request, Response, StatusCode};
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use crate::server::READ_TIME;
+use crate::{Node, api};
+
+pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
+pub(crate) const JSON: &str = "application/json";
+const SCRIPT: &str = "text/javascript; charset=utf-8";
+const FILES: [(&str, &str, &str); 7] = [
+    (
+        "/",
+        "text/html; charset=utf-8",
+        include_str!("../page/index.html"),
+    ),
+    ("/style.css", "text/css", include_str!("../page/style.css")),
+    ("/main.js", SCRIPT, include_str!("../page/main.js")),
+    ("/pages.js", SCRIPT, include_str!("../page/pages.js")),
+    ("/messages.js", SCRIPT, include_str!("../page/messages.js")),
+    ("/charts.js", SCRIPT, include_str!("../page/charts.js")),
+    ("/parts.js", SCRIPT, include_str!("../page/parts.js")),
+];
+/// Even if text became markup, nothing would run or leave.
+const POLICY: &str = "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
+const BODY_BYTES_MAX: usize = 256 << 10;
+
+/// A status, the type of the body, and the body.
+pub(crate) type Reply = (StatusCode, &'static str, String);
+
+/// Each kind of work has its own threads: a busy console holds up no health check.
+pub(crate) struct Routes {
+    pub(crate) node: Arc<dyn Node>,
+    checks: Arc<Semaphore>,
+    scrapes: Arc<Semaphore>,
+    calls: Arc<Semaphore>,
+}
+
+impl Routes {
+    pub(crate) fn new(node: Arc<dyn Node>) -> Self {
+        let [checks, scrapes, calls] = [2, 1, 4].map(|threads| Arc::new(Semaphore::new(threads)));
+        Self {
+            node,
+            checks,
+            scrapes,
+            calls,
+        }
+    }
+
+    pub(crate) async fn answer(
+        &self,
+        request: Request<Incoming>,
+    ) -> anyhow::Result<Response<Full<Bytes>>> {
+        let (status, kind, body) = match (request.method(), request.uri().path()) {
+            (&Method::POST, "/api") => self.call(request).await?,
+            (&Method::GET | &Method::HEAD, path) => self.get(path).await?,
+            _ => plain(StatusCode::METHOD_NOT_ALLOWED),
+        };
+        let response = Response::builder()
+            .status(status)
+            .header(CONTENT_TYPE, kind)
+            .header("content-security-policy", POLICY)
+            .header("x-content-type-options", "nosniff")
+            .header("cache-control", "no-store");
+        Ok(response.body(body.into())?)
+    }
+
+    async fn get(&self, path: &str) -> anyhow::Result<Reply> {
+        let verdict = |reason: Option<&str>| {
+            reason.map_or_else(
+                || plain(StatusCode::OK),
+                |it| (StatusCode::SERVICE_UNAVAILABLE, TEXT, format!("{it}\n")),
+            )
+        };
+        Ok(match path {
+            "/healthz" => verdict(self.work(&self.checks, |node| node.illness()).await?),
+            "/readyz" => verdict(self.work(&self.checks, |node| node.hindrance()).await?),
+            "/metrics" => match self.work(&self.scrapes, |node| node.metrics()).await? {
+                Some(text) => (
+                    StatusCode::OK,
+                    "text/plain; version=0.0.4; charset=utf-8",
+                    text,
+                ),
+                None => plain(StatusCode::SERVICE_UNAVAILABLE),
+            },
+            _ => FILES.iter().find(|it| it.0 == path).map_or_else(
+                || plain(StatusCode::NOT_FOUND),
+                |it| (StatusCode::OK, it.1, it.2.into()),
+            ),
+        })
+    }
+
+    async fn call(&self, request: Request<Incoming>) -> anyhow::Result<Reply> {
+        let (head, body) = request.into_parts();
+        let header = |name| {
+            head.headers
+                .get(name)
+                .and_then(|it| it.to_str().ok())
+                .unwrap_or_default()
+                .to_owned()
+        };
+        // a browser lets no other site's page send this type here
+        if header(CONTENT_TYPE) != JSON {
+            return Ok(plain(StatusCode::UNSUPPORTED_MEDIA_TYPE));
+        }
+        let host = header(HOST);
+        let Ok(body) = timeout(READ_TIME, Limited::new(body, BODY_BYTES_MAX).collect()).await?
+        else {
+            return Ok(plain(StatusCode::PAYLOAD_TOO_LARGE));
+        };
+        self.work(&self.calls, move |node| {
+            api::answer(node, &host, &body.to_bytes())
+        })
+        .await
+    }
+
+    async fn work<T: Send + 'static>(
+        &self,
+        threads: &Arc<Semaphore>,
+        work: impl FnOnce(&dyn Node) -> T + Send + 'static,
+    ) -> anyhow::Result<T> {
+        let (node, permit) = (
+            Arc::clone(&self.node),
+            Arc::clone(threads).acquire_owned().await?,
+        );
+        // the work keeps its permit when the client goes away
+        Ok(tokio::task::spawn_blocking(move || (work(&*node), permit))
+            .await?
+            .0)
+    }
+}
+
+fn plain(status: StatusCode) -> Reply {
+    (status, TEXT, format!("{status}\n"))
+}

@@ -1,0 +1,64 @@
+//! `millrace generate`: what a package has beside the binary. Shell.
+
+use std::fs;
+use std::io;
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use clap::{CommandFactory as _, Subcommand};
+use clap_complete::Shell;
+use tools::scripts::SCRIPTS;
+
+use crate::cli::arguments::CommandLine;
+
+/// Kafka's scripts that are commands of ours.
+pub(super) const OWN_SCRIPTS: [(&str, &str); 2] = [
+    ("kafka-server-start", "start"),
+    ("kafka-storage", "storage"),
+];
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum GenerateCommand {
+    /// Print the completions for a shell
+    Completions { shell: Shell },
+    /// Write the manual pages into a directory
+    Man { directory: PathBuf },
+    /// Make kafka-topics.sh and its siblings in a directory, as links
+    Scripts {
+        directory: PathBuf,
+        /// Where they lead [default: this binary]
+        #[arg(long, value_name = "PATH")]
+        binary: Option<PathBuf>,
+    },
+}
+
+pub(super) fn run(command: GenerateCommand) -> anyhow::Result<u8> {
+    let mut grammar = CommandLine::command();
+    match command {
+        GenerateCommand::Completions { shell } => {
+            let mut text = Vec::new();
+            clap_complete::generate(shell, &mut grammar, "millrace", &mut text);
+            io::Write::write_all(&mut io::stdout(), &text)?;
+        }
+        GenerateCommand::Man { directory } => {
+            fs::create_dir_all(&directory)?;
+            clap_mangen::generate_to(grammar, directory)?;
+        }
+        GenerateCommand::Scripts { directory, binary } => {
+            fs::create_dir_all(&directory)?;
+            let binary = binary.map_or_else(std::env::current_exe, Ok)?;
+            for name in SCRIPTS
+                .iter()
+                .map(|it| it.0)
+                .chain(OWN_SCRIPTS.map(|it| it.0))
+            {
+                let link = directory.join(format!("{name}.sh"));
+                if !fs::read_link(&link).is_ok_and(|it| it == binary) {
+                    std::os::unix::fs::symlink(&binary, &link)
+                        .with_context(|| link.display().to_string())?;
+                }
+            }
+        }
+    }
+    Ok(0)
+}

@@ -1,0 +1,55 @@
+//! What this process takes of the machine; 0 where the system does not say. Shell.
+
+use std::fs;
+
+/// `USER_HZ`, the same on every machine that Linux runs on today.
+const TICKS_A_SECOND: f64 = 100.0;
+
+#[derive(Debug)]
+pub(crate) struct ProcessUsage {
+    pub(crate) cpu_seconds: f64,
+    pub(crate) descriptors: f64,
+    pub(crate) descriptors_max: f64,
+    pub(crate) resident_bytes: f64,
+    /// What it may use.
+    pub(crate) memory_bytes: f64,
+    pub(crate) read_bytes: f64,
+    pub(crate) written_bytes: f64,
+}
+
+impl ProcessUsage {
+    pub(crate) fn read() -> Self {
+        let [stat, status, io] = ["stat", "status", "io"]
+            .map(|it| fs::read_to_string(format!("/proc/self/{it}")).unwrap_or_default());
+        let field = |text: &str, name| {
+            text.lines()
+                .find_map(|it| {
+                    it.strip_prefix(name)?
+                        .split_whitespace()
+                        .next()?
+                        .parse()
+                        .ok()
+                })
+                .unwrap_or(0.0)
+        };
+        let user_and_system = stat
+            .rsplit(')')
+            .next()
+            .unwrap_or_default()
+            .split_whitespace()
+            .skip(11)
+            .take(2);
+        Self {
+            cpu_seconds: user_and_system
+                .filter_map(|it| it.parse::<f64>().ok())
+                .sum::<f64>()
+                / TICKS_A_SECOND,
+            descriptors: fs::read_dir("/proc/self/fd").map_or(0, Iterator::count) as f64,
+            descriptors_max: runtime::ring::descriptors_max() as f64,
+            resident_bytes: field(&status, "VmRSS:") * 1024.0,
+            memory_bytes: super::memory::bytes().unwrap_or(0) as f64,
+            read_bytes: field(&io, "read_bytes:"),
+            written_bytes: field(&io, "write_bytes:"),
+        }
+    }
+}

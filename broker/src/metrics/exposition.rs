@@ -1,0 +1,119 @@
+//! The text format of Prometheus. Pure.
+
+use std::collections::BTreeMap;
+use std::fmt::{Display, Write as _};
+
+/// The value of every label of what is beyond the bound.
+const OTHERS: &str = "(others)";
+
+pub(super) type Labels<'a> = &'a [(&'a str, &'a dyn Display)];
+
+#[derive(Debug)]
+pub(super) struct Exposition {
+    pub(super) text: String,
+    pub(super) series_max: usize,
+}
+
+/// The series of one metric. Values with the same labels add up.
+#[derive(Debug)]
+pub(super) struct Family {
+    values: BTreeMap<String, f64>,
+    series_max: usize,
+}
+
+impl Family {
+    pub(super) fn add(&mut self, labels: Labels<'_>, value: f64) {
+        let mut key = label_text(labels.iter().copied());
+        if self.values.len() >= self.series_max && !self.values.contains_key(&key) {
+            key = label_text(labels.iter().map(|it| (it.0, OTHERS)));
+        }
+        *self.values.entry(key).or_default() += value;
+    }
+}
+
+pub(super) fn label_text<'a>(labels: impl Iterator<Item = (&'a str, impl Display)>) -> String {
+    let mut text = String::new();
+    for (name, value) in labels {
+        let mut value = value.to_string();
+        if value.contains(['\\', '"', '\n']) {
+            value = value
+                .replace('\\', "\\\\")
+                .replace('"', "\\\"")
+                .replace('\n', "\\n");
+        }
+        text.extend([
+            if text.is_empty() { "{" } else { "," },
+            name,
+            "=\"",
+            &value,
+            "\"",
+        ]);
+    }
+    if !text.is_empty() {
+        text.push('}');
+    }
+    text
+}
+
+impl Exposition {
+    /// `names` are the spellings of one metric, with spaces between.
+    pub(super) fn many(&mut self, names: &str, help: &str, fill: impl FnOnce(&mut Family)) {
+        let mut family = Family {
+            values: BTreeMap::new(),
+            series_max: self.series_max,
+        };
+        fill(&mut family);
+        for name in names.split(' ').filter(|_| !family.values.is_empty()) {
+            // the names that come from JMX break the rules of every type
+            self.head(
+                name,
+                help,
+                if name.ends_with("_total") {
+                    "counter"
+                } else if name.starts_with("kafka_") {
+                    "untyped"
+                } else {
+                    "gauge"
+                },
+            );
+            for (labels, value) in &family.values {
+                self.line(name, labels, *value);
+            }
+        }
+    }
+
+    pub(super) fn one(&mut self, names: &str, help: &str, value: f64) {
+        self.many(names, help, |it| it.add(&[], value));
+    }
+
+    // Writing to a String cannot fail.
+    pub(super) fn head(&mut self, name: &str, help: &str, kind: &str) {
+        let _ = writeln!(self.text, "# HELP {name} {help}\n# TYPE {name} {kind}");
+    }
+
+    pub(super) fn line(&mut self, name: &str, labels: &str, value: f64) {
+        let _ = writeln!(self.text, "{name}{labels} {value}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn labels_stay_text_and_what_is_beyond_the_bound_is_added_up() {
+        let mut out = Exposition {
+            text: String::new(),
+            series_max: 1,
+        };
+        out.many("m", "Help.", |it| {
+            ["a\"\n\\", "b", "c", "a\"\n\\"]
+                .iter()
+                .for_each(|name| it.add(&[("g", name)], 1.0))
+        });
+        assert_eq!(
+            out.text.lines().skip(2).collect::<Vec<_>>(),
+            [r#"m{g="(others)"} 2"#, r#"m{g="a\"\n\\"} 2"#]
+        );
+    }
+}

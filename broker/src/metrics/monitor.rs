@@ -1,0 +1,234 @@
+//! This node as its HTTP server sees it. Shell; runs on the server's threads.
+#![expect(clippy::disallowed_types, reason = "no shard takes this lock")]
+
+use std::collections::VecDeque;
+use std::future::ready;
+use std::mem;
+use std::rc::Rc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use arc_swap::ArcSwap;
+use console::{Entrance, Node};
+use runtime::{clock, tasks};
+use rustls::ServerConfig;
+use serde_json::{Value, json};
+
+use crate::config::Settings;
+use crate::host::directory::volume;
+use crate::host::usage::ProcessUsage;
+use crate::metadata::image::ClusterImage;
+use crate::metrics::exposition::Exposition;
+use crate::metrics::meters::OfTopic;
+use crate::metrics::pushed::Pushed;
+use crate::metrics::series::Scrape;
+use crate::metrics::tally::Tally;
+use crate::metrics::timing::WHOLE;
+use crate::metrics::totals::{Totals, Window};
+use crate::metrics::{gather, http};
+use crate::security::SharedSecurity;
+use crate::shard::Shard;
+use crate::shard::mailbox::Lanes;
+
+const SHARD_PATIENCE: Duration = Duration::from_secs(5);
+const WINDOW: Duration = Duration::from_secs(30);
+const HISTORY_SAMPLES: usize = 720;
+const HANGS: &str = "a shard does not answer";
+
+/// By Kafka's numbers of a broker's states.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stage {
+    Starting = 2,
+    Running = 3,
+    Stopping = 6,
+}
+
+pub(crate) struct Monitor {
+    settings: Arc<Settings>,
+    security: SharedSecurity,
+    lanes: Arc<Lanes<Shard>>,
+    io: String,
+    stage: ArcSwap<Stage>,
+    past: Mutex<Past>,
+}
+
+#[derive(Default)]
+struct Past {
+    last: Totals,
+    /// The beginning of the window, and that of the next one.
+    marks: [Totals; 2],
+    history: VecDeque<Value>,
+    pushed: Pushed,
+}
+
+impl Monitor {
+    pub(crate) fn new(
+        settings: Arc<Settings>,
+        security: SharedSecurity,
+        lanes: Arc<Lanes<Shard>>,
+        io: String,
+    ) -> Self {
+        Self {
+            settings,
+            security,
+            lanes,
+            io,
+            stage: ArcSwap::from_pointee(Stage::Starting),
+            past: Mutex::default(),
+        }
+    }
+
+    /// systemd is told too, where it listens.
+    pub(crate) fn enter(&self, stage: Stage) {
+        self.stage.store(Arc::new(stage));
+        let state = if stage == Stage::Running {
+            sd_notify::NotifyState::Ready
+        } else {
+            sd_notify::NotifyState::Stopping
+        };
+        if let Err(error) = sd_notify::notify(&[state]) {
+            tracing::warn!("the service manager cannot be told: {error}");
+        }
+    }
+
+    fn stage(&self) -> Stage {
+        **self.stage.load()
+    }
+
+    fn past(&self) -> MutexGuard<'_, Past> {
+        self.past.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// What each shard answers, if all do.
+    fn ask<T: Send + 'static, F: Future<Output = T> + 'static>(
+        &self,
+        question: fn(Rc<Shard>) -> F,
+    ) -> Option<Vec<T>> {
+        if self.stage() == Stage::Starting {
+            return None;
+        }
+        let mut answers = Vec::new();
+        for index in 0..self.lanes.shards() {
+            let (reply, answer) = mpsc::channel();
+            self.lanes.tell(index, move |shard| {
+                let asked = question(Rc::clone(shard));
+                tasks::spawn(async move { drop(reply.send(asked.await)) }).detach();
+            });
+            answers.push(answer);
+        }
+        answers
+            .iter()
+            .map(|it| it.recv_timeout(SHARD_PATIENCE).ok())
+            .collect()
+    }
+
+    fn totals(&self) -> Option<Totals> {
+        let shards = self.ask(|shard| ready(gather::counted(&shard)))?;
+        let mut totals = Totals {
+            at: clock::monotonic(),
+            tallies: Tally::all(),
+            ..Totals::default()
+        };
+        shards.into_iter().for_each(|it| totals.add(it));
+        Some(totals)
+    }
+
+    fn present(&self) -> Option<(Arc<ClusterImage>, Arc<Settings>)> {
+        self.ask(|shard| ready((shard.image(), Arc::clone(&shard.settings_now.borrow()))))?
+            .pop()
+    }
+}
+
+impl Node for Monitor {
+    fn metrics(&self) -> Option<String> {
+        let ((image, settings), shards, mut past) =
+            (self.present()?, self.ask(gather::listed)?, self.past());
+        let mut out = Exposition {
+            text: String::new(),
+            series_max: settings.monitoring.series_max,
+        };
+        let directory = settings.data_dir.as_path();
+        let scrape = Scrape {
+            settings: &settings,
+            image: &image,
+            window: Window {
+                before: &past.marks[0],
+                now: &self.totals()?,
+            },
+            shards: &shards,
+            logs: shards
+                .iter()
+                .flat_map(|it| it.logs.iter().copied())
+                .collect(),
+            process: ProcessUsage::read(),
+            volumes: vec![(
+                directory,
+                directory
+                    .is_dir()
+                    .then(|| volume(directory).unwrap_or_default()),
+            )],
+            stage: self.stage(),
+            io: &self.io,
+        };
+        scrape.write(&mut out);
+        past.pushed.take_queued(out.series_max);
+        past.pushed.write(&mut out);
+        Some(out.text)
+    }
+
+    fn illness(&self) -> Option<&'static str> {
+        (self.stage() == Stage::Running && self.present().is_none()).then_some(HANGS)
+    }
+
+    fn hindrance(&self) -> Option<&'static str> {
+        match self.stage() {
+            Stage::Starting => Some("it is starting"),
+            Stage::Stopping => Some("it is stopping"),
+            Stage::Running => self.present().map_or(Some(HANGS), |(image, it)| {
+                (it.cluster.has_broker && !image.is_active(it.node_id)).then_some("it is fenced")
+            }),
+        }
+    }
+
+    fn sample(&self) {
+        let past = &mut *self.past();
+        let Some(now) = self.totals() else { return };
+        let window = Window {
+            before: &past.last,
+            now: &now,
+        };
+        let [records, bytes_in, bytes_out] =
+            [OfTopic::MessagesIn, OfTopic::BytesIn, OfTopic::BytesOut]
+                .map(|what| window.rate(|it| it.all_topics[what as usize] as f64));
+        let ([p50, p99], busy) = (
+            window.quantiles_ms("Produce", WHOLE, [0.5, 0.99]),
+            window.busy().fold(0.0, f64::max),
+        );
+        if past.history.len() == HISTORY_SAMPLES {
+            past.history.pop_front();
+        }
+        past.history.push_back(json!({
+            "time": clock::now_ms(), "records": records, "bytesIn": bytes_in, "bytesOut": bytes_out,
+            "p50": p50, "p99": p99, "busy": busy,
+        }));
+        if now.at >= past.marks[1].at + WINDOW {
+            past.marks[0] = mem::replace(&mut past.marks[1], now.clone());
+        }
+        past.last = now;
+        past.pushed.take_queued(self.settings.monitoring.series_max);
+    }
+
+    fn history(&self) -> Value {
+        self.past().history.iter().cloned().collect()
+    }
+
+    fn tls(&self) -> Option<Arc<ServerConfig>> {
+        http::tls(&self.settings, &self.security.load())
+    }
+
+    fn entrance(&self) -> anyhow::Result<Entrance> {
+        let (_, now) = self.present().context("this node does not serve now")?;
+        http::entrance(&self.settings, now.layers(), &self.security.load())
+    }
+}

@@ -1,0 +1,177 @@
+//! The metrics that clients push (KIP-714), in OpenTelemetry's format: shards queue them, a scrape reads them. Shell.
+
+use std::collections::BTreeMap;
+use std::iter;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use crossbeam_queue::ArrayQueue;
+use prost::Message;
+use protocol::types::Uuid;
+use runtime::clock;
+
+use crate::metrics::exposition::{Exposition, label_text};
+use crate::metrics::meters::short;
+
+/// Larger ones are not shown: they take many times their bytes once decoded.
+const PUSH_BYTES_MAX: usize = 128 << 10;
+const LABELS_MAX: usize = 8;
+/// Two of the usual intervals.
+const KEPT_FOR: Duration = Duration::from_secs(660);
+const DELTA: i32 = 1;
+
+/// With the client's id and that of its instance.
+static QUEUE: LazyLock<ArrayQueue<([String; 2], Vec<u8>)>> = LazyLock::new(|| ArrayQueue::new(128));
+
+#[derive(Message)]
+struct MetricsData {
+    #[prost(message, repeated, tag = "1")]
+    resources: Vec<ResourceMetrics>,
+}
+
+#[derive(Message)]
+struct ResourceMetrics {
+    #[prost(message, repeated, tag = "2")]
+    scopes: Vec<ScopeMetrics>,
+}
+
+#[derive(Message)]
+struct ScopeMetrics {
+    #[prost(message, repeated, tag = "2")]
+    metrics: Vec<Metric>,
+}
+
+#[derive(Message)]
+struct Metric {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(message, optional, tag = "5")]
+    gauge: Option<Points>,
+    #[prost(message, optional, tag = "7")]
+    sum: Option<Points>,
+}
+
+#[derive(Message)]
+struct Points {
+    #[prost(message, repeated, tag = "1")]
+    points: Vec<Point>,
+    #[prost(int32, tag = "2")]
+    temporality: i32,
+}
+
+#[derive(Message)]
+struct Point {
+    #[prost(double, tag = "4")]
+    as_double: f64,
+    #[prost(sfixed64, tag = "6")]
+    as_int: i64,
+    #[prost(message, repeated, tag = "7")]
+    attributes: Vec<Attribute>,
+}
+
+#[derive(Message)]
+struct Attribute {
+    #[prost(string, tag = "1")]
+    key: String,
+    #[prost(message, optional, tag = "2")]
+    value: Option<AnyValue>,
+}
+
+#[derive(Message)]
+struct AnyValue {
+    #[prost(string, optional, tag = "1")]
+    text: Option<String>,
+    #[prost(int64, tag = "3")]
+    number: i64,
+}
+
+pub(crate) fn offer(client_id: &str, instance: Uuid, payload: &[u8]) {
+    if payload.len() <= PUSH_BYTES_MAX {
+        QUEUE.force_push((
+            [short(client_id).to_owned(), instance.to_string()],
+            payload.to_vec(),
+        ));
+    }
+}
+
+/// By name and labels: the value, and when it came.
+#[derive(Debug, Default)]
+pub(super) struct Pushed(BTreeMap<(String, String), (f64, Duration)>);
+
+impl Pushed {
+    pub(super) fn take_queued(&mut self, series_max: usize) {
+        let now = clock::monotonic();
+        self.0.retain(|_, it| now < it.1 + KEPT_FOR);
+        for (client, payload) in iter::from_fn(|| QUEUE.pop()).take(QUEUE.capacity()) {
+            let resources = MetricsData::decode(&*payload).unwrap_or_default().resources;
+            for metric in resources
+                .into_iter()
+                .flat_map(|it| it.scopes)
+                .flat_map(|it| it.metrics)
+            {
+                // no client can speak for the broker
+                let name = format!(
+                    "kafka_client_{}",
+                    identifier(metric.name.trim_start_matches("org.apache.kafka."))
+                );
+                let Points {
+                    points,
+                    temporality,
+                } = metric.gauge.or(metric.sum).unwrap_or_default();
+                for point in points {
+                    let (key, value) = (
+                        (name.clone(), labels(&client, point.attributes)),
+                        point.as_double + point.as_int as f64,
+                    );
+                    let before = self.0.get(&key).map(|it| it.0);
+                    if value.is_finite() && (before.is_some() || self.0.len() < series_max) {
+                        self.0.insert(
+                            key,
+                            (
+                                value + before.filter(|_| temporality == DELTA).unwrap_or(0.0),
+                                now,
+                            ),
+                        );
+                    }
+                }
+            }
+        }
+    }
+
+    pub(super) fn write(&self, out: &mut Exposition) {
+        let mut last = None;
+        for ((name, labels), (value, _)) in &self.0 {
+            if last.replace(name) != Some(name) {
+                out.head(name, "As a client has pushed it.", "untyped");
+            }
+            out.line(name, labels, *value);
+        }
+    }
+}
+
+fn labels(client: &[String; 2], attributes: Vec<Attribute>) -> String {
+    let given = attributes.into_iter().take(LABELS_MAX).filter(|it| {
+        it.key
+            .starts_with(|first: char| first.is_ascii_alphabetic())
+    });
+    let text = |it: AnyValue| it.text.unwrap_or_else(|| it.number.to_string());
+    let mut all: BTreeMap<_, _> = given
+        .filter_map(|it| Some((identifier(&it.key), text(it.value?))))
+        .collect();
+    all.extend(
+        ["client_id", "client_instance_id"]
+            .map(str::to_owned)
+            .into_iter()
+            .zip(client.clone()),
+    );
+    label_text(
+        all.iter()
+            .map(|(name, value)| (name.as_str(), short(value))),
+    )
+}
+
+fn identifier(text: &str) -> String {
+    short(text)
+        .to_ascii_lowercase()
+        .replace(|it: char| !it.is_ascii_alphanumeric(), "_")
+}

@@ -1,0 +1,138 @@
+//! The groups and transactions that this broker coordinates. Pure.
+
+use super::partition_label;
+use crate::metrics::exposition::{Exposition, Labels};
+use crate::metrics::meters::short;
+use crate::metrics::series::Scrape;
+use crate::metrics::tally::Tally;
+use crate::partition::table::PartitionId;
+
+pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
+    let mut groups: Vec<_> = scrape.shards.iter().flat_map(|it| &it.groups).collect();
+    groups.sort_unstable_by_key(|it| &it.listed.group_id);
+    for state in [
+        "",
+        "stable",
+        "preparingrebalance",
+        "completingrebalance",
+        "empty",
+        "dead",
+    ] {
+        let count = groups
+            .iter()
+            .filter(|it| state.is_empty() || it.listed.group_state.eq_ignore_ascii_case(state))
+            .count();
+        out.one(
+            &format!("kafka_coordinator_group_groupmetadatamanager_numgroups{state}"),
+            "Groups.",
+            count as f64,
+        );
+    }
+    out.many("kafka_consumergroup_members", "Its members.", |family| {
+        for it in &groups {
+            if let Some(count) = it.members {
+                family.add(
+                    &[("consumergroup", &short(&it.listed.group_id))],
+                    count as f64,
+                );
+            }
+        }
+    });
+    let end = |id| {
+        scrape
+            .shards
+            .iter()
+            .find_map(|it| it.other_ends.get(&id).copied())
+            .or_else(|| Some(scrape.logs.get(&id)?.0.high_watermark))
+    };
+    let offsets: Vec<_> = groups
+        .iter()
+        .map(|it| (it.listed.group_id.clone(), it.offsets.clone()))
+        .collect();
+    let lag =
+        |&(id, offset): &(PartitionId, i64)| Some((id, end(id)?.saturating_sub(offset).max(0)));
+    let lags: Vec<_> = offsets
+        .iter()
+        .map(|(group, all)| (group.clone(), all.iter().filter_map(lag).collect()))
+        .collect();
+    let share_lags: Vec<_> = scrape
+        .shards
+        .iter()
+        .flat_map(|it| it.share_lags.clone())
+        .collect();
+    by_partition(
+        scrape,
+        out,
+        ("consumergroup", "current_offset", "What it has committed."),
+        &offsets,
+    );
+    by_partition(
+        scrape,
+        out,
+        ("consumergroup", "lag", "Records behind its commit."),
+        &lags,
+    );
+    by_partition(
+        scrape,
+        out,
+        ("sharegroup", "lag", "Records that are not done with."),
+        &share_lags,
+    );
+    transactions(scrape, out);
+}
+
+fn by_partition(
+    scrape: &Scrape<'_>,
+    out: &mut Exposition,
+    (kind, name, help): (&str, &str, &str),
+    groups: &[(String, Vec<(PartitionId, i64)>)],
+) {
+    let are_many = groups.iter().map(|it| it.1.len()).sum::<usize>() > out.series_max;
+    for (ending, is_summed, labels) in [("", are_many, 3), ("_sum", true, 2)] {
+        out.many(&format!("kafka_{kind}_{name}{ending}"), help, |family| {
+            for (group, values) in groups {
+                for run in values.chunk_by(|one, next| is_summed && one.0.0 == next.0.0) {
+                    let (topic, index) = run[0].0;
+                    let Some(topic) = scrape.image.topic_by_id(topic) else {
+                        continue;
+                    };
+                    let all: Labels<'_> = &[
+                        (kind, &short(group)),
+                        ("topic", &topic.name),
+                        ("partition", partition_label(&index, is_summed)),
+                    ];
+                    family.add(&all[..labels], run.iter().map(|it| it.1 as f64).sum());
+                }
+            }
+        });
+    }
+}
+
+fn transactions(scrape: &Scrape<'_>, out: &mut Exposition) {
+    let loading = "Milliseconds to load a partition.";
+    for (name, help, value) in [
+        (
+            "transactional_id_count",
+            "Transactional ids.",
+            scrape.sum(|it| it.transactional_ids as f64),
+        ),
+        (
+            "partition_load_time_max",
+            loading,
+            scrape.tally(Tally::TransactionLoadMicrosMax) / 1e3,
+        ),
+        (
+            "partition_load_time_avg",
+            loading,
+            scrape.tally(Tally::TransactionLoadMicros)
+                / 1e3
+                / scrape.tally(Tally::TransactionLoads).max(1.0),
+        ),
+    ] {
+        out.one(
+            &format!("kafka_server_transaction_coordinator_metrics_{name}"),
+            help,
+            value,
+        );
+    }
+}

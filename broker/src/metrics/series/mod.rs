@@ -1,0 +1,61 @@
+//! Every metric, under the names that dashboards query: Strimzi's and Confluent's for Kafka's JMX, those of `kafka_exporter`,
+//! Redpanda's where Kafka has none, and our own. Pure.
+
+mod groups;
+mod node;
+mod partitions;
+mod requests;
+
+use std::fmt::Display;
+use std::path::Path;
+
+use foldhash::HashMap;
+
+use crate::config::Settings;
+use crate::host::usage::ProcessUsage;
+use crate::metadata::image::ClusterImage;
+use crate::metrics::exposition::Exposition;
+use crate::metrics::gather::Listed;
+use crate::metrics::monitor::Stage;
+use crate::metrics::tally::Tally;
+use crate::metrics::totals::Window;
+use crate::partition::Bounds;
+use crate::partition::table::PartitionId;
+
+/// All that a scrape is made of.
+pub(super) struct Scrape<'a> {
+    pub(super) settings: &'a Settings,
+    pub(super) image: &'a ClusterImage,
+    /// The last half minute or more.
+    pub(super) window: Window<'a>,
+    pub(super) shards: &'a [Listed],
+    pub(super) logs: HashMap<PartitionId, (Bounds, u64)>,
+    pub(super) process: ProcessUsage,
+    pub(super) volumes: Vec<(&'a Path, Option<crate::host::directory::Volume>)>,
+    pub(super) stage: Stage,
+    pub(super) io: &'a str,
+}
+
+impl Scrape<'_> {
+    pub(super) fn write(&self, out: &mut Exposition) {
+        node::write(self, out);
+        requests::write(self, out);
+        if self.settings.cluster.has_broker {
+            partitions::write(self, out);
+            groups::write(self, out);
+        }
+    }
+
+    fn sum(&self, of: impl Fn(&Listed) -> f64) -> f64 {
+        self.shards.iter().map(of).sum()
+    }
+
+    fn tally(&self, which: Tally) -> f64 {
+        self.window.now.tally(which)
+    }
+}
+
+/// The label of a partition. Where there are too many series, those of a topic are added up.
+fn partition_label(index: &i32, are_many: bool) -> &dyn Display {
+    if are_many { &"all" } else { index }
+}

@@ -1,0 +1,314 @@
+//! The process, its disks, and its part in the quorum. Pure.
+
+use crate::metadata::image::PartitionImage;
+use crate::metrics::exposition::Exposition;
+use crate::metrics::series::Scrape;
+use crate::metrics::tally::Tally;
+
+/// In the order of `raft::RoleKind`.
+const ROLES: [&str; 6] = [
+    "unattached",
+    "prospective",
+    "candidate",
+    "follower",
+    "leader",
+    "resigned",
+];
+
+pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
+    process(scrape, out);
+    disks(scrape, out);
+    shards(scrape, out);
+    if scrape.settings.cluster.has_controller {
+        controller(scrape, out);
+        quorum(scrape, out);
+    }
+}
+
+fn process(scrape: &Scrape<'_>, out: &mut Exposition) {
+    let it = &scrape.process;
+    out.many(
+        "millrace_info",
+        "The version, the driver and the durability.",
+        |family| {
+            family.add(
+                &[
+                    ("version", &env!("CARGO_PKG_VERSION")),
+                    ("io", &scrape.io),
+                    ("durability", &scrape.settings.durability.name()),
+                ],
+                1.0,
+            )
+        },
+    );
+    out.one(
+        "kafka_server_kafkaserver_brokerstate",
+        "2 recovers, 3 runs, 6 stops.",
+        f64::from(scrape.stage as u8),
+    );
+    out.one("process_cpu_seconds_total", "CPU time.", it.cpu_seconds);
+    out.one("process_open_fds", "Open descriptors.", it.descriptors);
+    out.one(
+        "process_max_fds",
+        "Descriptors allowed.",
+        it.descriptors_max,
+    );
+    out.one(
+        "process_resident_memory_bytes",
+        "Memory in use.",
+        it.resident_bytes,
+    );
+    out.one(
+        "redpanda_memory_available_memory",
+        "Bytes of memory that the process may still take.",
+        it.memory_bytes - it.resident_bytes,
+    );
+    out.one(
+        "redpanda_application_uptime_seconds_total",
+        "Time since the start.",
+        scrape.window.now.at.as_secs_f64(),
+    );
+    out.one(
+        "kafka_server_kafkaserver_linux_disk_read_bytes",
+        "Read from disks.",
+        it.read_bytes,
+    );
+    out.one(
+        "kafka_server_kafkaserver_linux_disk_write_bytes",
+        "Written to disks.",
+        it.written_bytes,
+    );
+}
+
+fn disks(scrape: &Scrape<'_>, out: &mut Exposition) {
+    let reserve = scrape.settings.limits.disk_reserve_bytes;
+    let figures = [
+        ("total_bytes", "Size of the file system."),
+        ("free_bytes", "What is free of it."),
+        (
+            "free_space_alert",
+            "1 below 5 %, 2 when records are refused.",
+        ),
+    ];
+    for (index, (name, help)) in figures.into_iter().enumerate() {
+        out.many(&format!("redpanda_storage_disk_{name}"), help, |family| {
+            for (path, it) in scrape
+                .volumes
+                .iter()
+                .filter_map(|it| Some((it.0, it.1.as_ref()?)))
+                .filter(|it| it.1.total_bytes > 0)
+            {
+                let alert = if it.usable_bytes < reserve {
+                    2
+                } else {
+                    u64::from(it.usable_bytes < it.total_bytes / 20)
+                };
+                family.add(
+                    &[("directory", &path.display())],
+                    [it.total_bytes, it.usable_bytes, alert][index] as f64,
+                );
+            }
+        });
+    }
+    out.one(
+        "kafka_log_logmanager_offlinelogdirectorycount",
+        "Directories that have failed.",
+        scrape.volumes.iter().filter(|it| it.1.is_none()).count() as f64,
+    );
+    out.one(
+        "kafka_server_replicamanager_offlinereplicacount",
+        "Replicas that are out of service until a restart.",
+        scrape.sum(|it| it.failed_logs as f64),
+    );
+}
+
+fn shards(scrape: &Scrape<'_>, out: &mut Exposition) {
+    let window = scrape.window;
+    out.many(
+        "redpanda_cpu_busy_seconds_total",
+        "CPU time of a shard.",
+        |family| {
+            for (shard, time) in window.now.busy.iter().enumerate() {
+                family.add(&[("shard", &shard)], time.as_secs_f64());
+            }
+        },
+    );
+    let idle = 1.0 - window.busy().sum::<f64>() / scrape.shards.len() as f64;
+    for name in [
+        "kafka_network_socketserver_networkprocessoravgidle_percent",
+        "kafka_network_socketserver_networkprocessoravgidlepercent",
+        "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent",
+        "kafka_server_kafkarequesthandlerpool_requesthandleravgidlepercent_oneminuterate",
+    ] {
+        out.one(
+            name,
+            "The part of their time that the shards are idle.",
+            idle,
+        );
+    }
+    out.one(
+        "kafka_network_requestchannel_requestqueuesize",
+        "Tasks that wait for their shard.",
+        scrape.sum(|it| it.queued.0 as f64),
+    );
+    out.one(
+        "kafka_network_requestchannel_responsequeuesize",
+        "Connections that wait for their turn to send.",
+        scrape.sum(|it| it.queued.1 as f64),
+    );
+}
+
+fn controller(scrape: &Scrape<'_>, out: &mut Exposition) {
+    let image = scrape.image;
+    let is_active =
+        f64::from(scrape.tally(Tally::QuorumLeader) == f64::from(scrape.settings.node_id));
+    // dashboards add these up over all controllers
+    let partitions = |counts: fn(&PartitionImage) -> bool| {
+        is_active
+            * image
+                .topics
+                .iter()
+                .flat_map(|it| &it.partitions)
+                .filter(|it| counts(it))
+                .count() as f64
+    };
+    let brokers = |fenced| {
+        image
+            .brokers
+            .values()
+            .filter(|it| it.fenced == fenced)
+            .count() as f64
+    };
+    let mut one = |name, help, value| {
+        out.one(
+            &format!("kafka_controller_kafkacontroller_{name}"),
+            help,
+            value,
+        )
+    };
+    one("activecontrollercount", "1 if it leads.", is_active);
+    one(
+        "offlinepartitionscount",
+        "Partitions without a leader.",
+        partitions(|it| it.leader < 0),
+    );
+    one(
+        "preferredreplicaimbalancecount",
+        "Partitions that their first replica does not lead.",
+        partitions(|it| it.replicas.first() != Some(&it.leader)),
+    );
+    one("globaltopiccount", "Topics.", image.topics.len() as f64);
+    one(
+        "globalpartitioncount",
+        "Partitions.",
+        image.topics.partition_count() as f64,
+    );
+    one("activebrokercount", "Brokers in service.", brokers(false));
+    one(
+        "fencedbrokercount",
+        "Brokers out of service.",
+        brokers(true),
+    );
+    one(
+        "metadataerrorcount",
+        "1 when its log has failed.",
+        scrape.tally(Tally::MetadataErrors),
+    );
+    one(
+        "lastappliedrecordlagms",
+        "How long a record of its log has been waiting to be applied.",
+        scrape.tally(Tally::QuorumBehindMicros) / 1e3,
+    );
+    for ending in ["_total", "persec"] {
+        out.one(
+            &format!("kafka_controller_controllerstats_uncleanleaderelections{ending}"),
+            "Leaders that were not in sync.",
+            scrape.tally(Tally::UncleanElections),
+        );
+    }
+    out.one(
+        "kafka_controller_controllereventmanager_eventqueuetimems",
+        "Mean wait of a request.",
+        mean_ms(scrape, Tally::ControlQueueMicros, Tally::ControlEvents),
+    );
+    out.one(
+        "kafka_controller_controllereventmanager_eventqueueprocessingtimems",
+        "Mean time of a round of requests.",
+        mean_ms(scrape, Tally::ControlRoundMicros, Tally::ControlRounds),
+    );
+}
+
+fn quorum(scrape: &Scrape<'_>, out: &mut Exposition) {
+    let (tally, rate) = (
+        |it| scrape.tally(it),
+        |which| scrape.window.rate(|it| it.tally(which)),
+    );
+    let names =
+        |name: &str| format!("kafka_server_raftmetrics_{name} kafka_server_raft_metrics_{name}");
+    out.many(&names("current_state"), "Its role.", |family| {
+        for (_, role) in (0..)
+            .zip(ROLES)
+            .filter(|it| f64::from(it.0) == tally(Tally::QuorumRole))
+        {
+            family.add(&[("current_state", &role)], 1.0);
+        }
+    });
+    let mut one = |name, help, value| out.one(&names(name), help, value);
+    one(
+        "current_leader",
+        "Who leads, or -1.",
+        tally(Tally::QuorumLeader),
+    );
+    one("current_vote", "Its vote, or -1.", tally(Tally::QuorumVote));
+    one("current_epoch", "The epoch.", tally(Tally::QuorumEpoch));
+    one(
+        "high_watermark",
+        "Committed.",
+        tally(Tally::QuorumCommitted),
+    );
+    one(
+        "log_end_offset",
+        "Its log's end.",
+        tally(Tally::QuorumLogEnd),
+    );
+    one(
+        "append_records_rate",
+        "Records a second, as leader.",
+        rate(Tally::QuorumAppended),
+    );
+    one(
+        "fetch_records_rate",
+        "Records a second, as follower.",
+        rate(Tally::QuorumFetched),
+    );
+    one(
+        "commit_latency_avg",
+        "Milliseconds until a record is committed.",
+        mean_ms(scrape, Tally::QuorumCommitMicros, Tally::QuorumCommits),
+    );
+    one(
+        "election_latency_max",
+        "Most milliseconds without a leader.",
+        tally(Tally::QuorumElectionMicrosMax) / 1e3,
+    );
+
+    for (name, which) in [
+        ("request", Tally::QuorumRequests),
+        ("response", Tally::QuorumResponses),
+        ("outgoing_byte", Tally::QuorumBytesOut),
+        ("incoming_byte", Tally::QuorumBytesIn),
+    ] {
+        out.one(
+            &format!("kafka_server_raftchannelmetrics_{name}_total"),
+            "On its connections to other controllers.",
+            tally(which),
+        );
+    }
+}
+
+fn mean_ms(scrape: &Scrape<'_>, micros: Tally, count: Tally) -> f64 {
+    scrape
+        .window
+        .ratio(|it| it.tally(micros), |it| it.tally(count))
+        / 1e3
+}

@@ -1,0 +1,105 @@
+//! Where the time of a request goes, in the phases that Kafka has. Pure.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use hdrhistogram::Histogram;
+use protocol::api_key::ApiKey;
+
+/// What a request is, as far as its time is concerned.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Taken {
+    pub(crate) key: ApiKey,
+    pub(crate) is_of_follower: bool,
+    pub(crate) correlation_id: i32,
+    /// For how long it may wait by its own wish.
+    pub(crate) wait_ms: u32,
+}
+
+impl Taken {
+    pub(crate) fn new(key: ApiKey, correlation_id: i32) -> Self {
+        let waits = matches!(
+            key,
+            ApiKey::JoinGroup | ApiKey::SyncGroup | ApiKey::ShareFetch
+        );
+        Self {
+            key,
+            is_of_follower: false,
+            correlation_id,
+            wait_ms: if waits { u32::MAX } else { 0 },
+        }
+    }
+}
+
+/// Moments of the monotonic clock.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Timing {
+    pub(crate) taken: Taken,
+    pub(crate) received: Duration,
+    pub(crate) begun: Duration,
+    /// The next request may be read.
+    pub(crate) handled: Duration,
+    /// Its answer is known.
+    pub(crate) ready: Option<Duration>,
+}
+
+/// Request queue, local, remote, response queue, send, and all together.
+pub(crate) type Phases<T> = [T; 6];
+pub(super) const WHOLE: usize = 5;
+
+impl Timing {
+    pub(crate) fn phases(&self, sending: &Range<Duration>) -> Phases<Duration> {
+        let ready = self.ready.unwrap_or(sending.start);
+        [
+            (self.received, self.begun),
+            (self.begun, self.handled),
+            (self.handled, ready),
+            (ready, sending.start),
+            (sending.start, sending.end),
+            (self.received, sending.end),
+        ]
+        .map(|(from, to)| to.saturating_sub(from))
+    }
+
+    /// Without the wait that it asked for.
+    pub(crate) fn unwanted(&self, [_, _, remote, .., whole]: &Phases<Duration>) -> Duration {
+        whole.saturating_sub(Duration::from_millis(self.taken.wait_ms.into()).min(*remote))
+    }
+}
+
+/// Of the requests of one API, in microseconds.
+#[derive(Debug, Clone)]
+pub(crate) struct RequestTimes {
+    pub(super) phases: Phases<Histogram<u64>>,
+    pub(super) sum: Duration,
+}
+
+impl Default for RequestTimes {
+    #[expect(clippy::expect_used, reason = "the bounds are constants")]
+    fn default() -> Self {
+        const MICROS_MAX: u64 = 600_000_000;
+        Self {
+            phases: std::array::from_fn(|_| {
+                Histogram::new_with_max(MICROS_MAX, 1).expect("valid bounds")
+            }),
+            sum: Duration::ZERO,
+        }
+    }
+}
+
+impl RequestTimes {
+    pub(super) fn record(&mut self, phases: &Phases<Duration>) {
+        self.sum += phases[WHOLE];
+        for (histogram, time) in self.phases.iter_mut().zip(phases) {
+            histogram
+                .saturating_record(time.as_secs() * 1_000_000 + u64::from(time.subsec_micros()));
+        }
+    }
+
+    pub(super) fn add(&mut self, other: &Self) {
+        self.sum += other.sum;
+        for (own, other) in self.phases.iter_mut().zip(&other.phases) {
+            *own += other;
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! Tells the metrics how this node of the quorum fares. Shell.
+
+use std::time::Duration;
+
+use raft::{RoleKind, Status};
+use runtime::clock;
+
+use crate::metrics::tally::Tally;
+
+#[derive(Debug, Default)]
+pub(super) struct Figures {
+    log_end: Option<i64>,
+    /// An end of the log that is not committed yet, and since when it is there.
+    awaited: Option<(i64, Duration)>,
+    leaderless_since: Option<Duration>,
+}
+
+impl Figures {
+    /// After a round of the control thread.
+    pub(super) fn note(&mut self, status: &Status, begun: Duration) {
+        let (standing, end) = (status.standing, status.log_end.offset);
+        let since = |time| clock::monotonic().saturating_sub(time).as_micros();
+        Tally::QuorumRole.set(standing.role as u8);
+        Tally::QuorumLeader.set(standing.leader.unwrap_or(-1));
+        Tally::QuorumVote.set(status.voted.map_or(-1, |it| it.id));
+        Tally::QuorumEpoch.set(standing.epoch);
+        Tally::QuorumCommitted.set(status.committed);
+        Tally::QuorumLogEnd.set(end);
+        if let grown @ 1.. = end - self.log_end.replace(end).unwrap_or(end) {
+            let way = if standing.role == RoleKind::Leader {
+                Tally::QuorumAppended
+            } else {
+                Tally::QuorumFetched
+            };
+            way.add(grown);
+            self.awaited.get_or_insert((end, begun));
+        }
+        if let Some((_, time)) = self.awaited.take_if(|it| it.0.min(end) <= status.committed) {
+            Tally::QuorumCommits.add(1);
+            Tally::QuorumCommitMicros.add(since(time));
+        }
+        Tally::QuorumBehindMicros.set(self.awaited.map_or(0, |it| since(it.1)));
+        Tally::QuorumElectionMicrosMax.raise(self.leaderless_since.map_or(0, since));
+        self.leaderless_since = standing
+            .leader
+            .is_none()
+            .then(|| self.leaderless_since.unwrap_or(begun));
+    }
+}

@@ -1,0 +1,173 @@
+//! Settings of topics, brokers and groups, and quotas. Shell.
+
+use anyhow::{Context as _, Result};
+use protocol::messages::describe_client_quotas_request::{
+    ComponentData, DescribeClientQuotasRequest,
+};
+use protocol::messages::describe_client_quotas_response;
+use protocol::messages::describe_configs_request::{
+    DescribeConfigsRequest, DescribeConfigsResource,
+};
+use protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
+use protocol::messages::incremental_alter_configs_request::IncrementalAlterConfigsRequest;
+use protocol::messages::list_config_resources_request::ListConfigResourcesRequest;
+use serde::Deserialize;
+
+use crate::cluster::refused::{check, check_told};
+use crate::cluster::{ANY, Cluster};
+use crate::text::number;
+
+/// What has settings, by Kafka's numbers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Kind {
+    Topic = 2,
+    Broker = 4,
+    BrokerLogger = 8,
+    ClientMetrics = 16,
+    Group = 32,
+}
+
+/// Where a value comes from, by Kafka's numbers.
+pub(crate) fn source_name(source: i8) -> &'static str {
+    match source {
+        1 => "DYNAMIC_TOPIC_CONFIG",
+        2 => "DYNAMIC_BROKER_CONFIG",
+        3 => "DYNAMIC_DEFAULT_BROKER_CONFIG",
+        4 => "STATIC_BROKER_CONFIG",
+        5 => "DEFAULT_CONFIG",
+        6 => "DYNAMIC_BROKER_LOGGER_CONFIG",
+        7 => "DYNAMIC_CLIENT_METRICS_CONFIG",
+        8 => "DYNAMIC_GROUP_CONFIG",
+        _ => "UNKNOWN",
+    }
+}
+
+pub(crate) const DEFAULT_SOURCE: i8 = 5;
+
+impl Kind {
+    /// The source of the values that were set for this one itself.
+    pub(crate) fn own_source(self, name: &str) -> i8 {
+        match self {
+            Self::Topic => 1,
+            Self::Broker if name.is_empty() => 3,
+            Self::Broker => 2,
+            Self::BrokerLogger => 6,
+            Self::ClientMetrics => 7,
+            Self::Group => 8,
+        }
+    }
+
+    /// A broker is asked about itself.
+    fn node(self, name: &str) -> Result<i32> {
+        if matches!(self, Self::Broker | Self::BrokerLogger) && !name.is_empty() {
+            number(name)
+        } else {
+            Ok(ANY)
+        }
+    }
+}
+
+/// A name with its new value; none takes the value away.
+pub type Change = (String, Option<String>);
+
+impl Cluster {
+    pub(crate) fn configs(
+        &mut self,
+        kind: Kind,
+        name: &str,
+    ) -> Result<Vec<DescribeConfigsResourceResult>> {
+        let resources = vec![DescribeConfigsResource {
+            resource_type: kind as i8,
+            resource_name: name.to_owned(),
+            configuration_keys: None,
+        }];
+        let request = DescribeConfigsRequest {
+            resources,
+            include_synonyms: true,
+            include_documentation: false,
+        };
+        let mut result = self
+            .ask(kind.node(name)?, &request)?
+            .results
+            .pop()
+            .context("no answer")?;
+        check_told(result.error_code, result.error_message)?;
+        result
+            .configs
+            .sort_by(|one, other| one.name.cmp(&other.name));
+        Ok(result.configs)
+    }
+
+    pub fn alter_configs(
+        &mut self,
+        kind: Kind,
+        name: &str,
+        changes: impl IntoIterator<Item = Change>,
+    ) -> Result<()> {
+        use protocol::messages::incremental_alter_configs_request::{
+            AlterConfigsResource, AlterableConfig,
+        };
+        let configs = changes.into_iter().map(|(name, value)| AlterableConfig {
+            name,
+            config_operation: value.is_none().into(),
+            value,
+        });
+        let resources = vec![AlterConfigsResource {
+            resource_type: kind as i8,
+            resource_name: name.to_owned(),
+            configs: configs.collect(),
+        }];
+        let answer = self.ask(
+            kind.node(name)?,
+            &IncrementalAlterConfigsRequest {
+                resources,
+                validate_only: false,
+            },
+        )?;
+        answer
+            .responses
+            .into_iter()
+            .try_for_each(|it| check_told(it.error_code, it.error_message))
+    }
+
+    /// Of all that there are of a kind.
+    pub(crate) fn names(&mut self, kind: Kind) -> Result<Vec<String>> {
+        Ok(match kind {
+            Kind::Topic => self.all_topics()?.into_keys().collect(),
+            Kind::Broker | Kind::BrokerLogger => {
+                self.brokers()?.keys().map(i32::to_string).collect()
+            }
+            Kind::ClientMetrics | Kind::Group => {
+                let answer = self.ask(
+                    ANY,
+                    &ListConfigResourcesRequest {
+                        resource_types: vec![kind as i8],
+                    },
+                )?;
+                check(answer.error_code)?;
+                answer
+                    .config_resources
+                    .into_iter()
+                    .map(|it| it.resource_name)
+                    .collect()
+            }
+        })
+    }
+
+    /// Those of exactly such entities; without components, all.
+    pub(crate) fn quotas(
+        &mut self,
+        components: Vec<ComponentData>,
+    ) -> Result<Vec<describe_client_quotas_response::EntryData>> {
+        let answer = self.ask(
+            ANY,
+            &DescribeClientQuotasRequest {
+                strict: !components.is_empty(),
+                components,
+            },
+        )?;
+        check_told(answer.error_code, answer.error_message)?;
+        Ok(answer.entries.unwrap_or_default())
+    }
+}

@@ -1,0 +1,52 @@
+//! A broker's error code with its text, as an error. Pure.
+
+use anyhow::Result;
+use protocol::error_code::ErrorCode;
+
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub(crate) struct Refused {
+    code: ErrorCode,
+    message: String,
+}
+
+pub(crate) fn check(code: i16) -> Result<()> {
+    check_told(code, None)
+}
+
+pub(crate) fn check_told(code: i16, message: Option<String>) -> Result<()> {
+    let code = ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError);
+    if code.is_none() {
+        return Ok(());
+    }
+    let message = message
+        .filter(|it| !it.is_empty())
+        .unwrap_or_else(|| code.message().to_owned());
+    Err(Refused { code, message }.into())
+}
+
+impl Refused {
+    pub(crate) fn code_of(error: &anyhow::Error) -> Option<ErrorCode> {
+        error.downcast_ref::<Self>().map(|it| it.code)
+    }
+
+    /// With the name of Java's exception, for which people's scripts search.
+    pub(crate) fn in_java(error: &anyhow::Error) -> String {
+        let Some(code) = Self::code_of(error) else {
+            return format!("{error:#}");
+        };
+        let name = format!("{code:?}");
+        let name = match name.as_str() {
+            "NonEmptyGroup" => "GroupNotEmpty",
+            "TopicAlreadyExists" => "TopicExists",
+            "InvalidConfig" => "InvalidConfiguration",
+            "RequestTimedOut" => "Timeout",
+            "MessageTooLarge" => "RecordTooLarge",
+            name => name
+                .trim_end_matches("Failed")
+                .trim_end_matches("Exception")
+                .trim_end_matches("Error"),
+        };
+        format!("org.apache.kafka.common.errors.{name}Exception: {error:#}")
+    }
+}

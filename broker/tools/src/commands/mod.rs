@@ -1,0 +1,267 @@
+//! `millrace topic`, `group`, `acl`, `config get|set`, `produce`, `consume` and `top`. Shell.
+
+pub mod arguments;
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::io::{self, IsTerminal as _, Write as _};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use clap::Args;
+use protocol::messages::describe_acls_response::AclDescription;
+use runtime::clock;
+use serde_json::json;
+
+use crate::cluster::Cluster;
+use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES};
+use crate::cluster::configs::Kind;
+use crate::cluster::offsets::{LATEST, Offsets};
+use crate::commands::arguments::{
+    AclAction, Asked, ClientCommand, ConfigCommand, ConsumeArguments, GroupAction, TopArguments,
+    TopicAction,
+};
+use crate::output::exit_code;
+use crate::records::consumer::{Consumer, Event, Source};
+use crate::records::lines::LineForm;
+use crate::records::reader::Consumed;
+use crate::target::PropertyReader;
+use crate::text::harmless;
+use crate::views;
+use crate::views::Table;
+
+const PATIENCE: Duration = Duration::from_secs(10);
+const BUSIEST: usize = 20;
+
+impl ClientCommand {
+    pub fn run(self, reader: PropertyReader) -> ExitCode {
+        match self {
+            Self::Topic(asked) => {
+                asked.run(reader, |cluster, it, json| topic(cluster, it.action, json))
+            }
+            Self::Group(asked) => {
+                asked.run(reader, |cluster, it, json| group(cluster, it.action, json))
+            }
+            Self::Acl(asked) => {
+                asked.run(reader, |cluster, it, json| acl(cluster, &it.action, json))
+            }
+            Self::Consume(asked) => asked.run(reader, consume),
+            Self::Top(asked) => asked.run(reader, |cluster, it, json| top(cluster, &it, json)),
+            Self::Produce(asked) => asked.run(reader, |cluster, it, _| {
+                cluster.set_property("compression.type", it.compression.as_deref());
+                LineForm {
+                    key_separator: it.key_separator,
+                    headers: it.header,
+                    ..Default::default()
+                }
+                .produce(cluster, &it.topic)
+            }),
+        }
+    }
+}
+
+impl ConfigCommand {
+    pub fn run(self, reader: PropertyReader) -> ExitCode {
+        match self {
+            Self::Get(asked) => asked.run(reader, |cluster, it, json| {
+                views::configs(cluster, it.kind, &it.name, it.all)?.print(json)
+            }),
+            Self::Set(asked) => asked.run(reader, |cluster, it, _| {
+                let set = it
+                    .values
+                    .into_iter()
+                    .map(|(name, value)| (name, Some(value)));
+                cluster.alter_configs(
+                    it.kind,
+                    &it.name,
+                    set.chain(it.unset.into_iter().map(|name| (name, None))),
+                )
+            }),
+        }
+    }
+}
+
+impl<T: Args> Asked<T> {
+    fn run(
+        self,
+        reader: PropertyReader,
+        command: fn(&mut Cluster, T, bool) -> Result<()>,
+    ) -> ExitCode {
+        let done = self
+            .target
+            .open(reader, "millrace", Duration::ZERO)
+            .and_then(|mut cluster| {
+                cluster.log_in()?; // a wrong address is told at once
+                cluster.patience = PATIENCE;
+                command(&mut cluster, self.what, self.json)
+            });
+        exit_code(done, |error| {
+            remark!("millrace: {}", harmless(&format!("{error:#}"), &[]));
+            Ok(())
+        })
+    }
+}
+
+fn topic(cluster: &mut Cluster, action: TopicAction, json: bool) -> Result<()> {
+    match action {
+        TopicAction::List => views::topics(cluster)?.print(json),
+        TopicAction::Describe { topic } => views::partitions(cluster, &topic)?.print(json),
+        TopicAction::Create {
+            topic,
+            partitions,
+            replicas,
+            config,
+        } => cluster.create_topic(&topic, (partitions, replicas), Vec::new(), &config),
+        TopicAction::Grow { topic, partitions } => cluster.grow_topic(&topic, partitions, &[]),
+        TopicAction::Delete { topics } => cluster.delete_topics(topics),
+    }
+}
+
+fn group(cluster: &mut Cluster, action: GroupAction, json: bool) -> Result<()> {
+    match action {
+        GroupAction::List => views::groups(cluster)?.print(json),
+        GroupAction::Describe { group } => views::group(cluster, &group)?.print(json),
+        GroupAction::Delete { group } => cluster.delete_group(&group),
+        GroupAction::Reset {
+            group,
+            to,
+            topic,
+            execute,
+        } => {
+            let plan = cluster.plan_reset(&group, &topic, to)?;
+            ensure!(
+                !plan.is_empty(),
+                "group {group:?} has no offsets: name a --topic"
+            );
+            if execute {
+                cluster.commit(&group, None, &plan)?;
+            } else {
+                remark!("Nothing is changed without --execute.");
+            }
+            views::offsets(&plan).print(json)
+        }
+    }
+}
+
+fn acl(cluster: &mut Cluster, action: &AclAction, json: bool) -> Result<()> {
+    let (AclAction::Add(rule) | AclAction::Remove(rule)) = action else {
+        return views::acls(cluster)?.print(json);
+    };
+    let pattern = (
+        RESOURCES.code(&rule.resource)?,
+        rule.name.clone(),
+        PATTERNS.code(if rule.prefixed { "prefixed" } else { "literal" })?,
+    );
+    let permission_type = PERMISSIONS.code(if rule.deny { "deny" } else { "allow" })?;
+    let entry = |name| {
+        Ok(AclDescription {
+            principal: rule.principal.clone(),
+            host: rule.host.clone(),
+            operation: OPERATIONS.code(name)?,
+            permission_type,
+        })
+    };
+    let entries = rule
+        .operations
+        .split(',')
+        .map(entry)
+        .collect::<Result<Vec<_>>>()?;
+    if matches!(action, AclAction::Add(_)) {
+        return cluster.create_acls(&pattern, &entries);
+    }
+    let removed = entries
+        .iter()
+        .map(|it| cluster.delete_acls(&pattern, Some(it)))
+        .sum::<Result<usize>>()?;
+    ensure!(removed > 0, "there is no such rule");
+    Ok(())
+}
+
+fn consume(cluster: &mut Cluster, arguments: ConsumeArguments, json: bool) -> Result<()> {
+    cluster.set_property("group.id", arguments.group.as_deref());
+    let source = match arguments.partition {
+        Some(index) => Source::Partition((arguments.topic, index)),
+        None => Source::Topic(arguments.topic),
+    };
+    let mut consumer = Consumer::new(source, arguments.from);
+    consumer.count_max = arguments.count;
+    consumer.silence_max = arguments.idle.map(|it| Duration::from_secs(it.into()));
+    print_records(cluster, &mut consumer, |it| {
+        let mut line = if json {
+            it.json(usize::MAX).to_string().into_bytes()
+        } else {
+            it.record.value.unwrap_or_default().to_vec()
+        };
+        line.push(b'\n');
+        line
+    })
+}
+
+/// Into a pipe or a file the bytes go as they are; a terminal gets none that it would carry out.
+pub(crate) fn print_records(
+    cluster: &mut Cluster,
+    consumer: &mut Consumer,
+    line: impl Fn(&Consumed<'_>) -> Vec<u8>,
+) -> Result<()> {
+    let (mut out, is_terminal) = (
+        io::BufWriter::new(io::stdout().lock()),
+        io::stdout().is_terminal(),
+    );
+    consumer.run(cluster, &mut |event| {
+        let Event::Record(record) = event else {
+            return Ok(out.flush()?);
+        };
+        let mut line = line(record);
+        if is_terminal {
+            line = harmless(&String::from_utf8_lossy(&line), &['\t', '\n']).into_bytes();
+        }
+        Ok(out.write_all(&line)?)
+    })
+}
+
+fn top(cluster: &mut Cluster, arguments: &TopArguments, json: bool) -> Result<()> {
+    let (mut before, mut then) = (written(cluster)?, clock::monotonic());
+    for _ in 0..arguments.count.unwrap_or(u64::MAX) {
+        cluster.pause(Duration::from_secs(arguments.interval.into()));
+        let (ends, now) = (written(cluster)?, clock::monotonic());
+        let mut topics: BTreeMap<&str, (i64, i64)> = BTreeMap::new();
+        for (place, end) in &ends {
+            let (added, all) = topics.entry(&place.0).or_default();
+            *added += (end - before.get(place).unwrap_or(end)).max(0);
+            *all += end;
+        }
+        let (mut topics, millis) = (
+            Vec::from_iter(topics),
+            i64::try_from((now - then).as_millis())?,
+        );
+        topics.sort_by_key(|it| Reverse(it.1));
+        let rows = topics
+            .iter()
+            .take(BUSIEST)
+            .map(|(name, it)| json!([name, it.0 * 1000 / millis, it.1]));
+        let tables = [
+            Table::new(&["topic", "records_per_second", "records"], rows),
+            views::groups(cluster)?,
+        ];
+        if !json && io::stdout().is_terminal() {
+            say!("\x1b[H\x1b[2J");
+        }
+        for table in tables {
+            table.print(json)?;
+            if !json {
+                say!("");
+            }
+        }
+        (before, then) = (ends, now);
+    }
+    Ok(())
+}
+
+/// The end of every partition that has a leader.
+fn written(cluster: &mut Cluster) -> Result<Offsets> {
+    let names = cluster.names(Kind::Topic)?;
+    let places = cluster.named_places(&names)?;
+    let places = cluster.in_service(places);
+    cluster.offsets_at(&places, LATEST)
+}

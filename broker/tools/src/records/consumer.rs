@@ -1,0 +1,180 @@
+//! Reads topics until it has enough or is interrupted, alone or in the group of the property `group.id`. Shell.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use regex::Regex;
+use runtime::clock;
+
+use crate::cluster::offsets::{Offsets, Position};
+use crate::cluster::{Cluster, Place};
+use crate::output::interruption;
+use crate::records::membership::{Membership, is_rebalance};
+use crate::records::reader::{Consumed, Reader};
+
+/// Between two heartbeats, commits and looks for new partitions.
+const BEAT: Duration = Duration::from_secs(1);
+const WAIT_MS: u16 = 200;
+
+#[derive(Debug)]
+pub(crate) enum Source {
+    Topic(String),
+    Matching(Regex),
+    Partition(Place),
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Event<'a> {
+    Record(&'a Consumed<'a>),
+    /// The records of a fetch have been told, and are about to be committed.
+    Fetched,
+    Revoked(&'a Offsets),
+    Assigned(&'a Offsets),
+    Committed(&'a Offsets),
+}
+
+type Listener<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<()>;
+
+#[derive(Debug)]
+pub(crate) struct Consumer {
+    source: Source,
+    /// Where the group has no offset.
+    from: Position,
+    pub(crate) count_max: Option<u64>,
+    pub(crate) silence_max: Option<Duration>,
+    pub(crate) count: u64,
+    reader: Reader,
+    committed: Offsets,
+    membership: Option<Membership>,
+}
+
+impl Consumer {
+    pub(crate) fn new(source: Source, from: Position) -> Self {
+        Self {
+            source,
+            from,
+            count_max: None,
+            silence_max: None,
+            count: 0,
+            reader: Reader::new(Offsets::new()),
+            committed: Offsets::new(),
+            membership: None,
+        }
+    }
+
+    pub(crate) fn run(&mut self, cluster: &mut Cluster, tell: Listener<'_>) -> Result<()> {
+        let is_classic = !cluster
+            .property("group.protocol")
+            .is_some_and(|it| it.eq_ignore_ascii_case("consumer"));
+        let group = cluster
+            .property("group.id")
+            .filter(|_| !matches!(self.source, Source::Partition(_)));
+        self.membership = group.map(|it| Membership::new(it, is_classic));
+        let read = self
+            .read(cluster, tell)
+            .and_then(|()| self.commit(cluster, tell));
+        read.and(
+            self.membership
+                .as_ref()
+                .map_or(Ok(()), |it| it.leave(cluster)),
+        )
+    }
+
+    fn read(&mut self, cluster: &mut Cluster, tell: Listener<'_>) -> Result<()> {
+        let is_interrupted = interruption()?;
+        let (mut beat_at, mut heard_at) = (Duration::ZERO, clock::monotonic());
+        while self.count_max != Some(self.count) && !is_interrupted() {
+            if clock::monotonic() >= beat_at || self.reader.positions.is_empty() {
+                self.beat(cluster, tell)?;
+                beat_at = clock::monotonic() + BEAT;
+            }
+            let before = self.count;
+            self.reader.poll(cluster, WAIT_MS, &mut |record| {
+                tell(Event::Record(record))?;
+                self.count += 1;
+                Ok(self.count_max != Some(self.count))
+            })?;
+            if self.count > before {
+                tell(Event::Fetched)?;
+                heard_at = clock::monotonic();
+            } else if self
+                .silence_max
+                .is_some_and(|it| clock::monotonic() > heard_at + it)
+            {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn beat(&mut self, cluster: &mut Cluster, tell: Listener<'_>) -> Result<()> {
+        self.commit(cluster, tell)?;
+        let all = cluster.retrying(|it| self.source.places(it))?;
+        let positions = &mut self.reader.positions;
+        let assigned = match &mut self.membership {
+            Some(member) => member.beat(cluster, &all, positions)?,
+            None => Some(all),
+        };
+        let Some(mut assigned) = assigned else {
+            return Ok(());
+        };
+        assigned.sort_unstable();
+        let revoked: Offsets = positions
+            .extract_if(.., |it, _| assigned.binary_search(it).is_err())
+            .collect();
+        if !revoked.is_empty() {
+            tell(Event::Revoked(&revoked))?;
+        }
+        assigned.retain(|it| !positions.contains_key(it));
+        if assigned.is_empty() {
+            return Ok(());
+        }
+        let mut added = cluster.locate(&assigned, self.from, &Offsets::new())?;
+        if let Some(member) = &self.membership {
+            added.extend(
+                cluster
+                    .committed(&member.group)?
+                    .into_iter()
+                    .filter(|it| assigned.binary_search(&it.0).is_ok()),
+            );
+        }
+        tell(Event::Assigned(&added))?;
+        positions.append(&mut added);
+        Ok(())
+    }
+
+    fn commit(&mut self, cluster: &mut Cluster, tell: Listener<'_>) -> Result<()> {
+        let positions = &self.reader.positions;
+        let is_wanted = !positions.is_empty()
+            && *positions != self.committed
+            && cluster.property("enable.auto.commit") != Some("false");
+        let Some(member) = self.membership.as_ref().filter(|_| is_wanted) else {
+            return Ok(());
+        };
+        match cluster.commit(&member.group, Some((&member.id, member.epoch)), positions) {
+            Err(error) if is_rebalance(&error) => return Ok(()), // the next owner reads them again
+            committed => committed?,
+        }
+        self.committed.clone_from(positions);
+        tell(Event::Committed(positions))
+    }
+}
+
+impl Source {
+    fn places(&self, cluster: &mut Cluster) -> Result<Vec<Place>> {
+        match self {
+            Self::Partition(place) => Ok(vec![place.clone()]),
+            Self::Topic(name) => {
+                cluster.metadata(Some(&[name]), false)?;
+                cluster.places(name)
+            }
+            Self::Matching(pattern) => {
+                let topics = cluster
+                    .all_topics()?
+                    .into_iter()
+                    .filter(|(name, it)| !it.is_internal && pattern.is_match(name));
+                cluster.named_places(&topics.map(|it| it.0).collect::<Vec<_>>())
+            }
+        }
+    }
+}

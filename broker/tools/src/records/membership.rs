@@ -1,0 +1,280 @@
+//! A member of a group, by the classic protocol with the range assignor or by that of KIP-848. Shell.
+
+use std::collections::BTreeMap;
+
+use anyhow::Result;
+use protocol::embedded;
+use protocol::error_code::ErrorCode;
+use protocol::messages::consumer_group_heartbeat_request::{self, ConsumerGroupHeartbeatRequest};
+use protocol::messages::data::consumer_protocol_assignment::{
+    ConsumerProtocolAssignment, TopicPartition,
+};
+use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSubscription;
+use protocol::messages::heartbeat_request::HeartbeatRequest;
+use protocol::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
+use protocol::messages::join_group_response::JoinGroupResponseMember;
+use protocol::messages::leave_group_request::{LeaveGroupRequest, MemberIdentity};
+use protocol::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
+use protocol::types::Uuid;
+
+use crate::cluster::groups::assigned_places;
+use crate::cluster::offsets::Offsets;
+use crate::cluster::refused::{Refused, check, check_told};
+use crate::cluster::{Cluster, Place, by_topic};
+
+const REBALANCE_TIMEOUT_MS: i32 = 300_000;
+
+#[derive(Debug)]
+pub(super) struct Membership {
+    pub(super) group: String,
+    pub(super) id: String,
+    /// 0 while it is none of the group.
+    pub(super) epoch: i32,
+    is_classic: bool,
+    /// All partitions of its topics, when it joined a classic group.
+    joined_for: Vec<Place>,
+}
+
+/// Whether the group has gone on without the member, or is about to.
+pub(super) fn is_rebalance(error: &anyhow::Error) -> bool {
+    matches!(
+        Refused::code_of(error),
+        Some(
+            ErrorCode::RebalanceInProgress
+                | ErrorCode::IllegalGeneration
+                | ErrorCode::UnknownMemberId
+                | ErrorCode::MemberIdRequired
+                | ErrorCode::FencedMemberEpoch
+                | ErrorCode::StaleMemberEpoch
+        )
+    )
+}
+
+impl Membership {
+    pub(super) fn new(group: &str, is_classic: bool) -> Self {
+        let id = if is_classic {
+            String::new()
+        } else {
+            Uuid::from_u128(fastrand::u128(..)).to_string()
+        };
+        Self {
+            group: group.to_owned(),
+            id,
+            epoch: 0,
+            is_classic,
+            joined_for: Vec::new(),
+        }
+    }
+
+    /// Tells that it lives and wants its part of `all`; what it is to read from now on, if that is new.
+    pub(super) fn beat(
+        &mut self,
+        cluster: &mut Cluster,
+        all: &[Place],
+        owned: &Offsets,
+    ) -> Result<Option<Vec<Place>>> {
+        let topics = by_topic(all.iter().map(|it| (&it.0, ())), |name, _| name);
+        let assigned = if !self.is_classic {
+            self.reconcile(cluster, &topics, owned)
+        } else if self.epoch == 0 || self.joined_for != all {
+            self.joined_for = all.to_vec();
+            self.join(cluster, topics).map(Some)
+        } else {
+            let request = HeartbeatRequest {
+                group_id: self.group.clone(),
+                generation_id: self.epoch,
+                member_id: self.id.clone(),
+                group_instance_id: None,
+            };
+            cluster.ask_coordinator(&self.group, &request, |it| {
+                check(it.error_code).map(|()| None)
+            })
+        };
+        match assigned {
+            Err(error) if is_rebalance(&error) => {
+                if self.is_classic && Refused::code_of(&error) == Some(ErrorCode::UnknownMemberId) {
+                    self.id.clear();
+                }
+                self.epoch = 0;
+                Ok(Some(Vec::new()))
+            }
+            assigned => assigned,
+        }
+    }
+
+    fn reconcile(
+        &mut self,
+        cluster: &mut Cluster,
+        topics: &[String],
+        owned: &Offsets,
+    ) -> Result<Option<Vec<Place>>> {
+        let ids: BTreeMap<_, _> = topics
+            .iter()
+            .map(|it| Ok((cluster.topic(it)?.topic_id, it)))
+            .collect::<Result<_>>()?;
+        let owned =
+            ids.iter().map(
+                |(id, name)| consumer_group_heartbeat_request::TopicPartitions {
+                    topic_id: *id,
+                    partitions: owned
+                        .keys()
+                        .filter(|it| it.0 == **name)
+                        .map(|it| it.1)
+                        .collect(),
+                },
+            );
+        let request = ConsumerGroupHeartbeatRequest {
+            rebalance_timeout_ms: REBALANCE_TIMEOUT_MS,
+            subscribed_topic_names: Some(topics.to_vec()),
+            topic_partitions: Some(owned.filter(|it| !it.partitions.is_empty()).collect()),
+            ..self.heartbeat(self.epoch)
+        };
+        let answer = cluster.ask_coordinator(&self.group, &request, |it| {
+            check_told(it.error_code, it.error_message.clone()).map(|()| it)
+        })?;
+        self.epoch = answer.member_epoch;
+        Ok(answer.assignment.map(|assignment| {
+            let known = assignment
+                .topic_partitions
+                .iter()
+                .filter_map(|it| Some((*ids.get(&it.topic_id)?, &it.partitions)));
+            known
+                .flat_map(|(name, indexes)| indexes.iter().map(|it| (name.clone(), *it)))
+                .collect()
+        }))
+    }
+
+    fn heartbeat(&self, member_epoch: i32) -> ConsumerGroupHeartbeatRequest {
+        ConsumerGroupHeartbeatRequest {
+            group_id: self.group.clone(),
+            member_id: self.id.clone(),
+            member_epoch,
+            ..Default::default()
+        }
+    }
+
+    fn join(&mut self, cluster: &mut Cluster, topics: Vec<String>) -> Result<Vec<Place>> {
+        let metadata = embedded::encode(
+            &ConsumerProtocolSubscription {
+                topics,
+                ..Default::default()
+            },
+            0,
+        );
+        let request = JoinGroupRequest {
+            group_id: self.group.clone(),
+            session_timeout_ms: cluster.number("session.timeout.ms", 45_000)?,
+            rebalance_timeout_ms: REBALANCE_TIMEOUT_MS,
+            member_id: self.id.clone(),
+            protocol_type: "consumer".into(),
+            protocols: vec![JoinGroupRequestProtocol {
+                name: "range".into(),
+                metadata,
+            }],
+            ..Default::default()
+        };
+        let joined = cluster.ask_coordinator(&self.group, &request, |it| {
+            self.id.clone_from(&it.member_id);
+            check(it.error_code).map(|()| it)
+        })?;
+        self.epoch = joined.generation_id;
+        let assignments = ranges(joined.members, |topic| {
+            cluster.places(topic).map_or(0, |it| it.len())
+        })?;
+        let request = SyncGroupRequest {
+            group_id: self.group.clone(),
+            generation_id: self.epoch,
+            member_id: self.id.clone(),
+            group_instance_id: None,
+            protocol_type: joined.protocol_type,
+            protocol_name: joined.protocol_name,
+            assignments,
+        };
+        cluster.ask_coordinator(&self.group, &request, |it| {
+            check(it.error_code).map(|()| assigned_places(&it.assignment))
+        })
+    }
+
+    /// Whatever the group answers, the member is gone.
+    pub(super) fn leave(&self, cluster: &mut Cluster) -> Result<()> {
+        if !self.is_classic {
+            return cluster.ask_coordinator(&self.group, &self.heartbeat(-1), |_| Ok(()));
+        }
+        let members = vec![MemberIdentity {
+            member_id: self.id.clone(),
+            ..Default::default()
+        }];
+        let request = LeaveGroupRequest {
+            group_id: self.group.clone(),
+            member_id: self.id.clone(),
+            members,
+        };
+        cluster.ask_coordinator(&self.group, &request, |_| Ok(()))
+    }
+}
+
+/// Each topic is cut into as many ranges as it has subscribers.
+fn ranges(
+    members: Vec<JoinGroupResponseMember>,
+    mut count_of: impl FnMut(&str) -> usize,
+) -> Result<Vec<SyncGroupRequestAssignment>> {
+    let wishes = members.into_iter().map(|it| {
+        Ok((
+            it.member_id,
+            embedded::decode::<ConsumerProtocolSubscription>(&it.metadata)?.topics,
+        ))
+    });
+    let wishes: BTreeMap<_, _> = wishes.collect::<Result<_>>()?;
+    let assignments = wishes.iter().map(|(id, topics)| {
+        let range = |topic: &String| {
+            let rivals: Vec<_> = wishes.iter().filter(|it| it.1.contains(topic)).collect();
+            let (rank, count) = (rivals.partition_point(|it| it.0 < id), count_of(topic));
+            let start =
+                |rank: usize| rank * (count / rivals.len()) + rank.min(count % rivals.len());
+            TopicPartition {
+                topic: topic.clone(),
+                partitions: (0..).take(start(rank + 1)).skip(start(rank)).collect(),
+            }
+        };
+        let assignment = ConsumerProtocolAssignment {
+            assigned_partitions: topics.iter().map(range).collect(),
+            user_data: None,
+        };
+        SyncGroupRequestAssignment {
+            member_id: id.clone(),
+            assignment: embedded::encode(&assignment, 0),
+        }
+    });
+    Ok(assignments.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_partition_goes_to_one_of_its_subscribers() {
+        let members = [("c", "t"), ("b", "u"), ("a", "t")].map(|(id, topic)| {
+            let wish = ConsumerProtocolSubscription {
+                topics: vec![topic.into()],
+                ..Default::default()
+            };
+            JoinGroupResponseMember {
+                member_id: id.into(),
+                group_instance_id: None,
+                metadata: embedded::encode(&wish, 3),
+            }
+        });
+        let assigned = ranges(members.to_vec(), |_| 3).unwrap();
+        let indexes = assigned.iter().map(|it| {
+            assigned_places(&it.assignment)
+                .iter()
+                .map(|it| it.1)
+                .collect::<Vec<_>>()
+        });
+        assert_eq!(
+            indexes.collect::<Vec<_>>(),
+            [vec![0, 1], vec![0, 1, 2], vec![2]]
+        );
+    }
+}

@@ -1,0 +1,185 @@
+//! Writes records to one topic, each once where `acks` is all. Shell.
+
+use std::collections::VecDeque;
+
+use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
+use protocol::messages::init_producer_id_request::InitProducerIdRequest;
+use protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::partitioner::partition_of;
+use protocol::records::{BatchBuilder, BatchHeader, BatchOptions, Compression, Header};
+use runtime::clock;
+
+use crate::cluster::refused::{check, check_told};
+use crate::cluster::{ANY, Cluster, TIMEOUT_MS, by_topic};
+
+/// Batches of a partition that a broker remembers, so that they may be sent again.
+const UNDER_WAY_MAX: usize = 5;
+
+#[derive(Debug, Default)]
+struct Lane {
+    open: Option<BatchBuilder>,
+    closed: VecDeque<Bytes>,
+    sequence: i32,
+}
+
+#[derive(Debug)]
+pub struct Producer {
+    topic: String,
+    lanes: Vec<Lane>,
+    /// Where records without a key go, until its batch is full.
+    sticky: usize,
+    options: BatchOptions,
+    acks: i16,
+    batch_bytes: usize,
+    is_full: bool,
+}
+
+impl Producer {
+    /// Follows the properties `acks` (0 counts as 1), `batch.size`, `compression.type` and `enable.idempotence`.
+    pub fn new(cluster: &mut Cluster, topic: &str) -> Result<Self> {
+        let codec = cluster.property("compression.type").unwrap_or("none");
+        let named = Compression::ALL.into_iter().find(|it| it.name() == codec);
+        let compression = named.or((codec == "none").then_some(Compression::None));
+        let mut options = BatchOptions {
+            compression: compression.with_context(|| format!("{codec:?} is no compression"))?,
+            ..Default::default()
+        };
+        cluster.await_topic(topic)?;
+        let acks = if matches!(cluster.property("acks"), Some("0" | "1")) {
+            1
+        } else {
+            -1
+        };
+        if acks == -1 && cluster.property("enable.idempotence") != Some("false") {
+            (options.producer_id, options.producer_epoch) = cluster.retrying(|cluster| {
+                let answer = cluster.ask(
+                    ANY,
+                    &InitProducerIdRequest {
+                        transactional_id: None,
+                        ..Default::default()
+                    },
+                )?;
+                check(answer.error_code).map(|()| (answer.producer_id, answer.producer_epoch))
+            })?;
+        }
+        let lanes: Vec<_> = cluster
+            .places(topic)?
+            .iter()
+            .map(|_| Lane::default())
+            .collect();
+        ensure!(!lanes.is_empty(), "topic {topic} has no partitions");
+        Ok(Self {
+            topic: topic.to_owned(),
+            sticky: fastrand::usize(..lanes.len()),
+            lanes,
+            options,
+            acks,
+            batch_bytes: cluster.number("batch.size", 16_384)?,
+            is_full: false,
+        })
+    }
+
+    /// Keeps a record for the next flush.
+    pub fn add(&mut self, key: Option<&[u8]>, value: Option<&[u8]>, headers: &[Header<'_>]) {
+        let index = key.map_or(self.sticky, |key| partition_of(key, self.lanes.len()));
+        let bytes = key.map_or(0, <[u8]>::len) + value.map_or(0, <[u8]>::len);
+        if self.lanes[index]
+            .open
+            .as_ref()
+            .is_some_and(|it| it.size_bytes() + bytes > self.batch_bytes)
+        {
+            self.close(index);
+            self.sticky = (self.sticky + 1) % self.lanes.len();
+        }
+        let lane = &mut self.lanes[index];
+        let base_sequence = if self.options.producer_id < 0 {
+            -1
+        } else {
+            lane.sequence
+        };
+        let batch = lane.open.get_or_insert_with(|| {
+            BatchBuilder::new(BatchOptions {
+                base_sequence,
+                ..self.options
+            })
+        });
+        batch.append(clock::now_ms(), key, value, headers);
+        lane.sequence = lane.sequence.checked_add(1).unwrap_or(0);
+    }
+
+    /// Whether it is time to flush.
+    pub(crate) fn is_full(&self) -> bool {
+        self.is_full
+    }
+
+    fn close(&mut self, index: usize) {
+        let lane = &mut self.lanes[index];
+        lane.closed
+            .extend(lane.open.take().map(BatchBuilder::build));
+        self.is_full |= lane.closed.len() + 1 >= UNDER_WAY_MAX;
+    }
+
+    /// Returns when all is acknowledged, with the partition and the offset of the last batch.
+    pub fn flush(&mut self, cluster: &mut Cluster) -> Result<Option<(i32, i64)>> {
+        (0..self.lanes.len()).for_each(|index| self.close(index));
+        self.is_full = false;
+        let mut last = None;
+        while self.lanes.iter().any(|it| !it.closed.is_empty()) {
+            last = cluster.retrying(|cluster| self.send(cluster))?;
+        }
+        Ok(last)
+    }
+
+    fn send(&mut self, cluster: &mut Cluster) -> Result<Option<(i32, i64)>> {
+        let (mut requests, mut last) = (Vec::new(), None);
+        for depth in 0..UNDER_WAY_MAX {
+            let batches = (0..).zip(&self.lanes).filter_map(|(index, lane)| {
+                Some(((self.topic.clone(), index), lane.closed.get(depth)?))
+            });
+            let batches: Vec<_> = batches.collect();
+            let entries = batches.iter().map(|(place, batch)| {
+                (
+                    place,
+                    PartitionProduceData {
+                        index: place.1,
+                        records: Some((*batch).clone()),
+                    },
+                )
+            });
+            let topic = |name, partition_data| TopicProduceData {
+                name,
+                partition_data,
+                ..Default::default()
+            };
+            requests.extend(cluster.for_leaders(entries, |entries| ProduceRequest {
+                transactional_id: None,
+                acks: self.acks,
+                timeout_ms: TIMEOUT_MS,
+                topic_data: by_topic(entries, topic),
+            })?);
+            // behind a first batch that fails a broker would take the second for the first
+            if batches
+                .iter()
+                .any(|it| BatchHeader::parse(it.1).is_ok_and(|it| it.base_sequence == 0))
+            {
+                break;
+            }
+        }
+        for it in cluster
+            .ask_all(&requests)?
+            .into_iter()
+            .flat_map(|it| it.responses)
+            .flat_map(|it| it.partition_responses)
+        {
+            check_told(it.error_code, it.error_message)?;
+            self.lanes
+                .get_mut(usize::try_from(it.index)?)
+                .context("an answer about another partition")?
+                .closed
+                .pop_front();
+            last = Some((it.index, it.base_offset));
+        }
+        Ok(last)
+    }
+}

@@ -1,0 +1,207 @@
+//! Reads partitions from their leaders. Shell.
+
+use std::mem;
+use std::time::Duration;
+
+use anyhow::Result;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use protocol::error_code::ErrorCode;
+use protocol::messages::fetch_request::FetchRequest;
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::fetch_response;
+use protocol::records::{
+    BatchHeader, BatchIter, DECOMPRESSED_BYTES_MAX, Record, RecordIter, TimestampType, check_crc,
+    records_of,
+};
+use serde_json::{Value, json};
+
+use crate::cluster::offsets::{Offsets, Position};
+use crate::cluster::refused::check;
+use crate::cluster::{Cluster, Place, by_topic};
+use crate::text::time;
+
+const FETCH_BYTES: i32 = 4 << 20;
+const PARTITION_BYTES: i32 = 1 << 20;
+
+/// A record that was read.
+#[derive(Debug)]
+pub struct Consumed<'a> {
+    pub place: &'a Place,
+    pub offset: i64,
+    pub timestamp: i64,
+    pub(crate) batch: &'a BatchHeader,
+    pub record: Record<'a>,
+}
+
+impl Consumed<'_> {
+    /// Bytes that are no text stand as `{"base64": ...}`.
+    /// Of a key, a value and all headers it has about `bytes_max` each.
+    pub fn json(&self, bytes_max: usize) -> Value {
+        const HEADER_BYTES: usize = 128;
+        let shown = |bytes: &[u8]| match str::from_utf8(bytes) {
+            Ok(text) => text[..text.floor_char_boundary(bytes_max)].into(),
+            Err(_) => json!({"base64": STANDARD.encode(&bytes[..bytes.len().min(bytes_max)])}),
+        };
+        let headers = self.record.headers.into_iter().scan(0, |taken, it| {
+            let has_room = *taken < bytes_max;
+            *taken += HEADER_BYTES + it.key.len() + it.value.map_or(0, <[u8]>::len);
+            has_room.then(|| json!([shown(it.key), it.value.map(shown)]))
+        });
+        let headers: Vec<_> = headers.collect();
+        json!({
+            "topic": self.place.0, "partition": self.place.1, "offset": self.offset, "time": time(self.timestamp),
+            "key": self.record.key.map(shown), "value": self.record.value.map(shown), "headers": headers,
+        })
+    }
+}
+
+/// Takes a record, and says whether it wants more.
+pub type Taker<'a> = &'a mut dyn FnMut(&Consumed<'_>) -> Result<bool>;
+
+#[derive(Debug)]
+pub struct Reader {
+    /// The next offset of each partition.
+    pub positions: Offsets,
+    /// What a batch may unpack to.
+    pub batch_bytes_max: usize,
+    /// A leader with nothing must not hold up one with much.
+    has_found: bool,
+}
+
+impl Reader {
+    pub fn new(positions: Offsets) -> Self {
+        Self {
+            positions,
+            batch_bytes_max: DECOMPRESSED_BYTES_MAX,
+            has_found: true,
+        }
+    }
+
+    /// Fetches once; false when the taker wants no more. Follows the property `isolation.level`.
+    pub fn poll(&mut self, cluster: &mut Cluster, wait_ms: u16, take: Taker<'_>) -> Result<bool> {
+        if self.positions.is_empty() {
+            cluster.pause(Duration::from_millis(wait_ms.into()));
+        }
+        let wait_ms = if mem::take(&mut self.has_found) {
+            0
+        } else {
+            wait_ms
+        };
+        for (place, data) in cluster.retrying(|cluster| self.fetch(cluster, wait_ms))? {
+            let Some(position) = self.positions.get(&place) else {
+                continue;
+            };
+            if data.error_code != 0 {
+                let nearest =
+                    cluster.locate(&[place], Position::Offset(*position), &Offsets::new())?;
+                self.positions.extend(nearest);
+            } else if !self.deliver(&place, data, take)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// The only error that is left in them is an offset out of range.
+    fn fetch(
+        &self,
+        cluster: &mut Cluster,
+        wait_ms: u16,
+    ) -> Result<Vec<(Place, fetch_response::PartitionData)>> {
+        let isolation_level =
+            (cluster.property("isolation.level") == Some("read_committed")).into();
+        let entries = self.positions.iter().map(|(place, offset)| {
+            (
+                place,
+                FetchPartition {
+                    partition: place.1,
+                    fetch_offset: *offset,
+                    partition_max_bytes: PARTITION_BYTES,
+                    ..Default::default()
+                },
+            )
+        });
+        let requests = cluster.for_leaders(entries, |mut entries| {
+            fastrand::shuffle(&mut entries); // the first ones fill the answer
+            let mut topics = by_topic(entries, |topic, partitions| FetchTopic {
+                topic,
+                partitions,
+                ..Default::default()
+            });
+            fastrand::shuffle(&mut topics);
+            FetchRequest {
+                max_wait_ms: wait_ms.into(),
+                min_bytes: 1,
+                max_bytes: FETCH_BYTES,
+                isolation_level,
+                topics,
+                ..Default::default()
+            }
+        })?;
+        let mut found = Vec::new();
+        for answer in cluster.ask_all(&requests)? {
+            check(answer.error_code)?;
+            for topic in answer.responses {
+                for data in topic.partitions {
+                    if data.error_code != ErrorCode::OffsetOutOfRange.code() {
+                        check(data.error_code)?;
+                    }
+                    found.push(((topic.topic.clone(), data.partition_index), data));
+                }
+            }
+        }
+        found.sort_by(|one, other| one.0.cmp(&other.0));
+        Ok(found)
+    }
+
+    fn deliver(
+        &mut self,
+        place: &Place,
+        data: fetch_response::PartitionData,
+        take: Taker<'_>,
+    ) -> Result<bool> {
+        let position = self.positions.entry(place.clone()).or_default();
+        let (mut aborted, records) = (
+            data.aborted_transactions.unwrap_or_default(),
+            data.records.unwrap_or_default(),
+        );
+        for (_, header, batch) in BatchIter::new(&records) {
+            self.has_found = true;
+            check_crc(batch, &header)?;
+            let has_it = |it: &fetch_response::AbortedTransaction| {
+                it.producer_id == header.producer_id && it.first_offset <= header.last_offset()
+            };
+            if header.is_control() {
+                aborted.retain(|it| !has_it(it));
+            } else if !(header.is_transactional() && aborted.iter().any(has_it)) {
+                for record in RecordIter::new(&records_of(batch, &header, self.batch_bytes_max)?) {
+                    let record = record?;
+                    let offset = header.base_offset + i64::from(record.offset_delta);
+                    if offset < *position {
+                        continue;
+                    }
+                    let timestamp = match header.timestamp_type() {
+                        TimestampType::CreateTime => {
+                            header.base_timestamp.wrapping_add(record.timestamp_delta)
+                        }
+                        TimestampType::LogAppendTime => header.max_timestamp,
+                    };
+                    let wants_more = take(&Consumed {
+                        place,
+                        offset,
+                        timestamp,
+                        batch: &header,
+                        record,
+                    })?;
+                    *position = offset + 1;
+                    if !wants_more {
+                        return Ok(false);
+                    }
+                }
+            }
+            *position = header.next_offset().max(*position);
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,221 @@
+//! `kafka-acls`. Shell.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::iter;
+
+use anyhow::{Context as _, Result, ensure};
+use clap::{ArgGroup, Args};
+use protocol::messages::describe_acls_response::AclDescription;
+
+use crate::cluster::Cluster;
+use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, Pattern, RESOURCES};
+use crate::scripts::Script;
+use crate::target::PropertyReader;
+use crate::text::join;
+
+#[derive(Args, Debug)]
+#[command(group(ArgGroup::new("action").required(true)))]
+pub(super) struct Acls {
+    #[arg(long, group = "action")]
+    list: bool,
+    #[arg(long, group = "action")]
+    add: bool,
+    #[arg(long, group = "action")]
+    remove: bool,
+    #[arg(long)]
+    topic: Vec<String>,
+    #[arg(long)]
+    group: Vec<String>,
+    #[arg(long, num_args = 0..=1, default_missing_value = CLUSTER)]
+    cluster: Vec<String>,
+    #[arg(long)]
+    transactional_id: Vec<String>,
+    #[arg(long)]
+    delegation_token: Vec<String>,
+    #[arg(long)]
+    user_principal: Vec<String>,
+    #[arg(long, default_value = "literal")]
+    resource_pattern_type: String,
+    #[arg(long, default_value = "All", conflicts_with_all = ["producer", "consumer"])]
+    operation: Vec<String>,
+    #[arg(long, conflicts_with_all = ["add", "remove"])]
+    principal: Vec<String>,
+    #[arg(long)]
+    allow_principal: Vec<String>,
+    #[arg(long)]
+    deny_principal: Vec<String>,
+    #[arg(long, default_value = "*")]
+    allow_host: Vec<String>,
+    #[arg(long, default_value = "*")]
+    deny_host: Vec<String>,
+    #[arg(long, requires = "topic")]
+    producer: bool,
+    #[arg(long, requires_all = ["topic", "group"])]
+    consumer: bool,
+    #[arg(long, requires = "producer")]
+    idempotent: bool,
+    #[arg(long)]
+    force: bool,
+}
+
+const CLUSTER: &str = "kafka-cluster";
+
+impl Script for Acls {
+    const FAILURE: Option<&str> = Some("Error while executing ACL command: ");
+
+    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        let patterns = self.patterns()?;
+        if patterns.is_empty() {
+            ensure!(self.list, "name a resource, such as a --topic");
+            return self.print(cluster, None);
+        }
+        let has_principals = !self.allow_principal.is_empty() || !self.deny_principal.is_empty();
+        ensure!(
+            has_principals || !self.add,
+            "--add needs --allow-principal or --deny-principal"
+        );
+        for pattern in &patterns {
+            let entries = self.entries(RESOURCES.name(pattern.0))?;
+            if self.list {
+                self.print(cluster, Some(pattern))?;
+            } else if self.add {
+                say!(
+                    "Adding ACLs for resource `{}`: \n {}\n",
+                    pattern_text(pattern),
+                    entries_text(&entries)
+                );
+                cluster.create_acls(pattern, &entries)?;
+            } else if !has_principals && self.may_remove(pattern, "\tall")? {
+                cluster.delete_acls(pattern, None)?;
+            } else if has_principals && self.may_remove(pattern, &entries_text(&entries))? {
+                entries
+                    .iter()
+                    .try_for_each(|it| cluster.delete_acls(pattern, Some(it)).map(drop))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Acls {
+    fn patterns(&self) -> Result<Vec<Pattern>> {
+        let mut all = Vec::new();
+        for (kind, names) in [
+            ("topic", &self.topic),
+            ("group", &self.group),
+            ("transactional-id", &self.transactional_id),
+            ("delegation-token", &self.delegation_token),
+            ("user", &self.user_principal),
+        ] {
+            for name in names {
+                all.push((
+                    RESOURCES.code(kind)?,
+                    name.trim().to_owned(),
+                    PATTERNS.code(&self.resource_pattern_type)?,
+                ));
+            }
+        }
+        if self.idempotent || !self.cluster.is_empty() {
+            all.push((
+                RESOURCES.code("cluster")?,
+                CLUSTER.into(),
+                PATTERNS.code("literal")?,
+            ));
+        }
+        Ok(all)
+    }
+
+    fn entries(&self, resource: &str) -> Result<Vec<AclDescription>> {
+        let roles = [
+            (self.producer, "TOPIC", "Write Describe Create"),
+            (self.producer, "TRANSACTIONAL_ID", "Write Describe"),
+            (self.idempotent, "CLUSTER", "IdempotentWrite"),
+            (self.consumer, "TOPIC", "Read Describe"),
+            (self.consumer, "GROUP", "Read"),
+        ];
+        let operations: BTreeSet<_> = match self.producer || self.consumer {
+            true => roles
+                .iter()
+                .filter(|it| it.0 && it.1 == resource)
+                .flat_map(|it| it.2.split(' '))
+                .collect(),
+            false => self.operation.iter().map(|it| it.trim()).collect(),
+        };
+        let mut all = Vec::new();
+        for (permission, principals, hosts) in [
+            ("allow", &self.allow_principal, &self.allow_host),
+            ("deny", &self.deny_principal, &self.deny_host),
+        ] {
+            for (principal, host) in principals.iter().flat_map(|it| iter::repeat(it).zip(hosts)) {
+                for operation in &operations {
+                    all.push(AclDescription {
+                        principal: principal.trim().to_owned(),
+                        host: host.trim().to_owned(),
+                        operation: OPERATIONS.code(operation)?,
+                        permission_type: PERMISSIONS.code(permission)?,
+                    });
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    fn may_remove(&self, pattern: &Pattern, which: &str) -> Result<bool> {
+        if self.force {
+            return Ok(true);
+        }
+        say!(
+            "{which}\nRemove these ACLs of `{}`? (y/n)",
+            pattern_text(pattern)
+        );
+        let answer = io::stdin()
+            .lines()
+            .next()
+            .context("nobody answers: use --force")??;
+        Ok(answer.trim().eq_ignore_ascii_case("y"))
+    }
+
+    fn print(&self, cluster: &mut Cluster, pattern: Option<&Pattern>) -> Result<()> {
+        let resources = cluster.acls(pattern)?;
+        let everybody = self.principal.is_empty().then_some(None);
+        for principal in self.principal.iter().map(Some).chain(everybody) {
+            if let Some(principal) = principal {
+                say!("ACLs for principal `{principal}`");
+            }
+            for mut it in resources.iter().cloned() {
+                it.acls
+                    .retain(|it| principal.is_none_or(|wanted| *wanted == it.principal));
+                if !it.acls.is_empty() {
+                    say!(
+                        "Current ACLs for resource `{}`:\n{}\n",
+                        pattern_text(&(it.resource_type, it.resource_name, it.pattern_type)),
+                        entries_text(&it.acls)
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn pattern_text((kind, name, pattern): &Pattern) -> String {
+    format!(
+        "ResourcePattern(resourceType={}, name={name}, patternType={})",
+        RESOURCES.name(*kind),
+        PATTERNS.name(*pattern)
+    )
+}
+
+fn entries_text(entries: &[AclDescription]) -> String {
+    let line = |it: &AclDescription| {
+        format!(
+            "\t(principal={}, host={}, operation={}, permissionType={})",
+            it.principal,
+            it.host,
+            OPERATIONS.name(it.operation),
+            PERMISSIONS.name(it.permission_type)
+        )
+    };
+    join(entries.iter().map(line), "\n")
+}

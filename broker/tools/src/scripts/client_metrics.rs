@@ -1,0 +1,83 @@
+//! `kafka-client-metrics`. Shell.
+
+use anyhow::{Context as _, Result};
+use clap::{ArgGroup, Args};
+use protocol::types::Uuid;
+
+use crate::cluster::Cluster;
+use crate::cluster::configs::Kind;
+use crate::scripts::Script;
+use crate::target::PropertyReader;
+
+#[derive(Args, Debug)]
+#[command(group(ArgGroup::new("action").required(true)))]
+pub(super) struct ClientMetrics {
+    #[arg(long, group = "action")]
+    list: bool,
+    #[arg(long, group = "action")]
+    describe: bool,
+    #[arg(long, group = "action")]
+    alter: bool,
+    #[arg(long, group = "action", requires = "name")]
+    delete: bool,
+    #[arg(long)]
+    name: Option<String>,
+    #[arg(long, conflicts_with = "name")]
+    generate_name: bool,
+    #[arg(long)]
+    interval: Option<String>,
+    #[arg(long)]
+    metrics: Vec<String>,
+    #[arg(long)]
+    r#match: Vec<String>,
+}
+
+impl Script for ClientMetrics {
+    const FAILURE: Option<&str> = Some("Error while executing client metrics command : ");
+
+    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        let kind = Kind::ClientMetrics;
+        if self.list {
+            say!("{}", cluster.names(kind)?.join("\n"));
+        } else if self.describe {
+            for name in cluster
+                .names(kind)?
+                .iter()
+                .filter(|it| self.name.as_ref().is_none_or(|name| name == *it))
+            {
+                say!("Client metrics configs for {name} are:");
+                for it in cluster.configs(kind, name)? {
+                    say!("  {}={}", it.name, it.value.unwrap_or_default());
+                }
+            }
+        } else {
+            let made_up = self
+                .generate_name
+                .then(|| Uuid::from_u128(fastrand::u128(..)).to_string());
+            let name = self
+                .name
+                .or(made_up)
+                .context("--alter needs --name or --generate-name")?;
+            let given = [
+                ("interval.ms", Vec::from_iter(self.interval)),
+                ("metrics", self.metrics),
+                ("match", self.r#match),
+            ];
+            let given = given
+                .into_iter()
+                .filter(|it| self.delete || !it.1.is_empty());
+            let changes = given.map(|(name, values)| {
+                (
+                    name.to_owned(),
+                    Some(values.join(",")).filter(|it| self.alter && !it.is_empty()),
+                )
+            });
+            cluster.alter_configs(kind, &name, changes)?;
+            say!(
+                "{} client metrics config for {name}.",
+                if self.alter { "Altered" } else { "Deleted" }
+            );
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,401 @@
+//! `kafka-configs`: settings, quotas and SCRAM credentials. Shell.
+
+use std::path::PathBuf;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use bytes::Bytes;
+use clap::{ArgGroup, Args};
+use protocol::messages::alter_client_quotas_request::{
+    self, AlterClientQuotasRequest, EntityData, OpData,
+};
+use protocol::messages::alter_user_scram_credentials_request::{
+    AlterUserScramCredentialsRequest, ScramCredentialDeletion, ScramCredentialUpsertion,
+};
+use protocol::messages::describe_client_quotas_request::ComponentData;
+use protocol::messages::describe_user_scram_credentials_request::{
+    DescribeUserScramCredentialsRequest, UserName,
+};
+use protocol::messages::describe_user_scram_credentials_response::CredentialInfo;
+use sasl::Mechanism;
+use sasl::scram::{self, Scram};
+
+use crate::cluster::configs::{Change, Kind, source_name};
+use crate::cluster::refused::check_told;
+use crate::cluster::{ANY, Cluster};
+use crate::scripts::Script;
+use crate::target::PropertyReader;
+use crate::text::{join, number, pairs};
+
+#[derive(Args, Debug)]
+#[command(group(ArgGroup::new("action").required(true)))]
+pub(super) struct Configs {
+    #[arg(long, group = "action")]
+    describe: bool,
+    #[arg(long, group = "action")]
+    alter: bool,
+    #[arg(long)]
+    all: bool,
+    #[arg(long)]
+    add_config: Option<String>,
+    #[arg(long)]
+    add_config_file: Option<PathBuf>,
+    #[arg(long, value_delimiter = ',')]
+    delete_config: Vec<String>,
+    #[arg(long)]
+    entity_type: Vec<String>,
+    #[arg(long, visible_alias = "entity-default", num_args = 0..=1, default_missing_value = "")]
+    entity_name: Vec<String>,
+    #[arg(long)]
+    topic: Option<String>,
+    #[arg(long)]
+    broker: Option<String>,
+    #[arg(long)]
+    broker_logger: Option<String>,
+    #[arg(long)]
+    group: Option<String>,
+    #[arg(long)]
+    client_metrics: Option<String>,
+    #[arg(long)]
+    user: Option<String>,
+    #[arg(long)]
+    client: Option<String>,
+    #[arg(long)]
+    ip: Option<String>,
+    #[arg(long)]
+    broker_defaults: bool,
+    #[arg(long)]
+    user_defaults: bool,
+    #[arg(long)]
+    client_defaults: bool,
+    #[arg(long)]
+    ip_defaults: bool,
+}
+
+/// A type and a name: empty for the default, none for all.
+type Entity<'a> = (&'a str, Option<&'a str>);
+
+impl Script for Configs {
+    fn run(self, cluster: &mut Cluster, reader: PropertyReader) -> Result<()> {
+        let entities = self.entities()?;
+        let &(types, name) = entities.first().context("name an --entity-type")?;
+        let kind = match types {
+            "topics" => Some(Kind::Topic),
+            "brokers" => Some(Kind::Broker),
+            "broker-loggers" => Some(Kind::BrokerLogger),
+            "client-metrics" => Some(Kind::ClientMetrics),
+            "groups" => Some(Kind::Group),
+            _ => None,
+        };
+        ensure!(
+            kind.is_none() || entities.len() == 1,
+            "only users and clients go together"
+        );
+        if self.describe {
+            return match kind {
+                Some(kind) => self.print_settings(cluster, kind, entities[0]),
+                None => print_quotas(cluster, &entities),
+            };
+        }
+        let name = name
+            .filter(|_| entities.iter().all(|it| it.1.is_some()))
+            .context("--alter needs --entity-name or --entity-default")?;
+        let mut set = self
+            .add_config_file
+            .as_deref()
+            .map(reader.file)
+            .transpose()?
+            .unwrap_or_default();
+        set.extend(
+            self.add_config
+                .as_deref()
+                .map(pairs)
+                .transpose()?
+                .unwrap_or_default(),
+        );
+        let deleted = self
+            .delete_config
+            .iter()
+            .map(|it| (it.trim().to_owned(), None));
+        let changes: Vec<_> = set
+            .into_iter()
+            .map(|(name, value)| (name, Some(value)))
+            .chain(deleted)
+            .collect();
+        ensure!(
+            !changes.is_empty(),
+            "--alter needs --add-config or --delete-config"
+        );
+        match kind {
+            Some(kind) => cluster.alter_configs(kind, name, changes)?,
+            None if entities == [("users", Some(name))] && changes[0].0.starts_with("SCRAM") => {
+                alter_credentials(cluster, name, changes)?
+            }
+            None => alter_quotas(cluster, &entities, changes)?,
+        }
+        if name.is_empty() {
+            say!("Completed updating default config for {types} in the cluster.");
+        } else {
+            say!(
+                "Completed updating config for {} {name}.",
+                types.trim_end_matches('s')
+            );
+        }
+        Ok(())
+    }
+}
+
+impl Configs {
+    fn entities(&self) -> Result<Vec<Entity<'_>>> {
+        // a name that a script has left empty must not come to mean everybody
+        let defaults = std::env::args_os()
+            .filter(|it| it == "--entity-default")
+            .count();
+        ensure!(
+            self.entity_name.iter().filter(|it| it.is_empty()).count() == defaults,
+            "--entity-name needs a name"
+        );
+        ensure!(
+            self.entity_name.len() <= self.entity_type.len(),
+            "each entity needs its --entity-type"
+        );
+        let mut names = self.entity_name.iter().map(String::as_str);
+        let mut all: Vec<_> = self
+            .entity_type
+            .iter()
+            .map(|it| (it.as_str(), names.next()))
+            .collect();
+        for (types, name, is_default) in [
+            ("topics", &self.topic, false),
+            ("brokers", &self.broker, self.broker_defaults),
+            ("broker-loggers", &self.broker_logger, false),
+            ("groups", &self.group, false),
+            ("client-metrics", &self.client_metrics, false),
+            ("users", &self.user, self.user_defaults),
+            ("clients", &self.client, self.client_defaults),
+            ("ips", &self.ip, self.ip_defaults),
+        ] {
+            ensure!(
+                name.as_deref() != Some(""),
+                "the name of one of the {types} is empty"
+            );
+            if name.is_some() || is_default {
+                all.push((types, name.as_deref().or(Some(""))));
+            }
+        }
+        Ok(all)
+    }
+
+    fn print_settings(
+        &self,
+        cluster: &mut Cluster,
+        kind: Kind,
+        (types, name): Entity<'_>,
+    ) -> Result<()> {
+        let (mut names, one) = (cluster.names(kind)?, types.trim_end_matches('s'));
+        if kind == Kind::Broker {
+            names.push(String::new());
+        }
+        if kind == Kind::Group {
+            names.extend(cluster.groups()?.into_iter().map(|it| it.group_id));
+            names.sort();
+            names.dedup();
+        }
+        if let Some(name) = name {
+            names.retain(|it| it == name);
+            if names.is_empty() {
+                say!("The {one} '{name}' doesn't exist and doesn't have dynamic config.");
+            }
+        }
+        for name in names {
+            if name.is_empty() {
+                say!("Default configs for {types} in the cluster are:");
+            } else {
+                say!(
+                    "{} configs for {one} {name} are:",
+                    if self.all { "All" } else { "Dynamic" }
+                );
+            }
+            for it in cluster
+                .configs(kind, &name)?
+                .iter()
+                .filter(|it| self.all || it.config_source == kind.own_source(&name))
+            {
+                let synonyms = it.synonyms.iter().map(|it| {
+                    format!(
+                        "{}:{}={}",
+                        source_name(it.source),
+                        it.name,
+                        it.value.as_deref().unwrap_or("null")
+                    )
+                });
+                say!(
+                    "  {}={} sensitive={} synonyms={{{}}}",
+                    it.name,
+                    it.value.as_deref().unwrap_or("null"),
+                    it.is_sensitive,
+                    join(synonyms, ", ")
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+fn quota_entity(&(types, name): &Entity<'_>) -> Result<EntityData> {
+    let entity_type = match types {
+        "users" => "user",
+        "clients" => "client-id",
+        "ips" => "ip",
+        _ => bail!("{types:?} is no type of entity that fits here"),
+    };
+    Ok(EntityData {
+        entity_type: entity_type.into(),
+        entity_name: name.filter(|it| !it.is_empty()).map(str::to_owned),
+    })
+}
+
+fn alter_quotas(
+    cluster: &mut Cluster,
+    entities: &[Entity<'_>],
+    changes: Vec<Change>,
+) -> Result<()> {
+    let ops = changes.into_iter().map(|(key, value)| {
+        Ok(OpData {
+            key,
+            remove: value.is_none(),
+            value: value.as_deref().map_or(Ok(0.0), number)?,
+        })
+    });
+    let entry = alter_client_quotas_request::EntryData {
+        entity: entities.iter().map(quota_entity).collect::<Result<_>>()?,
+        ops: ops.collect::<Result<_>>()?,
+    };
+    let answer = cluster.ask(
+        ANY,
+        &AlterClientQuotasRequest {
+            entries: vec![entry],
+            validate_only: false,
+        },
+    )?;
+    answer
+        .entries
+        .into_iter()
+        .try_for_each(|it| check_told(it.error_code, it.error_message))
+}
+
+fn print_quotas(cluster: &mut Cluster, entities: &[Entity<'_>]) -> Result<()> {
+    let component = |entity: &Entity<'_>| {
+        let match_type = entity.1.map_or(2, |name| name.is_empty().into()); // 0 by name, 1 the default, 2 all
+        quota_entity(entity).map(|it| ComponentData {
+            entity_type: it.entity_type,
+            match_type,
+            r#match: it.entity_name,
+        })
+    };
+    for mut entry in cluster.quotas(entities.iter().map(component).collect::<Result<_>>()?)? {
+        entry.entity.sort_by_key(|it| it.entity_type != "user");
+        let whose = entry.entity.iter().map(|it| {
+            let kind = it.entity_type.replace("user", "user-principal");
+            it.entity_name.as_ref().map_or_else(
+                || format!("the default {kind}"),
+                |name| format!("{kind} '{name}'"),
+            )
+        });
+        say!(
+            "Quota configs for {} are {}",
+            join(whose, ", "),
+            join(
+                entry
+                    .values
+                    .iter()
+                    .map(|it| format!("{}={:?}", it.key, it.value)),
+                ", "
+            )
+        );
+    }
+    match entities {
+        [("users", name)] if *name != Some("") => print_credentials(cluster, *name),
+        _ => Ok(()),
+    }
+}
+
+fn print_credentials(cluster: &mut Cluster, user: Option<&str>) -> Result<()> {
+    let answer = cluster.ask(
+        ANY,
+        &DescribeUserScramCredentialsRequest {
+            users: user.map(|it| {
+                vec![UserName {
+                    name: it.to_owned(),
+                }]
+            }),
+        },
+    )?;
+    check_told(answer.error_code, answer.error_message)?;
+    for it in answer.results.iter().filter(|it| it.error_code == 0) {
+        let shown = |it: &CredentialInfo| {
+            Some(format!(
+                "{}=iterations={}",
+                Mechanism::Scram(Scram::from_code(it.mechanism)?).name(),
+                it.iterations
+            ))
+        };
+        say!(
+            "SCRAM credential configs for user-principal '{}' are {}",
+            it.user,
+            join(it.credential_infos.iter().filter_map(shown), ", ")
+        );
+    }
+    Ok(())
+}
+
+/// One by one: a request may name a user only once.
+fn alter_credentials(cluster: &mut Cluster, user: &str, changes: Vec<Change>) -> Result<()> {
+    for (name, value) in changes {
+        let Some(Mechanism::Scram(scram)) = Mechanism::named(&name) else {
+            bail!("{name} is no mechanism of SCRAM")
+        };
+        let (mut request, name, mechanism) = (
+            AlterUserScramCredentialsRequest::default(),
+            user.to_owned(),
+            scram.code(),
+        );
+        if let Some(value) = value {
+            let (before, password) = value
+                .split_once("password=")
+                .context("expected [iterations=N,password=...]")?;
+            let iterations = if before.is_empty() {
+                *scram::ITERATIONS.start()
+            } else {
+                number(
+                    before
+                        .trim_start_matches("iterations=")
+                        .trim_end_matches(','),
+                )?
+            };
+            ensure!(
+                scram::ITERATIONS.contains(&iterations),
+                "the iterations are not within {:?}",
+                scram::ITERATIONS
+            );
+            let salt = Bytes::from(scram::nonce());
+            let salted_password = scram.salted_password(password, &salt, iterations);
+            request.upsertions.push(ScramCredentialUpsertion {
+                name,
+                mechanism,
+                iterations,
+                salt,
+                salted_password,
+            });
+        } else {
+            request
+                .deletions
+                .push(ScramCredentialDeletion { name, mechanism });
+        }
+        cluster
+            .ask(ANY, &request)?
+            .results
+            .into_iter()
+            .try_for_each(|it| check_told(it.error_code, it.error_message))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,205 @@
+//! `kafka-console-producer` and `kafka-console-consumer`. Shell.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Result;
+use clap::{ArgGroup, Args};
+
+use crate::cluster::Cluster;
+use crate::cluster::offsets::Position;
+use crate::commands::print_records;
+use crate::records::consumer::{Consumer, Source};
+use crate::records::lines::LineForm;
+use crate::records::reader::Consumed;
+use crate::scripts::Script;
+use crate::target::{Properties, PropertyReader};
+use crate::text::{pair, pattern};
+
+#[derive(Args, Debug)]
+pub(super) struct ConsoleProducer {
+    #[arg(long)]
+    topic: String,
+    #[arg(long, num_args = 0..=1, default_missing_value = "gzip")]
+    compression_codec: Option<String>,
+    #[arg(long)]
+    request_required_acks: Option<String>,
+    #[arg(long)]
+    batch_size: Option<String>,
+    #[arg(long, alias = "property", value_parser = pair)]
+    reader_property: Vec<(String, String)>,
+    #[arg(long)]
+    reader_config: Option<PathBuf>,
+    #[arg(long = "sync", help = "Is always so: a failure ends the command")]
+    _sync: bool,
+}
+
+#[derive(Args, Debug)]
+#[command(group(ArgGroup::new("action").required(true)))]
+pub(super) struct ConsoleConsumer {
+    #[arg(long, group = "action")]
+    topic: Option<String>,
+    #[arg(long, group = "action")]
+    include: Option<String>,
+    #[arg(long, conflicts_with_all = ["include", "group"])]
+    partition: Option<i32>,
+    #[arg(long, requires = "partition", conflicts_with = "from_beginning")]
+    offset: Option<Position>,
+    #[arg(long)]
+    from_beginning: bool,
+    #[arg(long)]
+    group: Option<String>,
+    #[arg(long)]
+    max_messages: Option<u64>,
+    #[arg(long)]
+    timeout_ms: Option<u64>,
+    #[arg(long, value_parser = ["read_committed", "read_uncommitted"])]
+    isolation_level: Option<String>,
+    #[arg(long, alias = "property", value_parser = pair)]
+    formatter_property: Vec<(String, String)>,
+    #[arg(long)]
+    formatter_config: Option<PathBuf>,
+}
+
+/// The properties of a reader or a formatter.
+struct Form(Properties);
+
+impl Form {
+    fn new(
+        reader: PropertyReader,
+        file: Option<&Path>,
+        given: Vec<(String, String)>,
+    ) -> Result<Self> {
+        let mut all = file.map(reader.file).transpose()?.unwrap_or_default();
+        all.extend(given);
+        Ok(Self(all))
+    }
+
+    fn text<'a>(&'a self, name: &str, default: &'a str) -> &'a str {
+        self.0.get(name).map_or(default, String::as_str)
+    }
+
+    fn has(&self, name: &str) -> bool {
+        self.0.get(name).map_or(name == "print.value", |it| {
+            it.trim().eq_ignore_ascii_case("true")
+        })
+    }
+
+    /// As the deserializer of this name gives it.
+    fn shown(&self, bytes: Option<&[u8]>, deserializer: &str) -> Vec<u8> {
+        let Some(bytes) = bytes else {
+            return self.text("null.literal", "null").into();
+        };
+        let number = match self.text(deserializer, "").rsplit('.').next() {
+            Some("LongDeserializer") => bytes
+                .try_into()
+                .map(|it| i64::from_be_bytes(it).to_string())
+                .ok(),
+            Some("IntegerDeserializer") => bytes
+                .try_into()
+                .map(|it| i32::from_be_bytes(it).to_string())
+                .ok(),
+            Some("DoubleDeserializer") => bytes
+                .try_into()
+                .map(|it| format!("{:?}", f64::from_be_bytes(it)))
+                .ok(),
+            Some(_) | None => None,
+        };
+        number.map_or_else(|| bytes.to_vec(), String::into_bytes)
+    }
+
+    fn line(&self, it: &Consumed<'_>) -> Vec<u8> {
+        let headers = || {
+            let all: Vec<_> = it
+                .record
+                .headers
+                .into_iter()
+                .map(|it| [it.key, b":", &self.shown(it.value, "headers.deserializer")].concat())
+                .collect();
+            if all.is_empty() {
+                "NO_HEADERS".into()
+            } else {
+                all.join(self.text("headers.separator", ",").as_bytes())
+            }
+        };
+        let parts = [
+            self.has("print.timestamp")
+                .then(|| format!("{:?}:{}", it.batch.timestamp_type(), it.timestamp).into()),
+            self.has("print.partition")
+                .then(|| format!("Partition:{}", it.place.1).into()),
+            self.has("print.offset")
+                .then(|| format!("Offset:{}", it.offset).into()),
+            self.has("print.epoch")
+                .then(|| format!("Epoch:{}", it.batch.partition_leader_epoch).into()),
+            self.has("print.headers").then(headers),
+            self.has("print.key")
+                .then(|| self.shown(it.record.key, "key.deserializer")),
+            self.has("print.value")
+                .then(|| self.shown(it.record.value, "value.deserializer")),
+        ];
+        let mut line = parts
+            .into_iter()
+            .flatten()
+            .collect::<Vec<Vec<u8>>>()
+            .join(self.text("key.separator", "\t").as_bytes());
+        line.extend(self.text("line.separator", "\n").bytes());
+        line
+    }
+}
+
+impl Script for ConsoleProducer {
+    fn run(self, cluster: &mut Cluster, reader: PropertyReader) -> Result<()> {
+        cluster.set_property("compression.type", self.compression_codec.as_deref());
+        cluster.set_property("acks", self.request_required_acks.as_deref());
+        cluster.set_property("batch.size", self.batch_size.as_deref());
+        let form = Form::new(reader, self.reader_config.as_deref(), self.reader_property)?;
+        let separators = [
+            ("headers.delimiter", "\t"),
+            ("headers.separator", ","),
+            ("headers.key.separator", ":"),
+        ];
+        let lines = LineForm {
+            header_separators: form
+                .has("parse.headers")
+                .then(|| separators.map(|it| form.text(it.0, it.1).to_owned())),
+            key_separator: form
+                .has("parse.key")
+                .then(|| form.text("key.separator", "\t").to_owned()),
+            null_marker: form.0.get("null.marker").cloned(),
+            is_lenient: form.has("ignore.error"),
+            headers: Vec::new(),
+        };
+        lines.produce(cluster, &self.topic)
+    }
+}
+
+impl Script for ConsoleConsumer {
+    fn run(self, cluster: &mut Cluster, reader: PropertyReader) -> Result<()> {
+        cluster.set_property("group.id", self.group.as_deref());
+        cluster.set_property("isolation.level", self.isolation_level.as_deref());
+        let form = Form::new(
+            reader,
+            self.formatter_config.as_deref(),
+            self.formatter_property,
+        )?;
+        self.topic
+            .iter()
+            .try_for_each(|it| cluster.await_topic(it))?;
+        let source = match (self.topic, self.partition) {
+            (Some(topic), Some(index)) => Source::Partition((topic, index)),
+            (Some(topic), None) => Source::Topic(topic),
+            (None, _) => Source::Matching(pattern(&self.include.unwrap_or_default())?),
+        };
+        let reset = if self.from_beginning {
+            "earliest"
+        } else {
+            cluster.property("auto.offset.reset").unwrap_or("latest")
+        };
+        let mut consumer = Consumer::new(source, self.offset.map_or_else(|| reset.parse(), Ok)?);
+        consumer.count_max = self.max_messages;
+        consumer.silence_max = self.timeout_ms.map(Duration::from_millis);
+        let read = print_records(cluster, &mut consumer, |it| form.line(it));
+        remark!("Processed a total of {} messages", consumer.count);
+        read
+    }
+}

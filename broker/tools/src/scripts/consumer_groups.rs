@@ -1,0 +1,396 @@
+//! `kafka-consumer-groups` and `kafka-groups`. Shell.
+
+use std::fs;
+use std::iter;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use clap::{ArgGroup, Args};
+use protocol::error_code::ErrorCode;
+use protocol::messages::list_groups_response::ListedGroup;
+use protocol::messages::offset_delete_request::{
+    OffsetDeleteRequest, OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
+};
+use runtime::clock;
+
+use super::group_tables;
+use crate::cluster::offsets::{Offsets, Position};
+use crate::cluster::refused::{Refused, check};
+use crate::cluster::{Cluster, by_topic};
+use crate::scripts::Script;
+use crate::target::PropertyReader;
+use crate::text::{columns, duration_ms, join, number, time_ms};
+
+#[derive(Args, Debug)]
+#[command(group(ArgGroup::new("action").required(true)))]
+pub(super) struct ConsumerGroups {
+    #[arg(long, group = "action")]
+    list: bool,
+    #[arg(long, group = "action")]
+    describe: bool,
+    #[arg(long, group = "action", conflicts_with = "topic")]
+    delete: bool,
+    #[arg(long, group = "action", requires = "topic")]
+    delete_offsets: bool,
+    #[arg(long, group = "action", requires = "position")]
+    reset_offsets: bool,
+    #[arg(long)]
+    group: Vec<String>,
+    #[arg(long)]
+    all_groups: bool,
+    #[arg(long)]
+    topic: Vec<String>,
+    #[arg(long)]
+    all_topics: bool,
+    #[arg(long)]
+    offsets: bool,
+    #[arg(long)]
+    members: bool,
+    #[arg(long)]
+    verbose: bool,
+    #[arg(long, num_args = 0..=1, value_delimiter = ',')]
+    state: Option<Vec<String>>,
+    #[arg(long, num_args = 0..=1, value_delimiter = ',')]
+    r#type: Option<Vec<String>>,
+    #[arg(long, group = "position")]
+    to_earliest: bool,
+    #[arg(long, group = "position")]
+    to_latest: bool,
+    #[arg(long, group = "position")]
+    to_current: bool,
+    #[arg(long, group = "position")]
+    to_offset: Option<i64>,
+    #[arg(long, group = "position")]
+    shift_by: Option<i64>,
+    #[arg(long, group = "position", value_parser = time_ms)]
+    to_datetime: Option<i64>,
+    #[arg(long, group = "position", value_parser = duration_ms)]
+    by_duration: Option<i64>,
+    #[arg(long, group = "position")]
+    from_file: Option<PathBuf>,
+    #[arg(long)]
+    execute: bool,
+    #[arg(long, conflicts_with = "execute")]
+    dry_run: bool,
+    #[arg(long)]
+    export: bool,
+    #[arg(long)]
+    timeout: Option<u64>,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct Groups {
+    #[arg(long, required = true)]
+    list: bool,
+    #[arg(long)]
+    group_type: Option<String>,
+    #[arg(long)]
+    protocol: Option<String>,
+    #[arg(long)]
+    consumer: bool,
+    #[arg(long)]
+    share: bool,
+    #[arg(long)]
+    streams: bool,
+}
+
+impl Script for ConsumerGroups {
+    const FAILURE: Option<&str> = Some("\nError: ");
+
+    fn run(mut self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        cluster.patience = self.timeout.map_or(cluster.patience, Duration::from_millis);
+        if self.list {
+            return self.print_list(cluster);
+        }
+        ensure!(
+            self.all_groups || !self.group.is_empty(),
+            "name a --group, or --all-groups"
+        );
+        if self.all_groups {
+            self.group = cluster
+                .groups()?
+                .into_iter()
+                .filter(is_of_consumers)
+                .map(|it| it.group_id)
+                .collect();
+        }
+        if self.reset_offsets {
+            return self.reset(cluster);
+        }
+        if self.describe {
+            return self
+                .group
+                .iter()
+                .try_for_each(|it| self.print_group(cluster, it));
+        }
+        if self.delete_offsets {
+            return self
+                .group
+                .iter()
+                .try_for_each(|it| self.forget_offsets(cluster, it));
+        }
+        let failure = |name: &String| {
+            cluster.delete_group(name).err().map(|it| {
+                format!(
+                    "* Group '{name}' could not be deleted due to: {}",
+                    Refused::in_java(&it)
+                )
+            })
+        };
+        let failures = join(self.group.iter().filter_map(failure), "\n");
+        ensure!(
+            failures.is_empty(),
+            "Deletion of some consumer groups failed:\n{failures}"
+        );
+        say!(
+            "Deletion of requested consumer groups ('{}') was successful.",
+            self.group.join("', '")
+        );
+        Ok(())
+    }
+}
+
+impl ConsumerGroups {
+    fn print_list(&self, cluster: &mut Cluster) -> Result<()> {
+        let admits = |wanted: Option<&Vec<String>>, name: &str| {
+            wanted.is_none_or(|all| {
+                all.is_empty() || all.iter().any(|it| it.eq_ignore_ascii_case(name))
+            })
+        };
+        let mut groups = cluster.groups()?;
+        groups.retain(|it| {
+            is_of_consumers(it)
+                && admits(self.state.as_ref(), &it.group_state)
+                && admits(self.r#type.as_ref(), &it.group_type)
+        });
+        if self.state.is_none() && self.r#type.is_none() {
+            for it in groups {
+                say!("{}", crate::text::harmless(&it.group_id, &[]));
+            }
+            return Ok(());
+        }
+        let width = groups
+            .iter()
+            .map(|it| it.group_id.len())
+            .fold(15, usize::max)
+            + 10;
+        let rows = groups
+            .into_iter()
+            .map(|it| vec![it.group_id, capitalized(&it.group_type), it.group_state]);
+        group_tables::print(
+            &[("GROUP", width), ("TYPE", 20), ("STATE", 20)],
+            rows,
+            |it| (it == "TYPE" && self.r#type.is_none()) || (it == "STATE" && self.state.is_none()),
+        )
+    }
+
+    fn print_group(&self, cluster: &mut Cluster, name: &str) -> Result<()> {
+        let group = cluster
+            .group(name)?
+            .with_context(|| format!("Consumer group '{name}' does not exist."))?;
+        match group.state.as_str() {
+            "Stable" => {}
+            "Empty" => remark!(
+                "\nConsumer group '{}' has no active members.",
+                name.escape_debug()
+            ),
+            _ => remark!(
+                "\nWarning: Consumer group '{}' is rebalancing.",
+                name.escape_debug()
+            ),
+        }
+        say!("");
+        match (self.offsets, self.members, &self.state) {
+            (false, true, _) => group_tables::members(name, &group, self.verbose),
+            (false, _, Some(_)) => group_tables::state(cluster, name, &group, self.verbose),
+            _ => group_tables::offsets(cluster, name, &group, self.verbose),
+        }
+    }
+
+    fn reset(&self, cluster: &mut Cluster) -> Result<()> {
+        if !self.execute && !self.dry_run {
+            remark!("Nothing is changed without --execute.");
+        }
+        let mut rows = Vec::new();
+        for group in &self.group {
+            let plan = self.plan(cluster, group)?;
+            if self.execute {
+                cluster.commit(group, None, &plan)?;
+            }
+            rows.extend(plan.into_iter().map(|((topic, index), offset)| {
+                vec![group.clone(), topic, index.to_string(), offset.to_string()]
+            }));
+        }
+        if self.export {
+            say!(
+                "{}\n",
+                join(
+                    rows.iter()
+                        .map(|it| it[usize::from(self.group.len() == 1)..].join(",")),
+                    "\n"
+                )
+            );
+        } else {
+            say!(
+                "\n{}",
+                columns(
+                    &[
+                        ("GROUP", 15),
+                        ("TOPIC", 15),
+                        ("PARTITION", 10),
+                        ("NEW-OFFSET", 0)
+                    ],
+                    &rows,
+                    " "
+                )
+            );
+        }
+        Ok(())
+    }
+
+    fn plan(&self, cluster: &mut Cluster, group: &str) -> Result<Offsets> {
+        let Some(file) = &self.from_file else {
+            ensure!(
+                self.all_topics || !self.topic.is_empty(),
+                "name a --topic, or --all-topics"
+            );
+            let given = [
+                self.to_earliest.then_some(Position::Offset(0)),
+                self.to_latest.then_some(Position::Offset(i64::MAX)),
+                self.to_current.then_some(Position::Shift(0)),
+                self.to_offset.map(Position::Offset),
+                self.shift_by.map(Position::Shift),
+                self.to_datetime.map(Position::Time),
+                self.by_duration
+                    .map(|it| Position::Time(clock::now_ms() - it)),
+            ];
+            return cluster.plan_reset(
+                group,
+                &self.topic,
+                given.into_iter().flatten().next().context("no position")?,
+            );
+        };
+        let mut plan = Offsets::new();
+        for line in fs::read_to_string(file)?
+            .trim_start_matches('\u{feff}')
+            .lines()
+            .filter(|it| !it.trim().is_empty())
+        {
+            let cells: Vec<_> = line
+                .rsplitn(4, ',')
+                .map(|it| it.trim().trim_matches('"'))
+                .collect();
+            let [offset, index, topic, whose @ ..] = &cells[..] else {
+                bail!("{line:?} is not topic,partition,offset")
+            };
+            if whose.iter().all(|it| *it == group) {
+                plan.extend(cluster.plan_reset(
+                    group,
+                    &[format!("{topic}:{index}")],
+                    Position::Offset(number(offset)?),
+                )?);
+            }
+        }
+        Ok(plan)
+    }
+
+    fn forget_offsets(&self, cluster: &mut Cluster, group: &str) -> Result<()> {
+        let places = cluster.named_places(&self.topic)?;
+        let entries = places.iter().map(|it| {
+            (
+                &it.0,
+                OffsetDeleteRequestPartition {
+                    partition_index: it.1,
+                },
+            )
+        });
+        let request = OffsetDeleteRequest {
+            group_id: group.to_owned(),
+            topics: by_topic(entries, |name, partitions| OffsetDeleteRequestTopic {
+                name,
+                partitions,
+            }),
+        };
+        let topics = cluster.ask_coordinator(group, &request, |it| {
+            check(it.error_code).map(|()| it.topics)
+        })?;
+        let status = |code| match check(code) {
+            Ok(()) => "Successful".to_owned(),
+            Err(_) if code == ErrorCode::GroupSubscribedToTopic.code() => {
+                "Error: the group is actively subscribed to the topic".into()
+            }
+            Err(error) => format!("Error: {error}"),
+        };
+        let all = || {
+            topics
+                .iter()
+                .flat_map(|it| iter::repeat(&it.name).zip(&it.partitions))
+        };
+        if all().all(|it| it.1.error_code == 0) {
+            say!("Request succeeded for deleting offsets from group {group}.");
+        } else {
+            say!("\nError: some offsets stay.");
+        }
+        let rows: Vec<_> = all()
+            .map(|(name, it)| {
+                vec![
+                    name.clone(),
+                    it.partition_index.to_string(),
+                    status(it.error_code),
+                ]
+            })
+            .collect();
+        say!(
+            "\n{}",
+            columns(
+                &[("TOPIC", 15), ("PARTITION", 10), ("STATUS", 0)],
+                &rows,
+                " "
+            )
+        );
+        Ok(())
+    }
+}
+
+impl Script for Groups {
+    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        let types = [
+            self.group_type.as_deref(),
+            self.share.then_some("share"),
+            self.streams.then_some("streams"),
+        ];
+        let mut groups = cluster.groups()?;
+        groups.retain(|it| {
+            types
+                .iter()
+                .flatten()
+                .all(|name| name.eq_ignore_ascii_case(&it.group_type))
+        });
+        groups.retain(|it| {
+            self.protocol.iter().all(|name| *name == it.protocol_type)
+                && (!self.consumer || is_of_consumers(it))
+        });
+        let width = groups
+            .iter()
+            .map(|it| it.group_id.len())
+            .fold(20, usize::max);
+        let rows = groups
+            .into_iter()
+            .map(|it| vec![it.group_id, capitalized(&it.group_type), it.protocol_type]);
+        group_tables::print(
+            &[("GROUP", width), ("TYPE", width), ("PROTOCOL", 0)],
+            rows,
+            |_| false,
+        )
+    }
+}
+
+fn is_of_consumers(group: &ListedGroup) -> bool {
+    ["consumer", ""].contains(&group.protocol_type.as_str())
+}
+
+fn capitalized(word: &str) -> String {
+    word.split_at_checked(1)
+        .map_or_else(String::new, |(first, rest)| first.to_uppercase() + rest)
+}

@@ -1,0 +1,138 @@
+//! The tables of `kafka-consumer-groups --describe`. Shell.
+
+use std::iter;
+
+use anyhow::Result;
+
+use crate::cluster::groups::Group;
+use crate::cluster::{Cluster, Place, by_topic};
+use crate::text::{columns, join, or_dash};
+
+/// Without the columns of these names.
+pub(super) fn print(
+    head: &[(&str, usize)],
+    rows: impl Iterator<Item = Vec<String>>,
+    left_out: impl Fn(&str) -> bool,
+) -> Result<()> {
+    let kept = |row: Vec<String>| {
+        row.into_iter()
+            .zip(head)
+            .filter(|it| !left_out(it.1.0))
+            .map(|it| it.0)
+            .collect()
+    };
+    let rows: Vec<_> = rows.map(kept).collect();
+    let head: Vec<_> = head.iter().copied().filter(|it| !left_out(it.0)).collect();
+    say!("{}", columns(&head, &rows, " "));
+    Ok(())
+}
+
+pub(super) fn offsets(
+    cluster: &mut Cluster,
+    name: &str,
+    group: &Group,
+    is_verbose: bool,
+) -> Result<()> {
+    let head = [
+        ("GROUP", 15),
+        ("TOPIC", 15),
+        ("PARTITION", 10),
+        ("LEADER-EPOCH", 15),
+        ("CURRENT-OFFSET", 15),
+        ("LOG-END-OFFSET", 15),
+        ("LAG", 15),
+        ("CONSUMER-ID", 15),
+        ("HOST", 15),
+        ("CLIENT-ID", 0),
+    ];
+    let rows = cluster
+        .progress(name, &group.members)?
+        .into_iter()
+        .map(|((topic, index), it)| {
+            let mut row = vec![
+                name.into(),
+                topic,
+                index.to_string(),
+                or_dash(it.leader_epoch),
+            ];
+            row.extend([it.committed, it.end, it.lag()].map(or_dash));
+            row.extend(
+                it.member
+                    .map_or([None; 3], |it| [&it.id, &it.host, &it.client_id].map(Some))
+                    .map(or_dash),
+            );
+            row
+        });
+    print(&head, rows, |it| !is_verbose && it == "LEADER-EPOCH")
+}
+
+pub(super) fn members(name: &str, group: &Group, is_verbose: bool) -> Result<()> {
+    let head = [
+        ("GROUP", 15),
+        ("CONSUMER-ID", 15),
+        ("GROUP-INSTANCE-ID", 17),
+        ("HOST", 15),
+        ("CLIENT-ID", 15),
+        ("#PARTITIONS", 15),
+        ("CURRENT-EPOCH", 15),
+        ("CURRENT-ASSIGNMENT", 20),
+        ("TARGET-EPOCH", 15),
+        ("TARGET-ASSIGNMENT", 20),
+    ];
+    let places = |all: &[Place]| {
+        let topics = by_topic(all.iter().map(|it| (&it.0, it.1)), |topic, indexes| {
+            format!("{topic}:{}", join(indexes, ","))
+        });
+        or_dash((!all.is_empty()).then(|| topics.join(";")))
+    };
+    let rows = group.members.iter().map(|it| {
+        vec![
+            name.into(),
+            it.id.clone(),
+            it.instance_id.clone().unwrap_or_default(),
+            it.host.clone(),
+            it.client_id.clone(),
+            it.assigned.len().to_string(),
+            or_dash(it.epoch),
+            places(&it.assigned),
+            or_dash(group.epochs.map(|it| it.1)),
+            places(&it.target),
+        ]
+    });
+    let has_static = group.members.iter().any(|it| it.instance_id.is_some());
+    print(&head, rows, |it| {
+        (!has_static && it == "GROUP-INSTANCE-ID")
+            || (!is_verbose && (it.starts_with("CURRENT") || it.starts_with("TARGET")))
+    })
+}
+
+pub(super) fn state(
+    cluster: &mut Cluster,
+    name: &str,
+    group: &Group,
+    is_verbose: bool,
+) -> Result<()> {
+    let head = [
+        ("GROUP", 15),
+        ("COORDINATOR (ID)", 25),
+        ("ASSIGNMENT-STRATEGY", 20),
+        ("STATE", 20),
+        ("GROUP-EPOCH", 15),
+        ("TARGET-ASSIGNMENT-EPOCH", 25),
+        ("#MEMBERS", 0),
+    ];
+    let node = cluster.coordinator(name)?;
+    let ((host, port), epochs) = (cluster.address_of(node)?, group.epochs.unzip());
+    let row = vec![
+        name.into(),
+        format!("{host}:{port}  ({node})"),
+        or_dash(Some(&group.assignor).filter(|it| !it.is_empty())),
+        group.state.clone(),
+        or_dash(epochs.0),
+        or_dash(epochs.1),
+        group.members.len().to_string(),
+    ];
+    print(&head, iter::once(row), |it| {
+        !is_verbose && it.ends_with("EPOCH")
+    })
+}

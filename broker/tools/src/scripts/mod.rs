@@ -1,0 +1,145 @@
+//! Kafka's scripts, such as `kafka-topics.sh`: their options and what they print. An option that is not here is refused. Shell.
+#![expect(clippy::struct_excessive_bools, reason = "the options are Kafka's")]
+
+mod acls;
+mod client_metrics;
+mod configs;
+mod console;
+mod consumer_groups;
+mod features;
+mod group_tables;
+mod nodes;
+mod partitions;
+mod performance;
+mod reassignments;
+mod topics;
+mod verifiable;
+
+use std::ffi::OsString;
+use std::fs;
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use clap::{Args, FromArgMatches as _};
+use serde::de::DeserializeOwned;
+
+use crate::cluster::Cluster;
+use crate::cluster::refused::Refused;
+use crate::output::exit_code;
+use crate::target::{PropertyReader, Target};
+
+/// Containers that make topics count on this while their broker starts.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Runs a script with its command line.
+pub type Runner = fn(&'static str, &[OsString], PropertyReader) -> ExitCode;
+
+pub const SCRIPTS: [(&str, Runner); 22] = [
+    ("kafka-acls", run::<acls::Acls>),
+    ("kafka-broker-api-versions", run::<nodes::ApiVersions>),
+    ("kafka-client-metrics", run::<client_metrics::ClientMetrics>),
+    ("kafka-cluster", run::<nodes::ClusterTool>),
+    ("kafka-configs", run::<configs::Configs>),
+    ("kafka-console-consumer", run::<console::ConsoleConsumer>),
+    ("kafka-console-producer", run::<console::ConsoleProducer>),
+    (
+        "kafka-consumer-groups",
+        run::<consumer_groups::ConsumerGroups>,
+    ),
+    (
+        "kafka-consumer-perf-test",
+        run::<performance::ConsumerPerformance>,
+    ),
+    ("kafka-delete-records", run::<partitions::DeleteRecords>),
+    ("kafka-e2e-latency", run::<performance::EndToEndLatency>),
+    ("kafka-features", run::<features::Features>),
+    ("kafka-get-offsets", run::<partitions::GetOffsets>),
+    ("kafka-groups", run::<consumer_groups::Groups>),
+    ("kafka-leader-election", run::<partitions::LeaderElection>),
+    ("kafka-log-dirs", run::<partitions::LogDirs>),
+    ("kafka-metadata-quorum", run::<nodes::MetadataQuorum>),
+    (
+        "kafka-producer-perf-test",
+        run::<performance::ProducerPerformance>,
+    ),
+    ("kafka-reassign-partitions", run::<reassignments::Reassign>),
+    ("kafka-topics", run::<topics::Topics>),
+    (
+        "kafka-verifiable-consumer",
+        run::<verifiable::VerifiableConsumer>,
+    ),
+    (
+        "kafka-verifiable-producer",
+        run::<verifiable::VerifiableProducer>,
+    ),
+];
+
+pub(crate) trait Script: Args {
+    /// Some tell a failure on standard output too, behind these words.
+    const FAILURE: Option<&str> = None;
+
+    fn run(self, cluster: &mut Cluster, reader: PropertyReader) -> Result<()>;
+}
+
+fn run<S: Script>(name: &'static str, line: &[OsString], reader: PropertyReader) -> ExitCode {
+    let grammar = Target::augment_args(S::augment_args(clap::Command::new(name)));
+    let grammar = grammar
+        .about("Millrace's stand-in for Kafka's script of this name; the options mean the same.")
+        .version(env!("CARGO_PKG_VERSION"))
+        .infer_long_args(true);
+    let grammar = grammar.mut_args(|it| {
+        let takes_values = it.get_action().takes_values();
+        it.allow_negative_numbers(takes_values)
+    });
+    let parsed = grammar
+        .try_get_matches_from(line)
+        .and_then(|it| Ok((S::from_arg_matches(&it)?, Target::from_arg_matches(&it)?)));
+    let (script, target) = match parsed {
+        Ok(parsed) => parsed,
+        Err(error) => {
+            drop(error.print());
+            return ExitCode::from(u8::from(error.use_stderr()));
+        }
+    };
+    let cluster = target.open(reader, name.trim_start_matches("kafka-"), PATIENCE);
+    exit_code(
+        cluster.and_then(|mut it| script.run(&mut it, reader)),
+        |error| {
+            if let Some(words) = S::FAILURE {
+                say!("{words}{error:#}");
+            }
+            remark!("{}", Refused::in_java(error));
+            Ok(())
+        },
+    )
+}
+
+fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T> {
+    let read = || {
+        Ok::<T, anyhow::Error>(serde_json::from_str(
+            fs::read_to_string(path)?.trim_start_matches('\u{feff}'),
+        )?)
+    };
+    read().with_context(|| path.display().to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_grammar_holds_together_and_refuses_an_unknown_option() {
+        let reader = PropertyReader {
+            file: |_| unreachable!(),
+            security: |_| unreachable!(),
+        };
+        for (name, run) in SCRIPTS {
+            assert_eq!(
+                run(name, &[name.into(), "--unheard-of".into()], reader),
+                ExitCode::FAILURE
+            );
+        }
+    }
+}

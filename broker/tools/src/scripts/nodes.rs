@@ -1,0 +1,262 @@
+//! `kafka-broker-api-versions`, `kafka-cluster` and `kafka-metadata-quorum`. Shell.
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::iter;
+
+use anyhow::{Context as _, Result};
+use clap::{Args, Subcommand};
+use protocol::api_key::ApiKey;
+use protocol::messages::describe_cluster_request::DescribeClusterRequest;
+use protocol::messages::describe_quorum_request::{self, DescribeQuorumRequest};
+use protocol::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
+use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
+
+use super::features::api_versions;
+use crate::cluster::refused::check_told;
+use crate::cluster::{ANY, Cluster};
+use crate::scripts::Script;
+use crate::target::PropertyReader;
+use crate::text::{columns, join};
+
+#[derive(Args, Debug)]
+pub(super) struct ApiVersions {}
+
+#[derive(Args, Debug)]
+pub(super) struct ClusterTool {
+    #[command(subcommand)]
+    action: ClusterAction,
+}
+
+#[derive(Debug, Subcommand)]
+enum ClusterAction {
+    ClusterId,
+    ListEndpoints {
+        #[arg(long)]
+        include_fenced_brokers: bool,
+    },
+    Unregister {
+        #[arg(short, long)]
+        id: i32,
+    },
+}
+
+#[derive(Args, Debug)]
+pub(super) struct MetadataQuorum {
+    #[command(subcommand)]
+    action: QuorumAction,
+}
+
+#[derive(Debug, Subcommand)]
+enum QuorumAction {
+    Describe {
+        #[arg(long, required_unless_present = "replication")]
+        status: bool,
+        #[arg(long)]
+        replication: bool,
+    },
+}
+
+impl Script for ApiVersions {
+    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        for (id, broker) in cluster.brokers()? {
+            let offered = api_versions(cluster, id)?.api_keys;
+            let line = |key: &ApiKey| {
+                let range = match offered.iter().find(|it| it.api_key == key.code()) {
+                    Some(it) => format!(
+                        "{} [usable: {}]",
+                        join(BTreeSet::from([it.min_version, it.max_version]), " to "),
+                        it.max_version.min(key.versions().max)
+                    ),
+                    None if key.listeners().broker => "UNSUPPORTED".into(),
+                    None => return None,
+                };
+                Some(format!("\t{}({}): {range}", key.name(), key.code()))
+            };
+            let (rack, lines) = (
+                broker.rack.as_deref().unwrap_or("null"),
+                join(ApiKey::ALL.iter().filter_map(line), ",\n"),
+            );
+            say!(
+                "{}:{} (id: {id} rack: {rack} isFenced: false) -> (\n{lines}\n)",
+                broker.host,
+                broker.port
+            );
+        }
+        Ok(())
+    }
+}
+
+fn cluster_id(cluster: &mut Cluster) -> Result<String> {
+    cluster
+        .metadata(Some(&[]), false)?
+        .cluster_id
+        .context("the cluster has no id")
+}
+
+impl Script for ClusterTool {
+    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        match self.action {
+            ClusterAction::ClusterId => say!("Cluster ID: {}", cluster_id(cluster)?),
+            ClusterAction::Unregister { id } => {
+                let answer = cluster.ask(ANY, &UnregisterBrokerRequest { broker_id: id })?;
+                check_told(answer.error_code, answer.error_message)?;
+                say!("Broker {id} is no longer registered.");
+            }
+            ClusterAction::ListEndpoints {
+                include_fenced_brokers,
+            } => {
+                let answer = cluster.ask(
+                    ANY,
+                    &DescribeClusterRequest {
+                        include_fenced_brokers,
+                        ..Default::default()
+                    },
+                )?;
+                check_told(answer.error_code, answer.error_message)?;
+                let rows = answer.brokers.into_iter().map(|it| {
+                    vec![
+                        it.broker_id.to_string(),
+                        it.host,
+                        it.port.to_string(),
+                        it.rack.unwrap_or_else(|| "null".into()),
+                        if it.is_fenced { "fenced" } else { "unfenced" }.into(),
+                        "broker".into(),
+                    ]
+                });
+                let head = [
+                    ("ID", 10),
+                    ("HOST", 0),
+                    ("PORT", 10),
+                    ("RACK", 10),
+                    ("STATE", 10),
+                    ("ENDPOINT_TYPE", 0),
+                ];
+                say!("{}", columns(&head, &rows.collect::<Vec<_>>(), " "));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Script for MetadataQuorum {
+    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        let QuorumAction::Describe {
+            status,
+            replication,
+        } = self.action;
+        let topics = vec![describe_quorum_request::TopicData {
+            topic_name: "__cluster_metadata".into(),
+            partitions: vec![Default::default()],
+        }];
+        let answer = cluster.ask(ANY, &DescribeQuorumRequest { topics })?;
+        check_told(answer.error_code, answer.error_message)?;
+        let mut quorum = answer
+            .topics
+            .into_iter()
+            .flat_map(|it| it.partitions)
+            .next()
+            .context("no answer")?;
+        check_told(quorum.error_code, quorum.error_message.take())?;
+        let leader = quorum
+            .current_voters
+            .iter()
+            .find(|it| it.replica_id == quorum.leader_id)
+            .context("the quorum has no leader")?;
+        if status {
+            print_status(cluster_id(cluster)?, &quorum, leader, &answer.nodes)?;
+        }
+        if replication {
+            print_replication(&quorum, leader)?;
+        }
+        Ok(())
+    }
+}
+
+fn print_status(
+    cluster_id: String,
+    quorum: &PartitionData,
+    leader: &ReplicaState,
+    nodes: &[Node],
+) -> Result<()> {
+    let behind = quorum
+        .current_voters
+        .iter()
+        .filter(|it| it.log_end_offset < leader.log_end_offset);
+    let slowest = behind.min_by_key(|it| it.log_end_offset).unwrap_or(leader);
+    let lag_ms = match slowest.last_caught_up_timestamp {
+        -1 => -1,
+        time => leader.last_caught_up_timestamp - time,
+    };
+    let replica = |it: &ReplicaState| {
+        let listeners = nodes
+            .iter()
+            .filter(|node| node.node_id == it.replica_id)
+            .flat_map(|it| &it.listeners);
+        let endpoints = join(
+            listeners.map(|it| format!("\"{}://{}:{}\"", it.name, it.host, it.port)),
+            ", ",
+        );
+        let directory = it.replica_directory_id;
+        let parts = [
+            Some(format!("\"id\": {}", it.replica_id)),
+            (!directory.is_zero()).then(|| format!("\"directoryId\": \"{directory}\"")),
+            (!endpoints.is_empty()).then(|| format!("\"endpoints\": [{endpoints}]")),
+        ];
+        format!("{{{}}}", join(parts.iter().flatten(), ", "))
+    };
+    let list = |all: &[ReplicaState]| format!("[{}]", join(all.iter().map(replica), ", "));
+    for (name, value) in [
+        ("ClusterId:", cluster_id),
+        ("LeaderId:", quorum.leader_id.to_string()),
+        ("LeaderEpoch:", quorum.leader_epoch.to_string()),
+        ("HighWatermark:", quorum.high_watermark.to_string()),
+        (
+            "MaxFollowerLag:",
+            (leader.log_end_offset - slowest.log_end_offset).to_string(),
+        ),
+        ("MaxFollowerLagTimeMs:", lag_ms.to_string()),
+        ("CurrentVoters:", list(&quorum.current_voters)),
+        ("CurrentObservers:", list(&quorum.observers)),
+    ] {
+        say!("{name:24}{value}");
+    }
+    Ok(())
+}
+
+fn print_replication(quorum: &PartitionData, leader: &ReplicaState) -> Result<()> {
+    let followers = quorum
+        .current_voters
+        .iter()
+        .filter(|it| *it != leader)
+        .map(|it| (it, "Follower"));
+    let all = iter::once((leader, "Leader"))
+        .chain(followers)
+        .chain(quorum.observers.iter().map(|it| (it, "Observer")));
+    let rows = all.map(|(it, role)| {
+        let cells: [&dyn Display; 7] = [
+            &it.replica_id,
+            &it.replica_directory_id,
+            &it.log_end_offset,
+            &(leader.log_end_offset - it.log_end_offset),
+            &it.last_fetch_timestamp,
+            &it.last_caught_up_timestamp,
+            &role,
+        ];
+        cells.map(ToString::to_string).to_vec()
+    });
+    let head = [
+        "NodeId",
+        "DirectoryId",
+        "LogEndOffset",
+        "Lag",
+        "LastFetchTimestamp",
+        "LastCaughtUpTimestamp",
+        "Status",
+    ];
+    say!(
+        "{}",
+        columns(&head.map(|it| (it, 0)), &rows.collect::<Vec<_>>(), "\t")
+    );
+    Ok(())
+}

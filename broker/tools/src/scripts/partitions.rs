@@ -1,0 +1,288 @@
+//! `kafka-get-offsets`, `kafka-delete-records`, `kafka-leader-election` and `kafka-log-dirs`. Shell.
+
+use std::iter;
+use std::ops::Range;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, Result, ensure};
+use clap::{ArgGroup, Args};
+use protocol::error_code::ErrorCode;
+use protocol::messages::delete_records_request::{
+    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
+};
+use protocol::messages::describe_log_dirs_response::{
+    DescribeLogDirsPartition, DescribeLogDirsResult,
+};
+use protocol::messages::elect_leaders_request::{self, ElectLeadersRequest};
+use regex::Regex;
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::cluster::offsets::Offsets;
+use crate::cluster::refused::{Refused, check, check_told};
+use crate::cluster::{ANY, Cluster, TIMEOUT_MS, by_topic};
+use crate::scripts::{Script, read_json};
+use crate::target::PropertyReader;
+use crate::text::{join, number, pattern};
+
+#[derive(Args, Debug)]
+pub(super) struct GetOffsets {
+    #[arg(long)]
+    topic: Option<String>,
+    #[arg(long, value_delimiter = ',')]
+    partitions: Vec<i32>,
+    #[arg(long, value_delimiter = ',', conflicts_with_all = ["topic", "partitions"])]
+    topic_partitions: Vec<String>,
+    #[arg(long, default_value = "latest")]
+    time: String,
+    #[arg(long)]
+    exclude_internal_topics: bool,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct DeleteRecords {
+    #[arg(long)]
+    offset_json_file: PathBuf,
+}
+
+#[derive(Args, Debug)]
+#[command(group(ArgGroup::new("action").required(true)))]
+pub(super) struct LeaderElection {
+    #[arg(long, value_parser = ["preferred", "unclean"], ignore_case = true)]
+    election_type: String,
+    #[arg(long, group = "action")]
+    all_topic_partitions: bool,
+    #[arg(long, group = "action", requires = "partition")]
+    topic: Option<String>,
+    #[arg(long)]
+    partition: Option<i32>,
+    #[arg(long, group = "action")]
+    path_to_json_file: Option<PathBuf>,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct LogDirs {
+    #[arg(long, required = true)]
+    describe: bool,
+    #[arg(long, value_delimiter = ',')]
+    broker_list: Vec<i32>,
+    #[arg(long, value_delimiter = ',')]
+    topic_list: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Listed {
+    partitions: Vec<ListedPartition>,
+}
+
+#[derive(Deserialize)]
+struct ListedPartition {
+    topic: String,
+    partition: i32,
+    offset: Option<i64>,
+}
+
+impl Script for GetOffsets {
+    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        const TIMES: [&str; 6] = [
+            "latest",
+            "earliest",
+            "max-timestamp",
+            "earliest-local",
+            "latest-tiered",
+            "earliest-pending-upload",
+        ];
+        let time = (1..)
+            .zip(TIMES)
+            .find(|it| it.1 == self.time)
+            .map_or_else(|| number(&self.time), |it: (i64, _)| Ok(-it.0))?;
+        let ranges = self
+            .topic_partitions
+            .iter()
+            .map(|it| range(it))
+            .collect::<Result<Vec<_>>>()?;
+        let wanted = pattern(self.topic.as_deref().unwrap_or(".*"))?;
+        let topics = cluster.all_topics()?.into_iter().filter(|(name, it)| {
+            wanted.is_match(name) && !(it.is_internal && self.exclude_internal_topics)
+        });
+        let mut places = cluster.named_places(&topics.map(|it| it.0).collect::<Vec<_>>())?;
+        places.retain(|it| self.partitions.is_empty() || self.partitions.contains(&it.1));
+        places.retain(|(topic, index)| {
+            ranges.is_empty()
+                || ranges
+                    .iter()
+                    .any(|it| it.0.is_match(topic) && it.1.contains(index))
+        });
+        ensure!(!places.is_empty(), "no partition matches");
+        for ((topic, index), offset) in cluster.offsets_at(&places, time)? {
+            say!("{topic}:{index}:{offset}");
+        }
+        Ok(())
+    }
+}
+
+/// `topic`, `topic:1` or `topic:1-4`; what is left out is open.
+fn range(text: &str) -> Result<(Regex, Range<i32>)> {
+    let (topic, indexes) = text.split_once(':').unwrap_or((text, "-"));
+    let bound = |text: &str, open: i32| {
+        if text.is_empty() {
+            Ok(open)
+        } else {
+            number(text)
+        }
+    };
+    let indexes = match indexes.split_once('-') {
+        Some((from, to)) => bound(from, 0)?..bound(to, i32::MAX)?,
+        None => bound(indexes, 0)?..bound(indexes, i32::MAX)?.saturating_add(1),
+    };
+    Ok((
+        pattern(if topic.is_empty() { ".*" } else { topic })?,
+        indexes,
+    ))
+}
+
+impl Script for DeleteRecords {
+    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        let listed = read_json::<Listed>(&self.offset_json_file)?.partitions;
+        let offsets: Offsets = listed
+            .iter()
+            .filter_map(|it| Some(((it.topic.clone(), it.partition), it.offset?)))
+            .collect();
+        ensure!(
+            offsets.len() == listed.len(),
+            "each partition has to stand once, with an offset"
+        );
+        say!("Executing records delete operation\nRecords delete operation completed:");
+        for (place @ (topic, index), offset) in &offsets {
+            let deleted = cluster.retrying(|cluster| {
+                let entry = (
+                    place,
+                    DeleteRecordsPartition {
+                        partition_index: *index,
+                        offset: *offset,
+                    },
+                );
+                let requests =
+                    cluster.for_leaders(iter::once(entry), |entries| DeleteRecordsRequest {
+                        topics: by_topic(entries, |name, partitions| DeleteRecordsTopic {
+                            name,
+                            partitions,
+                        }),
+                        timeout_ms: TIMEOUT_MS,
+                    })?;
+                let it = cluster
+                    .ask_all(&requests)?
+                    .into_iter()
+                    .flat_map(|it| it.topics)
+                    .flat_map(|it| it.partitions)
+                    .next()
+                    .context("no answer")?;
+                check(it.error_code).map(|()| it.low_watermark)
+            });
+            match deleted {
+                Ok(start) => say!("partition: {topic}-{index}\tlow_watermark: {start}"),
+                Err(error) => say!(
+                    "partition: {topic}-{index}\terror: {}",
+                    Refused::in_java(&error)
+                ),
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Script for LeaderElection {
+    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        let listed = self
+            .path_to_json_file
+            .as_deref()
+            .map(read_json::<Listed>)
+            .transpose()?;
+        let listed = listed
+            .iter()
+            .flat_map(|it| &it.partitions)
+            .map(|it| (&it.topic, it.partition));
+        let topics = by_topic(
+            listed.chain(self.topic.as_ref().zip(self.partition)),
+            |topic, partitions| elect_leaders_request::TopicPartitions { topic, partitions },
+        );
+        let kind = self.election_type.to_uppercase();
+        let answer = cluster.ask(
+            ANY,
+            &ElectLeadersRequest {
+                election_type: (kind == "UNCLEAN").into(),
+                topic_partitions: (!self.all_topic_partitions).then_some(topics),
+                timeout_ms: TIMEOUT_MS,
+            },
+        )?;
+        check(answer.error_code)?;
+        let (mut elected, mut needless, mut failed) = (Vec::new(), Vec::new(), 0);
+        for topic in answer.replica_election_results {
+            for it in topic.partition_result {
+                let name = format!("{}-{}", topic.topic, it.partition_id);
+                match check_told(it.error_code, it.error_message) {
+                    Ok(()) => elected.push(name),
+                    Err(_) if it.error_code == ErrorCode::ElectionNotNeeded.code() => {
+                        needless.push(name)
+                    }
+                    Err(error) => {
+                        failed += 1;
+                        remark!("{name}: {}", Refused::in_java(&error));
+                    }
+                }
+            }
+        }
+        if !elected.is_empty() {
+            say!(
+                "Successfully completed leader election ({kind}) for partitions {}",
+                elected.join(", ")
+            );
+        }
+        if !needless.is_empty() {
+            say!(
+                "Valid replica already elected for partitions {}",
+                needless.join(", ")
+            );
+        }
+        ensure!(failed == 0, "{failed} replica(s) could not be elected");
+        Ok(())
+    }
+}
+
+impl Script for LogDirs {
+    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        let ids = if self.broker_list.is_empty() {
+            cluster.brokers()?.into_keys().collect()
+        } else {
+            self.broker_list
+        };
+        let directory = |of: &DescribeLogDirsResult| {
+            let topics = of
+                .topics
+                .iter()
+                .filter(|it| self.topic_list.is_empty() || self.topic_list.contains(&it.name));
+            let partition = |(topic, it): (&String, &DescribeLogDirsPartition)| {
+                let name = format!("{topic}-{}", it.partition_index);
+                json!({"partition": name, "size": it.partition_size, "offsetLag": it.offset_lag, "isFuture": it.is_future_key})
+            };
+            let partitions: Vec<_> = topics
+                .flat_map(|it| iter::repeat(&it.name).zip(&it.partitions))
+                .map(partition)
+                .collect();
+            let error = check(of.error_code).err().as_ref().map(Refused::in_java);
+            json!({"logDir": of.log_dir, "error": error, "partitions": partitions})
+        };
+        say!("Querying brokers for log directories information");
+        let mut brokers = Vec::new();
+        for id in &ids {
+            let directories: Vec<_> = cluster.log_dirs(*id)?.iter().map(directory).collect();
+            brokers.push(json!({"broker": id, "logDirs": directories}));
+        }
+        say!(
+            "Received log directory information from brokers {}\n{}",
+            join(ids, ","),
+            json!({"version": 1, "brokers": brokers})
+        );
+        Ok(())
+    }
+}

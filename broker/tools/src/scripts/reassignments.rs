@@ -1,0 +1,487 @@
+//! `kafka-reassign-partitions`. Shell.
+
+use std::collections::BTreeSet;
+use std::mem;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use clap::{ArgGroup, Args};
+use protocol::messages::alter_partition_reassignments_request::{
+    AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
+};
+use protocol::messages::alter_replica_log_dirs_request::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+};
+use protocol::messages::describe_log_dirs_response::DescribeLogDirsTopic;
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::configs::Kind;
+use crate::cluster::refused::{check, check_told};
+use crate::cluster::{ANY, Cluster, Place, TIMEOUT_MS, by_topic};
+use crate::scripts::{Script, read_json};
+use crate::target::PropertyReader;
+use crate::text::join;
+
+const ANY_DIRECTORY: &str = "any";
+const RATES: [&str; 3] = [
+    "leader.replication.throttled.rate",
+    "follower.replication.throttled.rate",
+    "replica.alter.log.dirs.io.max.bytes.per.second",
+];
+const THROTTLED: [&str; 2] = [
+    "leader.replication.throttled.replicas",
+    "follower.replication.throttled.replicas",
+];
+
+#[derive(Args, Debug)]
+#[command(group(ArgGroup::new("action").required(true)))]
+pub(super) struct Reassign {
+    #[arg(long, group = "action")]
+    list: bool,
+    #[arg(long, group = "action", requires_all = ["topics_to_move_json_file", "broker_list"])]
+    generate: bool,
+    #[arg(long, group = "action")]
+    execute: bool,
+    #[arg(long, group = "action")]
+    verify: bool,
+    #[arg(long, group = "action")]
+    cancel: bool,
+    #[arg(long)]
+    topics_to_move_json_file: Option<PathBuf>,
+    #[arg(long, value_delimiter = ',')]
+    broker_list: Vec<i32>,
+    #[arg(long)]
+    disable_rack_aware: bool,
+    #[arg(long)]
+    reassignment_json_file: Option<PathBuf>,
+    #[arg(long)]
+    throttle: Option<u64>,
+    #[arg(long)]
+    replica_alter_log_dirs_throttle: Option<u64>,
+    #[arg(long)]
+    additional: bool,
+    #[arg(long)]
+    preserve_throttles: bool,
+    #[arg(long)]
+    disallow_replication_factor_change: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Plan {
+    #[serde(default)]
+    version: i32,
+    partitions: Vec<Placed>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Placed {
+    topic: String,
+    partition: i32,
+    replicas: Vec<i32>,
+    #[serde(default)]
+    log_dirs: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Wanted {
+    topics: Vec<WantedTopic>,
+}
+
+#[derive(Deserialize)]
+struct WantedTopic {
+    topic: String,
+}
+
+impl Placed {
+    fn place(&self) -> Place {
+        (self.topic.clone(), self.partition)
+    }
+
+    fn name(&self) -> String {
+        format!("{}-{}", self.topic, self.partition)
+    }
+
+    /// The brokers for which a directory is named.
+    fn directories(&self) -> impl Iterator<Item = (i32, &String)> {
+        self.replicas
+            .iter()
+            .copied()
+            .zip(&self.log_dirs)
+            .filter(|it| it.1 != ANY_DIRECTORY)
+    }
+
+    /// Where a broker has it now.
+    fn directory_at(&self, cluster: &mut Cluster, broker: i32) -> Result<Option<String>> {
+        let has_it = |of: &DescribeLogDirsTopic| {
+            of.name == self.topic
+                && of
+                    .partitions
+                    .iter()
+                    .any(|it| it.partition_index == self.partition && !it.is_future_key)
+        };
+        Ok(cluster
+            .log_dirs(broker)?
+            .into_iter()
+            .find(|it| it.topics.iter().any(has_it))
+            .map(|it| it.log_dir))
+    }
+
+    fn move_to(&self, cluster: &mut Cluster, broker: i32, path: &str) -> Result<()> {
+        let topics = vec![AlterReplicaLogDirTopic {
+            name: self.topic.clone(),
+            partitions: vec![self.partition],
+        }];
+        let request = AlterReplicaLogDirsRequest {
+            dirs: vec![AlterReplicaLogDir {
+                path: path.to_owned(),
+                topics,
+            }],
+        };
+        cluster.retrying(|it| {
+            it.ask(broker, &request)?
+                .results
+                .iter()
+                .flat_map(|it| &it.partitions)
+                .try_for_each(|it| check(it.error_code))
+        })
+    }
+}
+
+impl Script for Reassign {
+    const FAILURE: Option<&str> = Some("Error: ");
+
+    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        let moves = cluster.reassignments()?;
+        if self.list {
+            say!(
+                "{}",
+                if moves.is_empty() {
+                    "No partition reassignments found."
+                } else {
+                    "Current partition reassignments:"
+                }
+            );
+            for ((topic, index), it) in moves {
+                let lists = [
+                    ("replicas", it.replicas),
+                    ("adding", it.adding_replicas),
+                    ("removing", it.removing_replicas),
+                ];
+                let lists = lists
+                    .iter()
+                    .filter(|it| !it.1.is_empty())
+                    .map(|(name, ids)| format!("{name}: {}.", join(ids, ",")));
+                say!("{topic}-{index}: {}", join(lists, " "));
+            }
+            return Ok(());
+        }
+        if let Some(file) = self
+            .topics_to_move_json_file
+            .as_ref()
+            .filter(|_| self.generate)
+        {
+            return self.propose(cluster, read_json(file)?);
+        }
+        let mut plan = read_json::<Plan>(
+            self.reassignment_json_file
+                .as_ref()
+                .context("name a --reassignment-json-file")?,
+        )?
+        .partitions;
+        plan.sort_by_key(Placed::place);
+        if self.execute {
+            ensure!(
+                self.additional || moves.is_empty(),
+                "another reassignment is under way: use --additional"
+            );
+            return self.begin(cluster, &plan);
+        }
+        let is_over = match self.cancel {
+            true => self
+                .give_up(cluster, &plan, |it| moves.contains_key(it))
+                .map(|()| true)?,
+            false => print_status(cluster, &plan, |it| moves.contains_key(it))? && moves.is_empty(),
+        };
+        if is_over && !self.preserve_throttles {
+            let topics = by_topic(plan.iter().map(|it| (&it.topic, ())), |name, _| name);
+            for (kind, word, names, settings) in [
+                (
+                    Kind::Broker,
+                    "broker",
+                    cluster.names(Kind::Broker)?,
+                    &RATES[..],
+                ),
+                (Kind::Topic, "topic", topics, &THROTTLED),
+            ] {
+                say!(
+                    "Clearing {word}-level throttles on {word}{} {}",
+                    plural(&names),
+                    names.join(",")
+                );
+                for name in names {
+                    cluster.alter_configs(
+                        kind,
+                        &name,
+                        settings.iter().map(|it| ((*it).to_owned(), None)),
+                    )?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Reassign {
+    fn propose(&self, cluster: &mut Cluster, wanted: Wanted) -> Result<()> {
+        let places = cluster.named_places(
+            &wanted
+                .topics
+                .into_iter()
+                .map(|it| it.topic)
+                .collect::<Vec<_>>(),
+        )?;
+        let (mut plan, known) = (print_present(cluster, places, "\n")?, cluster.brokers()?);
+        let rack = |id: i32| {
+            known
+                .get(&id)?
+                .rack
+                .as_ref()
+                .filter(|_| !self.disable_rack_aware)
+        };
+        let mut brokers = Vec::from_iter(BTreeSet::from_iter(self.broker_list.iter().copied()));
+        for placed in &mut plan.partitions {
+            // the next broker of a rack that has the fewest replicas
+            for _ in mem::take(&mut placed.replicas) {
+                let free = brokers
+                    .iter()
+                    .copied()
+                    .filter(|it| !placed.replicas.contains(it));
+                let next = free.min_by_key(|id| {
+                    placed
+                        .replicas
+                        .iter()
+                        .filter(|it| rack(**it) == rack(*id))
+                        .count()
+                });
+                placed
+                    .replicas
+                    .push(next.context("there are fewer brokers than replicas")?);
+            }
+            brokers.rotate_left(1);
+        }
+        say!(
+            "Proposed partition reassignment configuration\n{}",
+            serde_json::to_string(&plan)?
+        );
+        Ok(())
+    }
+
+    fn begin(&self, cluster: &mut Cluster, plan: &[Placed]) -> Result<()> {
+        let known = cluster.brokers()?;
+        if let Some(id) = plan
+            .iter()
+            .flat_map(|it| &it.replicas)
+            .find(|it| !known.contains_key(it))
+        {
+            bail!("Unknown broker id {id}");
+        }
+        let present = print_present(cluster, plan.iter().map(Placed::place).collect(), "\n\n")?;
+        say!("Save this to use as the --reassignment-json-file option during rollback");
+        let rates = RATES.iter().zip([
+            self.throttle,
+            self.throttle,
+            self.replica_alter_log_dirs_throttle,
+        ]);
+        let rates: Vec<_> = rates
+            .filter_map(|(name, rate)| Some(((*name).to_owned(), Some(rate?.to_string()))))
+            .collect();
+        for id in known.keys().filter(|_| !rates.is_empty()) {
+            cluster.alter_configs(Kind::Broker, &id.to_string(), rates.clone())?;
+        }
+        if let Some(rate) = self.throttle {
+            mark_throttled(cluster, &present.partitions, plan)?;
+            say!("The inter-broker throttle limit was set to {rate} B/s");
+        }
+        self.submit(cluster, plan.iter())?;
+        say!(
+            "Successfully started partition reassignment{} for {}",
+            plural(plan),
+            join(plan.iter().map(Placed::name), ",")
+        );
+        for placed in plan {
+            for (broker, path) in placed.directories() {
+                placed.move_to(cluster, broker, path)?;
+                say!(
+                    "Successfully started moving log directory to {path} for replica {} with broker {broker} ",
+                    placed.name()
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn give_up(
+        &self,
+        cluster: &mut Cluster,
+        plan: &[Placed],
+        is_moving: impl Fn(&Place) -> bool,
+    ) -> Result<()> {
+        for placed in plan {
+            for (broker, _) in placed.directories() {
+                if let Some(present) = placed.directory_at(cluster, broker)? {
+                    placed.move_to(cluster, broker, &present)?;
+                }
+            }
+        }
+        let moving: Vec<_> = plan.iter().filter(|it| is_moving(&it.place())).collect();
+        if moving.is_empty() {
+            say!("None of the specified partition reassignments are active.");
+            return Ok(());
+        }
+        self.submit(cluster, moving.iter().copied())?;
+        say!(
+            "Successfully cancelled partition reassignment{} for: {}",
+            plural(&moving),
+            join(moving.iter().map(|it| it.name()), ",")
+        );
+        Ok(())
+    }
+
+    fn submit<'a>(
+        &self,
+        cluster: &mut Cluster,
+        plan: impl Iterator<Item = &'a Placed>,
+    ) -> Result<()> {
+        let entries = plan.map(|it| {
+            (
+                &it.topic,
+                ReassignablePartition {
+                    partition_index: it.partition,
+                    replicas: self.execute.then(|| it.replicas.clone()),
+                },
+            )
+        });
+        let request = AlterPartitionReassignmentsRequest {
+            timeout_ms: TIMEOUT_MS,
+            allow_replication_factor_change: !self.disallow_replication_factor_change,
+            topics: by_topic(entries, |name, partitions| ReassignableTopic {
+                name,
+                partitions,
+            }),
+        };
+        let answer = cluster.ask(ANY, &request)?;
+        check_told(answer.error_code, answer.error_message)?;
+        answer
+            .responses
+            .into_iter()
+            .flat_map(|it| it.partitions)
+            .try_for_each(|it| check_told(it.error_code, it.error_message))
+    }
+}
+
+/// The present replicas send, the new ones fetch; those of other moves stay throttled.
+fn mark_throttled(cluster: &mut Cluster, present: &[Placed], plan: &[Placed]) -> Result<()> {
+    for (topic, moves) in by_topic(
+        present.iter().zip(plan).map(|it| (&it.0.topic, it)),
+        |topic, moves| (topic, moves),
+    ) {
+        let configs = cluster.configs(Kind::Topic, &topic)?;
+        let mut lists = THROTTLED.map(|name| {
+            let before = configs
+                .iter()
+                .filter(|it| it.name == name)
+                .flat_map(|it| &it.value)
+                .flat_map(|it| it.split(','));
+            before
+                .filter(|it| it.contains(':'))
+                .map(str::to_owned)
+                .collect::<BTreeSet<_>>()
+        });
+        for (from, to) in moves {
+            for id in from.replicas.iter().chain(&to.replicas) {
+                lists[usize::from(!from.replicas.contains(id))]
+                    .insert(format!("{}:{id}", to.partition));
+            }
+        }
+        cluster.alter_configs(
+            Kind::Topic,
+            &topic,
+            THROTTLED
+                .map(str::to_owned)
+                .into_iter()
+                .zip(lists.map(|it| Some(join(it, ",")))),
+        )?;
+    }
+    Ok(())
+}
+
+fn print_present(cluster: &mut Cluster, places: Vec<Place>, gap: &str) -> Result<Plan> {
+    let mut plan = Plan {
+        version: 1,
+        partitions: Vec::new(),
+    };
+    for place in places {
+        let replicas = cluster.partition(&place)?.replica_nodes;
+        plan.partitions.push(Placed {
+            topic: place.0,
+            partition: place.1,
+            log_dirs: vec![ANY_DIRECTORY.into(); replicas.len()],
+            replicas,
+        });
+    }
+    say!(
+        "Current partition replica assignment{gap}{}\n",
+        serde_json::to_string(&plan)?
+    );
+    Ok(plan)
+}
+
+/// Whether every replica is in its directory.
+fn print_status(
+    cluster: &mut Cluster,
+    plan: &[Placed],
+    is_moving: impl Fn(&Place) -> bool,
+) -> Result<bool> {
+    let (word, mut are_there) = (
+        |is_done| {
+            if is_done {
+                "is completed"
+            } else {
+                "is still in progress"
+            }
+        },
+        true,
+    );
+    say!("Status of partition reassignment:");
+    for placed in plan {
+        let (name, replicas) = (
+            placed.name(),
+            cluster.partition(&placed.place())?.replica_nodes,
+        );
+        match is_moving(&placed.place()) {
+            false if replicas != placed.replicas => say!(
+                "There is no active reassignment of partition {name}: its replicas are {}.",
+                join(replicas, ",")
+            ),
+            is_moving => say!("Reassignment of partition {name} {}.", word(!is_moving)),
+        }
+        for (broker, path) in placed.directories() {
+            let is_there = placed.directory_at(cluster, broker)?.as_ref() == Some(path);
+            say!(
+                "Reassignment of replica {name}-{broker} {}.",
+                if is_there {
+                    "completed successfully"
+                } else {
+                    word(false)
+                }
+            );
+            are_there &= is_there;
+        }
+    }
+    say!("");
+    Ok(are_there)
+}
+
+fn plural<T>(items: &[T]) -> &'static str {
+    if items.len() == 1 { "" } else { "s" }
+}

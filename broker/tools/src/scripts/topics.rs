@@ -1,0 +1,268 @@
+//! `kafka-topics`. Shell.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Result, bail};
+use clap::{ArgGroup, Args};
+use protocol::error_code::ErrorCode;
+use protocol::messages::describe_topic_partitions_request::{self, DescribeTopicPartitionsRequest};
+use protocol::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition;
+use protocol::messages::list_partition_reassignments_response::OngoingPartitionReassignment;
+use protocol::messages::metadata_response::MetadataResponseTopic;
+use protocol::types::Uuid;
+
+use crate::cluster::configs::{DEFAULT_SOURCE, Kind};
+use crate::cluster::refused::Refused;
+use crate::cluster::{ANY, Cluster, Place};
+use crate::scripts::Script;
+use crate::target::PropertyReader;
+use crate::text::{join, number, numbers, pair, pattern};
+
+#[derive(Args, Debug)]
+#[command(group(ArgGroup::new("action").required(true)))]
+pub(super) struct Topics {
+    #[arg(long, group = "action")]
+    list: bool,
+    #[arg(long, group = "action", requires = "topic")]
+    create: bool,
+    #[arg(long, group = "action")]
+    describe: bool,
+    #[arg(long, group = "action", requires_all = ["topic", "partitions"])]
+    alter: bool,
+    #[arg(long, group = "action", requires = "topic")]
+    delete: bool,
+    #[arg(long)]
+    topic: Option<String>,
+    #[arg(long, allow_hyphen_values = true)]
+    topic_id: Option<Uuid>,
+    #[arg(long)]
+    partitions: Option<i32>,
+    #[arg(long)]
+    replication_factor: Option<i16>,
+    #[arg(long)]
+    replica_assignment: Option<String>,
+    #[arg(long, value_parser = pair, conflicts_with = "alter")]
+    config: Vec<(String, String)>,
+    #[arg(long)]
+    if_exists: bool,
+    #[arg(long)]
+    if_not_exists: bool,
+    #[arg(long)]
+    exclude_internal: bool,
+    #[arg(long)]
+    topics_with_overrides: bool,
+    #[arg(long)]
+    under_replicated_partitions: bool,
+    #[arg(long)]
+    unavailable_partitions: bool,
+    #[arg(long)]
+    under_min_isr_partitions: bool,
+    #[arg(long)]
+    at_min_isr_partitions: bool,
+    #[arg(long, default_value_t = 2000)]
+    partition_size_limit_per_response: i32,
+}
+
+type Partition = DescribeTopicPartitionsResponsePartition;
+type Moves = BTreeMap<Place, OngoingPartitionReassignment>;
+
+impl Script for Topics {
+    const FAILURE: Option<&str> = Some("Error while executing topic command : ");
+
+    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        let name = self.topic.as_deref().unwrap_or(".*");
+        let assignment = self
+            .replica_assignment
+            .iter()
+            .flat_map(|it| it.split(','))
+            .map(|it| numbers(it, ':'));
+        let assignment = assignment.collect::<Result<Vec<_>>>()?;
+        if self.create {
+            match cluster.create_topic(
+                name,
+                (self.partitions, self.replication_factor),
+                assignment,
+                &self.config,
+            ) {
+                Ok(()) => say!("Created topic {name}."),
+                Err(error)
+                    if self.if_not_exists
+                        && Refused::code_of(&error) == Some(ErrorCode::TopicAlreadyExists) => {}
+                failed => return failed,
+            }
+            return Ok(());
+        }
+        let (wanted, mut topics) = (pattern(name)?, cluster.all_topics()?);
+        topics.retain(|name, it| {
+            wanted.is_match(name)
+                && !(self.exclude_internal && it.is_internal)
+                && self.topic_id.is_none_or(|id| id == it.topic_id)
+        });
+        if self.list {
+            say!("{}", join(topics.keys(), "\n"));
+            return Ok(());
+        }
+        if topics.is_empty() {
+            let named = self
+                .topic_id
+                .map(|it| it.to_string())
+                .or(self.topic)
+                .filter(|_| !self.if_exists);
+            return named.map_or(Ok(()), |it| {
+                bail!("Topic '{it}' does not exist as expected")
+            });
+        }
+        if self.delete {
+            return cluster.delete_topics(topics.into_keys().collect());
+        }
+        let moves = cluster.reassignments().unwrap_or_default(); // not everybody has the right to them
+        topics.iter().try_for_each(
+            |(name, topic)| match self.partitions.filter(|_| self.alter) {
+                Some(count) => cluster.grow_topic(
+                    name,
+                    count,
+                    assignment.get(topic.partitions.len()..).unwrap_or_default(),
+                ),
+                None => self.print(cluster, name, topic, &moves),
+            },
+        )
+    }
+}
+
+impl Topics {
+    fn print(
+        &self,
+        cluster: &mut Cluster,
+        name: &str,
+        topic: &MetadataResponseTopic,
+        moves: &Moves,
+    ) -> Result<()> {
+        let (mut configs, partitions) = (
+            cluster.configs(Kind::Topic, name)?,
+            self.partitions_of(cluster, name, topic)?,
+        );
+        let in_sync_min = configs
+            .iter()
+            .find(|it| it.name == "min.insync.replicas")
+            .and_then(|it| it.value.as_deref());
+        let in_sync_min: usize = in_sync_min.map_or(Ok(1), number)?;
+        configs.retain(|it| it.config_source != DEFAULT_SOURCE);
+        let move_of = |it: &Partition| moves.get(&(name.to_owned(), it.partition_index));
+        let factor = |it: &Partition| {
+            move_of(it).map_or(it.replica_nodes.len(), |it| {
+                it.replicas.len() - it.adding_replicas.len()
+            })
+        };
+        let filters = [
+            self.under_replicated_partitions,
+            self.unavailable_partitions,
+            self.under_min_isr_partitions,
+            self.at_min_isr_partitions,
+        ];
+        let shows_all = !filters.contains(&true);
+        if shows_all && !(self.topics_with_overrides && configs.is_empty()) {
+            let configs = join(
+                configs
+                    .iter()
+                    .map(|it| format!("{}={}", it.name, it.value.as_deref().unwrap_or("null"))),
+                ",",
+            );
+            let (id, count, factor) = (
+                topic.topic_id,
+                partitions.len(),
+                partitions.first().map_or(0, factor),
+            );
+            say!(
+                "Topic: {name}\tTopicId: {id}\tPartitionCount: {count}\tReplicationFactor: {factor}\tConfigs: {configs}"
+            );
+        }
+        for it in partitions.iter().filter(|_| !self.topics_with_overrides) {
+            let (in_sync, is_offline) = (it.isr_nodes.len(), it.leader_id < 0);
+            let holds = [
+                in_sync < factor(it),
+                is_offline,
+                is_offline || in_sync < in_sync_min,
+                in_sync == in_sync_min,
+            ];
+            if shows_all
+                || filters
+                    .into_iter()
+                    .zip(holds)
+                    .any(|both| both == (true, true))
+            {
+                say!("\tTopic: {name}\t{}", partition_line(it, move_of(it)));
+            }
+        }
+        Ok(())
+    }
+
+    fn partitions_of(
+        &self,
+        cluster: &mut Cluster,
+        name: &str,
+        topic: &MetadataResponseTopic,
+    ) -> Result<Vec<Partition>> {
+        if !cluster.speaks::<DescribeTopicPartitionsRequest>(ANY)? {
+            let all = topic.partitions.iter().cloned().map(|it| Partition {
+                partition_index: it.partition_index,
+                leader_id: it.leader_id,
+                replica_nodes: it.replica_nodes,
+                isr_nodes: it.isr_nodes,
+                ..Default::default()
+            });
+            return Ok(all.collect());
+        }
+        let mut request = DescribeTopicPartitionsRequest {
+            topics: vec![describe_topic_partitions_request::TopicRequest {
+                name: name.to_owned(),
+            }],
+            response_partition_limit: self.partition_size_limit_per_response,
+            cursor: None,
+        };
+        let mut all = Vec::new();
+        loop {
+            let answer = cluster.ask(ANY, &request)?;
+            all.extend(answer.topics.into_iter().flat_map(|it| it.partitions));
+            let Some(next) = answer.next_cursor else {
+                return Ok(all);
+            };
+            request.cursor = Some(describe_topic_partitions_request::Cursor {
+                topic_name: next.topic_name,
+                partition_index: next.partition_index,
+            });
+        }
+    }
+}
+
+fn partition_line(it: &Partition, moving: Option<&OngoingPartitionReassignment>) -> String {
+    let leader = if it.leader_id < 0 {
+        "none".into()
+    } else {
+        it.leader_id.to_string()
+    };
+    let mut lists = vec![
+        ("Replicas", Some(&it.replica_nodes)),
+        ("Isr", Some(&it.isr_nodes)),
+    ];
+    if let Some(it) = moving {
+        lists.extend([
+            ("Adding Replicas", Some(&it.adding_replicas)),
+            ("Removing Replicas", Some(&it.removing_replicas)),
+        ]);
+    }
+    lists.extend([
+        ("Elr", it.eligible_leader_replicas.as_ref()),
+        ("LastKnownElr", it.last_known_elr.as_ref()),
+    ]);
+    let lists = lists.iter().map(|(name, ids)| {
+        format!(
+            "{name}: {}",
+            ids.map_or_else(|| "N/A".into(), |it| join(it, ","))
+        )
+    });
+    format!(
+        "Partition: {}\tLeader: {leader}\t{}",
+        it.partition_index,
+        join(lists, "\t")
+    )
+}

@@ -1,0 +1,145 @@
+//! `kafka-verifiable-producer` and `kafka-verifiable-consumer`, which tell each step as a line of JSON. Shell.
+
+use std::collections::BTreeMap;
+use std::mem;
+
+use anyhow::Result;
+use clap::Args;
+use runtime::clock;
+use serde_json::{Value, json};
+
+use super::performance::until_due;
+use crate::cluster::Cluster;
+use crate::cluster::offsets::{Offsets, Position};
+use crate::output::interruption;
+use crate::records::consumer::{Consumer, Event, Source};
+use crate::records::producer::Producer;
+use crate::scripts::Script;
+use crate::target::PropertyReader;
+
+#[derive(Args, Debug)]
+pub(super) struct VerifiableProducer {
+    #[arg(long)]
+    topic: String,
+    #[arg(long, default_value_t = -1)]
+    max_messages: i64,
+    #[arg(long, default_value_t = -1)]
+    throughput: i32,
+    #[arg(long)]
+    acks: Option<String>,
+    #[arg(long)]
+    value_prefix: Option<i32>,
+    #[arg(long)]
+    repeating_keys: Option<u64>,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct VerifiableConsumer {
+    #[arg(long)]
+    topic: String,
+    #[arg(long)]
+    group_id: String,
+    #[arg(long)]
+    group_protocol: Option<String>,
+    #[arg(long, default_value_t = -1)]
+    max_messages: i64,
+    #[arg(long)]
+    session_timeout: Option<String>,
+    #[arg(long, default_value = "earliest")]
+    reset_policy: Position,
+    #[arg(long)]
+    verbose: bool,
+}
+
+fn tell(name: &str, mut event: Value) -> Result<()> {
+    event["name"] = name.into();
+    event["timestamp"] = clock::now_ms().into();
+    say!("{event}");
+    Ok(())
+}
+
+impl Script for VerifiableProducer {
+    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        cluster.set_property("acks", self.acks.as_deref());
+        let (mut producer, is_interrupted, begun) = (
+            Producer::new(cluster, &self.topic)?,
+            interruption()?,
+            clock::monotonic(),
+        );
+        tell("startup_complete", json!({}))?;
+        let mut sent = 0;
+        while u64::try_from(self.max_messages) != Ok(sent) && !is_interrupted() {
+            let key = self
+                .repeating_keys
+                .and_then(|it| sent.checked_rem(it))
+                .map(|it| it.to_string());
+            let value = self
+                .value_prefix
+                .map_or_else(|| sent.to_string(), |it| format!("{it}.{sent}"));
+            producer.add(
+                key.as_ref().map(String::as_bytes),
+                Some(value.as_bytes()),
+                &[],
+            );
+            let (partition, offset) = producer.flush(cluster)?.unzip();
+            tell(
+                "producer_send_success",
+                json!({"key": key, "value": value, "topic": self.topic, "partition": partition, "offset": offset}),
+            )?;
+            sent += 1;
+            cluster.pause(until_due(begun, sent, self.throughput.into()));
+        }
+        tell("shutdown_complete", json!({}))?;
+        let rate = sent as f64 / (clock::monotonic() - begun).as_secs_f64();
+        tell(
+            "tool_data",
+            json!({"sent": sent, "acked": sent, "target_throughput": self.throughput, "avg_throughput": rate}),
+        )
+    }
+}
+
+impl Script for VerifiableConsumer {
+    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+        cluster.set_property("group.id", Some(&self.group_id));
+        cluster.set_property("group.protocol", self.group_protocol.as_deref());
+        cluster.set_property("session.timeout.ms", self.session_timeout.as_deref());
+        let mut consumer = Consumer::new(Source::Topic(self.topic.clone()), self.reset_policy);
+        consumer.count_max = self.max_messages.try_into().ok();
+        let listed = |all: &Offsets| {
+            all.iter()
+                .map(|(it, offset)| json!({"topic": it.0, "partition": it.1, "offset": offset}))
+                .collect::<Value>()
+        };
+        let summed = |(index, it): (i32, Vec<i64>)| {
+            let (first, last) = (it.first(), it.last());
+            json!({"topic": self.topic, "partition": index, "count": it.len(), "minOffset": first, "maxOffset": last})
+        };
+        let mut fetched: BTreeMap<i32, Vec<i64>> = BTreeMap::new();
+        tell("startup_complete", json!({}))?;
+        consumer.run(cluster, &mut |event| match event {
+            Event::Assigned(all) => tell("partitions_assigned", json!({"partitions": listed(all)})),
+            Event::Revoked(all) => tell("partitions_revoked", json!({"partitions": listed(all)})),
+            Event::Committed(all) => tell(
+                "offsets_committed",
+                json!({"offsets": listed(all), "success": true}),
+            ),
+            Event::Record(it) => {
+                fetched.entry(it.place.1).or_default().push(it.offset);
+                if self.verbose {
+                    tell("record_data", it.json(usize::MAX))
+                } else {
+                    Ok(())
+                }
+            }
+            Event::Fetched => {
+                let count: usize = fetched.values().map(Vec::len).sum();
+                let partitions: Value = mem::take(&mut fetched).into_iter().map(summed).collect();
+                tell(
+                    "records_consumed",
+                    json!({"count": count, "partitions": partitions}),
+                )
+            }
+        })?;
+        tell("shutdown_complete", json!({}))
+    }
+}

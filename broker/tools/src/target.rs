@@ -1,0 +1,73 @@
+//! The options that say which cluster a command asks, and as whom. Shell.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Result;
+use clap::Args;
+use client::Security;
+
+use crate::cluster::{Cluster, Route};
+use crate::text::{address, pair};
+
+/// Those of a Java client.
+pub type Properties = BTreeMap<String, String>;
+
+/// How the broker reads properties and key stores.
+#[derive(Debug, Clone, Copy)]
+pub struct PropertyReader {
+    pub file: fn(&Path) -> Result<Properties>,
+    pub security: fn(&Properties) -> Result<Security>,
+}
+
+#[derive(Args, Debug, Clone)]
+pub struct Target {
+    /// Brokers to ask [default: 127.0.0.1:9092]
+    #[arg(short, long, global = true, value_name = "HOST:PORT,...")]
+    bootstrap_server: Option<String>,
+    /// Properties of a Java client: security.protocol, ssl.*, sasl.*
+    #[arg(long, global = true, value_name = "FILE", aliases = ["producer.config", "consumer.config", "admin.config"])]
+    command_config: Option<PathBuf>,
+    /// One such property; may be repeated
+    #[arg(long, global = true, value_name = "NAME=VALUE", value_parser = pair, num_args = 1.., aliases = ["producer-property", "consumer-property", "producer-props"])]
+    command_property: Vec<(String, String)>,
+}
+
+impl Target {
+    /// `patience`: for how long what may pass is tried again.
+    pub(crate) fn open(
+        &self,
+        reader: PropertyReader,
+        client_id: &str,
+        patience: Duration,
+    ) -> Result<Cluster> {
+        let mut properties = self
+            .command_config
+            .as_deref()
+            .map(reader.file)
+            .transpose()?
+            .unwrap_or_default();
+        properties.extend(self.command_property.iter().cloned());
+        let servers = self
+            .bootstrap_server
+            .as_ref()
+            .or_else(|| properties.get("bootstrap.servers"));
+        let servers = servers
+            .map_or("127.0.0.1:9092", String::as_str)
+            .split(',')
+            .filter(|it| !it.trim().is_empty());
+        let route = Route {
+            servers: servers.map(address).collect::<Result<_>>()?,
+            security: (reader.security)(&properties)?,
+            client_id: properties
+                .get("client.id")
+                .map_or(client_id, String::as_str)
+                .to_owned(),
+            shortcut: None,
+        };
+        let mut cluster = Cluster::new(route, patience)?;
+        cluster.properties = properties;
+        Ok(cluster)
+    }
+}

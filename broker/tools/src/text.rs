@@ -1,0 +1,200 @@
+//! What people type, read; and values, written for them. Pure.
+
+use std::fmt::Display;
+use std::iter;
+use std::str::FromStr;
+
+use anyhow::{Context as _, Result, anyhow};
+use chrono::{DateTime, NaiveDateTime, SecondsFormat};
+use regex::Regex;
+
+pub(crate) fn pair(text: &str) -> Result<(String, String)> {
+    let (name, value) = text.split_once('=').context("expected name=value")?;
+    Ok((name.trim().to_owned(), value.to_owned()))
+}
+
+/// `a=1,b=[2,3]`.
+pub(crate) fn pairs(text: &str) -> Result<Vec<(String, String)>> {
+    let mut is_within = false;
+    let parts = text.split(|it| {
+        is_within = it == '[' || (is_within && it != ']');
+        it == ',' && !is_within
+    });
+    let bare = |(name, value): (String, String)| {
+        let value = value.trim();
+        (
+            name,
+            value
+                .strip_prefix('[')
+                .and_then(|it| it.strip_suffix(']'))
+                .unwrap_or(value)
+                .to_owned(),
+        )
+    };
+    parts.map(|part| pair(part).map(bare)).collect()
+}
+
+/// `host:port`, perhaps behind a listener's name.
+pub(crate) fn address(text: &str) -> Result<(String, u16)> {
+    let bare = text.split_once("://").map_or(text, |it| it.1).trim();
+    let (host, port) = bare
+        .rsplit_once(':')
+        .with_context(|| format!("{text:?} is not host:port"))?;
+    let host = if host.is_empty() {
+        "localhost"
+    } else {
+        host.trim_matches(['[', ']'])
+    };
+    Ok((host.to_owned(), number(port)?))
+}
+
+pub(crate) fn number<T: FromStr>(text: &str) -> Result<T> {
+    text.trim()
+        .parse()
+        .map_err(|_| anyhow!("{text:?} is no number that fits here"))
+}
+
+pub(crate) fn numbers(text: &str, separator: char) -> Result<Vec<i32>> {
+    text.split(separator).map(number).collect()
+}
+
+/// A pattern for whole names, in which a comma means "or", as Kafka's scripts take it.
+pub(crate) fn pattern(text: &str) -> Result<Regex> {
+    Ok(Regex::new(&format!(
+        "^(?:{})$",
+        text.replace(',', "|").replace(' ', "")
+    ))?)
+}
+
+/// ISO 8601, in UTC unless it has a zone.
+pub(crate) fn time_ms(text: &str) -> Result<i64> {
+    let with_zone = DateTime::parse_from_str(text, "%FT%T%.f%#z").map(|it| it.to_utc());
+    let time = with_zone.or_else(|_| text.parse::<NaiveDateTime>().map(|it| it.and_utc()));
+    Ok(time
+        .map_err(|_| anyhow!("{text:?} is no time such as 2026-01-31T12:00:00"))?
+        .timestamp_millis())
+}
+
+/// ISO 8601: `P1DT2H30M`.
+pub(crate) fn duration_ms(text: &str) -> Result<i64> {
+    let form = Regex::new(r"(?i)^P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$")?;
+    let parts = form
+        .captures(text)
+        .context("expected a duration such as P1DT2H30M")?;
+    let parts = parts
+        .iter()
+        .skip(1)
+        .zip([86_400_000, 3_600_000, 60_000, 1_000]);
+    parts
+        .map(|(part, unit)| {
+            Ok(i64::from(part.map_or(Ok(0), |it| number::<u32>(it.as_str()))?) * unit)
+        })
+        .sum()
+}
+
+pub(crate) fn time(ms: i64) -> String {
+    DateTime::from_timestamp_millis(ms).map_or_else(
+        || ms.to_string(),
+        |it| it.to_rfc3339_opts(SecondsFormat::Millis, true),
+    )
+}
+
+pub(crate) fn join<T: Display>(items: impl IntoIterator<Item = T>, separator: &str) -> String {
+    items
+        .into_iter()
+        .map(|it| it.to_string())
+        .collect::<Vec<_>>()
+        .join(separator)
+}
+
+pub(crate) fn or_dash(value: Option<impl Display>) -> String {
+    value.map_or_else(|| "-".into(), |it| it.to_string())
+}
+
+/// Without what a terminal would carry out, but for these characters.
+pub(crate) fn harmless(text: &str, kept: &[char]) -> String {
+    let mut shown = String::with_capacity(text.len());
+    for it in text.chars() {
+        if it.is_control() && !kept.contains(&it) {
+            shown.extend(it.escape_default());
+        } else {
+            shown.push(it);
+        }
+    }
+    shown
+}
+
+/// Rows below a head. Each column is as wide as its widest cell, and as the head says at least.
+pub(crate) fn columns(head: &[(&str, usize)], rows: &[Vec<String>], gap: &str) -> String {
+    let names = head.iter().map(|it| it.0.to_owned()).collect();
+    let rows = rows
+        .iter()
+        .map(|row| row.iter().map(|cell| harmless(cell, &[])).collect());
+    let lines: Vec<Vec<String>> = iter::once(names).chain(rows).collect();
+    let width = |index: usize| {
+        lines
+            .iter()
+            .map(|line| line[index].chars().count())
+            .fold(head[index].1, usize::max)
+    };
+    let widths: Vec<_> = (0..head.len()).map(width).collect();
+    let padded =
+        |(cell, width): (&String, &usize)| cell.clone() + &" ".repeat(width - cell.chars().count());
+    join(
+        lines.iter().map(|line| {
+            join(line.iter().zip(&widths).map(padded), gap)
+                .trim_end_matches(' ')
+                .to_owned()
+        }),
+        "\n",
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn brackets_keep_a_list_together() {
+        let read = pairs("a=1, b=[x,y=2],c=").unwrap();
+        assert_eq!(
+            join(
+                read.iter().map(|(name, value)| format!("{name}:{value}")),
+                " "
+            ),
+            "a:1 b:x,y=2 c:"
+        );
+        assert!(pairs("a=1,b").is_err());
+    }
+
+    #[test]
+    fn times_are_utc_unless_they_say_otherwise() {
+        for text in [
+            "1970-01-01T00:00:01",
+            "1970-01-01T00:00:01.000Z",
+            "1970-01-01T02:00:01+02:00",
+        ] {
+            assert_eq!(time_ms(text).unwrap(), 1000, "{text}");
+        }
+        assert_eq!(duration_ms("P1DT1M1S").unwrap(), 86_461_000);
+        assert!(duration_ms("1h").is_err());
+    }
+
+    #[test]
+    fn addresses_are_read_as_java_reads_them() {
+        assert_eq!(address("PLAINTEXT://[::1]:9").unwrap(), ("::1".into(), 9));
+        assert_eq!(address(":9").unwrap(), ("localhost".into(), 9));
+    }
+
+    #[test]
+    fn a_cell_cannot_steer_the_terminal() {
+        assert_eq!(
+            columns(
+                &[("A", 0), ("B", 0)],
+                &[vec!["\x1b\n".into(), "b".into()]],
+                " "
+            ),
+            "A        B\n\\u{1b}\\n b"
+        );
+    }
+}

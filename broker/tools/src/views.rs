@@ -1,0 +1,315 @@
+//! What a cluster has, as tables: the same for the command line and the console. Shell.
+
+use anyhow::{Result, ensure};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::cluster::Cluster;
+use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES};
+use crate::cluster::configs::{DEFAULT_SOURCE, Kind, source_name};
+use crate::cluster::groups::Progress;
+use crate::cluster::offsets::{EARLIEST, LATEST, Offsets};
+use crate::text::{columns, join};
+
+/// Each of their lags takes two requests; of more groups the list leaves them out.
+const GROUPS_WITH_LAG_MAX: usize = 200;
+
+#[derive(Debug, Serialize)]
+pub struct Table {
+    columns: &'static [&'static str],
+    /// Arrays, with a value for each column.
+    rows: Vec<Value>,
+}
+
+impl Table {
+    pub fn new(columns: &'static [&'static str], rows: impl IntoIterator<Item = Value>) -> Self {
+        Self {
+            columns,
+            rows: rows.into_iter().collect(),
+        }
+    }
+
+    /// In columns, or one JSON object a line.
+    pub fn print(&self, as_json: bool) -> Result<()> {
+        let rows = self.rows.iter().filter_map(Value::as_array);
+        if as_json {
+            for row in rows {
+                say!(
+                    "{}",
+                    self.columns
+                        .iter()
+                        .copied()
+                        .zip(row.iter().cloned())
+                        .collect::<Value>()
+                );
+            }
+            return Ok(());
+        }
+        let names: Vec<_> = self
+            .columns
+            .iter()
+            .map(|it| it.to_uppercase().replace('_', "-"))
+            .collect();
+        let head: Vec<_> = names.iter().map(|it| (it.as_str(), 0)).collect();
+        let rows: Vec<_> = rows.map(|row| row.iter().map(cell).collect()).collect();
+        say!("{}", columns(&head, &rows, "  "));
+        Ok(())
+    }
+}
+
+fn cell(value: &Value) -> String {
+    match value {
+        Value::Null => "-".into(),
+        Value::String(text) => text.clone(),
+        Value::Array(values) => join(values.iter().map(cell), ","),
+        Value::Bool(_) | Value::Number(_) | Value::Object(_) => value.to_string(),
+    }
+}
+
+pub fn brokers(cluster: &mut Cluster) -> Result<Table> {
+    let topics = cluster.all_topics()?;
+    let partitions = || topics.values().flat_map(|it| &it.partitions);
+    let rows = cluster.brokers()?.into_iter().map(|(id, it)| {
+        let leaders = partitions().filter(|it| it.leader_id == id).count();
+        let replicas = partitions()
+            .filter(|it| it.replica_nodes.contains(&id))
+            .count();
+        json!([
+            id,
+            format!("{}:{}", it.host, it.port),
+            it.rack,
+            leaders,
+            replicas
+        ])
+    });
+    Ok(Table::new(
+        &["broker", "address", "rack", "leaders", "replicas"],
+        rows,
+    ))
+}
+
+pub fn topics(cluster: &mut Cluster) -> Result<Table> {
+    let rows = cluster.all_topics()?.into_iter().map(|(name, topic)| {
+        let all = &topic.partitions;
+        let behind = all
+            .iter()
+            .filter(|it| it.isr_nodes.len() < it.replica_nodes.len())
+            .count();
+        let offline = all.iter().filter(|it| it.leader_id < 0).count();
+        json!([
+            name,
+            all.len(),
+            all.first().map(|it| it.replica_nodes.len()),
+            behind,
+            offline
+        ])
+    });
+    Ok(Table::new(
+        &[
+            "topic",
+            "partitions",
+            "replicas",
+            "under_replicated",
+            "offline",
+        ],
+        rows,
+    ))
+}
+
+pub fn partitions(cluster: &mut Cluster, name: &str) -> Result<Table> {
+    let (topic, places) = (cluster.topic(name)?, cluster.places(name)?);
+    let served = cluster.in_service(places.clone());
+    let (starts, ends) = (
+        cluster.offsets_at(&served, EARLIEST)?,
+        cluster.offsets_at(&served, LATEST)?,
+    );
+    let rows = topic.partitions.iter().zip(&places).map(|(it, place)| {
+        let leader = (it.leader_id >= 0).then_some(it.leader_id);
+        json!([
+            place.1,
+            leader,
+            it.replica_nodes,
+            it.isr_nodes,
+            starts.get(place),
+            ends.get(place)
+        ])
+    });
+    Ok(Table::new(
+        &["partition", "leader", "replicas", "in_sync", "start", "end"],
+        rows,
+    ))
+}
+
+/// Those that are not the default come first.
+pub fn configs(
+    cluster: &mut Cluster,
+    kind: Kind,
+    name: &str,
+    with_defaults: bool,
+) -> Result<Table> {
+    let mut all = cluster.configs(kind, name)?;
+    all.retain(|it| with_defaults || it.config_source != DEFAULT_SOURCE);
+    all.sort_by_key(|it| it.config_source == DEFAULT_SOURCE);
+    let source = |code| {
+        source_name(code)
+            .trim_end_matches("_CONFIG")
+            .replace('_', " ")
+            .to_lowercase()
+    };
+    Ok(Table::new(
+        &["setting", "value", "source"],
+        all.iter()
+            .map(|it| json!([it.name, it.value, source(it.config_source)])),
+    ))
+}
+
+pub fn groups(cluster: &mut Cluster) -> Result<Table> {
+    let groups = cluster.groups()?;
+    let rows = groups.iter().map(|it| {
+        // who may list a group need not have the right to its offsets
+        let progress = (groups.len() <= GROUPS_WITH_LAG_MAX)
+            .then(|| cluster.progress(&it.group_id, &[]).ok())
+            .flatten();
+        let lag = progress.and_then(|it| {
+            it.values()
+                .filter_map(Progress::lag)
+                .reduce(i64::saturating_add)
+        });
+        json!([it.group_id, it.group_type, it.group_state, lag])
+    });
+    Ok(Table::new(&["group", "type", "state", "lag"], rows))
+}
+
+pub fn group(cluster: &mut Cluster, name: &str) -> Result<Table> {
+    let group = cluster.group(name)?;
+    let progress = cluster.progress(name, group.as_ref().map_or(&[], |it| &it.members))?;
+    ensure!(
+        group.is_some() || !progress.is_empty(),
+        "there is no consumer group {name:?}"
+    );
+    let rows = progress.iter().map(|((topic, index), it)| {
+        let (client, host) = it.member.map(|it| (&it.client_id, &it.host)).unzip();
+        json!([topic, index, it.committed, it.end, it.lag(), client, host])
+    });
+    Ok(Table::new(
+        &[
+            "topic",
+            "partition",
+            "committed",
+            "end",
+            "lag",
+            "client",
+            "host",
+        ],
+        rows,
+    ))
+}
+
+pub fn offsets(offsets: &Offsets) -> Table {
+    Table::new(
+        &["topic", "partition", "offset"],
+        offsets
+            .iter()
+            .map(|(place, offset)| json!([place.0, place.1, offset])),
+    )
+}
+
+pub fn acls(cluster: &mut Cluster) -> Result<Table> {
+    let mut rows = Vec::new();
+    for of in cluster.acls(None)? {
+        let (kind, pattern) = (
+            RESOURCES.name(of.resource_type),
+            PATTERNS.name(of.pattern_type),
+        );
+        rows.extend(of.acls.iter().map(|it| {
+            json!([
+                it.principal,
+                PERMISSIONS.name(it.permission_type),
+                OPERATIONS.name(it.operation),
+                kind,
+                of.resource_name,
+                pattern,
+                it.host
+            ])
+        }));
+    }
+    Ok(Table::new(
+        &[
+            "principal",
+            "permission",
+            "operation",
+            "resource",
+            "name",
+            "pattern",
+            "host",
+        ],
+        rows,
+    ))
+}
+
+pub fn quotas(cluster: &mut Cluster) -> Result<Table> {
+    let mut rows = Vec::new();
+    for entry in cluster.quotas(Vec::new())? {
+        let name = |kind| {
+            entry
+                .entity
+                .iter()
+                .find(|it| it.entity_type == kind)
+                .map(|it| it.entity_name.as_deref().unwrap_or("(default)"))
+        };
+        rows.extend(entry.values.iter().map(|it| {
+            json!([
+                name("user"),
+                name("client-id"),
+                name("ip"),
+                it.key,
+                it.value
+            ])
+        }));
+    }
+    Ok(Table::new(
+        &["user", "client", "address", "quota", "limit"],
+        rows,
+    ))
+}
+
+pub fn log_dirs(cluster: &mut Cluster) -> Result<Table> {
+    let mut rows = Vec::new();
+    for broker in cluster.brokers()?.into_keys() {
+        for it in cluster.log_dirs(broker)? {
+            let sizes: Vec<_> = it
+                .topics
+                .iter()
+                .flat_map(|it| &it.partitions)
+                .map(|it| it.partition_size)
+                .collect();
+            let state = match (it.error_code, it.is_cordoned) {
+                (0, false) => "online",
+                (0, true) => "cordoned",
+                _ => "offline",
+            };
+            let known = |bytes: i64| (bytes >= 0).then_some(bytes);
+            rows.push(json!([
+                broker,
+                it.log_dir,
+                state,
+                sizes.len(),
+                sizes.iter().sum::<i64>(),
+                known(it.usable_bytes),
+                known(it.total_bytes)
+            ]));
+        }
+    }
+    Ok(Table::new(
+        &[
+            "broker",
+            "directory",
+            "state",
+            "replicas",
+            "log_bytes",
+            "free_bytes",
+            "total_bytes",
+        ],
+        rows,
+    ))
+}

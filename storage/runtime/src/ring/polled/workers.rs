@@ -1,0 +1,78 @@
+//! The threads that make a ring's calls on files. One is started when all others are busy, and ends with the ring.
+
+use std::cell::Cell;
+use std::sync::Arc;
+use std::thread;
+
+use async_channel::{Receiver, Sender};
+use crossbeam_queue::SegQueue;
+
+use super::calls::Call;
+use crate::ring::{Notifier, sys};
+
+/// One commit writes the journal and several segments, beside reads and checkpoints.
+const THREADS_MAX: usize = 32;
+const STACK_BYTES: usize = 128 << 10;
+
+pub(super) struct Workers {
+    calls: (Sender<(u64, Call)>, Receiver<(u64, Call)>),
+    results: Arc<SegQueue<(u64, i32)>>,
+    /// Is notified of each result.
+    pub(super) finished: Notifier,
+    threads: Cell<usize>,
+    under_way: Cell<usize>,
+}
+
+impl Workers {
+    pub(super) fn new(finished: Notifier) -> Self {
+        Self {
+            calls: async_channel::unbounded(),
+            results: Arc::default(),
+            finished,
+            threads: Cell::new(0),
+            under_way: Cell::new(0),
+        }
+    }
+
+    pub(super) fn begin(&self, user_data: u64, call: Call) {
+        self.under_way.update(|count| count + 1);
+        if self.threads.get() < self.under_way.get().min(THREADS_MAX) {
+            self.add_thread();
+        }
+        if self.threads.get() == 0 || self.calls.0.try_send((user_data, call)).is_err() {
+            self.results.push((user_data, call.make()));
+        }
+    }
+
+    /// Where the process may have no more threads, those that it has do the work.
+    fn add_thread(&self) {
+        let (calls, results, finished) = (
+            self.calls.1.clone(),
+            Arc::clone(&self.results),
+            self.finished.clone(),
+        );
+        let work = move || {
+            sys::run_anywhere_at_once();
+            while let Ok((user_data, call)) = calls.recv_blocking() {
+                results.push((user_data, call.make()));
+                finished.notify();
+            }
+        };
+        let thread = thread::Builder::new()
+            .name("files".into())
+            .stack_size(STACK_BYTES);
+        if thread.spawn(work).is_ok() {
+            self.threads.update(|count| count + 1);
+        }
+    }
+
+    pub(super) fn has_result(&self) -> bool {
+        !self.results.is_empty()
+    }
+
+    pub(super) fn take_result(&self) -> Option<(u64, i32)> {
+        let result = self.results.pop()?;
+        self.under_way.update(|count| count - 1);
+        Some(result)
+    }
+}
