@@ -1,0 +1,54 @@
+# Rules for Prometheus, for a job named millrace. monitoring.md says what to do about each.
+groups:
+  - name: millrace
+    rules:
+      - alert: NodeDown
+        expr: up{job="millrace"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} does not answer"}
+      - alert: NoActiveController
+        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) != 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "No single controller leads"}
+      - alert: PartitionsOffline
+        expr: kafka_controller_kafkacontroller_offlinepartitionscount > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $value }} partitions have no leader"}
+      - alert: TooFewInSync
+        expr: kafka_server_replicamanager_underminisrpartitioncount > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $value }} partitions refuse acks=all"}
+      - alert: UnderReplicated
+        expr: kafka_server_replicamanager_underreplicatedpartitions > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} partitions miss a replica"}
+      - alert: StorageFailed
+        expr: kafka_server_replicamanager_offlinereplicacount + kafka_log_logmanager_offlinelogdirectorycount > 0
+        for: 0m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} has lost logs or a directory"}
+      - alert: DiskFilling
+        expr: redpanda_storage_disk_free_bytes / redpanda_storage_disk_total_bytes < 0.15
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.directory }} of {{ $labels.instance }} is nearly full"}
+      - alert: ShardBusy
+        expr: rate(redpanda_cpu_busy_seconds_total[5m]) > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "Shard {{ $labels.shard }} of {{ $labels.instance }} has no time left"}
+      - alert: SlowRequests
+        expr: rate(millrace_slow_requests_total[5m]) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} answers late"}
+      - alert: GroupFallsBehind
+        expr: kafka_consumergroup_lag_sum > 10000 and deriv(kafka_consumergroup_lag_sum[15m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.consumergroup }} falls behind in {{ $labels.topic }}"}
