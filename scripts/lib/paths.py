@@ -7,6 +7,7 @@ ROOT = SCRIPTS.parent
 CACHE = SCRIPTS / ".cache"
 JARS = f"{CACHE}/jars/*:{CACHE}/java"
 GO_BIN = CACHE / "bin"
+SYSTEMS = CACHE / "systems"
 VENV_PYTHON = CACHE / "python/bin/python"
 # Data of test brokers; on a real disk, since the broker writes with O_DIRECT.
 SCRATCH = pathlib.Path(os.environ.get("TEST_DIR", CACHE / "data"))

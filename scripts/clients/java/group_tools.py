@@ -44,7 +44,8 @@ class GroupTools:
         read = self.run("consumer.ConsoleConsumer", "--topic", self.topic, "--group", self.group, "--from-beginning",
                         "--max-messages", "300", "--timeout-ms", "60000")
         assert sorted(read.split("\n")[:-1]) == sorted(lines.split("\n")[:-1]), f"{len(read.splitlines())} lines"
-        self.consumer = subprocess.Popen([*CONSOLE, "--bootstrap-server", self.runner.bootstrap, "--topic", self.topic, "--group", self.group],
+        console = CONSOLE if isinstance(self.runner, tool_runner.ToolRunner) else [self.runner.script("ConsoleConsumer")]
+        self.consumer = subprocess.Popen([*console, "--bootstrap-server", self.runner.bootstrap, "--topic", self.topic, "--group", self.group],
                                          stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         deadline = time.monotonic() + 30
         while "Stable" not in self.groups("--describe", "--group", self.group, "--state"):
@@ -120,7 +121,7 @@ class GroupTools:
 
 
 def main():
-    runner = tool_runner.ToolRunner(sys.argv[1])
+    runner = tool_runner.under_test(sys.argv[1])
     tools = GroupTools(runner)
     checks = scenario.Checks("group-tools")
     checks.check("kafka-console-consumer reads as a group", tools.consume)

@@ -1,5 +1,6 @@
 """Runs Apache Kafka's command-line tools against a broker, all in one JVM (`ToolRunner.java`), and hands back what they print."""
 import json
+import os
 import pathlib
 import subprocess
 import sys
@@ -9,6 +10,7 @@ import uuid
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parent.parent / "lib"), str(HERE.parent / "python")]
 import paths
+from own_scripts import OwnScripts
 
 TOOLS = "org.apache.kafka.tools."
 TOOL_LIMIT = 90  # seconds that one tool may take
@@ -46,6 +48,11 @@ class ToolRunner:
     def close(self):
         self.process.stdin.close()
         self.process.wait()
+
+
+def under_test(bootstrap):
+    """Millrace's scripts in the place of Kafka's, where TEST_OWN_SCRIPTS says so."""
+    return OwnScripts(bootstrap) if os.environ.get("TEST_OWN_SCRIPTS") else ToolRunner(bootstrap)
 
 
 def fresh(name):

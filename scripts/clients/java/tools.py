@@ -9,7 +9,7 @@ import scenario
 
 
 def main():
-    runner = tool_runner.ToolRunner(sys.argv[1])
+    runner = tool_runner.under_test(sys.argv[1])
     checks = scenario.Checks("java-tools")
     for group in (tools_data, tools_admin, tools_cluster):
         for title, check in group.checks(runner):

@@ -1,0 +1,114 @@
+"""Metrics, health checks and slow requests. TEST_DASHBOARDS may name a directory with other people's Grafana dashboards."""
+import json
+import os
+import pathlib
+import re
+
+import confluent_kafka
+import paths
+import usual
+from caller import Caller, soon
+from cluster import Cluster
+from outside import HTTP, HTTP_PORT, Series, http, millrace, output, scrape, values
+from queues import SMALL, Queue
+from servers import Servers, main
+
+PROMTOOL = paths.SYSTEMS / "unpacked/usr/bin/promtool"
+DEPLOY = paths.ROOT / "deploy"
+SEEN = {"millrace.http.listener": HTTP, "group.initial.rebalance.delay.ms": 0}
+# Of Confluent Server: Apache Kafka has none of them either.
+COMMERCIAL = re.compile(r"kafka_tier_|kafka_log_log_tiersize|.*_straypartitions|.*transaction_coordinator_metrics_(?!partition_load)")
+
+
+def missing(file: pathlib.Path, series: Series) -> tuple[int, set[str]]:
+    """How many selectors the queries have for a broker, and those that find nothing."""
+    text = file.read_text()
+    queries = [json.loads(it) for it in re.findall(r'"expr": *("(?:\\.|[^"\\])*")', text)] + re.findall(r" expr: (.*)", text)
+    selectors = re.findall(r"(?<![\w$])((?:kafka|process|millrace|redpanda)_\w+)(\{[^}]*\})?", "\n".join(queries))
+    selectors = [it for it in selectors if not COMMERCIAL.match(it[0])]
+    assert selectors, f"{file} has no queries"
+    absent = set()
+    for name, matchers in selectors:
+        equal = dict(re.findall(r'\b(request|clientid)="(\w+)"', matchers))
+        named = set(re.findall(r"\b(topic|partition|consumergroup|quantile|user|client_id|error)\b *[=!]", matchers))
+        if not any(found == name and equal.items() <= labels.items() and named <= labels.keys() for found, labels, _ in series):
+            absent.add(name + matchers)
+    return len(selectors), absent
+
+
+def in_cluster(servers: Servers) -> str:
+    nodes = Cluster(servers.directory).quorum(dict.fromkeys((1, 2, 3), "millrace"))
+    servers.processes += nodes
+    addresses = [f"127.0.0.1:{HTTP_PORT + place}" for place in range(3)]
+    for node, address in zip(nodes, addresses, strict=True):
+        node.settings |= SEEN | {"millrace.http.listener": address, "offsets.topic.num.partitions": 1}
+    nodes[0].spawn()
+    soon("a node without its quorum lives", lambda: http("/healthz")[0] == 200)
+    assert http("/readyz") == (503, "it is starting\n")
+    for node in nodes[1:]:
+        node.spawn()
+    soon("all are ready", lambda: all(http("/readyz", at=it)[0] == 200 for it in addresses))
+
+    def everything() -> Series:
+        return [one for address in addresses for one in scrape(address)]
+
+    def total(name: str, **labels: str) -> float:
+        return sum(values(everything(), name, **labels))
+
+    bootstrap, admin = nodes[0].bootstrap, Caller(nodes[0].port)
+    for key in ("producer_byte_rate", "consumer_byte_rate", "request_percentage"):
+        admin.must("AlterClientQuotas", 1, usual.quota("client-id", "millrace", key, 1e9))
+    millrace(bootstrap, "topic create seen -p 3 -r 3")
+    millrace(bootstrap, "produce seen -k :", data="".join(f"{number}:value\n" for number in range(300)))
+    millrace(bootstrap, "consume seen -n 100 -g", 'odd\n"group"')
+    admin.call("Produce", 9, usual.produce("absent"))
+    soon("the lag is known", lambda: total("kafka_consumergroup_lag_sum", consumergroup=r"odd\n\"group\"") == 200)
+    assert total("kafka_server_brokertopicmetrics_messagesin_total", topic="seen") == 300
+    assert total("kafka_topic_partition_current_offset", topic="seen") == 300
+    assert total("kafka_server_brokertopicmetrics_bytesin_total", topic="seen") * 3 == total("kafka_log_log_size", topic="seen")
+    soon("one controller leads", lambda: total("kafka_controller_kafkacontroller_activecontrollercount") == 1)
+    output(PROMTOOL, "check", "rules", DEPLOY / "alerts.yaml")
+    for address in addresses:
+        output(PROMTOOL, "check", "metrics", data=http("/metrics", at=address)[1])
+    others = sorted(pathlib.Path(os.environ["TEST_DASHBOARDS"]).glob("*.json")) if "TEST_DASHBOARDS" in os.environ else []
+    found = {file.name: missing(file, everything()) for file in [DEPLOY / "alerts.yaml", DEPLOY / "dashboard.json", *others]}
+    assert not any(absent for _, absent in found.values()), found
+    nodes[2].kill()
+    soon("the loss shows", lambda: total("kafka_server_replicamanager_underreplicatedpartitions") == 3)
+    assert total("kafka_server_replicamanager_isrshrinks_total") >= 3
+    return "promtool is content; all selectors find series: " + ", ".join(f"{count} of {name}" for name, (count, _) in found.items())
+
+
+def bounded(servers: Servers) -> str:
+    broker = servers.broker(settings=SEEN | {"millrace.metrics.series.max": 100})
+    for half in (range(100), range(100, 200)):
+        Caller(broker.port).must("CreateTopics", 7, usual.new_topics(*(f"t{number}" for number in half), partitions=50))
+    soon("all are counted", lambda: sum(values(scrape(), "kafka_topic_partition_replicas")) == 10_000)
+    assert len(values(scrape(), "kafka_topic_partition_replicas")) == 101
+    return "10,000 partitions add up in 101 series"
+
+
+def of_clients(servers: Servers) -> str:
+    broker = servers.broker(settings=SEEN | SMALL)
+    millrace(broker.bootstrap, "config set client-metrics all metrics=* interval.ms=500")
+    producer = confluent_kafka.Producer({"bootstrap.servers": broker.bootstrap, "client.id": "pusher", "log_level": 0})
+    producer.produce("pushed", b"value")
+    producer.flush()
+    soon("its metrics show", lambda: sum(values(scrape(), "kafka_client_producer_node_request_latency_max", client_id="pusher")) > 0)
+    output(PROMTOOL, "check", "metrics", data=http("/metrics")[1])
+    queue = Queue(broker.port, "jobs")
+    queue.begin()
+    queue.write(range(7))
+    soon("a share group's lag shows", lambda: values(scrape(), "kafka_sharegroup_lag_sum") == [7])
+    return "what librdkafka pushes is exported, and so is the lag of a share group"
+
+
+def slow(servers: Servers) -> str:
+    broker = servers.broker(settings=SEEN | {"millrace.slow.request.ms": 0})
+    line = r'slow \w+ total_ms=\d+ queue_ms=\d+ local_ms=\d+ remote_ms=\d+ .*client_id="a\\nb"'
+    soon("a request is logged", lambda: millrace(broker.bootstrap, "topic list --command-property", "client.id=a\nb")
+         or re.search(line, broker.log.read_text()))
+    return "a line has the phases, and the client's id as text"
+
+
+main(__doc__, {"cluster": in_cluster, "bounded": bounded, "clients": of_clients, "slow": slow})
