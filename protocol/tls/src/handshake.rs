@@ -184,11 +184,18 @@ impl Handshake {
         }
     }
 
-    /// What rustls tells the peer of a failure.
+    fn has_to_send(&self) -> bool {
+        match &self.side {
+            Side::Server(connection) => connection.wants_write(),
+            Side::Client(connection) => connection.wants_write(),
+        }
+    }
+
+    /// What rustls tells the peer of a failure. One step more, and it would look for the messages behind the refused one, and panic.
     fn append_alert(&mut self, to_send: &mut Vec<u8>) {
         let mut nothing = Vec::new();
         self.shown = 0;
-        while let Ok(Step::Again) = self.step(&mut nothing, to_send) {}
+        while self.has_to_send() && self.step(&mut nothing, to_send).is_ok() {}
     }
 
     /// Takes the connection apart when [`Self::advance`] has said that the handshake is over.

@@ -227,3 +227,18 @@ fn what_is_no_handshake_gets_an_alert() {
     server.advance(&mut request, &mut to_send).unwrap_err();
     assert_eq!(to_send[..3], [21, 3, 3], "{to_send:?}");
 }
+
+#[test]
+fn a_refused_certificate_with_more_in_its_record_gets_an_alert() {
+    let strangers = || configs(aws_lc_rs::cipher_suite::TLS13_AES_256_GCM_SHA384, &TLS13);
+    let name = ServerName::try_from("localhost").unwrap();
+    let mut client = Handshake::client(strangers().0, name).unwrap();
+    let mut server = Handshake::server(strangers().1).unwrap();
+    let (mut up, mut down) = (Vec::new(), Vec::new());
+    client.advance(&mut down, &mut up).unwrap();
+    server.advance(&mut up, &mut down).unwrap();
+    let refused = client.advance(&mut down, &mut up).unwrap_err();
+    assert!(refused.to_string().contains("certificate"), "{refused}");
+    let told = server.advance(&mut up, &mut down).unwrap_err();
+    assert!(told.to_string().contains("alert"), "{told}");
+}
