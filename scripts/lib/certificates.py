@@ -18,13 +18,13 @@ class Authority:
                       "-addext", "keyUsage=critical,keyCertSign,cRLSign")
 
     def sign(self, name: str, subject: str, hosts: str = "DNS:localhost,IP:127.0.0.1,IP:::1", usage: str = "server", key: str = "ec",
-             days: int = 825) -> pathlib.Path:
+             days: int = 825, has_extensions: bool = True) -> pathlib.Path:
         """Makes NAME.key, NAME.chain.pem, NAME.both.pem (key and chain) and NAME.p12; returns NAME.both.pem."""
         kind = ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"] if key == "ec" else [key]
         self._openssl("req", "-newkey", *kind, "-nodes", "-subj", subject, "-keyout", f"{name}.key", "-out", f"{name}.csr")
         (self.directory / f"{name}.ext").write_text(f"subjectAltName={hosts}\nextendedKeyUsage={USAGE[usage]}\n")
         self._openssl("x509", "-req", "-in", f"{name}.csr", "-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial", "-days", str(days),
-                      "-extfile", f"{name}.ext", "-out", f"{name}.pem")
+                      *(["-extfile", f"{name}.ext"] if has_extensions else []), "-out", f"{name}.pem")
         own, chain = (self.directory / f"{name}.pem").read_text(), self.certificate.read_text()
         (self.directory / f"{name}.chain.pem").write_text(own + chain)
         both = self.directory / f"{name}.both.pem"

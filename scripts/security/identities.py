@@ -1,4 +1,5 @@
 """Who a connection is, by its certificate or its login, for how long, and whom the broker trusts."""
+import contextlib
 import ssl
 import time
 
@@ -111,3 +112,19 @@ def clock_jumps(servers: Servers) -> str:
     ahead.write_text(str(-HOUR))
     soon("a brief login ends though the clock went back", lambda: not brief.is_served())
     return "tokens expire by the wall clock; logins last as long as they should, wherever it jumps"
+
+
+def without_extensions(servers: Servers) -> str:
+    """OpenSSL before 3.2 makes such certificates in X.509 version 1."""
+    scene = alone(servers).start()
+    namesake = Authority(servers.directory / "namesake")
+    for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
+        for authority, days, is_good in ((namesake, 9, False), (scene.authority, -1, False), (scene.authority, 9, True)):
+            context = scene.tls()
+            context.maximum_version = version
+            context.load_cert_chain(authority.sign("old", "/CN=old", key="rsa:2048", days=days, has_extensions=False))
+            is_served = False
+            with contextlib.suppress(OSError):
+                is_served = Caller(scene.port("CERTIFIED"), tls=context).is_served()
+            assert is_served == is_good, (version, authority.directory, days)
+    return "taken from the trusted authority; refused when expired, or from another of its name"

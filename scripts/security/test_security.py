@@ -21,6 +21,7 @@ PARTS = {
     "login-again": with_tools.logging_in_again,
     "names": identities.names,
     "refusals": identities.readable_refusals,
+    "version-1": identities.without_extensions,
     "stores": identities.replaced_stores,
     "clock": identities.clock_jumps,
     "taken-away": in_force.taken_away,

@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
+use rustls::CertificateError;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{self, WebPkiSupportedAlgorithms};
+use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::sign::SingleCertAndKey;
@@ -16,6 +17,7 @@ use super::client_certificates::check_validity;
 use super::materials::{Materials, trusted_or_system};
 use super::server::{provider, roots, versions};
 use super::subject::alternative_names;
+use super::version1;
 use crate::config::of_listener::OfListener;
 
 /// # Errors
@@ -64,6 +66,13 @@ impl ServerCertVerifier for ServerCertificates {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        if let Some(parsed) = version1::parse(certificate) {
+            version1::check_issuer(&parsed, &self.trusted, &self.algorithms)?;
+            if self.checks_name && !is_only_name(certificate, name) {
+                return Err(CertificateError::NotValidForName.into());
+            }
+            return check_validity(certificate, now).map(|()| ServerCertVerified::assertion());
+        }
         let parsed = ParsedCertificate::try_from(certificate)?;
         match self.trusted.iter().any(|it| it == certificate) {
             true => check_validity(certificate, now)?,
@@ -87,7 +96,7 @@ impl ServerCertVerifier for ServerCertificates {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        crypto::verify_tls12_signature(message, certificate, signed, &self.algorithms)
+        version1::verify_tls12_signature(message, certificate, signed, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -96,7 +105,7 @@ impl ServerCertVerifier for ServerCertificates {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        crypto::verify_tls13_signature(message, certificate, signed, &self.algorithms)
+        version1::verify_tls13_signature(message, certificate, signed, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

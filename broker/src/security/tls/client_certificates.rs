@@ -1,33 +1,31 @@
 //! Whether a client's certificate is trusted, as Java judges it. Pure but for the time that rustls gives.
 //!
 //! webpki refuses two kinds that Java takes. A certificate that stands in the trust store itself is accepted here, also
-//! when it calls itself an authority, as those of `openssl req -x509` do. One of version 1 stays refused, with the reason.
+//! when it calls itself an authority, as those of `openssl req -x509` do. `version1` has the other kind.
 
 use std::sync::Arc;
 
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::CryptoProvider;
+use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, RootCertStore,
+    CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
     SignatureScheme,
 };
-use x509_parser::prelude::{FromDer as _, X509Certificate, X509Version};
+use x509_parser::prelude::{FromDer as _, X509Certificate};
+
+use super::version1;
 
 /// See the module.
 #[derive(Debug)]
 pub(crate) struct ClientCertificates {
     chains: Arc<dyn ClientCertVerifier>,
+    algorithms: WebPkiSupportedAlgorithms,
     trusted: Vec<CertificateDer<'static>>,
 }
-
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "it is of X.509 version 1; issue it again with extensions (`openssl x509 -req -extfile FILE`)"
-)]
-struct Version1;
 
 impl ClientCertificates {
     /// # Errors
@@ -38,12 +36,17 @@ impl ClientCertificates {
         are_required: bool,
         provider: Arc<CryptoProvider>,
     ) -> Result<Self, rustls::server::VerifierBuilderError> {
+        let algorithms = provider.signature_verification_algorithms;
         let builder = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider);
         let chains = match are_required {
             true => builder.build()?,
             false => builder.allow_unauthenticated().build()?,
         };
-        Ok(Self { chains, trusted })
+        Ok(Self {
+            chains,
+            algorithms,
+            trusted,
+        })
     }
 }
 
@@ -65,15 +68,12 @@ impl ClientCertVerifier for ClientCertificates {
         if self.trusted.iter().any(|it| it == certificate) {
             return check_validity(certificate, now).map(|()| ClientCertVerified::assertion());
         }
-        let verified = self
-            .chains
-            .verify_client_cert(certificate, intermediates, now);
-        verified.map_err(|error| match X509Certificate::from_der(certificate) {
-            Ok((_, parsed)) if parsed.version() == X509Version::V1 => {
-                CertificateError::Other(OtherError(Arc::new(Version1))).into()
-            }
-            _ => error,
-        })
+        if let Some(parsed) = version1::parse(certificate) {
+            version1::check_issuer(&parsed, &self.trusted, &self.algorithms)?;
+            return check_validity(certificate, now).map(|()| ClientCertVerified::assertion());
+        }
+        self.chains
+            .verify_client_cert(certificate, intermediates, now)
     }
 
     fn verify_tls12_signature(
@@ -82,8 +82,7 @@ impl ClientCertVerifier for ClientCertificates {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.chains
-            .verify_tls12_signature(message, certificate, signed)
+        version1::verify_tls12_signature(message, certificate, signed, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -92,8 +91,7 @@ impl ClientCertVerifier for ClientCertificates {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.chains
-            .verify_tls13_signature(message, certificate, signed)
+        version1::verify_tls13_signature(message, certificate, signed, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -1,6 +1,7 @@
 //! The little DER that has to be written. Pure.
 
 pub(crate) const SEQUENCE: u8 = 0x30;
+pub(crate) const BIT_STRING: u8 = 0x03;
 pub(crate) const OCTET_STRING: u8 = 0x04;
 /// `[0] EXPLICIT`.
 pub(crate) const CONTEXT_0: u8 = 0xa0;
