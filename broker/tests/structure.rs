@@ -92,6 +92,8 @@ fn sources() -> impl Iterator<Item = (PathBuf, String)> {
     let crates = [
         "bench/src",
         "broker/src",
+        "broker/console/src",
+        "broker/tools/src",
         "protocol/src",
         "protocol/client/src",
         "protocol/sasl/src",

@@ -61,7 +61,7 @@ def browser(address: str = f"http://{HTTP}/") -> Iterator[Page]:
         wrong: list[object] = []
         page.on("pageerror", lambda error: wrong.append(error))
         page.on("dialog", lambda dialog: wrong.append(dialog))
-        page.on("request", lambda request: request.url.startswith(address) or wrong.append(request.url))
+        page.on("request", lambda request: None if request.url.startswith(address) else wrong.append(request.url))
         page.goto(address)
         try:
             yield page

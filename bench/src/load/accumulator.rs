@@ -10,7 +10,7 @@ use protocol::records::{BatchBuilder, BatchOptions, NO_PRODUCER_ID, NO_SEQUENCE}
 
 use super::batch::{Batch, NewRecord, OpenBatch};
 use crate::client::coordinator::ProducerId;
-use crate::workload::keys;
+
 use crate::workload::knobs::ProducerKnobs;
 
 /// Which lane, and its batch.

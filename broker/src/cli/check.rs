@@ -71,53 +71,7 @@ struct Knob {
 pub(super) fn check(arguments: &CheckArguments) -> anyhow::Result<u8> {
     let data = &arguments.data;
     ensure!(data.is_dir(), "{} is no directory", data.display());
-    let (ring, file_system) = (Ring::new(&RingOptions::default())?, FileSystem::of(data));
-    let (free, memory) = (
-        volume(data).unwrap_or_default().usable_bytes,
-        memory::bytes().unwrap_or(0),
-    );
-    let unless = |is_good: bool, advice: &str| (!is_good).then(|| advice.to_owned());
-    let mut all = vec![
-        (
-            "io".into(),
-            ring.features().to_string(),
-            ring.refusal().map(ToString::to_string),
-        ),
-        ("cores".into(), cores::count().to_string(), None),
-        (
-            "memory".into(),
-            format!("{} MiB", memory >> 20),
-            unless(memory >= GIB / 4, "give it 256 MiB or more"),
-        ),
-        (
-            "file system".into(),
-            file_system.kind.clone(),
-            file_system.weakness().or_else(|| {
-                unless(
-                    ["xfs", "ext4"].contains(&file_system.kind.as_str()),
-                    "XFS and ext4 are the fastest",
-                )
-            }),
-        ),
-        (
-            "free space".into(),
-            format!("{} GiB", free / GIB),
-            unless(free >= GIB, "journals and the reserve need about 1 GiB"),
-        ),
-        (
-            "wall clock".into(),
-            if host::is_clock_set() {
-                "synchronized"
-            } else {
-                "runs free"
-            }
-            .into(),
-            unless(
-                host::is_clock_set(),
-                "run an NTP client: retention goes by this clock",
-            ),
-        ),
-    ];
+    let mut all = of_machine(data)?;
     for (name, resource, wanted) in [
         (
             "descriptors",
@@ -240,4 +194,55 @@ fn knobs(data: &Path) -> Vec<Knob> {
         );
     }
     all
+}
+
+/// What was looked at, what was found, and advice.
+fn of_machine(data: &Path) -> anyhow::Result<Vec<(String, String, Option<String>)>> {
+    let (ring, file_system) = (Ring::new(&RingOptions::default())?, FileSystem::of(data));
+    let (free, memory) = (
+        volume(data).unwrap_or_default().usable_bytes,
+        memory::bytes().unwrap_or(0),
+    );
+    let unless = |is_good: bool, advice: &str| (!is_good).then(|| advice.to_owned());
+    Ok(vec![
+        (
+            "io".into(),
+            ring.features().to_string(),
+            ring.refusal().map(ToString::to_string),
+        ),
+        ("cores".into(), cores::count().to_string(), None),
+        (
+            "memory".into(),
+            format!("{} MiB", memory >> 20),
+            unless(memory >= GIB / 4, "give it 256 MiB or more"),
+        ),
+        (
+            "file system".into(),
+            file_system.kind.clone(),
+            file_system.weakness().or_else(|| {
+                unless(
+                    ["xfs", "ext4"].contains(&file_system.kind.as_str()),
+                    "XFS and ext4 are the fastest",
+                )
+            }),
+        ),
+        (
+            "free space".into(),
+            format!("{} GiB", free / GIB),
+            unless(free >= GIB, "journals and the reserve need about 1 GiB"),
+        ),
+        (
+            "wall clock".into(),
+            if host::is_clock_set() {
+                "synchronized"
+            } else {
+                "runs free"
+            }
+            .into(),
+            unless(
+                host::is_clock_set(),
+                "run an NTP client: retention goes by this clock",
+            ),
+        ),
+    ])
 }

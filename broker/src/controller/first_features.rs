@@ -130,6 +130,8 @@ pub(crate) fn first_records(
 
 #[cfg(test)]
 mod tests {
+    use protocol::releases::name_of;
+
     use super::*;
 
     fn levels(chosen: &Chosen<'_>) -> Result<Vec<(String, i16)>, String> {

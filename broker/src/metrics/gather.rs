@@ -122,7 +122,7 @@ pub(super) async fn listed(shard: Rc<Shard>) -> Listed {
             ));
         }
     };
-    let (Ok(()) | Err(_)) = tasks::timeout(PATIENCE, from_others).await;
+    let (Ok(()) | Err(_)) = tasks::timeout(PATIENCE, Box::pin(from_others)).await;
     listed
 }
 

@@ -151,10 +151,7 @@ pub(crate) fn answered(connection: &Connection, timing: &Timing, sending: &Range
             send_ms,
             total_ms,
         ] = phases.map(|it| it.as_millis());
-        let (peer, user) = (
-            connection.peer,
-            one_line(&connection.caller().principal).to_string(),
-        );
+        let (peer, user) = (connection.peer, one_line(&connection.caller().principal));
         let client_id = connection.client_id.borrow();
         tracing::info!(
             target: "millrace::slow", total_ms, queue_ms, local_ms, remote_ms, response_queue_ms, send_ms,

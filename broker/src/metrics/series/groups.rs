@@ -55,11 +55,8 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         .iter()
         .map(|(group, all)| (group.clone(), all.iter().filter_map(lag).collect()))
         .collect();
-    let share_lags: Vec<_> = scrape
-        .shards
-        .iter()
-        .flat_map(|it| it.share_lags.clone())
-        .collect();
+    let shards = scrape.shards.iter();
+    let share_lags: Vec<_> = shards.flat_map(|it| it.share_lags.clone()).collect();
     by_partition(
         scrape,
         out,
@@ -78,7 +75,6 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         ("sharegroup", "lag", "Records that are not done with."),
         &share_lags,
     );
-    transactions(scrape, out);
 }
 
 fn by_partition(
@@ -108,7 +104,7 @@ fn by_partition(
     }
 }
 
-fn transactions(scrape: &Scrape<'_>, out: &mut Exposition) {
+pub(super) fn transactions(scrape: &Scrape<'_>, out: &mut Exposition) {
     let loading = "Milliseconds to load a partition.";
     for (name, help, value) in [
         (

@@ -43,6 +43,7 @@ impl Scrape<'_> {
         if self.settings.cluster.has_broker {
             partitions::write(self, out);
             groups::write(self, out);
+            groups::transactions(self, out);
         }
     }
 

@@ -219,6 +219,10 @@ fn controller(scrape: &Scrape<'_>, out: &mut Exposition) {
         "How long a record of its log has been waiting to be applied.",
         scrape.tally(Tally::QuorumBehindMicros) / 1e3,
     );
+    controller_work(scrape, out);
+}
+
+fn controller_work(scrape: &Scrape<'_>, out: &mut Exposition) {
     for ending in ["_total", "persec"] {
         out.one(
             &format!("kafka_controller_controllerstats_uncleanleaderelections{ending}"),

@@ -40,7 +40,7 @@ impl Producer {
     pub fn new(cluster: &mut Cluster, topic: &str) -> Result<Self> {
         let codec = cluster.property("compression.type").unwrap_or("none");
         let named = Compression::ALL.into_iter().find(|it| it.name() == codec);
-        let compression = named.or((codec == "none").then_some(Compression::None));
+        let compression = named.or_else(|| (codec == "none").then_some(Compression::None));
         let mut options = BatchOptions {
             compression: compression.with_context(|| format!("{codec:?} is no compression"))?,
             ..Default::default()

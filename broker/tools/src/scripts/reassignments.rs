@@ -203,29 +203,7 @@ impl Script for Reassign {
             false => print_status(cluster, &plan, |it| moves.contains_key(it))? && moves.is_empty(),
         };
         if is_over && !self.preserve_throttles {
-            let topics = by_topic(plan.iter().map(|it| (&it.topic, ())), |name, _| name);
-            for (kind, word, names, settings) in [
-                (
-                    Kind::Broker,
-                    "broker",
-                    cluster.names(Kind::Broker)?,
-                    &RATES[..],
-                ),
-                (Kind::Topic, "topic", topics, &THROTTLED),
-            ] {
-                say!(
-                    "Clearing {word}-level throttles on {word}{} {}",
-                    plural(&names),
-                    names.join(",")
-                );
-                for name in names {
-                    cluster.alter_configs(
-                        kind,
-                        &name,
-                        settings.iter().map(|it| ((*it).to_owned(), None)),
-                    )?;
-                }
-            }
+            clear_throttles(cluster, &plan)?;
         }
         Ok(())
     }
@@ -484,4 +462,31 @@ fn print_status(
 
 fn plural<T>(items: &[T]) -> &'static str {
     if items.len() == 1 { "" } else { "s" }
+}
+
+fn clear_throttles(cluster: &mut Cluster, plan: &[Placed]) -> Result<()> {
+    let topics = by_topic(plan.iter().map(|it| (&it.topic, ())), |name, _| name);
+    for (kind, word, names, settings) in [
+        (
+            Kind::Broker,
+            "broker",
+            cluster.names(Kind::Broker)?,
+            &RATES[..],
+        ),
+        (Kind::Topic, "topic", topics, &THROTTLED),
+    ] {
+        say!(
+            "Clearing {word}-level throttles on {word}{} {}",
+            plural(&names),
+            names.join(",")
+        );
+        for name in names {
+            cluster.alter_configs(
+                kind,
+                &name,
+                settings.iter().map(|it| ((*it).to_owned(), None)),
+            )?;
+        }
+    }
+    Ok(())
 }

@@ -14,8 +14,10 @@ use crate::ring::{Notifier, sys};
 const THREADS_MAX: usize = 32;
 const STACK_BYTES: usize = 128 << 10;
 
+type Numbered = (u64, Call);
+
 pub(super) struct Workers {
-    calls: (Sender<(u64, Call)>, Receiver<(u64, Call)>),
+    calls: (Sender<Numbered>, Receiver<Numbered>),
     results: Arc<SegQueue<(u64, i32)>>,
     /// Is notified of each result.
     pub(super) finished: Notifier,
