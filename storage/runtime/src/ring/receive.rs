@@ -2,12 +2,14 @@
 //! a ring share. Where the kernel cannot do that, or all buffers are lent, the receiver waits
 //! until the socket is readable and then takes what is there into memory of its own.
 
+use std::cell::RefCell;
 use std::fmt;
 use std::future::poll_fn;
 use std::io;
 use std::ops::Deref;
 use std::rc::Rc;
 
+use super::Driver;
 use super::action::{Action, SocketAction};
 use super::buffers::{Buffers, RECEIVE_BUFFER_BYTES};
 use super::slots::{Completion, OpId};
@@ -62,6 +64,8 @@ pub struct Receiver {
     ring: Ring,
     socket: Socket,
     under_way: Option<OpId>,
+    /// The last plain receive has taken all that was there: another one now would be in vain.
+    is_drained: bool,
 }
 
 /// What became of one completion.
@@ -79,6 +83,7 @@ impl Ring {
             ring: self.clone(),
             socket: socket.clone(),
             under_way: None,
+            is_drained: false,
         }
     }
 }
@@ -211,20 +216,28 @@ impl Receiver {
         }
     }
 
-    async fn chunk_when_readable(&self, len_max: usize) -> io::Result<Option<RecvChunk>> {
+    async fn chunk_when_readable(&mut self, len_max: usize) -> io::Result<Option<RecvChunk>> {
+        thread_local! {
+            /// Most receives fill a small part of it.
+            static SCRATCH: RefCell<Vec<u8>> = RefCell::new(vec![0; RECEIVE_BUFFER_BYTES]);
+        }
         loop {
-            let mut bytes = vec![0; len_max];
-            match self.socket.receive_now(&mut bytes) {
-                Ok(0) => return Ok(None),
-                Ok(count) => {
-                    bytes.truncate(count);
-                    return Ok(Some(RecvChunk(Memory::Own(bytes))));
+            if self.is_drained {
+                self.ring.readable(&self.socket).await?;
+            }
+            let receive = |into: &mut Vec<u8>| {
+                self.socket
+                    .receive_now(&mut into[..len_max])
+                    .map(|count| into[..count].to_vec())
+            };
+            match SCRATCH.with_borrow_mut(receive) {
+                Ok(bytes) => {
+                    self.is_drained =
+                        bytes.len() < len_max && matches!(self.ring.0.driver, Driver::Polled(_));
+                    return Ok((!bytes.is_empty()).then_some(RecvChunk(Memory::Own(bytes))));
                 }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                    drop(bytes);
-                    self.ring.readable(&self.socket).await?;
-                }
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.is_drained = true,
                 Err(error) => return Err(error),
             }
         }
