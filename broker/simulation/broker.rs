@@ -33,6 +33,7 @@ use super::truth::Truth;
 use super::world::{MachineId, World};
 use crate::config::Settings;
 use crate::controller::features;
+use crate::host::log_dir::LogDir;
 use crate::metadata::delta::{ImageChange, MetadataDelta};
 use crate::metadata::difference::change_between;
 use crate::metadata::image::ClusterImage;
@@ -154,7 +155,7 @@ impl Broker {
         let connections = std::mem::take(&mut *shard.clients.connections.borrow_mut());
         drop(connections);
         // and so do a store and its logs
-        shard.store.abandon();
+        shard.disks.stores().for_each(|store| store.abandon());
         Rc::downgrade(&shard)
     }
 
@@ -260,7 +261,7 @@ impl Broker {
         let parts = Parts {
             ring,
             pool,
-            store,
+            stores: vec![(LogDir::new(&self.settings.data_dir), Some(store))],
             mailbox: Rc::clone(&mailbox),
             control,
             own_controller: None,
@@ -369,7 +370,7 @@ impl Broker {
     async fn tell_of_new_disk(self: Rc<Self>, broker_epoch: i64) {
         let (broker_id, id) = (self.id.into(), self.identity.get().directory);
         loop {
-            let Misplaced { there, is_last } = misplaced(&self.image.borrow(), broker_id, id);
+            let Misplaced { there, is_last } = misplaced(&self.image.borrow(), broker_id, &[id]);
             if !there.is_empty() {
                 let directories = vec![DirectoryData { id, topics: there }];
                 let request = AssignReplicasToDirsRequest {

@@ -7,6 +7,7 @@ mod client_metrics;
 mod config;
 mod controller;
 mod coordinator;
+mod disks;
 mod group;
 mod host;
 mod logging;
@@ -27,6 +28,7 @@ mod share;
 #[path = "../simulation/mod.rs"]
 mod simulation;
 mod startup;
+mod tiering;
 mod txn;
 
 /// A request is many small allocations, and a hop frees on one core what another one allocated.

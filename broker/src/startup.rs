@@ -18,6 +18,7 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use storage::recovery::{RecoveryReport, Topics};
 use storage::store::{self, StoreOptions};
+use tier::Remote;
 
 use crate::cli::banner::{self, Started};
 use crate::config::Settings;
@@ -26,6 +27,7 @@ use crate::config::listeners::SecurityProtocol;
 use crate::controller::{ControllerSettings, TopicLimits};
 use crate::host::directory::DirectoryLock;
 use crate::host::file_system::FileSystem;
+use crate::host::log_dir::LogDirs;
 use crate::host::{self, Resource, cores};
 use crate::logging;
 use crate::maintenance::cleaner::Cleaner;
@@ -44,6 +46,7 @@ use crate::security::{self, SharedSecurity};
 use crate::shard::mailbox::Lanes;
 use crate::shard::run::{self, Assembly, ShardStart, StartReport};
 use crate::shard::{ACCEPTOR, Shard};
+use crate::{disks, tiering};
 
 /// Memory that recovery may keep pooled; it is given back before the shards start.
 const RECOVERY_POOL_BYTES: usize = 16 << 20;
@@ -65,8 +68,8 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     leave_closed(&mut settings);
     let security = security::load(&settings.listeners, settings.layers())?;
     check_outbound(&settings, &security)?;
-    let (lock, metadata_lock) = take_directories(&settings)?;
-    let is_apart = metadata_lock.is_some();
+    let (dirs, locks) = disks::start::take(&settings)?;
+    let remote = tiering::open(&settings)?;
     let listeners = bind(&mut settings)?;
     if settings.listeners.iter().any(|it| it.controller) {
         storage::recovery::mark_in_cluster(&settings.data_dir)?;
@@ -77,29 +80,23 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
         .collect();
     let settings = Arc::new(settings);
     let cores = shard_cores(&settings);
-    let shards = Shards::spawn(&settings, cores.as_deref(), &lock)?;
+    let shards = Shards::spawn(&settings, cores.as_deref(), &locks[0], dirs)?;
     let monitor = shards.monitor(&settings, &security);
     let http = http::start(&settings, Arc::clone(&monitor))?;
     let mut is_to_stop = || signals.pending().next().is_some();
     let sockets = controller_sockets(&settings, &listeners)?;
-    let Some(link) = link_to_cluster(
-        &settings,
-        &security,
-        sockets,
-        &shards.lanes,
-        &mut is_to_stop,
-    )?
+    let Some(link) = link_to_cluster(&settings, &security, sockets, &shards, &mut is_to_stop)?
     else {
         tracing::info!("stopped before the start was over");
         return Ok(());
     };
-    if is_apart {
+    if !data_dirs::is_same(&settings.data_dir, &settings.metadata_dir) {
         data_dirs::tie(&settings.data_dir, &settings.metadata_dir)?;
     }
-    let recovered = recover(&settings, &link)?;
+    let recovered = recover_all(&settings, &link, &shards.dirs)?;
     let (io, lanes) = (shards.io.clone(), Arc::clone(&shards.lanes));
-    let background = Background::start(&settings, &lock)?;
-    let threads = shards.serve(&link, &security, &background, recovered)?;
+    let background = Background::start(&settings, &locks[0], remote)?;
+    let threads = shards.serve(&link, &security, &background, &recovered)?;
     drop(background); // the shards have it: its threads end with them
     if link.serve(is_to_stop)? {
         lanes.tell(ACCEPTOR, move |shard| run::accept(shard, listeners));
@@ -125,21 +122,6 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     link.stop(is_clean);
     tracing::info!("stopped");
     Ok(())
-}
-
-/// The lock of the data, and that of the metadata where it lies apart.
-fn take_directories(settings: &Settings) -> anyhow::Result<(DirectoryLock, Option<DirectoryLock>)> {
-    match settings.cluster.has_controller {
-        true => data_dirs::check(&settings.data_dir, &settings.metadata_dir)?,
-        false => data_dirs::check_joining(&settings.data_dir)?,
-    }
-    let lock = DirectoryLock::take(&settings.data_dir)?;
-    let is_apart = !data_dirs::is_same(&settings.data_dir, &settings.metadata_dir);
-    let metadata_lock = is_apart
-        .then(|| DirectoryLock::take(&settings.metadata_dir))
-        .transpose()?;
-    storage::recovery::check_format(&settings.data_dir)?;
-    Ok((lock, metadata_lock))
 }
 
 /// Raises what may be raised. What is missing is told loudly only where it limits this broker; and
@@ -262,10 +244,15 @@ fn small_ring(settings: &Settings) -> RingOptions {
 struct Background {
     cleaner: Option<Cleaner>,
     scrubber: Option<Scrubber>,
+    remote: Option<Remote>,
 }
 
 impl Background {
-    fn start(settings: &Settings, lock: &DirectoryLock) -> anyhow::Result<Self> {
+    fn start(
+        settings: &Settings,
+        lock: &DirectoryLock,
+        remote: Option<Remote>,
+    ) -> anyhow::Result<Self> {
         let ring = small_ring(settings);
         let cleaner = settings.cleaner.enabled;
         let cleaner = cleaner.then(|| Cleaner::start(ring.clone(), lock.file().try_clone()?));
@@ -274,12 +261,14 @@ impl Background {
         Ok(Self {
             cleaner: cleaner.transpose()?,
             scrubber: scrubber.transpose()?,
+            remote,
         })
     }
 }
 
 /// The shards' threads with their rings, before they serve.
 struct Shards {
+    dirs: LogDirs,
     lanes: Arc<Lanes<Shard>>,
     /// The I/O backend in words, for the banner.
     io: String,
@@ -293,6 +282,7 @@ impl Shards {
         settings: &Arc<Settings>,
         cores: Option<&[usize]>,
         lock: &DirectoryLock,
+        dirs: LogDirs,
     ) -> anyhow::Result<Self> {
         let (report, reports) = mpsc::sync_channel(settings.shards as usize * 2);
         let (mut threads, mut assemblies) = (Vec::new(), Vec::new());
@@ -314,6 +304,7 @@ impl Shards {
         let (notifiers, io) = rings(&reports, threads.len())?;
         let lanes = Lanes::new(notifiers, settings.limits.mailbox_messages as usize);
         Ok(Self {
+            dirs,
             lanes,
             io,
             threads,
@@ -329,6 +320,7 @@ impl Shards {
             Arc::clone(security),
             Arc::clone(&self.lanes),
             driver.to_owned(),
+            Arc::clone(&self.dirs),
         ))
     }
 
@@ -337,9 +329,13 @@ impl Shards {
         link: &ClusterLink,
         security: &SharedSecurity,
         background: &Background,
-        recovered: RecoveryReport,
+        recovered: &[RecoveryReport],
     ) -> anyhow::Result<Vec<JoinHandle<bool>>> {
-        let fenced: Arc<[PartitionId]> = recovered.fenced.into();
+        let fenced: Arc<[PartitionId]> = recovered
+            .iter()
+            .flat_map(|it| &it.fenced)
+            .copied()
+            .collect();
         for assemble in &self.assemblies {
             let assembly = Assembly {
                 lanes: Arc::clone(&self.lanes),
@@ -348,7 +344,14 @@ impl Shards {
                 cleaner: background.cleaner.clone(),
                 scrubber: background.scrubber.clone(),
                 fenced: Arc::clone(&fenced),
-                listed: Arc::clone(&recovered.listed),
+                listed: self
+                    .dirs
+                    .iter()
+                    .cloned()
+                    .zip(recovered.iter().map(|it| Arc::clone(&it.listed)))
+                    .collect(),
+                remote: background.remote.clone(),
+                deleted_topics: link.metadata().deleted_topics().clone(),
                 security: Arc::clone(security),
             };
             assemble
@@ -430,10 +433,10 @@ fn link_to_cluster(
     settings: &Settings,
     security: &SharedSecurity,
     controller_sockets: Vec<(usize, TcpListener)>,
-    lanes: &Arc<Lanes<Shard>>,
+    shards: &Shards,
     is_to_stop: impl FnMut() -> bool,
 ) -> anyhow::Result<Option<ClusterLink>> {
-    let lanes = Arc::clone(lanes);
+    let lanes = Arc::clone(&shards.lanes);
     let publish = move |image: Arc<ClusterImage>, change: Arc<ImageChange>| {
         for shard in 0..lanes.shards() {
             let (image, change) = (Arc::clone(&image), Arc::clone(&change));
@@ -456,15 +459,20 @@ fn link_to_cluster(
         }
         false => (None, None),
     };
-    let options = observer_options(settings, security);
+    let options = observer_options(settings, security, &shards.dirs);
     let observer = Observer::start(options, own, Box::new(publish), is_to_stop)?;
     Ok(observer.map(|observer| ClusterLink { observer, control }))
 }
 
-fn observer_options(settings: &Settings, security: &SharedSecurity) -> ObserverOptions {
+fn observer_options(
+    settings: &Settings,
+    security: &SharedSecurity,
+    dirs: &LogDirs,
+) -> ObserverOptions {
     ObserverOptions {
         node_id: settings.node_id,
         data_dir: settings.data_dir.clone(),
+        dirs: Arc::clone(dirs),
         cluster: settings.cluster.clone(),
         endpoints: endpoints(settings.client_listeners()),
         controllers: controller_endpoints(settings),
@@ -531,8 +539,31 @@ pub(crate) fn control_options(settings: &Settings) -> ControlOptions {
     }
 }
 
+/// A further directory that cannot be recovered is offline.
+fn recover_all(
+    settings: &Settings,
+    link: &ClusterLink,
+    dirs: &LogDirs,
+) -> anyhow::Result<Vec<RecoveryReport>> {
+    if !settings.tiering.enabled {
+        tiering::check_not_needed(link.metadata().first_image(), settings.node_id)?;
+    }
+    let mut all = vec![recover(settings, link, &settings.data_dir)?];
+    for dir in &dirs[1..] {
+        let recovered = (!dir.is_offline()).then(|| {
+            recover(settings, link, &dir.path).inspect_err(|error| dir.take_offline(error))
+        });
+        all.push(recovered.and_then(Result::ok).unwrap_or_default());
+    }
+    Ok(all)
+}
+
 /// Brings the segments up to what the journals hold, before any log is opened.
-fn recover(settings: &Settings, link: &ClusterLink) -> anyhow::Result<RecoveryReport> {
+fn recover(
+    settings: &Settings,
+    link: &ClusterLink,
+    data_dir: &Path,
+) -> anyhow::Result<RecoveryReport> {
     let ring = Ring::new(&ring_options(settings))?;
     let pool = ExtentPool::new(PoolOptions {
         idle_bytes_max: RECOVERY_POOL_BYTES,
@@ -543,7 +574,7 @@ fn recover(settings: &Settings, link: &ClusterLink) -> anyhow::Result<RecoveryRe
         name_of: &|id| image.topic_by_id(id).map(|topic| topic.name.to_string()),
         is_deleted: &|id| deleted.contains(&id),
     };
-    let data_dir: &Path = &settings.data_dir;
+
     let recovering = storage::recovery::recover(&ring, &pool, data_dir, topics);
     let report = runtime::tasks::block_on(&ring, recovering)?;
     if report.commits > 0 {

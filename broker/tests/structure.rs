@@ -101,6 +101,7 @@ fn sources() -> impl Iterator<Item = (PathBuf, String)> {
         "raft/src",
         "storage/src",
         "storage/runtime/src",
+        "storage/tier/src",
     ];
     let files = crates
         .into_iter()

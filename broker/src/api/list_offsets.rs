@@ -1,11 +1,12 @@
 //! `ListOffsets` (2), versions 1-11: earliest, latest, by timestamp, and the special ones. Shell.
 //!
-//! One hop to each owning shard. A lookup by timestamp goes through the index and the batch; what
-//! concerns tiered storage (-4, -5, -6) is answered as a broker without it does.
+//! One hop to each owning shard. A lookup by timestamp goes through the index and the batch. What needs the
+//! remote tier is asked again, in a way that may take long.
 
 use std::collections::BTreeMap;
 use std::collections::HashSet;
 use std::rc::Rc;
+use std::time::Duration;
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::list_offsets_request::ListOffsetsTopic;
@@ -14,6 +15,7 @@ use protocol::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
 };
 use protocol::types::Uuid;
+use runtime::{clock, tasks};
 use storage::log::TimestampOffset;
 
 use crate::api::{Call, CloseReason, Outcome};
@@ -24,6 +26,7 @@ use crate::partition::{Isolation, Partition};
 use crate::replication::peers;
 use crate::shard::Shard;
 use crate::shard::owners::ask_owners;
+use crate::tiering::read;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -32,6 +35,14 @@ const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
+const NONE: TimestampOffset = TimestampOffset {
+    offset: -1,
+    timestamp: -1,
+    leader_epoch: -1,
+};
+/// What an owner answers at first; no client sees it.
+const NEEDS_TIER: ErrorCode = ErrorCode::OffsetMovedToTieredStorage;
+const TIER_LOOKS_AT_ONCE: usize = 8;
 /// From this version each special timestamp is known; before, it is refused.
 const SPECIAL_FROM_VERSION: [(i64, i16); 4] = [
     (MAX_TIMESTAMP, 7),
@@ -84,7 +95,7 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
             partitions,
         });
     }
-    let found = ask_owners(shard, questions, look).await;
+    let found = look_at_all(shard, questions, request.timeout_ms).await;
     for ((topic, partition), found) in places.into_iter().zip(found) {
         let answer = &mut response.topics[topic].partitions[partition];
         *answer = answered(answer.partition_index, found);
@@ -207,6 +218,85 @@ pub(crate) async fn high_watermarks(
     ends
 }
 
+async fn look_at_all(
+    shard: &Rc<Shard>,
+    questions: Vec<(PartitionId, (ListOffsetsPartition, Isolation))>,
+    timeout_ms: i32,
+) -> Vec<Result<TimestampOffset, ErrorCode>> {
+    let mut all = ask_owners(shard, questions.clone(), look).await;
+    let deadline = clock::monotonic()
+        + match timeout_ms {
+            1.. => Duration::from_millis(timeout_ms.unsigned_abs().into()),
+            _ => shard.settings_now.borrow().tiering.search_timeout,
+        };
+    let again = questions
+        .into_iter()
+        .enumerate()
+        .filter(|(place, _)| all[*place] == Err(NEEDS_TIER));
+    let shard = Rc::clone(shard);
+    let ask = move |(place, (id, (asked, isolation))): (
+        usize,
+        (PartitionId, (ListOffsetsPartition, Isolation)),
+    )| {
+        let (shard, there) = (Rc::clone(&shard), move |owner| {
+            tasks::until(
+                deadline,
+                Box::pin(look_at_tier(owner, id, asked.timestamp, isolation)),
+            )
+        });
+        async move {
+            (
+                place,
+                shard
+                    .ask_at_length(shard.owner_of(id), there)
+                    .await
+                    .and_then(Result::ok),
+            )
+        }
+    };
+    if all.contains(&Err(NEEDS_TIER)) {
+        for (place, found) in tasks::for_each(again, TIER_LOOKS_AT_ONCE, ask).await {
+            all[place] = found.unwrap_or(Err(ErrorCode::RequestTimedOut));
+        }
+    }
+    all
+}
+
+/// Runs on the owner.
+async fn look_at_tier(
+    shard: Rc<Shard>,
+    id: PartitionId,
+    timestamp: i64,
+    isolation: Isolation,
+) -> Result<TimestampOffset, ErrorCode> {
+    let partition = shard.partition(id).await?;
+    if timestamp >= 0 {
+        return Ok(
+            read::offset_for_timestamp(&shard, &partition, timestamp, isolation)
+                .await?
+                .unwrap_or(NONE),
+        );
+    }
+    let log = partition.log();
+    let offset = match timestamp {
+        EARLIEST_LOCAL => log.start_offset(),
+        LATEST_TIERED => read::first_uncopied(&shard, log).await? - 1,
+        _ => read::first_uncopied(&shard, log).await?,
+    };
+    let leader_epoch = log
+        .epoch_of(offset)
+        .unwrap_or_else(|| partition.leader_epoch());
+    Ok(if offset < log.earliest_offset() {
+        NONE
+    } else {
+        TimestampOffset {
+            offset,
+            leader_epoch,
+            ..NONE
+        }
+    })
+}
+
 /// Runs on the owner.
 async fn look(
     shard: Rc<Shard>,
@@ -215,6 +305,19 @@ async fn look(
 ) -> Result<TimestampOffset, ErrorCode> {
     let partition = shard.partition(id).await?;
     partition.check_leader_epoch(asked.current_leader_epoch)?;
+    let (image, log) = (shard.image(), partition.log());
+    let is_tiered = || {
+        log.is_remote(log.earliest_offset())
+            || image
+                .topic_by_id(id.0)
+                .is_some_and(|it| shard.topic_config(&image, it).tier.is_on())
+    };
+    if asked.timestamp != EARLIEST && isolation != Isolation::LogEnd && !partition.knows_end() {
+        return Err(ErrorCode::OffsetNotAvailable);
+    }
+    if !matches!(asked.timestamp, LATEST | EARLIEST | MAX_TIMESTAMP) && is_tiered() {
+        return Err(NEEDS_TIER);
+    }
     find(&partition, asked.timestamp, isolation).await
 }
 
@@ -229,30 +332,18 @@ async fn find(
         timestamp: -1,
         leader_epoch: partition.leader_epoch(),
     };
-    let none = TimestampOffset {
-        offset: -1,
-        timestamp: -1,
-        leader_epoch: -1,
-    };
-    if timestamp != EARLIEST && isolation != Isolation::LogEnd && !partition.knows_end() {
-        return Err(ErrorCode::OffsetNotAvailable);
-    }
     let found = match timestamp {
         LATEST => at(partition.readable_end(isolation).get()),
         EARLIEST | EARLIEST_LOCAL => at(bounds.log_start_offset),
-        LATEST_TIERED => TimestampOffset {
-            leader_epoch: -1,
-            ..at(-1)
-        },
-        EARLIEST_PENDING_UPLOAD => none,
+        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => NONE,
         MAX_TIMESTAMP => partition
             .offset_of_max_timestamp(isolation)
             .await?
-            .unwrap_or(none),
+            .unwrap_or(NONE),
         _ => partition
             .offset_for_timestamp(timestamp, isolation)
             .await?
-            .unwrap_or(none),
+            .unwrap_or(NONE),
     };
     Ok(found)
 }

@@ -1,10 +1,10 @@
-//! `DescribeLogDirs` (35), versions 1-5: the one data directory, with the size of every partition.
-//! `AlterReplicaLogDirs` (34), versions 1-2: there is no other directory to move a replica to. Shell.
+//! `DescribeLogDirs` (35), versions 1-5: the data directories, with the size of every partition.
+//! `AlterReplicaLogDirs` (34), versions 1-2: begins moves between them. Shell.
 //!
 //! Sizes come from the owners, one hop to each: a log knows bytes that are not in its files yet.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::rc::Rc;
 
 use protocol::error_code::ErrorCode;
@@ -18,7 +18,9 @@ use protocol::messages::describe_log_dirs_response::{
 };
 
 use crate::api::{Call, CloseReason, Outcome};
+use crate::disks::moves;
 use crate::host::directory::{Volume, volume};
+use crate::host::log_dir::LogDir;
 use crate::metadata::image::ClusterImage;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
@@ -31,25 +33,20 @@ pub(crate) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     let asked = asked(&image, &request);
     let questions = asked.iter().map(|(_, _, id)| (*id, ())).collect();
     let sizes = ask_owners(shard, questions, size).await;
-    let mut topics: BTreeMap<&str, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
-    for ((topic, partition_index, _), size) in asked.into_iter().zip(sizes) {
-        // one that cannot be opened is not in the directory, for what this can tell
-        let Some(size) = size else { continue };
-        let partition = DescribeLogDirsPartition {
-            partition_index,
-            partition_size: i64::try_from(size).unwrap_or(i64::MAX),
-            ..Default::default()
-        };
-        topics.entry(topic).or_default().push(partition);
+    let mut by_dir = vec![BTreeMap::<&str, Vec<_>>::new(); shard.disks.all.len()];
+    for ((topic, ..), logs) in asked.into_iter().zip(sizes) {
+        for (at, log) in logs {
+            by_dir[at].entry(topic).or_default().push(log);
+        }
     }
-    let topics = topics
-        .into_iter()
-        .map(|(name, partitions)| DescribeLogDirsTopic {
-            name: name.to_owned(),
-            partitions,
-        });
+    let results = shard
+        .disks
+        .all
+        .iter()
+        .zip(by_dir)
+        .map(|(disk, topics)| result(&disk.dir, topics));
     Ok(call.respond(&DescribeLogDirsResponse {
-        results: vec![result(&directory(shard), topics.collect())],
+        results: results.collect(),
         ..Default::default()
     }))
 }
@@ -88,45 +85,105 @@ fn asked<'a>(
     asked
 }
 
-/// Runs on the owner.
-async fn size(shard: Rc<Shard>, id: PartitionId, (): ()) -> Option<u64> {
-    let partition = shard.replica(id).await.ok()?;
-    Some(partition.log().size_bytes())
+/// Runs on the owner: the log and the copy of a move, each with its directory. One that cannot be opened is nowhere.
+async fn size(shard: Rc<Shard>, id: PartitionId, (): ()) -> Vec<(usize, DescribeLogDirsPartition)> {
+    let Ok(partition) = shard.replica(id).await else {
+        return Vec::new();
+    };
+    let log = partition.log();
+    let described = |bytes: u64, lag: Option<i64>| DescribeLogDirsPartition {
+        partition_index: id.1,
+        partition_size: i64::try_from(bytes).unwrap_or(i64::MAX),
+        offset_lag: lag.unwrap_or(0),
+        is_future_key: lag.is_some(),
+    };
+    let mut logs = vec![(shard.disks.of(log), described(log.size_bytes(), None))];
+    if let Some(moving) = shard
+        .disks
+        .moves
+        .borrow()
+        .get(&id)
+        .filter(|it| it.target.get() != logs[0].0)
+    {
+        let until = moving.copied_until.get();
+        logs.push((
+            moving.target.get(),
+            described(
+                log.size_bytes() - log.bytes_from(until).0,
+                Some(log.end_offset() - until),
+            ),
+        ));
+    }
+    logs
 }
 
-fn result(directory: &Path, topics: Vec<DescribeLogDirsTopic>) -> DescribeLogDirsResult {
+fn result(
+    dir: &LogDir,
+    topics: BTreeMap<&str, Vec<DescribeLogDirsPartition>>,
+) -> DescribeLogDirsResult {
+    let log_dir = dir.path.display().to_string();
+    if dir.is_offline() {
+        return DescribeLogDirsResult {
+            error_code: ErrorCode::KafkaStorageError.code(),
+            log_dir,
+            ..Default::default()
+        };
+    }
     let Volume {
         total_bytes,
         usable_bytes,
-    } = volume(directory).unwrap_or_default();
+    } = volume(&dir.path).unwrap_or_default();
     DescribeLogDirsResult {
-        log_dir: directory.display().to_string(),
-        topics,
+        log_dir,
+        topics: topics
+            .into_iter()
+            .map(|(name, partitions)| DescribeLogDirsTopic {
+                name: name.to_owned(),
+                partitions,
+            })
+            .collect(),
         total_bytes: i64::try_from(total_bytes).unwrap_or(i64::MAX),
         usable_bytes: i64::try_from(usable_bytes).unwrap_or(i64::MAX),
+        is_cordoned: dir.is_cordoned(),
         ..Default::default()
     }
 }
 
-/// As Kafka names it: absolute.
-fn directory(shard: &Shard) -> PathBuf {
-    let configured = &shard.settings.data_dir;
-    std::path::absolute(configured).unwrap_or_else(|_| configured.clone())
-}
-
-pub(crate) fn alter(call: &Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
     let request: AlterReplicaLogDirsRequest = call.request()?;
     let shard = &call.connection.shard;
-    let (image, own) = (shard.image(), directory(shard));
-    let mut codes: BTreeMap<&str, BTreeMap<i32, ErrorCode>> = BTreeMap::new();
+    let (image, mut wanted) = (shard.image(), BTreeMap::new());
     for dir in &request.dirs {
-        let is_own = Path::new(&dir.path) == own;
+        let target = shard
+            .disks
+            .all
+            .iter()
+            .position(|it| it.dir.path == Path::new(&dir.path));
         for topic in &dir.topics {
-            for index in &topic.partitions {
-                let code = move_to(&image, is_own, &topic.name, *index);
-                codes.entry(&topic.name).or_default().insert(*index, code);
-            }
+            wanted.extend(
+                topic
+                    .partitions
+                    .iter()
+                    .map(|index| ((topic.name.as_str(), *index), target)),
+            );
         }
+    }
+    let mut codes: BTreeMap<&str, BTreeMap<i32, ErrorCode>> = BTreeMap::new();
+    for ((name, index), target) in wanted {
+        let id = image
+            .topic(name)
+            .filter(|it| it.partition(index).is_some())
+            .map(|it| (it.id, index));
+        let code = match (target, id) {
+            (None, _) => ErrorCode::LogDirNotFound,
+            (_, None) => ErrorCode::UnknownTopicOrPartition,
+            (Some(target), Some(id)) => {
+                shard
+                    .ask(shard.owner_of(id), move |owner| move_to(owner, id, target))
+                    .await
+            }
+        };
+        codes.entry(name).or_default().insert(index, code);
     }
     let results = codes
         .into_iter()
@@ -147,16 +204,21 @@ pub(crate) fn alter(call: &Call) -> Result<Outcome, CloseReason> {
     }))
 }
 
-/// A replica that is asked to go where it is stays there.
-fn move_to(image: &ClusterImage, is_own: bool, topic: &str, partition: i32) -> ErrorCode {
-    let exists = || {
-        image
-            .topic(topic)
-            .is_some_and(|topic| topic.partition(partition).is_some())
-    };
-    match is_own {
-        false => ErrorCode::LogDirNotFound,
-        true if !exists() => ErrorCode::UnknownTopicOrPartition,
-        true => ErrorCode::None,
+/// Runs on the owner.
+async fn move_to(shard: Rc<Shard>, id: PartitionId, target: usize) -> ErrorCode {
+    let dir = &shard.disks.all[target].dir;
+    match shard.replica(id).await {
+        Err(ErrorCode::NotLeaderOrFollower) => ErrorCode::ReplicaNotAvailable,
+        Err(error) => error,
+        Ok(partition) if dir.is_offline() || partition.log().has_failed() => {
+            ErrorCode::KafkaStorageError
+        }
+        Ok(partition) if dir.is_cordoned() && shard.disks.of(partition.log()) != target => {
+            ErrorCode::InvalidReplicaAssignment
+        }
+        Ok(partition) => {
+            moves::begin(&shard, partition.log(), target);
+            ErrorCode::None
+        }
     }
 }

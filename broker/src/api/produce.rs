@@ -22,6 +22,7 @@ use storage::journal::space::append_bytes;
 use storage::log::Appended;
 
 use crate::api::{Answer, Call, CloseReason, Outcome, stored_batch};
+use crate::disks;
 use crate::metadata::acls::Operation::Write;
 use crate::metrics::meters::OfTopic;
 use crate::net::response::Response;
@@ -148,9 +149,7 @@ async fn check(
 ) -> Result<Append, BatchRefused> {
     let shard = &call.connection.shard;
     let records = request.records(partition).unwrap_or_default();
-    if !shard.has_space_for(records.len()) {
-        return Err(ErrorCode::KafkaStorageError.into());
-    }
+
     let image = shard.image();
     let topic = call.rights().resolve(
         &call.connection.granted,
@@ -165,6 +164,9 @@ async fn check(
     let Some(placed) = topic.partition(partition.index) else {
         return Err(ErrorCode::UnknownTopicOrPartition.into());
     };
+    if !disks::has_space_for(shard, placed, records.len()) {
+        return Err(ErrorCode::KafkaStorageError.into());
+    }
     if !matches!(request.acks, ACKS_NONE | ACKS_LEADER | ACKS_ALL) {
         return Err(ErrorCode::InvalidRequiredAcks.into());
     }

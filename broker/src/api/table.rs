@@ -93,7 +93,7 @@ apis! {
     DeleteAcls => answered acls::delete;
     DescribeConfigs => answered describe::configs;
     AlterConfigs => answered alter_configs::answer;
-    AlterReplicaLogDirs => at_once log_dirs::alter;
+    AlterReplicaLogDirs => answered log_dirs::alter;
     DescribeLogDirs => answered log_dirs::describe;
     SaslAuthenticate => at_once sasl::authenticate;
     CreatePartitions => answered topics::grow;

@@ -89,6 +89,9 @@ pub(crate) fn text(settings: &Settings, started: &Started) -> String {
         first.get_or_insert((advertised, protocol));
     }
     line("data", &settings.data_dir.display().to_string());
+    for further in settings.further_dirs() {
+        line("data", &further.display().to_string());
+    }
     line("shards", &shards);
     line("durability", durability);
     line("io", &started.io);

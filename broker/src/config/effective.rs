@@ -1,6 +1,7 @@
 //! The effective configuration: typed values, checked one by one and against each other. Pure.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -16,8 +17,10 @@ use super::of_listener::OfListener;
 use super::problem::{Notice, Problem};
 use super::relations;
 use super::replication::ReplicationSettings;
+use super::setting::list_elements;
 use super::setting::parse_integer;
 use super::table;
+use super::tiering::TieringSettings;
 use super::topic::TopicConfig;
 use super::transactions::TransactionSettings;
 
@@ -150,7 +153,10 @@ pub(crate) struct Settings {
     pub(crate) cluster_id: Option<String>,
     pub(crate) rack: Option<String>,
     pub(crate) listeners: Vec<Listener>,
+    /// The first of `log_dirs`: it has the node's identity.
     pub(crate) data_dir: PathBuf,
+    pub(crate) log_dirs: Vec<PathBuf>,
+    pub(crate) tiering: TieringSettings,
     pub(crate) metadata_dir: PathBuf,
     pub(crate) shards: u32,
     pub(crate) pin_cores: bool,
@@ -263,6 +269,25 @@ impl Settings {
             .ok()
     }
 
+    /// The data directories beside the first.
+    pub(crate) fn further_dirs(&self) -> &[PathBuf] {
+        if self.cluster.has_broker {
+            &self.log_dirs[1..]
+        } else {
+            &[]
+        }
+    }
+
+    /// Whether a directory, by its absolute path, is to get no new partitions.
+    pub(crate) fn is_cordoned(&self, path: &Path) -> bool {
+        let named = Reader {
+            layers: &self.layers,
+        }
+        .text("cordoned.log.dirs");
+        list_elements(named)
+            .any(|it| it == "*" || std::path::absolute(it).is_ok_and(|it| it == path))
+    }
+
     /// The part that each shard has of an amount for the whole broker.
     pub(crate) fn per_shard(&self, amount: u64) -> usize {
         usize::try_from(amount / u64::from(self.shards)).unwrap_or(usize::MAX)
@@ -270,7 +295,8 @@ impl Settings {
 
     fn read(layers: Layers, machine: Machine, listeners: Vec<Listener>) -> Self {
         let read = Reader { layers: &layers };
-        let data_dir = PathBuf::from(read.data_dir());
+        let log_dirs: Vec<_> = list_elements(read.data_dir()).map(PathBuf::from).collect();
+        let data_dir = log_dirs.first().cloned().unwrap_or_default();
         let shards = match read.u32("millrace.shards") {
             0 if !cluster::has_broker(&read) => 1, // which has next to nothing to do
             0 => machine.cores.max(1),
@@ -286,6 +312,8 @@ impl Settings {
                 .filter(|_| cluster::has_controller(&read)) // others keep no metadata log
                 .map_or_else(|| data_dir.clone(), PathBuf::from),
             data_dir,
+            log_dirs,
+            tiering: TieringSettings::read(&read),
             shards,
             pin_cores: read.bool("millrace.pin.cores"),
             durability: match read.text("millrace.durability") {
@@ -299,14 +327,7 @@ impl Settings {
                 receive_buffer_bytes: read.positive("socket.receive.buffer.bytes"),
                 backlog: read.i32("socket.listen.backlog.size"),
             },
-            topics: TopicSettings {
-                auto_create: read.bool("auto.create.topics.enable"),
-                delete_enabled: read.bool("delete.topic.enable"),
-                partitions_default: read.i32("num.partitions"),
-                replication_factor_default: i16::try_from(read.long("default.replication.factor"))
-                    .unwrap_or(i16::MAX),
-                defaults: TopicConfig::from_layers(&BTreeMap::new(), &layers),
-            },
+            topics: read.topics(),
             metadata_log: MetadataLogSettings {
                 snapshot_after_bytes: read.u64("metadata.log.max.record.bytes.between.snapshots"),
             },
@@ -361,7 +382,7 @@ impl<'a> Reader<'a> {
         number.unwrap_or(0)
     }
 
-    /// The one data directory: log.dirs goes before log.dir.
+    /// The data directories: log.dirs goes before log.dir.
     pub(crate) fn data_dir(&self) -> &'a str {
         match self.text("log.dirs") {
             "" => self.text("log.dir"),
@@ -405,6 +426,17 @@ impl<'a> Reader<'a> {
 
     fn double(&self, name: &str) -> f64 {
         self.text(name).parse().unwrap_or(0.0)
+    }
+
+    fn topics(&self) -> TopicSettings {
+        TopicSettings {
+            auto_create: self.bool("auto.create.topics.enable"),
+            delete_enabled: self.bool("delete.topic.enable"),
+            partitions_default: self.i32("num.partitions"),
+            replication_factor_default: i16::try_from(self.long("default.replication.factor"))
+                .unwrap_or(i16::MAX),
+            defaults: TopicConfig::from_layers(&BTreeMap::new(), self.layers),
+        }
     }
 
     fn scrub(&self) -> ScrubSettings {

@@ -1,6 +1,7 @@
 //! The internal topics as they are made when they are first needed. Pure.
 
 use super::effective::Reader;
+use super::tiering;
 use crate::metadata::image::{GROUP_OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC};
 
 /// How an internal topic is made.
@@ -36,6 +37,30 @@ impl InternalTopic {
                 ("compression.type", "producer".to_owned()),
                 ("segment.bytes", text(read, "offsets.topic.segment.bytes")),
             ],
+        }
+    }
+
+    pub(super) fn remote_log_metadata(read: &Reader<'_>) -> Self {
+        let given = |setting| {
+            tiering::of_metadata_topic(read, setting).and_then(|it| it.1.parse::<i16>().ok())
+        };
+        let configs = [
+            ("cleanup.policy", "delete"),
+            (
+                "min.insync.replicas",
+                &given("min.isr").unwrap_or(2).to_string(),
+            ),
+            ("remote.storage.enable", "false"),
+            ("retention.ms", "-1"),
+            ("retention.bytes", "-1"),
+            ("unclean.leader.election.enable", "false"),
+        ];
+        Self {
+            name: tier::segment::METADATA_TOPIC,
+            partitions: given("num.partitions").unwrap_or(50).into(),
+            replicas: given("replication.factor").unwrap_or(3),
+            replicas_given: given("replication.factor").is_some(),
+            configs: configs.map(|(name, value)| (name, value.to_owned())).into(),
         }
     }
 

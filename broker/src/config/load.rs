@@ -13,6 +13,8 @@ use super::problem::{ConfigError, Notice, Place, Weight};
 use super::properties;
 use super::providers::{self, Sources};
 use super::setting::list_elements;
+use crate::host::directory::LOCK_FILE;
+use crate::host::log_dir::FURTHER_MARK;
 
 /// Where container images of Kafka mount a file.
 pub(crate) const MOUNTED_FILE: &str = "/mnt/shared/config/server.properties";
@@ -83,38 +85,35 @@ pub(crate) fn load(
         file: &|path| read_file(path).ok(),
     };
     providers::resolve(&mut layers, &sources).map_err(ConfigError::Invalid)?;
-    let directories = choose_directory(&mut layers);
+    if let Some((name, given)) = ordered_directories(&layers) {
+        layers.add(name, given);
+    }
     let (mut settings, mut notices) =
         Settings::resolve(layers, machine).map_err(ConfigError::Invalid)?;
     notices.extend(environment::notice(&variables));
     notices.extend(keep_identity(&mut settings));
-    notices.extend(directories);
+
     Ok((settings, notices))
 }
 
-/// Of several data directories the one with data counts, whatever the order in which they are
-/// named, and the first where none has any.
-fn choose_directory(layers: &mut Layers) -> Option<Notice> {
+/// The directory that has been the first stays so, whatever the order in which they are named: it has the node's identity.
+fn ordered_directories(layers: &Layers) -> Option<(&'static str, Given)> {
     let of = |name| {
         let given = layers.given(name).first()?;
         (!given.text.trim().is_empty()).then(|| (name, given.clone()))
     };
     let (name, given) = of("log.dirs").or_else(|| of("log.dir"))?;
-    let directories: Vec<_> = list_elements(&given.text).collect();
-    let [first, _, ..] = directories.as_slice() else {
-        return None;
-    };
-    let has_data = |directory: &&&str| Path::new(directory).join(".lock").exists();
-    let chosen = directories.iter().find(has_data).unwrap_or(first);
-    let (layer, text, place) = (given.layer, (*chosen).to_owned(), given.place.clone());
-    let reason = format!("this version uses one data directory, {text}; join the disks below it");
-    let names = vec![(name.to_owned(), place.clone())];
-    layers.add(name, Given { layer, text, place });
-    Some(Notice {
-        weight: Weight::Warning,
-        names,
-        reason,
-    })
+    let mut directories: Vec<_> = list_elements(&given.text).collect();
+    let has = |directory: &str, file| Path::new(directory).join(file).exists();
+    let first = (0..directories.len()).min_by_key(|at| {
+        (
+            has(directories[*at], FURTHER_MARK),
+            !has(directories[*at], LOCK_FILE),
+        )
+    })?;
+    directories[..=first].rotate_right(1);
+    let text = directories.join(",");
+    (first > 0).then_some((name, Given { text, ..given }))
 }
 
 /// [`environment::IDENTITY_OF_NEW_DATA`] is for a new data directory; one that has an identity keeps it.

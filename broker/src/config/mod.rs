@@ -32,6 +32,7 @@ pub(crate) mod share_groups;
 pub(crate) mod streams_groups;
 pub(crate) mod table;
 pub(crate) mod throttled;
+pub(crate) mod tiering;
 pub(crate) mod topic;
 pub(crate) mod transactions;
 

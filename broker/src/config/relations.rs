@@ -28,6 +28,7 @@ pub(crate) fn check(layers: &Layers, problems: &mut Vec<Problem>) {
         cluster::check(layers),
         access::check(layers),
         super::monitoring::check(layers),
+        super::tiering::check(layers),
         directories(layers),
         request_memory(layers),
         ip_overrides(layers),

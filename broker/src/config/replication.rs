@@ -24,6 +24,8 @@ pub(crate) struct ReplicationSettings {
     pub(crate) finds_replica_in_rack: bool,
     /// Bytes a second that a leader sends to throttled replicas, and that throttled replicas here fetch.
     pub(crate) leader_rate: u64,
+    /// For moves between this broker's directories.
+    pub(crate) move_rate: u64,
     pub(crate) follower_rate: u64,
 }
 
@@ -44,6 +46,7 @@ impl ReplicationSettings {
             backoff: read.duration("replica.fetch.backoff.ms"),
             finds_replica_in_rack: read.optional("replica.selector.class").as_deref()
                 == Some(RACK_AWARE),
+            move_rate: read.u64("replica.alter.log.dirs.io.max.bytes.per.second"),
             leader_rate: read.u64("leader.replication.throttled.rate"),
             follower_rate: read.u64("follower.replication.throttled.rate"),
         }

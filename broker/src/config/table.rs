@@ -118,14 +118,8 @@ const FAMILIES: &[Setting] = &[
     family("config.providers.", Treatment::Honoured),
     family("log4j.", JAVA_LOG),
     family("log4j2.", JAVA_LOG),
-    family(
-        "rsm.config.",
-        Treatment::Later("tiered storage is not in this version"),
-    ),
-    family(
-        "rlmm.config.",
-        Treatment::Later("tiered storage is not in this version"),
-    ),
+    family("rsm.config.", Treatment::Honoured),
+    family("rlmm.config.", Treatment::Honoured),
     family(
         "confluent.",
         Treatment::Ignored("belongs to another product"),

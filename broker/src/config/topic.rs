@@ -10,6 +10,7 @@ use super::rows::topic::{Unit, broker_synonyms};
 use super::setting::{Setting, list_elements};
 use super::table;
 use super::throttled::ThrottledReplicas;
+use super::tiering::TierUse;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TimestampType {
@@ -55,6 +56,9 @@ pub(crate) struct TopicConfig {
     pub(crate) retention_bytes: Option<u64>,
     /// None keeps records for ever.
     pub(crate) retention_ms: Option<u64>,
+    pub(crate) tier: TierUse,
+    pub(crate) local_retention_bytes: Option<u64>,
+    pub(crate) local_retention_ms: Option<u64>,
     pub(crate) segment_bytes: u32,
     pub(crate) segment_ms: u64,
     pub(crate) segment_jitter_ms: u64,
@@ -99,6 +103,9 @@ impl TopicConfig {
             min_insync_replicas: read.u32("min.insync.replicas"),
             retention_bytes: read.bounded("retention.bytes"),
             retention_ms: read.bounded("retention.ms"),
+            tier: read.tier(),
+            local_retention_bytes: read.local("retention.bytes"),
+            local_retention_ms: read.local("retention.ms"),
             segment_bytes: read.u32("segment.bytes"),
             segment_ms: read.u64("segment.ms"),
             segment_jitter_ms: read.u64("segment.jitter.ms"),
@@ -108,9 +115,7 @@ impl TopicConfig {
             },
             timestamp_before_max_ms: read.u64("message.timestamp.before.max.ms"),
             timestamp_after_max_ms: read.u64("message.timestamp.after.max.ms"),
-            unclean_leader_election: read
-                .text("unclean.leader.election.enable")
-                .eq_ignore_ascii_case("true"),
+            unclean_leader_election: read.bool("unclean.leader.election.enable"),
             throttled_at_leader: read.replicas("leader.replication.throttled.replicas"),
             throttled_at_follower: read.replicas("follower.replication.throttled.replicas"),
         }
@@ -160,6 +165,27 @@ impl Reader<'_> {
     fn replicas(&self, name: &str) -> ThrottledReplicas {
         let none = ThrottledReplicas::Some(Vec::new());
         ThrottledReplicas::parse(&self.text(name)).unwrap_or(none)
+    }
+
+    fn bool(&self, name: &str) -> bool {
+        self.text(name).eq_ignore_ascii_case("true")
+    }
+
+    fn tier(&self) -> TierUse {
+        match self.bool("remote.storage.enable") {
+            true if self.bool("remote.log.copy.disable") => TierUse::ReadOnly,
+            true => TierUse::Copies,
+            false if self.bool("remote.log.delete.on.disable") => TierUse::Deletes,
+            false => TierUse::Off,
+        }
+    }
+
+    /// -2 stands for the total retention.
+    fn local(&self, total: &str) -> Option<u64> {
+        match self.long(&format!("local.{total}")) {
+            -2 => self.bounded(total),
+            local => u64::try_from(local).ok(),
+        }
     }
 
     /// Negative means no bound.

@@ -4,6 +4,7 @@
 //! controller; here it is one pass with the same answers.
 
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::incremental_alter_configs_request::{
@@ -16,6 +17,7 @@ use protocol::messages::metadata::clear_elr_record::ClearElrRecord;
 use protocol::messages::metadata::config_record::ConfigRecord;
 
 use crate::config::setting::{Kind, Setting, Update};
+use crate::config::tiering;
 use crate::controller::client_metrics_configs::check_client_metrics;
 use crate::controller::features::ELR;
 use crate::controller::group_configs::check_group;
@@ -341,6 +343,11 @@ pub(super) fn check_changes(
     }
     let invalid = |text: String| Refusal::new(ErrorCode::InvalidConfig, text);
     check_values(resource.kind, &values).map_err(invalid)?;
+    if resource.kind == ResourceType::Topic {
+        let layers = || settings.catalog.layers(image, settings.node_id);
+        tiering::check_topic(image.configs.of(resource).map(Arc::as_ref), &values, layers)
+            .map_err(|text| invalid(text.to_owned()))?;
+    }
     if resource.kind == ResourceType::Group {
         check_group(&values, &settings.catalog.layers(image, settings.node_id))?;
     }

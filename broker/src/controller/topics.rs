@@ -15,6 +15,7 @@ use protocol::messages::metadata::topic_record::TopicRecord;
 use protocol::types::Uuid;
 
 use crate::config::layers::Layers;
+use crate::config::tiering;
 use crate::controller::{ControllerSettings, OPERATION_RECORDS_MAX, Outcome, Random, placement};
 use crate::metadata::config_catalog::{check_values, effective_topic};
 use crate::metadata::image::{ClusterImage, ConfigMap, METADATA_TOPIC, ResourceType};
@@ -135,6 +136,10 @@ fn create_topic(
 ) -> Result<NewTopic, Refusal> {
     check_name(image, colliding, &topic.name)?;
     let configs = check_configs(topic)?;
+    tiering::check_topic(None, &configs, || {
+        settings.catalog.layers(image, settings.node_id)
+    })
+    .map_err(|text| Refusal::new(ErrorCode::InvalidConfig, text))?;
     let id = new_id(random);
     let replicas = if topic.assignments.is_empty() {
         automatic_replicas(image, topic, settings, random)?

@@ -78,8 +78,8 @@ impl<M: Coordinated> Running<M> {
         decide: impl FnOnce(&mut M, Now) -> Decision<M, R>,
     ) -> Result<R, ErrorCode> {
         if self.has_ended.get()
-            || shard.store.is_failed()
-            || !shard.store.has_reserve(RECORDS_BYTES)
+            || self.partition.log().store().is_failed()
+            || !self.partition.log().store().has_reserve(RECORDS_BYTES)
         {
             return Err(OUT_OF_SERVICE);
         }
@@ -216,7 +216,11 @@ impl<M: Coordinated> Running<M> {
 }
 
 /// Appends batches; the offset of the last record.
-fn append_all(partition: &Partition, batches: &[Bytes], wall_ms: i64) -> Result<i64, ErrorCode> {
+pub(crate) fn append_all(
+    partition: &Partition,
+    batches: &[Bytes],
+    wall_ms: i64,
+) -> Result<i64, ErrorCode> {
     let mut last = -1;
     for batch in batches {
         let header = BatchHeader::parse(batch).map_err(|_| ErrorCode::CorruptMessage)?;

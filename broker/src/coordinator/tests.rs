@@ -25,6 +25,7 @@ use crate::controller::tests as controller;
 use crate::controller::topics::create_topics;
 use crate::group::Groups;
 use crate::group::offset_commit::{Committer, OffsetToCommit};
+use crate::host::log_dir::LogDir;
 use crate::metadata::delta::ImageChange;
 use crate::metadata::image::{ClusterImage, PartitionImage};
 use crate::partition::Partition;
@@ -96,12 +97,13 @@ fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
             shard: 0,
         };
         let store = Store::open(ring.clone(), pool.clone(), options, Arc::default());
+        let store = store.await.unwrap();
         let lanes = Lanes::new(vec![ring.notifier()], 16);
         let parts = Parts {
             mailbox: Mailbox::new(0, lanes, ring.clone()),
             ring,
             pool,
-            store: store.await.unwrap(),
+            stores: vec![(LogDir::new(&settings.data_dir), Some(Rc::clone(&store)))],
             control: quorum::channel().0,
             own_controller: None,
             fenced: Arc::default(),
@@ -115,20 +117,20 @@ fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
         };
         let topic = &shard.settings.topics.defaults;
         let config = log_config(topic, &shard.settings, (id.topic_id, id.partition), true);
-        let log = Log::open(&shard.store, id, config).await.unwrap();
+        let log = Log::open(&store, id, config).await.unwrap();
         let partition = Rc::new(Partition::new(log, 0));
         let machine = M::new(&shard.settings, &shard.image());
         let running = Running::start(&shard, 0, partition, machine);
         body(Rc::clone(&shard), Rc::clone(&running)).await;
         running.end(&shard);
-        shard.store.close().await.unwrap();
+        store.close().await.unwrap();
     });
 }
 
 #[test]
 fn what_a_read_saw_is_durable_even_if_it_had_to_wait_for_room_in_the_journal() {
     with_coordinator::<Transactions, _>(async |shard, running| {
-        let full = append_order::no_room(&shard).await;
+        let full = append_order::hold(&shard).await;
         let request = InitRequest {
             transactional_id: "id".to_owned(),
             timeout_ms: 1000,

@@ -6,6 +6,7 @@ pub(crate) mod cores;
 pub(crate) mod directory;
 pub(crate) mod file_system;
 pub(crate) mod host_name;
+pub(crate) mod log_dir;
 pub(crate) mod memory;
 pub(crate) mod ports;
 pub(crate) mod resolver;

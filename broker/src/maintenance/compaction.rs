@@ -57,7 +57,7 @@ async fn dirtiest(shard: &Rc<Shard>, given_up: &HashSet<PartitionId>) -> Option<
         }
         let lags = lags(&config);
         for id in shard.owned_of(topic) {
-            if given_up.contains(&id) {
+            if given_up.contains(&id) || shard.disks.moves.borrow().contains_key(&id) {
                 continue;
             }
             runtime::tasks::yield_now().await;

@@ -10,7 +10,7 @@ const AT_ONCE: usize = 8;
 
 /// Opens them, a few at a time.
 pub(crate) async fn run(shard: Rc<Shard>) {
-    let mut unsettled = shard.store.unsettled();
+    let mut unsettled: Vec<_> = shard.disks.stores().flat_map(|it| it.unsettled()).collect();
     unsettled.retain(|id| shard.owner_of(*id) == shard.index);
     let open = move |id| {
         let shard = Rc::clone(&shard);

@@ -47,10 +47,8 @@ async fn check_all(shard: &Rc<Shard>) {
             if shard.stop.is_requested() {
                 return;
             }
-            // a follower deletes what its leader has deleted
-            if let Some(partition) = with_files(shard, topic, id).await
-                && partition.is_led_here()
-            {
+
+            if let Some(partition) = with_files(shard, topic, id).await {
                 check(&partition).await;
             }
             runtime::tasks::yield_now().await;
@@ -72,7 +70,11 @@ pub(crate) async fn with_files(
         topic: Arc::clone(&topic.name),
         partition: id.1,
     };
-    if !Log::exists(&shard.store, &log_id) {
+    if !shard
+        .disks
+        .stores()
+        .any(|store| Log::exists(store, &log_id))
+    {
         return None;
     }
     // what keeps it closed has been told by whoever tried to open it
@@ -81,7 +83,12 @@ pub(crate) async fn with_files(
 
 async fn check(partition: &Partition) {
     let log = partition.log();
-    match log.enforce_retention(clock::now_ms()).await {
+    let deleted = match partition.is_led_here() {
+        true => log.enforce_retention(clock::now_ms()).await,
+        // a follower deletes what its leader has deleted
+        false => Ok(log.drop_deleted().await),
+    };
+    match deleted {
         Ok(0) => {}
         Ok(segments) => {
             tracing::info!(

@@ -37,6 +37,7 @@ pub(super) struct Listed {
     pub(super) share_lags: Vec<(String, Vec<(PartitionId, i64)>)>,
     pub(super) software: HashMap<[String; 2], u64>,
     pub(super) replica_lag: i64,
+    pub(super) copy_lag_bytes: u64,
     pub(super) failed_logs: usize,
     pub(super) transactional_ids: usize,
     /// How many there are, and how many were evicted.
@@ -139,6 +140,7 @@ fn at_once(shard: &Shard) -> Listed {
         topics: meters.topics.clone(),
         errors: meters.errors.clone(),
         replica_lag: meters.replica_lags.values().copied().max().unwrap_or(0),
+        copy_lag_bytes: shard.tiering.lag_bytes(shard),
         failed_logs: shard.partitions.failed(),
         transactional_ids: shard
             .transactions

@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 
 use crate::config::Settings;
 use crate::host::directory::volume;
+use crate::host::log_dir::LogDirs;
 use crate::host::usage::ProcessUsage;
 use crate::metadata::image::ClusterImage;
 use crate::metrics::exposition::Exposition;
@@ -49,6 +50,7 @@ pub(crate) struct Monitor {
     security: SharedSecurity,
     lanes: Arc<Lanes<Shard>>,
     io: String,
+    dirs: LogDirs,
     stage: ArcSwap<Stage>,
     past: Mutex<Past>,
 }
@@ -68,12 +70,14 @@ impl Monitor {
         security: SharedSecurity,
         lanes: Arc<Lanes<Shard>>,
         io: String,
+        dirs: LogDirs,
     ) -> Self {
         Self {
             settings,
             security,
             lanes,
             io,
+            dirs,
             stage: ArcSwap::from_pointee(Stage::Starting),
             past: Mutex::default(),
         }
@@ -148,7 +152,7 @@ impl Node for Monitor {
             text: String::new(),
             series_max: settings.monitoring.series_max,
         };
-        let directory = settings.data_dir.as_path();
+
         let scrape = Scrape {
             settings: &settings,
             image: &image,
@@ -162,12 +166,17 @@ impl Node for Monitor {
                 .flat_map(|it| it.logs.iter().copied())
                 .collect(),
             process: ProcessUsage::read(),
-            volumes: vec![(
-                directory,
-                directory
-                    .is_dir()
-                    .then(|| volume(directory).unwrap_or_default()),
-            )],
+            volumes: self
+                .dirs
+                .iter()
+                .map(|it| {
+                    (
+                        it.path.as_path(),
+                        (!it.is_offline() && it.path.is_dir())
+                            .then(|| volume(&it.path).unwrap_or_default()),
+                    )
+                })
+                .collect(),
             stage: self.stage(),
             io: &self.io,
         };

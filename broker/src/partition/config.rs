@@ -8,6 +8,7 @@ use storage::log::LogConfig;
 use storage::log::retention::Retention;
 
 use crate::config::Settings;
+use crate::config::tiering::TierUse;
 use crate::config::topic::{self, CompressionType, TopicConfig};
 use crate::partition::table::PartitionId;
 
@@ -27,7 +28,11 @@ pub(crate) fn log_config(
         timestamp_type: timestamp_type(topic),
         producer_expiration_ms: millis(settings.producer_id_expiration),
         producers_max: usize::try_from(settings.limits.producers_max).unwrap_or(usize::MAX),
-        retention: retention(topic),
+        // what is to be copied goes when it has been, or when the log's start has passed it
+        retention: match topic.tier == TierUse::Copies {
+            true => Retention::default(),
+            false => retention(topic),
+        },
         file_delete_delay_ms: topic.file_delete_delay_ms,
         uses_reserve: is_internal,
     }
@@ -43,13 +48,21 @@ fn segment_ms(topic: &TopicConfig) -> u64 {
 }
 
 /// A log that is only compacted keeps its records whatever their age.
-fn retention(topic: &TopicConfig) -> Retention {
+pub(crate) fn retention(topic: &TopicConfig) -> Retention {
     if !topic.cleanup_policy.delete {
         return Retention::default();
     }
     Retention {
         ms: topic.retention_ms.map(signed),
         bytes: topic.retention_bytes,
+    }
+}
+
+/// For segments that the remote tier has.
+pub(crate) fn local_retention(topic: &TopicConfig) -> Retention {
+    Retention {
+        ms: topic.local_retention_ms.map(signed),
+        bytes: topic.local_retention_bytes,
     }
 }
 

@@ -157,7 +157,7 @@ impl Partition {
         Bounds {
             high_watermark: self.high_watermark().get(),
             last_stable_offset: self.log.last_stable().get(),
-            log_start_offset: self.log.start_offset(),
+            log_start_offset: self.log.earliest_offset(),
             log_end_offset: self.log.end_offset(),
         }
     }

@@ -87,11 +87,15 @@ async fn passes(shard: &Rc<Shard>, awaited: Option<Vec<Awaited>>) {
         return std::future::pending().await;
     };
     let mut partitions = Vec::with_capacity(awaited.len());
+    let mut remote = Vec::new();
     for awaited in awaited {
         let Some(partition) = shard.partitions.get(awaited.id) else {
             return;
         };
-        partitions.push((partition, awaited));
+        match partition.log().is_remote(awaited.offset) {
+            true => remote.push(awaited),
+            false => partitions.push((partition, awaited)),
+        }
     }
     let mut waits: Vec<_> = partitions
         .iter()
@@ -100,13 +104,13 @@ async fn passes(shard: &Rc<Shard>, awaited: Option<Vec<Awaited>>) {
             readable_end.wait_for(awaited.offset + 1)
         })
         .collect();
-    std::future::poll_fn(|context| {
+    let local = std::future::poll_fn(|context| {
         let any = waits
             .iter_mut()
             .any(|wait| std::pin::Pin::new(wait).poll(context).is_ready());
         if any { Poll::Ready(()) } else { Poll::Pending }
-    })
-    .await;
+    });
+    futures_lite::future::or(local, shard.tiering.fetches.until_any(&remote)).await;
 }
 
 /// On the owner: begins to watch.

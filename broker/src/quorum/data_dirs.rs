@@ -175,6 +175,23 @@ pub(crate) fn check_joining(data: &Path) -> Result<(), DataDirsError> {
     }
 }
 
+/// Refuses a further directory that has partitions of ours while there is no metadata log. Only reads.
+pub(crate) fn check_known(further: &Path, metadata: &Path) -> Result<(), DataDirsError> {
+    let partition = look_at(further)
+        .ok()
+        .filter(|it| it.is_ours)
+        .and_then(|it| it.partition);
+    match partition.filter(|_| look_at(metadata).is_ok_and(|it| it.metadata == MetadataOf::Nobody))
+    {
+        Some(partition) => Err(DataDirsError::NoMetadata {
+            data: further.to_owned(),
+            partition,
+            metadata: metadata.to_owned(),
+        }),
+        None => Ok(()),
+    }
+}
+
 /// Whether two paths lead to one directory.
 pub(crate) fn is_same(one: &Path, other: &Path) -> bool {
     one == other

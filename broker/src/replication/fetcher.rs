@@ -31,10 +31,13 @@ use crate::replication::peers;
 use crate::replication::plan::{Plan, Position, Verdict, cut_at, judge};
 use crate::replication::throttle::UNLIMITED;
 use crate::shard::{Shard, append_order};
+use crate::tiering::replica::{self, LeadersTier};
 
 /// Timestamps that stand for the end and the start of a log.
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
+const EARLIEST_LOCAL: i64 = -4;
+const LATEST_TIERED: i64 = -5;
 
 /// The metadata of a new leader reaches the brokers at different times, and no record is committed meanwhile.
 const SOON: Duration = Duration::from_millis(20);
@@ -281,6 +284,7 @@ impl Fetcher {
                         self.plan.borrow_mut().stop(id);
                         continue;
                     }
+                    Verdict::Tiered => begin_from_tier(shard, connection, id, &partition).await?,
                     Verdict::Rest => {}
                 }
                 let (leader, error) = (self.leader, data.error_code);
@@ -334,7 +338,7 @@ fn position(partition: &Partition) -> Position {
         leader_epoch: partition.leader_epoch(),
         end_offset: log.end_offset(),
         last_epoch: log.latest_epoch().unwrap_or(-1),
-        start_offset: log.start_offset(),
+        start_offset: log.earliest_offset(),
     }
 }
 
@@ -386,7 +390,7 @@ async fn follow_bounds(partition: &Partition, data: &PartitionData) -> bool {
         log.set_replicated(data.high_watermark);
     }
     let start_offset = data.log_start_offset.min(log.high_watermark().get());
-    if start_offset <= log.start_offset() {
+    if start_offset <= log.earliest_offset() {
         return false;
     }
     let advanced = log.advance_start_offset(start_offset).await;
@@ -421,7 +425,8 @@ async fn begin_where_leader_does(
     id: PartitionId,
     partition: &Partition,
 ) -> Result<bool, ConnectionError> {
-    let Some(leader_end) = leaders_offset(shard, connection, id, partition, LATEST).await? else {
+    let Some((leader_end, _)) = leaders_offset(shard, connection, id, partition, LATEST).await?
+    else {
         return Ok(false);
     };
     let log = partition.log();
@@ -433,7 +438,8 @@ async fn begin_where_leader_does(
         tracing::warn!(partition = %log.id(), leader_end, "the leader's log is shorter: {cut:?}");
         return Ok(cut.is_ok());
     }
-    let Some(leader_start) = leaders_offset(shard, connection, id, partition, EARLIEST).await?
+    let Some((leader_start, _)) =
+        leaders_offset(shard, connection, id, partition, EARLIEST).await?
     else {
         return Ok(false);
     };
@@ -445,13 +451,39 @@ async fn begin_where_leader_does(
     Ok(begun.is_ok())
 }
 
+async fn begin_from_tier(
+    shard: &Rc<Shard>,
+    connection: &mut Connection,
+    id: PartitionId,
+    partition: &Rc<Partition>,
+) -> Result<(), ConnectionError> {
+    let (leader_epoch, mut told) = (partition.leader_epoch(), Vec::new());
+    for timestamp in [EARLIEST, EARLIEST_LOCAL, LATEST_TIERED] {
+        told.extend(leaders_offset(shard, connection, id, partition, timestamp).await?);
+    }
+    if let [(earliest, _), (earliest_local, _), latest_tiered] = told[..] {
+        replica::begin(
+            shard,
+            Rc::clone(partition),
+            LeadersTier {
+                leader_epoch,
+                earliest,
+                earliest_local,
+                latest_tiered,
+            },
+        );
+    }
+    Ok(())
+}
+
+/// With its epoch.
 async fn leaders_offset(
     shard: &Shard,
     connection: &mut Connection,
     (topic_id, partition_index): PartitionId,
     partition: &Partition,
     timestamp: i64,
-) -> Result<Option<i64>, ConnectionError> {
+) -> Result<Option<(i64, i32)>, ConnectionError> {
     let image = shard.image();
     let Some(topic) = image.topic_by_id(topic_id) else {
         return Ok(None);
@@ -473,8 +505,8 @@ async fn leaders_offset(
     let answered = answered.and_then(|topic| topic.partitions.first());
     let offset = answered.filter(|answered| answered.error_code == ErrorCode::None.code());
     Ok(offset
-        .map(|answered| answered.offset)
-        .filter(|offset| *offset >= 0))
+        .map(|it| (it.offset, it.leader_epoch))
+        .filter(|it| it.0 >= 0))
 }
 
 fn note_lag(shard: &Shard, id: PartitionId, partition: &Partition, data: &PartitionData) {

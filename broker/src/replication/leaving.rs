@@ -103,7 +103,9 @@ async fn delete_all(shard: Rc<Shard>) {
 }
 
 async fn empty_journal(shard: &Shard) {
-    if let Err(error) = shard.store.checkpoint().await {
-        tracing::warn!("the journal still has replicas that have moved away: {error}");
+    for store in shard.disks.stores() {
+        if let Err(error) = store.checkpoint().await {
+            tracing::warn!("the journal still has replicas that have moved away: {error}");
+        }
     }
 }

@@ -123,6 +123,8 @@ pub(crate) fn take_up(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partiti
     if placed.leader == own {
         shard.replication.fetchers.forget(id);
         leader::commit(shard, id, partition);
+    } else if shard.disks.is_offline(partition.log()) {
+        shard.replication.fetchers.forget(id);
     } else {
         shard
             .replication

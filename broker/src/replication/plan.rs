@@ -212,6 +212,8 @@ pub(super) enum Verdict {
     Truncate { epoch: i32, end_offset: i64 },
     /// The leader has nothing at this offset.
     OutOfRange,
+    /// The leader has the next records in the remote tier only.
+    Tiered,
     /// Fetch again soon: the leader does not know yet that it leads, or this broker that another does.
     Soon,
     /// Fetch again after a while.
@@ -228,6 +230,7 @@ pub(super) fn judge(data: &PartitionData) -> Verdict {
         },
         Some(ErrorCode::None) => Verdict::Append,
         Some(ErrorCode::OffsetOutOfRange) => Verdict::OutOfRange,
+        Some(ErrorCode::OffsetMovedToTieredStorage) => Verdict::Tiered,
         Some(ErrorCode::FencedLeaderEpoch) => Verdict::Stop,
         Some(
             ErrorCode::NotLeaderOrFollower
@@ -270,6 +273,7 @@ mod tests {
             response_bytes_max: 10 << 20,
             backoff: Duration::from_secs(1),
             finds_replica_in_rack: false,
+            move_rate: 0,
             leader_rate: 0,
             follower_rate: 0,
         }

@@ -55,7 +55,9 @@ where
     Box::pin(runtime::tasks::spawn(async move {
         let turn = parked.0.append_order.turn.acquire(1).await;
         // a failure is for the log to tell
-        let (Ok(()) | Err(StoreFailed)) = parked.0.store.admit_all(room).await;
+        for store in parked.0.disks.stores() {
+            let (Ok(()) | Err(StoreFailed)) = store.admit_all(room).await;
+        }
         let durable = append(&parked.0);
         drop(turn);
         drop(parked);
@@ -64,15 +66,15 @@ where
 }
 
 fn has_room_now(shard: &Shard, room: u64) -> bool {
-    let admitted = pin!(shard.store.admit_all(room));
-    admitted
-        .poll(&mut Context::from_waker(Waker::noop()))
-        .is_ready()
+    let context = &mut Context::from_waker(Waker::noop());
+    shard
+        .disks
+        .stores()
+        .all(|store| pin!(store.admit_all(room)).poll(context).is_ready())
 }
 
-/// As if an append waited for room until this is dropped.
-#[cfg(test)]
-pub(crate) async fn no_room(shard: &Rc<Shard>) -> impl Sized + use<> {
+/// All appends wait until this is dropped.
+pub(crate) async fn hold(shard: &Rc<Shard>) -> impl Sized + use<> {
     let parked = Parked::new(shard);
     (shard.append_order.turn.acquire(1).await, parked)
 }

@@ -35,9 +35,10 @@ use crate::client_metrics::Telemetry;
 use crate::config::Settings;
 use crate::config::topic::TopicConfig;
 use crate::coordinator;
+use crate::disks::{Disks, locate, moves};
 use crate::group::coordinator::GroupCoordination;
 use crate::group::{self, Groups};
-use crate::host::directory::volume;
+use crate::host::log_dir::LogDir;
 use crate::logging::loggers::Loggers;
 use crate::metadata::config_catalog::ConfigCatalog;
 use crate::metadata::delta::ImageChange;
@@ -56,7 +57,6 @@ use crate::security::principal::Requester;
 use crate::shard::append_order::AppendOrder;
 use crate::shard::computing::Computing;
 use crate::shard::connection_counts::ConnectionLimits;
-use crate::shard::disk_space::{DiskSpace, SpaceChange};
 use crate::shard::fetches::Fetches;
 use crate::shard::long_work::LongWork;
 use crate::shard::mailbox::{HasMailbox, Mailbox};
@@ -64,6 +64,7 @@ use crate::shard::run::Stop;
 use crate::shard::topic_configs::TopicConfigs;
 use crate::share::states::States;
 use crate::share::{self, Shares};
+use crate::tiering::Tiering;
 use crate::txn::coordinator::TransactionCoordination;
 use crate::txn::transactions::Transactions;
 
@@ -86,7 +87,8 @@ pub(crate) struct Shard {
     pub(crate) settings: Arc<Settings>,
     pub(crate) ring: Ring,
     pub(crate) pool: ExtentPool,
-    pub(crate) store: Rc<Store>,
+    pub(crate) disks: Disks,
+    pub(crate) tiering: Tiering,
     pub(crate) mailbox: Rc<Mailbox<Self>>,
     pub(crate) append_order: AppendOrder,
     pub(crate) long_work: LongWork,
@@ -113,7 +115,7 @@ pub(crate) struct Shard {
     pub(crate) image: RefCell<Arc<ClusterImage>>,
     /// The settings with what was changed at run time.
     pub(crate) settings_now: RefCell<Arc<Settings>>,
-    disk_space: DiskSpace,
+
     /// Numbers that no one can guess.
     pub(crate) random_source: RefCell<Box<dyn FnMut() -> u64>>,
     pub(crate) stop: Stop,
@@ -137,7 +139,7 @@ impl HasMailbox for Shard {
 pub(crate) struct Parts {
     pub(crate) ring: Ring,
     pub(crate) pool: ExtentPool,
-    pub(crate) store: Rc<Store>,
+    pub(crate) stores: Vec<(Arc<LogDir>, Option<Rc<Store>>)>,
     pub(crate) mailbox: Rc<Mailbox<Shard>>,
     pub(crate) control: ControlHandle,
     pub(crate) own_controller: Option<ControlHandle>,
@@ -154,7 +156,8 @@ impl Shard {
             index,
             ring: parts.ring,
             pool: parts.pool,
-            store: parts.store,
+            disks: Disks::new(&settings, parts.stores),
+            tiering: Default::default(),
             mailbox: parts.mailbox,
             append_order: Default::default(),
             long_work: Default::default(),
@@ -175,7 +178,7 @@ impl Shard {
             own_controller: parts.own_controller,
             catalog: ConfigCatalog::new(settings.layers().clone()),
             image: RefCell::new(Arc::new(ClusterImage::empty("".into()))),
-            disk_space: DiskSpace::new(limits.disk_reserve_bytes, settings.shards),
+
             random_source: RefCell::new(Box::new(random_source())),
             stop: Stop::default(),
             settings_now: RefCell::new(Arc::clone(&settings)),
@@ -208,37 +211,6 @@ impl Shard {
         let topic_id = topic.id;
         let all = (0..topic.partition_count()).map(move |index| (topic_id, index));
         all.filter(|id| self.owner_of(*id) == self.index)
-    }
-
-    /// Whether a batch may be appended without touching the reserve of the disk.
-    pub(crate) fn has_space_for(&self, bytes: usize) -> bool {
-        if self.disk_space.wants_look(bytes) {
-            self.look_at_disk();
-        }
-        !self.disk_space.is_short()
-    }
-
-    /// Takes up how much is free: with less than is to be kept, produce requests are refused.
-    pub(crate) fn look_at_disk(&self) {
-        let data_dir = &self.settings.data_dir;
-        let Ok(volume) = volume(data_dir) else {
-            return;
-        };
-        let free = volume.usable_bytes;
-        match self.disk_space.note_free(free) {
-            Some(SpaceChange::Short) => tracing::error!(
-                "shard {}: only {free} bytes are free below {}, less than millrace.disk.reserve.bytes = {}; \
-                 produce requests are refused until there is more",
-                self.index,
-                data_dir.display(),
-                self.settings.limits.disk_reserve_bytes
-            ),
-            Some(SpaceChange::Enough) => tracing::info!(
-                "shard {}: there is space again: produce requests are accepted",
-                self.index
-            ),
-            None => {}
-        }
     }
 
     /// Runs `call` on the shard that owns what it is about: here at once, elsewhere by one hop.
@@ -385,6 +357,7 @@ impl Shard {
                 if let Ok(partition) = &partition {
                     // the metadata may have moved on meanwhile
                     replication::take_up(&shard, id, partition);
+                    moves::resume(&shard, partition.log());
                 }
                 let log = match shard.partitions.settle(id, partition) {
                     Some(Ok(deleted)) => Some(Rc::clone(deleted.log())),
@@ -414,7 +387,8 @@ impl Shard {
             let id = (topic.id, partition);
             log_config(&config, &self.settings_now.borrow(), id, topic.internal)
         };
-        Log::open(&self.store, id, config).await.map_err(|error| {
+        let store = locate::store_of(self, &id).await?;
+        Log::open(&store, id, config).await.map_err(|error| {
             let topic = &topic.name;
             if error.is_shortage() {
                 tracing::debug!(%topic, partition, "partition cannot be opened now: {error}");
@@ -473,6 +447,7 @@ impl Shard {
         self.topic_configs.forget(&image, change);
         let before = self.image.replace(image);
         self.telemetry.forget();
+        self.disks.look_again();
         if self.index == ACCEPTOR {
             let own = self.settings.node_id;
             let is_active =
@@ -502,7 +477,10 @@ impl Shard {
     fn delete_logs(self: &Rc<Self>, topics: &[Arc<TopicImage>]) {
         let mut logs = Vec::new();
         for topic in topics {
-            self.store.note_deleted_topic(topic.id);
+            for store in self.disks.stores() {
+                store.note_deleted_topic(topic.id);
+            }
+            self.tiering.topic_deleted(topic.id);
             self.meters.borrow_mut().forget_topic(topic.id);
             for index in 0..topic.partition_count() {
                 self.replication.fetchers.forget((topic.id, index));
@@ -570,6 +548,9 @@ impl Shard {
             .set_limits(ConnectionLimits::new(&now, listeners));
         self.clients.rates.set_limits(&now, listeners);
         self.clients.security_changed.notify();
+        for disk in &self.disks.all {
+            disk.dir.set_cordoned(now.is_cordoned(&disk.dir.path));
+        }
         let open = self.partitions.all_open().into_iter();
         self.reconfigure(open.map(|(id, _)| id).collect());
     }

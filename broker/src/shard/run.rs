@@ -4,6 +4,7 @@
 //! the thread hands out its notifier, then waits for its [`Assembly`].
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::net::TcpListener;
 use std::os::fd::AsFd;
@@ -14,14 +15,18 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use protocol::types::Uuid;
 use runtime::clock;
 use runtime::extent::{ExtentPool, PoolOptions};
 use runtime::ring::{Notifier, Ring, RingOptions};
 use runtime::tasks::{Elapsed, Scheduler};
 use storage::recovery::ListedPartition;
 use storage::store::{Store, StoreOptions};
+use tier::Remote;
 
 use crate::config::Settings;
+use crate::disks::{self, assignment};
+use crate::host::log_dir::LogDir;
 use crate::maintenance::cleaner::Cleaner;
 use crate::maintenance::compaction;
 use crate::maintenance::reopen;
@@ -36,6 +41,7 @@ use crate::security::SharedSecurity;
 use crate::security::audit;
 use crate::shard::mailbox::{Lanes, Mailbox};
 use crate::shard::{Parts, Shard};
+use crate::tiering::rounds;
 
 /// How often connections are looked at for the time limits.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
@@ -70,8 +76,11 @@ pub(crate) struct Assembly {
     pub(crate) scrubber: Option<Scrubber>,
     /// Partitions that recovery could not bring up to date.
     pub(crate) fenced: Arc<[PartitionId]>,
-    /// Partitions that must have files.
-    pub(crate) listed: Arc<[ListedPartition]>,
+    /// Each directory, with the partitions that must have files there.
+    pub(crate) listed: Vec<(Arc<LogDir>, Arc<[ListedPartition]>)>,
+    /// None when tiered storage is off.
+    pub(crate) remote: Option<Remote>,
+    pub(crate) deleted_topics: BTreeSet<Uuid>,
     pub(crate) security: SharedSecurity,
 }
 
@@ -125,14 +134,12 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
     let pool = ExtentPool::new(PoolOptions {
         idle_bytes_max: start.settings.per_shard(start.settings.limits.tail_bytes),
     });
-    let listed = assembly.listed;
-    let opened = Store::open(ring.clone(), pool.clone(), start.store, listed);
-    let store = scheduler.run_until(opened)?;
+    let stores = scheduler.run_until(open_stores(&ring, &pool, start.store, assembly.listed))?;
     let mailbox = Mailbox::new(start.index, Arc::clone(&assembly.lanes), ring.clone());
     let parts = Parts {
         ring,
         pool,
-        store,
+        stores,
         mailbox: Rc::clone(&mailbox),
         control: assembly.control,
         own_controller: assembly.own_controller,
@@ -153,9 +160,46 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
         if let Some(scrubber) = scrubber {
             runtime::tasks::spawn(scrub::run(Rc::clone(&shard), scrubber)).detach();
         }
+        if let Some(remote) = assembly.remote {
+            runtime::tasks::spawn(rounds::run(
+                Rc::clone(&shard),
+                remote,
+                assembly.deleted_topics,
+            ))
+            .detach();
+        }
+        runtime::tasks::spawn(assignment::run(Rc::clone(&shard))).detach();
         serve(shard, start.reports).await
     });
     Ok(is_clean)
+}
+
+/// `options` are those for the first directory, which has to open.
+async fn open_stores(
+    ring: &Ring,
+    pool: &ExtentPool,
+    mut options: StoreOptions,
+    listed: Vec<(Arc<LogDir>, Arc<[ListedPartition]>)>,
+) -> anyhow::Result<Vec<(Arc<LogDir>, Option<Rc<Store>>)>> {
+    options.tail_bytes_max /= listed.len();
+    options.late_tail_bytes_max /= listed.len();
+    let mut stores = Vec::new();
+    for (dir, listed) in listed {
+        let open = |options| Store::open(ring.clone(), pool.clone(), options, listed);
+        let store = match stores.is_empty() {
+            true => Some(open(options.clone()).await?),
+            false if dir.is_offline() => None,
+            false => open(StoreOptions {
+                data_dir: dir.path.clone(),
+                ..options.clone()
+            })
+            .await
+            .inspect_err(|error| dir.take_offline(error))
+            .ok(),
+        };
+        stores.push((dir, store));
+    }
+    Ok(stores)
 }
 
 /// Lets clients in; on the shard that accepts for all.
@@ -180,7 +224,7 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
     let begun = clock::monotonic();
     drain(&shard, time.mul_f64(DRAIN_PART)).await;
     let left = (begun + time).saturating_sub(clock::monotonic());
-    let closed = runtime::tasks::timeout(left, shard.store.close()).await;
+    let closed = runtime::tasks::timeout(left, shard.disks.close()).await;
     match &closed {
         Ok(Ok(())) => {}
         Ok(Err(error)) => tracing::error!("shard {index}: not closed cleanly: {error}"),
@@ -218,8 +262,8 @@ async fn sweep(shard: Rc<Shard>) {
 /// that no consumer needs any more.
 async fn watch_space(shard: Rc<Shard>) {
     loop {
-        shard.look_at_disk();
-        shard.store.second_passed();
+        disks::look(&shard);
+        shard.tiering.fetches.forget_old();
         runtime::tasks::sleep(SPACE_INTERVAL).await;
     }
 }

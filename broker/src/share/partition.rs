@@ -25,6 +25,7 @@ use crate::config::share_groups::{DeliveryRules, Reset};
 use crate::partition::{Isolation, Partition};
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
+use crate::tiering::read;
 
 /// A piece of the log that nobody has taken from for so long is let go of.
 const READ_AHEAD_TIME: Duration = Duration::from_secs(1);
@@ -100,7 +101,7 @@ impl SharePartition {
     /// Locks records for a fetch. If there is none, the fetch is told when it is worth asking again.
     pub(super) async fn acquire(
         &self,
-        shard: &Shard,
+        shard: &Rc<Shard>,
         taking: &mut Taking,
     ) -> Result<Delivery, ErrorCode> {
         self.rules.set(taking.rules);
@@ -116,7 +117,7 @@ impl SharePartition {
             self.check(shard)?;
             self.window
                 .borrow_mut()
-                .pass_over(&(0..self.log.log().start_offset()));
+                .pass_over(&(0..self.log.log().earliest_offset()));
             // clients need the records of an answer in order
             let is_behind = |offset: &i64| *offset >= delivery.end_offset;
             let Some(offset) = self.readable_offset().filter(is_behind) else {
@@ -143,7 +144,7 @@ impl SharePartition {
     /// Of one piece of the log; whether the fetch takes more.
     async fn take_from(
         &self,
-        shard: &Shard,
+        shard: &Rc<Shard>,
         offset: i64,
         taking: &mut Taking,
         delivery: &mut Delivery,
@@ -322,7 +323,7 @@ impl SharePartition {
             // written at once: after a crash `latest` would be later, and the records between be lost
             state = State {
                 leader_epoch,
-                start_offset: self.first_offset().await?,
+                start_offset: self.first_offset(shard).await?,
                 finished: 0,
                 ..state
             };
@@ -335,7 +336,7 @@ impl SharePartition {
     }
 
     /// Of a group that has never fetched here.
-    async fn first_offset(&self) -> Result<i64, ErrorCode> {
+    async fn first_offset(&self, shard: &Rc<Shard>) -> Result<i64, ErrorCode> {
         let bounds = self.log.bounds();
         match self.rules.get().reset {
             Reset::Earliest => Ok(bounds.log_start_offset),
@@ -344,10 +345,13 @@ impl SharePartition {
             }
             Reset::Latest => Ok(bounds.high_watermark),
             Reset::Back(ms) => {
-                let found = self
-                    .log
-                    .offset_for_timestamp((clock::now_ms() - ms).max(0), Isolation::ReadUncommitted)
-                    .await?;
+                let found = read::offset_for_timestamp(
+                    shard,
+                    &self.log,
+                    (clock::now_ms() - ms).max(0),
+                    Isolation::ReadUncommitted,
+                )
+                .await?;
                 Ok(found.map_or(bounds.high_watermark, |found| found.offset))
             }
         }

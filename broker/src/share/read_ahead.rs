@@ -1,6 +1,7 @@
 //! A piece of a log in memory, batch by batch: members that take a few records each share one read. Shell.
 
 use std::ops::Range;
+use std::rc::Rc;
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
@@ -8,6 +9,7 @@ use protocol::records::BatchIter;
 
 use crate::partition::{Isolation, Partition};
 use crate::shard::Shard;
+use crate::tiering::read;
 
 const PIECE_BYTES: usize = 128 << 10;
 
@@ -20,17 +22,16 @@ pub(super) struct ReadAhead {
 
 impl ReadAhead {
     pub(super) async fn read(
-        shard: &Shard,
+        shard: &Rc<Shard>,
         log: &Partition,
         mut offset: i64,
         isolation: Isolation,
     ) -> Result<Self, ErrorCode> {
-        let (slice, aborted) = match isolation == Isolation::ReadCommitted {
-            true => log.read_committed(offset, PIECE_BYTES, true).await?,
-            false => (log.read(offset, PIECE_BYTES, true).await?, Vec::new()),
+        let local = read_local(shard, log, offset, isolation).await;
+        let (piece, aborted) = match log.log().is_remote(offset) {
+            true => read::piece(shard, log.log(), offset, PIECE_BYTES, isolation).await?,
+            false => local?,
         };
-        let piece = slice.to_vec(&shard.ring, &shard.pool).await;
-        let piece = Bytes::from(piece.map_err(|_| ErrorCode::KafkaStorageError)?);
         let mut parts = Vec::new();
         for (_, header, batch) in BatchIter::new(&piece) {
             if offset < header.base_offset {
@@ -63,4 +64,21 @@ impl ReadAhead {
             _ => &[],
         }
     }
+}
+
+async fn read_local(
+    shard: &Shard,
+    log: &Partition,
+    offset: i64,
+    isolation: Isolation,
+) -> Result<read::Piece, ErrorCode> {
+    let (slice, aborted) = match isolation == Isolation::ReadCommitted {
+        true => log.read_committed(offset, PIECE_BYTES, true).await?,
+        false => (log.read(offset, PIECE_BYTES, true).await?, Vec::new()),
+    };
+    let piece = slice.to_vec(&shard.ring, &shard.pool).await;
+    Ok((
+        piece.map_err(|_| ErrorCode::KafkaStorageError)?.into(),
+        aborted,
+    ))
 }

@@ -240,6 +240,8 @@ Codec::of::<messages::data::default_principal_data::DefaultPrincipalData>("Defau
 Codec::of::<messages::data::end_txn_marker::EndTxnMarker>("EndTxnMarker"),
 Codec::of::<messages::data::kraft_version_record::KRaftVersionRecord>("KRaftVersionRecord"),
 Codec::of::<messages::data::leader_change_message::LeaderChangeMessage>("LeaderChangeMessage"),
+Codec::of::<messages::data::remote_log_segment_metadata_record::RemoteLogSegmentMetadataRecord>("RemoteLogSegmentMetadataRecord"),
+Codec::of::<messages::data::remote_log_segment_metadata_update_record::RemoteLogSegmentMetadataUpdateRecord>("RemoteLogSegmentMetadataUpdateRecord"),
 Codec::of::<messages::data::snapshot_footer_record::SnapshotFooterRecord>("SnapshotFooterRecord"),
 Codec::of::<messages::data::snapshot_header_record::SnapshotHeaderRecord>("SnapshotHeaderRecord"),
 Codec::of::<messages::data::voters_record::VotersRecord>("VotersRecord"),

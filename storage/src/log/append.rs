@@ -124,7 +124,7 @@ impl Log {
                 base_offset: mark.base_offset,
                 last_offset: mark.last_offset,
                 log_append_time_ms: writer::log_append_time(config, mark.timestamp).unwrap_or(-1),
-                log_start_offset: state.start_offset,
+                log_start_offset: state.earliest_offset(),
                 duplicate: true,
             });
         }
@@ -235,7 +235,7 @@ impl Log {
         config: &LogConfig,
     ) -> Appended {
         let placed = &entry.placed;
-        let log_start_offset = state.start_offset;
+        let log_start_offset = state.earliest_offset();
         let rolled = writer::roll_if_due(&mut state, placed, config, entry.now_ms);
         let before = state.active().pending();
         let taken = writer::write(&mut state, &self.store.pool, placed, entry.batch, config);

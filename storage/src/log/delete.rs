@@ -1,11 +1,13 @@
 //! The end of a log: renamed at once, removed in the background. Shell.
 
 use std::io;
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
 use crate::log::Log;
 use crate::log::partition_dir::{DirectoryTopic, take_name, topic_of};
+use crate::store::Store;
 use runtime::ring::is_shortage;
 use runtime::tasks;
 
@@ -44,16 +46,7 @@ impl Log {
         let renamed = take_name(&store.ring, &self.dir.path).await?;
         // the journal may know this log for long, and with the last descriptor a large file would go at once
         self.state.borrow_mut().close_files();
-        tasks::spawn(async move {
-            while let Err(error) = store.remove_dir(&renamed).await {
-                if !is_shortage(&error) || store.is_closing() {
-                    tracing::warn!("cannot remove {}: {error}", renamed.display());
-                    return; // the next start does
-                }
-                tasks::sleep(TRY_AGAIN_AFTER).await;
-            }
-        })
-        .detach();
+        remove_in_background(store, renamed);
         Ok(())
     }
 
@@ -61,4 +54,18 @@ impl Log {
     pub(crate) fn set_dirty(&self) -> bool {
         !std::mem::replace(&mut self.state.borrow_mut().listed.dirty, true)
     }
+}
+
+/// Removes a directory that has lost its name.
+pub(super) fn remove_in_background(store: Rc<Store>, renamed: PathBuf) {
+    tasks::spawn(async move {
+        while let Err(error) = store.remove_dir(&renamed).await {
+            if !is_shortage(&error) || store.is_closing() {
+                tracing::warn!("cannot remove {}: {error}", renamed.display());
+                return; // the next start does
+            }
+            tasks::sleep(TRY_AGAIN_AFTER).await;
+        }
+    })
+    .detach();
 }

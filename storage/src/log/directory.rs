@@ -17,6 +17,10 @@ pub(crate) const DELETED_SUFFIX: &str = "-delete";
 /// What ends the name of a directory that was in the place of a partition and belongs to a topic that is not
 /// known to be deleted: Kafka's word. Nothing removes it.
 pub(crate) const STRAY_SUFFIX: &str = "-stray";
+/// What ends the name of a copy that is being made in another data directory: Kafka's word.
+pub(crate) const FUTURE_SUFFIX: &str = "-future";
+/// What ends the name of a directory whose log is in another data directory now.
+pub(crate) const MOVED_SUFFIX: &str = "-moved";
 /// Keeps the broker away from a partition while its files are repaired.
 pub(crate) const DAMAGED_FILE: &str = "damaged.txt";
 /// The metadata file before it is whole.
@@ -69,7 +73,7 @@ pub(crate) fn is_own_file(name: &str) -> bool {
         SPARE_SNAPSHOT,
         DAMAGED_FILE,
     ];
-    let extensions = ["log", "index", "txnindex", "snapshot", "tmp"];
+    let extensions = ["log", "index", "txnindex", "snapshot", "staged", "tmp"];
     let is_of_offset = |extension: &&str| offset_in(whole, extension).is_some();
     small.contains(&whole) || extensions.iter().any(is_of_offset)
 }
@@ -89,6 +93,11 @@ pub(crate) fn txn_index_path(dir: &Path, base_offset: i64) -> PathBuf {
 
 pub(crate) fn snapshot_path(dir: &Path, end_offset: i64) -> PathBuf {
     dir.join(format!("{end_offset:020}.snapshot"))
+}
+
+/// A recovery point that counts as soon as the log starts at its offset.
+pub(crate) fn staged_path(dir: &Path, end_offset: i64) -> PathBuf {
+    dir.join(format!("{end_offset:020}.staged"))
 }
 
 /// Every file that a segment may have.

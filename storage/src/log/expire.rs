@@ -11,6 +11,7 @@ use std::time::Duration;
 use thiserror::Error;
 
 use crate::log::partition_dir::retire;
+use crate::log::retention::Retention;
 use crate::log::retention::{OldSegment, RetentionCheck, Verdict};
 use crate::log::segment::{Segment, Stage};
 use crate::log::start_offset::StartOffsetError;
@@ -42,19 +43,38 @@ impl Log {
     /// An index cannot be read, or the new start could not be made durable; nothing is deleted
     /// then.
     pub async fn enforce_retention(self: &Rc<Self>, now_ms: i64) -> Result<usize, RetentionError> {
-        let Some(end_offset) = self.kept_from(now_ms).await? else {
+        // what is in the remote tier is older, and goes first
+        let retention = match self.state.borrow().tier_start {
+            Some(_) => Retention::default(),
+            None => self.config.get().retention,
+        };
+        let Some(end_offset) = self.due_before(retention, now_ms).await? else {
             return Ok(0);
         };
-        if end_offset == self.end_offset() && self.roll_at(end_offset, now_ms) {
-            self.seal_rolled().await?;
+        if end_offset > self.start_offset() {
+            self.advance_start_offset(end_offset).await?;
         }
-        self.advance_start_offset(end_offset).await?;
         Ok(self.drop_deleted().await)
     }
 
+    /// Up to where a retention lets segments go. They are sealed when this returns.
+    ///
+    /// # Errors
+    /// An index cannot be read, or a segment cannot be sealed.
+    pub async fn due_before(
+        self: &Rc<Self>,
+        retention: Retention,
+        now_ms: i64,
+    ) -> Result<Option<i64>, RetentionError> {
+        let due = self.kept_from(retention, now_ms).await?;
+        if due.is_some_and(|end_offset| self.roll_at(end_offset, now_ms)) {
+            self.seal_rolled().await?;
+        }
+        Ok(due)
+    }
+
     /// The offset after the last segment that is no longer kept.
-    async fn kept_from(&self, now_ms: i64) -> Result<Option<i64>, ReadError> {
-        let retention = self.config.get().retention;
+    async fn kept_from(&self, retention: Retention, now_ms: i64) -> Result<Option<i64>, ReadError> {
         let mut check = RetentionCheck::new(
             retention,
             self.size_bytes(),
@@ -114,23 +134,26 @@ impl Log {
     }
 
     /// Begins a new segment at the end of the log, if that is still where it was.
-    fn roll_at(&self, end_offset: i64, now_ms: i64) -> bool {
+    pub(super) fn roll_at(&self, end_offset: i64, now_ms: i64) -> bool {
         let mut state = self.state.borrow_mut();
-        let rolls = state.end_offset == end_offset && !state.failed && state.active().appended > 0;
+        let rolls = state.end_offset == end_offset
+            && !state.failed
+            && !self.is_truncating()
+            && state.active().appended > 0;
         if rolls {
             writer::roll(&mut state, end_offset, now_ms);
         }
         rolls
     }
 
-    async fn seal_rolled(self: &Rc<Self>) -> io::Result<()> {
+    pub(super) async fn seal_rolled(self: &Rc<Self>) -> io::Result<()> {
         let _maintenance = self.maintenance.acquire().await;
         let active = self.state.borrow().active_base();
         self.seal_before(active).await
     }
 
     /// Takes the segments before the log start offset out of the log; their files go later.
-    async fn drop_deleted(&self) -> usize {
+    pub async fn drop_deleted(&self) -> usize {
         let _saving = self.saving_offsets.acquire().await;
         let dropped = take_deleted(&mut self.state.borrow_mut());
         let held = dropped.iter().map(|segment| segment.tail.memory_bytes());

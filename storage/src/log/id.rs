@@ -15,7 +15,7 @@ pub struct LogId {
 
 impl LogId {
     /// What names the partition for good: a topic may be made again under its name.
-    pub(crate) fn partition_id(&self) -> (Uuid, i32) {
+    pub fn partition_id(&self) -> (Uuid, i32) {
         (self.topic_id, self.partition)
     }
 }

@@ -22,6 +22,7 @@ pub mod index;
 mod last_batch;
 mod latest_timestamps;
 pub mod leader_epochs;
+mod moving;
 mod open;
 mod open_error;
 mod page_cache;
@@ -31,6 +32,7 @@ pub mod producer;
 pub mod producers;
 mod read_committed;
 mod reader;
+mod replaceable;
 pub mod retention;
 pub mod roll;
 pub(crate) mod scan;
@@ -45,6 +47,7 @@ mod state;
 mod swap;
 mod tail;
 pub mod tail_scan;
+mod tiered;
 mod timestamps;
 pub mod transactions;
 mod truncate;
@@ -67,6 +70,7 @@ pub(crate) use self::disk::SegmentWriter;
 pub use self::disk::is_full;
 pub use self::expire::RetentionError;
 pub use self::id::LogId;
+pub use self::moving::Move;
 pub use self::open_error::OpenError;
 pub use self::partition_dir::DirectoryTopic;
 pub(crate) use self::partition_dir::{Covered, adopt_dir, covered};
@@ -75,12 +79,14 @@ pub use self::read_committed::ProducerState;
 pub use self::slice::{FileRange, LogPart, LogSlice, SegmentFile};
 pub use self::start_offset::StartOffsetError;
 pub(crate) use self::state::QueuedFor;
+pub use self::tiered::{Copyable, TierEnd};
 pub use self::timestamps::TimestampOffset;
 pub use self::truncate::TruncateError;
 
 use self::checkpoint::Capture;
 use self::disk::PartitionDir;
 use self::latest_timestamps::LatestTimestamps;
+use self::replaceable::Replaceable;
 use self::segment::{Segment, Stage};
 use self::state::State;
 use crate::store::Store;
@@ -102,8 +108,9 @@ pub enum ReadError {
 pub struct Log {
     this: Weak<Self>,
     id: LogId,
-    store: Rc<Store>,
-    dir: Rc<PartitionDir>,
+    /// A move to another data directory replaces these two.
+    store: Replaceable<Rc<Store>>,
+    dir: Replaceable<Rc<PartitionDir>>,
     config: Cell<LogConfig>,
     state: RefCell<State>,
     /// First offset that no record has.
@@ -182,9 +189,9 @@ impl Log {
         let path = directory::partition_path(&store.options.data_dir, &id.topic, id.partition);
         let log = Rc::new_cyclic(|this| Self {
             this: this.clone(),
-            dir: Rc::new(PartitionDir::new(path, id.clone(), dir_exists)),
+            dir: Replaceable::new(Rc::new(PartitionDir::new(path, id.clone(), dir_exists))),
             id,
-            store: Rc::clone(store),
+            store: Replaceable::new(Rc::clone(store)),
             config: Cell::new(config),
             appended: Watermark::new(state.end_offset),
             durable: Watermark::new(state.end_offset),
@@ -277,6 +284,11 @@ impl Log {
         &self.id
     }
 
+    pub fn store(&self) -> &Rc<Store> {
+        &self.store
+    }
+
+    /// The first offset on this broker's disk.
     pub fn start_offset(&self) -> i64 {
         self.state.borrow().start_offset
     }

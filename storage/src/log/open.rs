@@ -24,6 +24,7 @@ use crate::log::snapshot::{self, RecoveryPoint};
 use crate::log::state::State;
 use crate::log::tail::Tail;
 use crate::log::tail_scan::{DurableEnd, EndReason, Found, TailScan, judge_begin, judge_cut};
+use crate::log::tiered;
 use crate::log::transactions::{TransactionEnd, Unsettled};
 use crate::log::units::{page_floor, to_usize};
 use crate::log::window::Window;
@@ -161,8 +162,9 @@ async fn load(
         return Err(refused);
     }
     swap::complete(ring, dir).await.map_err(io)?;
-    let (mut bases, snapshots) = list(ring, dir).map_err(io)?;
     let offsets = read_offsets(ring, dir).map_err(io)?;
+    tiered::complete(ring, dir, offsets).await.map_err(io)?;
+    let (mut bases, snapshots) = list(ring, dir).map_err(io)?;
     let kept = bases.partition_point(|base| *base <= offsets.log_start);
     let first_kept = bases.get(kept.saturating_sub(1)).copied();
     let Snapshots {
@@ -213,7 +215,7 @@ async fn load(
         .await?;
     loaded.epochs.truncate_from_end(loaded.end_offset);
     loaded.drop_deleted();
-    loaded.epochs.truncate_from_start(offsets.log_start);
+    loaded.epochs.truncate_from_start(offsets.earliest());
     Ok(loaded)
 }
 
@@ -527,6 +529,7 @@ impl Loaded {
         let first_base = segments.first().map_or(0, |segment| segment.base_offset);
         let mut state = State::new(Segment::new(first_base, now_ms));
         state.start_offset = first_base.max(self.offsets.log_start);
+        state.tier_start = self.offsets.tier_start;
         state.first_dirty = self.offsets.first_dirty;
         state.gaps_below = self.offsets.gaps_below;
         state.segments = segments.into();

@@ -16,12 +16,14 @@ pub struct PartitionOffsets {
     /// Before this offset others may be missing, because segments are being compacted or were: so
     /// the journal has nothing to add to segments that begin before it.
     pub gaps_below: i64,
+    /// From here to `log_start` the records are in the remote tier only. A file that has it is of version 1.
+    pub tier_start: Option<i64>,
 }
 
 /// Why the file does not count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum OffsetsFileError {
-    #[error("partition offsets of version other than 0")]
+    #[error("partition offsets of version other than 0 and 1")]
     UnknownVersion,
     #[error("partition offsets are damaged")]
     Damaged,
@@ -30,11 +32,21 @@ pub enum OffsetsFileError {
 const CHECKSUM: &str = "crc32c: ";
 
 impl PartitionOffsets {
+    /// The log start offset that clients see: of both tiers.
+    #[must_use]
+    pub fn earliest(self) -> i64 {
+        self.tier_start.unwrap_or(self.log_start)
+    }
+
     /// The text of the file.
     #[must_use]
     pub fn to_text(self) -> String {
+        let (version, tier) = match self.tier_start {
+            Some(offset) => (1, format!("tier_start_offset: {offset}\n")),
+            None => (0, String::new()),
+        };
         let fields = format!(
-            "version: 0\nlog_start_offset: {}\nfirst_dirty_offset: {}\ngaps_below_offset: {}\n",
+            "version: {version}\nlog_start_offset: {}\nfirst_dirty_offset: {}\ngaps_below_offset: {}\n{tier}",
             self.log_start, self.first_dirty, self.gaps_below
         );
         let crc = crc32c::crc32c(fields.as_bytes());
@@ -48,7 +60,7 @@ impl PartitionOffsets {
     pub fn from_text(text: &str) -> Result<Self, OffsetsFileError> {
         let mut lines = text.lines();
         match lines.next().and_then(|line| line.strip_prefix("version: ")) {
-            Some("0") => {}
+            Some("0" | "1") => {}
             Some(version) if version.parse::<u32>().is_ok() => {
                 return Err(OffsetsFileError::UnknownVersion);
             }
@@ -63,6 +75,7 @@ impl PartitionOffsets {
             log_start,
             first_dirty,
             gaps_below,
+            tier_start: field("tier_start_offset: "),
         };
         let least = log_start.min(first_dirty).min(gaps_below);
         if read.to_text() == text && least >= 0 {
@@ -82,13 +95,13 @@ mod tests {
     proptest! {
         #[test]
         fn offsets_round_trip(log_start in 0..i64::MAX, first_dirty in 0..i64::MAX, gaps_below in 0..i64::MAX) {
-            let written = PartitionOffsets { log_start, first_dirty, gaps_below };
+            let written = PartitionOffsets { log_start, first_dirty, gaps_below, tier_start: (first_dirty < log_start).then_some(first_dirty) };
             prop_assert_eq!(PartitionOffsets::from_text(&written.to_text()), Ok(written));
         }
 
         #[test]
         fn a_changed_byte_is_found(log_start in 0..i64::MAX, at: prop::sample::Index, flip in 1..128_u8) {
-            let written = PartitionOffsets { log_start, first_dirty: 3, gaps_below: 5 }.to_text();
+            let written = PartitionOffsets { log_start, first_dirty: 3, gaps_below: 5, tier_start: None }.to_text();
             let mut bytes = written.clone().into_bytes();
             let at = at.index(bytes.len());
             bytes[at] ^= flip;
@@ -102,7 +115,7 @@ mod tests {
     #[test]
     fn another_version_is_named() {
         let text = PartitionOffsets::default().to_text();
-        let newer = text.replace("version: 0", "version: 1");
+        let newer = text.replace("version: 0", "version: 2");
         assert_eq!(
             PartitionOffsets::from_text(&newer),
             Err(OffsetsFileError::UnknownVersion)

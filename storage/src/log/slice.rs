@@ -160,6 +160,8 @@ pub(super) async fn read_pages(
 pub enum LogPart {
     Memory(ExtentSlice),
     File(FileRange),
+    /// From the remote tier.
+    Remote(bytes::Bytes),
 }
 
 /// Whole batches, in order; the first one holds the offset that was asked for. A batch may go on
@@ -198,6 +200,7 @@ impl LogSlice {
         for part in &self.parts {
             match part {
                 LogPart::Memory(slice) => all.extend_from_slice(slice),
+                LogPart::Remote(bytes) => all.extend_from_slice(bytes),
                 LogPart::File(range) => {
                     for piece in range.load(ring, pool).await? {
                         all.extend_from_slice(&piece);
@@ -214,6 +217,7 @@ impl LogPart {
     pub fn bytes(&self) -> usize {
         match self {
             Self::Memory(slice) => slice.len(),
+            Self::Remote(bytes) => bytes.len(),
             Self::File(range) => range.bytes as usize,
         }
     }

@@ -27,7 +27,7 @@ impl Log {
     /// too.
     ///
     /// When this returns, the new start is durable: it outlives `kill -9` and a power cut, and
-    /// [`Self::start_offset`] says it. Reads below it are out of range from then on; reads under
+    /// [`Self::earliest_offset`] says it. Reads below it are out of range from then on; reads under
     /// way go on with what they have. Leader epochs that ended before it are forgotten; idempotent
     /// producers are remembered although their batches are gone, as Kafka does. Segments wholly
     /// below go with the next retention check, or at the next open.
@@ -36,27 +36,41 @@ impl Log {
     /// The offset is not in the log, or the new start could not be made durable. After an error
     /// other than a full disk the log is fenced, because it is not known which start is on disk.
     pub async fn advance_start_offset(&self, offset: i64) -> Result<i64, StartOffsetError> {
+        self.advance_starts(offset, offset).await
+    }
+
+    /// The same where the records from `earliest` to `offset` stay in the remote tier.
+    pub(super) async fn advance_starts(
+        &self,
+        earliest: i64,
+        offset: i64,
+    ) -> Result<i64, StartOffsetError> {
         let _saving = self.saving_offsets.acquire().await;
-        let (start, end) = (self.start_offset(), self.high_watermark.get());
+        let (start, end) = (self.earliest_offset(), self.high_watermark.get());
         self.check_may_start_later()?;
         if offset < 0 || offset > end {
             return Err(StartOffsetError::OutOfRange { start, end });
         }
-        if offset <= start {
+        let (earliest, offset) = (earliest.max(start), offset.max(self.start_offset()));
+        let offsets = PartitionOffsets {
+            log_start: offset,
+            tier_start: (earliest < offset).then_some(earliest),
+            ..self.offsets()
+        };
+        if offsets == self.offsets() {
             return Ok(start);
         }
-        let mut offsets = self.offsets();
-        offsets.log_start = offset;
         self.save_offsets(offsets).await?;
         // A log fenced meanwhile keeps what it showed last: its watermarks do not move any more.
         self.check_may_start_later()?;
         let mut state = self.state.borrow_mut();
         state.start_offset = offset;
-        state.epochs.truncate_from_start(offset);
+        state.tier_start = offsets.tier_start;
+        state.epochs.truncate_from_start(earliest);
         state.epochs_saved = false;
         drop(state);
         self.advance_last_stable();
-        Ok(offset)
+        Ok(earliest)
     }
 
     fn check_may_start_later(&self) -> Result<(), StartOffsetError> {
@@ -87,6 +101,7 @@ impl Log {
             log_start: state.start_offset,
             first_dirty: state.first_dirty,
             gaps_below: state.gaps_below,
+            tier_start: state.tier_start,
         }
     }
 

@@ -15,7 +15,10 @@ use crate::log::transactions::{TransactionEnd, Unsettled};
 pub(crate) struct State {
     /// Oldest first; the last one is written to. Never empty.
     pub(crate) segments: VecDeque<Segment>,
+    /// The first offset on this broker's disk.
     pub(crate) start_offset: i64,
+    /// From here to there the records are in the remote tier only.
+    pub(crate) tier_start: Option<i64>,
     /// Up to here the log has been compacted.
     pub(crate) first_dirty: i64,
     /// Below this offset compaction may have removed records.
@@ -79,6 +82,7 @@ impl State {
         Self {
             segments: VecDeque::from([segment]),
             start_offset: base_offset,
+            tier_start: None,
             first_dirty: 0,
             gaps_below: 0,
             end_offset: base_offset,
@@ -102,6 +106,10 @@ impl State {
             closed_at: Some(base_offset),
             failed: false,
         }
+    }
+
+    pub(crate) fn earliest_offset(&self) -> i64 {
+        self.tier_start.unwrap_or(self.start_offset)
     }
 
     /// Lets go of all descriptors; what is under way has its own.

@@ -232,6 +232,7 @@ pub(crate) mod tests {
     fn a_log_begins_later_only_where_something_tells_why() {
         let judge = |first, log_start, gaps_below, durable| {
             let offsets = PartitionOffsets {
+                tier_start: None,
                 log_start,
                 first_dirty: 0,
                 gaps_below,

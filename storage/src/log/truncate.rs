@@ -24,6 +24,7 @@ use crate::log::producers::Producers;
 use crate::log::snapshot::{self, RecoveryPoint};
 use crate::log::state::State;
 use crate::log::tail_scan::DurableEnd;
+use crate::log::tiered::TierEnd;
 use crate::log::{Log, OpenError, directory, is_full};
 
 /// Why a log was not truncated.
@@ -37,12 +38,14 @@ pub enum TruncateError {
 }
 
 /// What becomes of a log.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug)]
 enum Cut {
     /// Batches that reach this offset go.
     EndBefore(i64),
     /// Everything goes, and the log begins at this offset.
     BeginAt(i64),
+    /// Everything goes, and the log goes on behind what the remote tier has.
+    Behind(Box<TierEnd>),
 }
 
 impl Log {
@@ -71,6 +74,14 @@ impl Log {
     /// As [`Self::truncate`].
     pub async fn restart_at(self: &Rc<Self>, start_offset: i64) -> Result<(), TruncateError> {
         self.cut(Cut::BeginAt(start_offset.max(0))).await
+    }
+
+    /// The same where the leader has the older records in the remote tier only. They end behind the end of this log.
+    ///
+    /// # Errors
+    /// As [`Self::truncate`].
+    pub async fn restart_behind(self: &Rc<Self>, tier: TierEnd) -> Result<(), TruncateError> {
+        self.cut(Cut::Behind(Box::new(tier))).await
     }
 
     /// Whether records are there that are about to go.
@@ -136,7 +147,7 @@ impl Log {
     }
 
     /// Step 1. A checkpoint makes a recovery point of a log that is being truncated, so the journal notes nothing of it.
-    async fn leave_journal(&self) -> Result<(), TruncateError> {
+    pub(super) async fn leave_journal(&self) -> Result<(), TruncateError> {
         let is_committed = || {
             let state = self.state.borrow();
             state.failed || state.committed_offset == state.end_offset
@@ -154,7 +165,7 @@ impl Log {
     /// The steps may be taken again from the first on.
     async fn cut_files_when_there_is_space(&self, cut: Cut) -> Result<State, OpenError> {
         loop {
-            match self.cut_files(cut).await {
+            match self.cut_files(&cut).await {
                 Err(OpenError::Io { path, source }) if is_full(&source) => {
                     let waited = self.store.wait_for_space().await;
                     waited.map_err(|source| OpenError::Io { path, source })?;
@@ -165,27 +176,31 @@ impl Log {
     }
 
     /// Steps 2 to 5.
-    async fn cut_files(&self, cut: Cut) -> Result<State, OpenError> {
+    async fn cut_files(&self, cut: &Cut) -> Result<State, OpenError> {
         let dir = &self.dir.path;
         let io = |source| OpenError::Io {
             path: dir.clone(),
             source,
         };
         self.store.forget_noted(&self.id).await.map_err(io)?;
-        match cut {
-            Cut::EndBefore(end_offset) if end_offset >= self.start_offset() => {
-                self.cut_segments(self.cut_place(end_offset)).await
-            }
-            Cut::EndBefore(start_offset) | Cut::BeginAt(start_offset) => {
-                self.dir.ensure(&self.store).await.map_err(io)?;
-                let (bases, _) = list(&self.store.ring, dir).map_err(io)?;
-                if !bases.is_empty() {
-                    self.cut_segments(i64::MIN).await?;
-                }
-                self.begin_at(start_offset).await.map_err(io)?;
-                self.load_before(i64::MAX).await
-            }
+        if let Cut::EndBefore(end_offset) = *cut
+            && end_offset >= self.start_offset()
+        {
+            return self.cut_segments(self.cut_place(end_offset)).await;
         }
+        self.dir.ensure(&self.store).await.map_err(io)?;
+        let (bases, _) = list(&self.store.ring, dir).map_err(io)?;
+        if !bases.is_empty() {
+            self.cut_segments(i64::MIN).await?;
+        }
+        let begun = match cut {
+            // from within the tier it goes back to where that begins, or it would forget the tier
+            Cut::EndBefore(offset) => self.begin_at(self.earliest_offset().min(*offset)).await,
+            Cut::BeginAt(offset) => self.begin_at(*offset).await,
+            Cut::Behind(tier) => self.begin_behind(tier).await,
+        };
+        begun.map_err(io)?;
+        self.load_before(i64::MAX).await
     }
 
     /// Where the log may be cut. A compacted segment goes as a whole: the journal adds nothing to it, so it cannot be

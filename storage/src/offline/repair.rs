@@ -150,6 +150,7 @@ impl RepairPlan {
             RepairStep::WriteTopicId(topic_id),
             RepairStep::WriteOffsets(PartitionOffsets {
                 log_start: offset,
+                tier_start: None,
                 first_dirty: 0,
                 gaps_below: offset,
             }),
@@ -399,6 +400,7 @@ fn offsets_of(
             let log_start = options.log_start_offset;
             Ok(PartitionOffsets {
                 log_start: log_start.ok_or(RepairError::NeedsLogStart { first })?,
+                tier_start: None,
                 first_dirty: 0,
                 gaps_below: report.gaps_below,
             })

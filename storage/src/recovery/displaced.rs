@@ -26,6 +26,13 @@ pub(super) async fn sort_out_displaced(
             if is_of_known_topic(ring, &path, &before, topics)? {
                 give_back(ring, &path, &data_dir.join(before), topics).await?;
             }
+        } else if directory::name_before(name, directory::MOVED_SUFFIX).is_some() {
+            ring.sync_dir(data_dir).await?;
+            remove_own(ring, &path).await?;
+        } else if directory::name_before(name, directory::FUTURE_SUFFIX).is_some() {
+            if matches!(topic_of(ring, &path)?, DirectoryTopic::Is(id) if (topics.is_deleted)(id)) {
+                remove_own(ring, &path).await?;
+            }
         } else if let Some(before) = directory::name_before(name, DELETED_SUFFIX) {
             if is_of_known_topic(ring, &path, &before, topics)? {
                 tracing::warn!(

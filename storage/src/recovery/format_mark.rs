@@ -14,11 +14,13 @@ use crate::durable_file;
 /// The mark's file.
 const FILE: &str = "format.version";
 /// The newest that this version reads.
-const FORMAT: u32 = 2;
+const FORMAT: u32 = 3;
 /// Of a broker that has never been a node of a cluster.
 const ALONE: u32 = 1;
 /// The metadata log says who the quorum is, and has the records of several nodes.
 const IN_CLUSTER: u32 = 2;
+/// Some records may be elsewhere: in further data directories, or in the remote tier.
+const SPREAD: u32 = 3;
 const FIRST_LINE: &str = "Millrace data directory";
 
 /// Why a directory is not touched.
@@ -71,11 +73,23 @@ pub fn check_format(data_dir: &Path) -> Result<(), FormatMarkError> {
 /// # Errors
 /// The mark cannot be read or written.
 pub fn mark_in_cluster(data_dir: &Path) -> io::Result<()> {
+    raise(data_dir, IN_CLUSTER)
+}
+
+/// Marks a directory before records go where older versions would not look for them.
+///
+/// # Errors
+/// The mark cannot be read or written.
+pub fn mark_spread(data_dir: &Path) -> io::Result<()> {
+    raise(data_dir, SPREAD)
+}
+
+fn raise(data_dir: &Path, least: u32) -> io::Result<()> {
     let text = std::fs::read_to_string(data_dir.join(FILE))?;
-    if format_in(&text).is_some_and(|format| format >= IN_CLUSTER) {
+    if format_in(&text).is_some_and(|format| format >= least) {
         return Ok(());
     }
-    durable_file::replace(data_dir, FILE, text_of(IN_CLUSTER).as_bytes())
+    durable_file::replace(data_dir, FILE, text_of(least).as_bytes())
 }
 
 fn text_of(format: u32) -> String {
@@ -102,7 +116,7 @@ mod tests {
         std::fs::write(dir.path().join(FILE), text_of(FORMAT + 1)).unwrap();
         let newer = check_format(dir.path()).unwrap_err().to_string();
         assert!(
-            newer.contains("format 3, this version reads up to 2"),
+            newer.contains("format 4, this version reads up to 3"),
             "{newer}"
         );
         std::fs::write(dir.path().join(FILE), text_of(ALONE)).unwrap();

@@ -22,7 +22,7 @@ use std::sync::Arc;
 use protocol::types::Uuid;
 use thiserror::Error;
 
-pub use self::format_mark::{FormatMarkError, check_format, mark_in_cluster};
+pub use self::format_mark::{FormatMarkError, check_format, mark_in_cluster, mark_spread};
 use self::inventory::Stock;
 use self::journal_scan::JournalScan;
 use self::redo::{Outcome, Redo};

@@ -10,6 +10,16 @@ use crate::log::Log;
 const PART_OF_ALL: usize = 16;
 
 impl Store {
+    /// A log that the journal has nothing of goes to another store.
+    pub(crate) fn let_go(&self, log: &Rc<Log>) {
+        let is_kept = |other: &Weak<Log>| other.as_ptr() != Rc::as_ptr(log);
+        self.logs.borrow_mut().retain(is_kept);
+        self.memory.retain(is_kept);
+        self.to_flush
+            .borrow_mut()
+            .retain(|other| !Rc::ptr_eq(other, log));
+    }
+
     /// Notes that a log is deleted.
     pub(crate) fn note_deleted(&self) {
         let count = self.deleted_count.get() + 1;

@@ -46,7 +46,7 @@ impl ShardInventory {
 
 impl Store {
     /// Whether a partition has had a segment, so that it must have files.
-    pub(crate) fn is_listed(&self, id: &LogId) -> bool {
+    pub fn is_listed(&self, id: &LogId) -> bool {
         let added = self.inventory.added.borrow();
         added.contains(&id.partition_id()) || self.found(id).is_some()
     }

@@ -116,6 +116,7 @@ pub struct Store {
     /// Copies made of what the journal had of fenced logs.
     salvaged: Cell<u64>,
     failed: Cell<bool>,
+    pub(crate) has_fenced_log: Cell<bool>,
     /// Nothing is appended any more, what is left is written out.
     closing: Cell<bool>,
     stopping: Cell<bool>,
@@ -206,6 +207,7 @@ impl Store {
             checkpoint_asked: Cell::default(),
             salvaged: Cell::new(salvaged),
             failed: Cell::default(),
+            has_fenced_log: Cell::default(),
             closing: Cell::default(),
             stopping: Cell::default(),
             events: Rc::default(),
@@ -272,6 +274,11 @@ impl Store {
         self.failed.get()
     }
 
+    /// Whether a write has failed, of the journal or of any log.
+    pub fn has_failed_write(&self) -> bool {
+        self.failed.get() || self.has_fenced_log.get()
+    }
+
     pub(crate) fn is_closing(&self) -> bool {
         self.closing.get()
     }
@@ -320,6 +327,11 @@ impl Store {
             logs.retain(|log| log.strong_count() > 0);
         }
         logs.push(Rc::downgrade(log));
+    }
+
+    /// How many logs are open, about.
+    pub fn logs_count(&self) -> usize {
+        self.logs.borrow().len()
     }
 
     /// Every log that is still open.

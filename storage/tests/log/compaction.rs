@@ -449,6 +449,7 @@ fn before_a_swap(dir: &Path) -> Vec<Record> {
         assert!(matches!(stopped, Err(CleanError::Superseded)));
     });
     let offsets = PartitionOffsets {
+        tier_start: None,
         gaps_below: written.last().unwrap().0,
         ..PartitionOffsets::default()
     };

@@ -22,5 +22,6 @@ mod repair;
 mod retention;
 mod scrub;
 mod start_offset;
+mod tiered;
 mod transactions;
 mod truncation;

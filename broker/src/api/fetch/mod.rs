@@ -291,6 +291,9 @@ impl Fetch {
             Awaited {
                 id: read.id,
                 offset: match place {
+                    Ok(place) if matches!(found[place].result, Ok(Records::OnTheirWay)) => {
+                        read.wanted.fetch_offset
+                    }
                     Ok(place) => found[place].bounds.readable_end(self.reader.isolation),
                     Err(_) => read.wanted.fetch_offset, // it has been read to its end before
                 },
@@ -309,6 +312,7 @@ impl Fetch {
         for found in found {
             match &found.result {
                 Ok(Records::Slice(slice) | Records::Committed(slice, _)) => bytes += slice.bytes,
+                Ok(Records::OnTheirWay) => {}
                 Ok(Records::Diverging(_) | Records::Nearer(_)) | Err(_) => return true,
             }
         }
@@ -407,6 +411,7 @@ impl Fetch {
                 }
                 (outcome, slice)
             }
+            Ok(Records::OnTheirWay) => (outcome, LogSlice::default()),
             Ok(Records::Diverging(end)) => {
                 outcome.diverging_epoch = Some(end);
                 (outcome, LogSlice::default())
@@ -457,6 +462,7 @@ fn send(call: &Call, mut response: FetchResponse, slices: Vec<LogSlice>) -> Outc
                 let slice = slices[place].take().unwrap_or_default();
                 parts.extend(slice.parts.into_iter().map(|part| match part {
                     LogPart::Memory(memory) => Part::Memory(memory),
+                    LogPart::Remote(bytes) => Part::Bytes(bytes),
                     LogPart::File(range) => Part::File(range),
                 }));
             }

@@ -15,6 +15,7 @@ use crate::partition::{Bounds, Isolation, Partition};
 use crate::replication::leader::{self, Follower};
 use crate::shard::Shard;
 use crate::shard::fetch_sessions::{Answered, SentBounds, Wanted};
+use crate::tiering::fetches;
 
 /// Partitions read in a row before other tasks of the core have their turn.
 const READS_IN_A_ROW: usize = 128;
@@ -70,6 +71,7 @@ impl Found {
             Ok(Records::Slice(slice) | Records::Committed(slice, _)) => {
                 Answered::new(self.bounds, !slice.is_empty())
             }
+            Ok(Records::OnTheirWay) => Answered::new(self.bounds, false),
             // told whatever the session knows
             Ok(Records::Diverging(_) | Records::Nearer(_)) | Err(_) => Answered::FAILED,
         }
@@ -88,7 +90,7 @@ impl Found {
     pub(super) fn bytes(&self) -> usize {
         match &self.result {
             Ok(Records::Slice(slice) | Records::Committed(slice, _)) => slice.bytes,
-            Ok(Records::Diverging(_) | Records::Nearer(_)) | Err(_) => 0,
+            Ok(Records::Diverging(_) | Records::Nearer(_) | Records::OnTheirWay) | Err(_) => 0,
         }
     }
 }
@@ -102,6 +104,8 @@ pub(super) enum Records {
     Diverging(EpochEndOffset),
     /// This replica is nearer to the consumer (KIP-392).
     Nearer(i32),
+    /// They are being read from the remote tier.
+    OnTheirWay,
 }
 
 /// What one partition may still add to a fetch.
@@ -183,7 +187,11 @@ async fn find(shard: Rc<Shard>, read: Read, limit: Limit, reader: Reader) -> Fou
         }
         Err(error) => Err(error),
     };
-    if result.is_err() {
+    // with this one a follower learns where the log starts
+    if result
+        .as_ref()
+        .is_err_and(|it| *it != ErrorCode::OffsetMovedToTieredStorage)
+    {
         bounds = NO_BOUNDS;
     }
     Found {
@@ -207,13 +215,13 @@ async fn read_for(
         {
             return Ok(Records::Nearer(nearer));
         }
-        return read_partition(partition, read.wanted, limit, reader.isolation).await;
+        return read_partition(shard, partition, read.wanted, limit, reader.isolation).await;
     };
     leader::check(shard, read.id, follower)?;
     if leader::is_held_back(shard, read.id, follower) {
         return Ok(Records::Slice(LogSlice::default()));
     }
-    let found = read_partition(partition, read.wanted, limit, reader.isolation).await?;
+    let found = read_partition(shard, partition, read.wanted, limit, reader.isolation).await?;
     if let Records::Slice(slice) = &found {
         leader::sent(shard, read.id, follower, slice.bytes);
     }
@@ -225,6 +233,7 @@ async fn read_for(
 }
 
 async fn read_partition(
+    shard: &Rc<Shard>,
     partition: &Partition,
     wanted: Wanted,
     limit: Limit,
@@ -237,6 +246,38 @@ async fn read_partition(
     if wanted.fetch_offset == partition.readable_end(isolation).get() {
         return Ok(Records::Slice(LogSlice::default())); // so it is with most partitions of a fetch
     }
+    let found = read_local(partition, wanted, limit, isolation).await;
+    // asked afterwards: the segment may have left the disk meanwhile
+    if !partition.log().is_remote(wanted.fetch_offset) {
+        return found;
+    }
+    if isolation == Isolation::LogEnd {
+        return Err(ErrorCode::OffsetMovedToTieredStorage);
+    }
+    let bytes_max = usize::try_from(wanted.bytes_max).unwrap_or(0);
+    let Some(piece) = fetches::look(
+        shard,
+        partition.log(),
+        wanted.fetch_offset,
+        bytes_max,
+        isolation,
+    ) else {
+        return Ok(Records::OnTheirWay);
+    };
+    let (batches, aborted) = piece?;
+    let slice = fetches::slice(&batches, limit.bytes(wanted), limit.first);
+    Ok(match isolation == Isolation::ReadCommitted {
+        true => Records::Committed(slice, aborted),
+        false => Records::Slice(slice),
+    })
+}
+
+async fn read_local(
+    partition: &Partition,
+    wanted: Wanted,
+    limit: Limit,
+    isolation: Isolation,
+) -> Result<Records, ErrorCode> {
     let (offset, bytes_max) = (wanted.fetch_offset, limit.bytes(wanted));
     let records = match isolation {
         Isolation::ReadUncommitted => {

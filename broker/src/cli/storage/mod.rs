@@ -68,11 +68,14 @@ struct Told {
 }
 
 fn directories(settings: &Settings) -> Vec<PathBuf> {
-    let (data, metadata) = (&settings.data_dir, &settings.metadata_dir);
-    match data_dirs::is_same(data, metadata) {
-        true => vec![data.clone()],
-        false => vec![data.clone(), metadata.clone()],
+    let mut all = settings.log_dirs.clone();
+    if !all
+        .iter()
+        .any(|it| data_dirs::is_same(it, &settings.metadata_dir))
+    {
+        all.push(settings.metadata_dir.clone());
     }
+    all
 }
 
 fn info(directories: &[PathBuf]) -> anyhow::Result<Told> {

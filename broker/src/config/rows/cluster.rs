@@ -83,7 +83,7 @@ Int "replica.fetch.min.bytes" = "1", ANY, ReadOnly, HONOURED,
     "Least bytes that a follower's fetch waits for.";
 Int "replica.fetch.response.max.bytes" = "10485760", ZERO, ReadOnly, HONOURED,
     "Bytes in the answer to one follower's fetch.";
-Bool "follower.fetch.last.tiered.offset.enable" = "false", ANY, ClusterWide, Treatment::Later("there is no tiered storage in this version"),
+Bool "follower.fetch.last.tiered.offset.enable" = "false", ANY, ClusterWide, HONOURED,
     "A new follower starts behind what is in remote storage.";
 Int "num.replica.fetchers" = "1", ANY, ClusterWide, THREADS,
     "Fetcher threads of the Java broker.";
@@ -103,6 +103,6 @@ Long "leader.replication.throttled.rate" = "9223372036854775807", ZERO, PerBroke
     "Bytes a second that a leader sends to throttled replicas.";
 Long "follower.replication.throttled.rate" = "9223372036854775807", ZERO, PerBroker, HONOURED,
     "Bytes a second that throttled replicas of this broker fetch.";
-Long "replica.alter.log.dirs.io.max.bytes.per.second" = "9223372036854775807", ZERO, PerBroker, Treatment::Ignored("there is one data directory"),
+Long "replica.alter.log.dirs.io.max.bytes.per.second" = "9223372036854775807", ZERO, PerBroker, HONOURED,
     "Bytes a second for moves between directories.";
 }

@@ -18,8 +18,8 @@ settings! { LOG:
 List "log.dir" = "./millrace-data", NOT_EMPTY, ReadOnly, HONOURED,
     "Data directory; log.dirs goes before it.";
 List "log.dirs" = null, ANY, ReadOnly, HONOURED,
-    "Data directory; this version uses one.";
-List "cordoned.log.dirs" = "", ANY, PerBroker, Treatment::Ignored("there is one data directory"),
+    "Data directories, one for each disk.";
+List "cordoned.log.dirs" = "", ANY, PerBroker, HONOURED,
     "Data directories that get no new partitions.";
 Int "log.segment.bytes" = "1073741824", MIB, ClusterWide, HONOURED,
     "Size at which a new segment starts.";
@@ -71,7 +71,7 @@ Long "log.message.timestamp.before.max.ms" = "9223372036854775807", ZERO, Cluste
     "How far a record's timestamp may lie in the past.";
 Long "log.message.timestamp.after.max.ms" = "3600000", ZERO, ClusterWide, HONOURED,
     "How far a record's timestamp may lie in the future.";
-Long "log.dir.failure.timeout.ms" = "30000", ONE, ReadOnly, Treatment::Ignored("a failed data directory stops this broker at once"),
+Long "log.dir.failure.timeout.ms" = "30000", ONE, ReadOnly, Treatment::Ignored("a failed directory is told with every heartbeat, and the others go on"),
     "How long a failed directory may stay unreported.";
 String "compression.type" = "producer", Range::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]), ClusterWide, HONOURED,
     "How batches are compressed in the log; producer keeps them as they came.";

@@ -80,6 +80,10 @@ Int "millrace.metrics.series.max" = "2000", Range::AtLeast(100), ReadOnly, HONOU
     "Most series of one metric; with more, the partitions of a topic are added up, and then the last topics.";
 Long "millrace.slow.request.ms" = "1000", ZERO, ReadOnly, HONOURED,
     "A request that takes longer, beside a wait that it asks for, is logged with its phases.";
+Long "millrace.remote.memory.bytes" = "67108864", ONE, ReadOnly, HONOURED,
+    "Memory for chunks of remote segments; transfers under way take as much again.";
+Long "millrace.remote.orphan.ms" = "600000", ZERO, ReadOnly, HONOURED,
+    "How long the objects of an unfinished copy stay after it was given up: a former leader may still write them.";
 String "millrace.log.level" = "info", NOT_EMPTY, ReadOnly, HONOURED,
     "Log filter: a level, or target=level pairs separated by commas.";
 String "millrace.log.format" = "text", Range::OneOf(&["text", "json"]), ReadOnly, HONOURED,

@@ -7,8 +7,6 @@ const FLUSHED_ALREADY: Treatment = Treatment::Mapped(
     "records are on disk before they are acknowledged, unless millrace.durability=relaxed",
 );
 const LZ4_LEVEL: Treatment = Treatment::Ignored("the lz4 encoder has one level");
-const TIERING: Treatment = Treatment::Later("tiered storage is not in this version");
-const NO_TIERING: Treatment = Treatment::Refused("tiered storage is not in this version");
 const REMOVED: Treatment = Treatment::Ignored("removed in Kafka 4.0");
 const LOCAL: Range = Range::AtLeast(-2);
 
@@ -37,9 +35,9 @@ Int "index.interval.bytes" = "4096", ZERO, ClusterWide, HONOURED,
     "Bytes of log between two index entries.";
 List "leader.replication.throttled.replicas" = "", ANY, ClusterWide, HONOURED,
     "Replicas that a leader serves throttled, as partition:broker, or * for all.";
-Long "local.retention.bytes" = "-2", LOCAL, ClusterWide, TIERING,
+Long "local.retention.bytes" = "-2", LOCAL, ClusterWide, HONOURED,
     "Size of the partition's local part; -2 follows retention.bytes.";
-Long "local.retention.ms" = "-2", LOCAL, ClusterWide, TIERING,
+Long "local.retention.ms" = "-2", LOCAL, ClusterWide, HONOURED,
     "How long copied segments stay local; -2 follows retention.ms.";
 Long "max.compaction.lag.ms" = "9223372036854775807", ONE, ClusterWide, HONOURED,
     "How long a record stays uncompacted at most.";
@@ -59,11 +57,11 @@ Int "min.insync.replicas" = "1", ONE, ClusterWide, HONOURED,
     "Replicas that must have a record before a producer that waits for all gets its answer.";
 Bool "preallocate" = "false", ANY, ClusterWide, Treatment::Ignored("space is set aside ahead of the writer in any case"),
     "Set aside a segment's space when it starts.";
-Bool "remote.log.copy.disable" = "false", ANY, ClusterWide, TIERING,
+Bool "remote.log.copy.disable" = "false", ANY, ClusterWide, HONOURED,
     "Copy no more segments to remote storage.";
-Bool "remote.log.delete.on.disable" = "false", ANY, ClusterWide, TIERING,
+Bool "remote.log.delete.on.disable" = "false", ANY, ClusterWide, HONOURED,
     "Delete the remote part when tiering is switched off.";
-Bool "remote.storage.enable" = "false", ANY, ClusterWide, NO_TIERING,
+Bool "remote.storage.enable" = "false", ANY, ClusterWide, HONOURED,
     "Keep old segments in remote storage.";
 Long "retention.bytes" = "-1", ANY, ClusterWide, HONOURED,
     "Size to which the partition is cut back, -1 for no bound.";

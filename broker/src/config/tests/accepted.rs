@@ -216,19 +216,21 @@ fn the_environment_of_a_test_container_is_accepted() {
 }
 
 #[test]
-fn of_several_directories_the_one_with_data_counts() {
+fn of_several_directories_the_one_with_data_stays_the_first() {
     let folder = tempfile::tempdir().unwrap();
     let [a, b] = ["a", "b"].map(|name| folder.path().join(name));
     let file = format!("log.dirs={}, {}", a.display(), b.display());
     let (settings, notices) = from(&file).unwrap();
     assert_eq!(settings.data_dir, a);
-    assert!(
-        notices[0].to_string().contains("uses one data directory"),
-        "{notices:?}"
-    );
+    assert_eq!(notices, []);
     fs::create_dir(&b).unwrap();
     fs::write(b.join(".lock"), "").unwrap();
     assert_eq!(from(&file).unwrap().0.data_dir, b);
+    fs::create_dir(&a).unwrap();
+    for file in [".lock", ".further"] {
+        fs::write(a.join(file), "").unwrap();
+    }
+    assert_eq!(from(&file).unwrap().0.log_dirs, [b, a]);
 }
 
 #[test]

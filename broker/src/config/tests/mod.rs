@@ -276,8 +276,8 @@ fn what_this_version_cannot_do_is_refused_with_the_reason() {
             "Java classes cannot be loaded",
         ),
         (
-            "remote.log.storage.system.enable=true",
-            "tiered storage is not in this version",
+            "remote.log.storage.system.enable=true\nremote.log.storage.manager.class.name=org.example.Mine",
+            "no Java class can be loaded",
         ),
     ];
     for (file, expected) in cases {

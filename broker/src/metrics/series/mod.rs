@@ -5,6 +5,7 @@ mod groups;
 mod node;
 mod partitions;
 mod requests;
+mod tiering;
 
 use std::fmt::Display;
 use std::path::Path;
@@ -42,6 +43,7 @@ impl Scrape<'_> {
         requests::write(self, out);
         if self.settings.cluster.has_broker {
             partitions::write(self, out);
+            tiering::write(self, out);
             groups::write(self, out);
             groups::transactions(self, out);
         }

@@ -12,6 +12,7 @@ use storage::durable_file;
 use super::JoinError;
 use super::controllers::{CallError, Controllers, RETRY_PAUSE, call};
 use super::requirements::NO_RIGHT;
+use crate::host::log_dir::{LogDirs, ids};
 use crate::quorum::meta_properties::MetaProperties;
 use crate::quorum::startup::random_id;
 use crate::random::random_source;
@@ -77,6 +78,22 @@ pub(super) fn claim(
     };
     identity.store(data_dir)?;
     Ok(identity)
+}
+
+/// Learns the id of each directory. A further one that is somebody else's goes offline.
+pub(super) fn claim_all(dirs: &LogDirs, own: &MetaProperties) {
+    dirs[0].id.get_or_init(|| own.directory_id);
+    for dir in dirs[1..].iter().filter(|it| !it.is_offline()) {
+        match claim(&dir.path, own.node_id, &own.cluster_id) {
+            Ok(found) if ids(dirs, |_| true).contains(&found.directory_id) => {
+                dir.take_offline("another has the same directory.id")
+            }
+            Ok(found) => {
+                dir.id.get_or_init(|| found.directory_id);
+            }
+            Err(error) => dir.take_offline(error),
+        }
+    }
 }
 
 /// The epoch that was kept, or -1.

@@ -17,6 +17,7 @@ use super::JoinError;
 use super::controllers::{CallError, Link, RETRY_PAUSE};
 use super::requirements::NO_RIGHT;
 use super::view::{Errand, View};
+use crate::host::log_dir::{LogDir, LogDirs, ids};
 
 /// Between heartbeats while this broker waits for what they bring about.
 const SOON: Duration = Duration::from_millis(50);
@@ -97,6 +98,7 @@ pub(super) async fn register(
 /// Sends heartbeats until this broker has left, or nobody can wish for anything any more.
 pub(super) async fn keep_alive(
     view: Rc<View>,
+    dirs: LogDirs,
     epoch: i64,
     interval: Duration,
     wishes: Receiver<Wish>,
@@ -105,7 +107,7 @@ pub(super) async fn keep_alive(
     let mut waiting: Option<SyncSender<()>> = None;
     let mut heard_at = clock::monotonic();
     loop {
-        let request = heartbeat(&view, epoch, phase);
+        let request = heartbeat(&view, &dirs, epoch, phase);
         let silence_max = match phase == Phase::Leaving && is_last(&view) {
             true => SILENCE_OF_LAST,
             false => SILENCE_MAX,
@@ -180,14 +182,20 @@ fn is_last(view: &View) -> bool {
     others.all(|broker| broker.fenced)
 }
 
-fn heartbeat(view: &View, epoch: i64, phase: Phase) -> BrokerHeartbeatRequest {
+fn heartbeat(view: &View, dirs: &LogDirs, epoch: i64, phase: Phase) -> BrokerHeartbeatRequest {
+    let (image, cordoned) = (view.image(), ids(dirs, LogDir::is_cordoned));
+    let was_told = image
+        .brokers
+        .get(&view.identity.node_id)
+        .is_some_and(|it| it.cordoned_log_dirs.is_some());
     BrokerHeartbeatRequest {
         broker_id: view.identity.node_id,
         broker_epoch: epoch,
         current_metadata_offset: view.applied_offset(),
         want_fence: phase == Phase::Starting || view.is_lost(),
         want_shut_down: phase == Phase::Leaving,
-        ..BrokerHeartbeatRequest::default()
+        offline_log_dirs: ids(dirs, LogDir::is_offline),
+        cordoned_log_dirs: (was_told || !cordoned.is_empty()).then_some(cordoned),
     }
 }
 

@@ -45,6 +45,7 @@ use self::requirements::Unmet;
 use self::view::{Obstacle, View};
 use crate::config::access::AccessSettings;
 use crate::config::cluster::ClusterSettings;
+use crate::host::log_dir::{LogDirs, ids};
 use crate::metadata::image::{BrokerEndpoint, ClusterImage};
 use crate::quorum::OwnController;
 use crate::quorum::meta_properties::MetaPropertiesError;
@@ -89,6 +90,7 @@ pub(crate) enum JoinError {
 pub(crate) struct ObserverOptions {
     pub(crate) node_id: i32,
     pub(crate) data_dir: PathBuf,
+    pub(crate) dirs: LogDirs,
     pub(crate) cluster: ClusterSettings,
     /// What clients and other brokers connect to.
     pub(crate) endpoints: Vec<BrokerEndpoint>,
@@ -245,18 +247,27 @@ async fn run(
     (queue, wishes): (ControlQueue, async_channel::Receiver<Wish>),
     started: SyncSender<Result<Joined, JoinError>>,
 ) {
+    let dirs = Arc::clone(&source.options.dirs);
     let interval = source.options.cluster.heartbeat_interval;
     let (view, following) = match join(ring, source).await {
         Ok((view, mut following, joined)) => {
             let of_view = Rc::clone(&view);
             following.push(match joined.epoch {
-                Some(epoch) => {
-                    tasks::spawn(lifecycle::keep_alive(of_view, epoch, interval, wishes))
-                }
+                Some(epoch) => tasks::spawn(lifecycle::keep_alive(
+                    of_view,
+                    Arc::clone(&dirs),
+                    epoch,
+                    interval,
+                    wishes,
+                )),
                 None => tasks::spawn(lifecycle::grant(of_view, wishes)),
             });
             if let Some(epoch) = joined.epoch {
-                following.push(tasks::spawn(moved_replicas::tell(Rc::clone(&view), epoch)));
+                following.push(tasks::spawn(moved_replicas::tell(
+                    Rc::clone(&view),
+                    dirs,
+                    epoch,
+                )));
             }
             drop(started.send(Ok(joined))); // whoever started it may have given up
             (view, following)
@@ -383,13 +394,19 @@ async fn register(view: &View, options: &ObserverOptions) -> Result<i64, JoinErr
         requirements::check_acls(&view.image())?;
         check_authorizer(view).await?;
     }
-    let request = broker_registration(
+    identity::claim_all(&options.dirs, &view.identity);
+    let online = ids(&options.dirs, |it| !it.is_offline());
+    let has_lost = online.len() == options.dirs.len()
+        && moved_replicas::has_lost_records(&view.image(), node_id, &online);
+    let former_epoch = Some(identity::kept_epoch(&options.data_dir)?).filter(|_| !has_lost);
+    let mut request = broker_registration(
         &view.identity,
         random_id(&mut random_source()),
         &options.endpoints,
         options.rack.clone(),
-        Some(identity::kept_epoch(&options.data_dir)?),
+        former_epoch,
     );
+    request.log_dirs = online;
     let epoch = lifecycle::register(view, &request).await?;
     match options.is_durable {
         true => identity::keep_epoch(&options.data_dir, epoch)?,

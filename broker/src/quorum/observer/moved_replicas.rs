@@ -13,6 +13,7 @@ use runtime::tasks;
 
 use super::view::View;
 use crate::controller::features::ELR;
+use crate::host::log_dir::{LogDirs, ids};
 use crate::metadata::image::{ClusterImage, NO_LEADER, directories};
 use crate::metadata::records::DIRECTORIES;
 
@@ -21,12 +22,13 @@ pub(crate) const LOOK_AGAIN: Duration = Duration::from_secs(2);
 const REPLICAS_MAX: usize = 2_250;
 
 /// Tells the controller until it knows of all.
-pub(super) async fn tell(view: Rc<View>, broker_epoch: i64) {
+pub(super) async fn tell(view: Rc<View>, dirs: LogDirs, broker_epoch: i64) {
     let (node_id, own) = (view.identity.node_id, view.identity.directory_id);
     let mut link = None;
-    loop {
+    // what is in a directory that is only offline is not lost
+    while !dirs.iter().any(|it| it.is_offline()) {
         let image = view.image();
-        let Misplaced { there, is_last } = misplaced(&image, node_id, own);
+        let Misplaced { there, is_last } = misplaced(&image, node_id, &ids(&dirs, |_| true));
         if !there.is_empty() {
             let request = AssignReplicasToDirsRequest {
                 broker_id: node_id,
@@ -62,7 +64,7 @@ pub(crate) struct Misplaced {
 
 /// The replicas that the metadata has in a directory that this broker does not have. One whose partition has no leader is not
 /// here: its records were on the lost disk, and nobody can give them back yet. Unless it has got them back already.
-pub(crate) fn misplaced(image: &ClusterImage, node_id: i32, own: Uuid) -> Misplaced {
+pub(crate) fn misplaced(image: &ClusterImage, node_id: i32, own: &[Uuid]) -> Misplaced {
     let (mut there, mut count, mut is_last) = (Vec::new(), 0, true);
     if image.metadata_version() < DIRECTORIES {
         return Misplaced { there, is_last };
@@ -73,7 +75,7 @@ pub(crate) fn misplaced(image: &ClusterImage, node_id: i32, own: Uuid) -> Mispla
             // what stands for a directory that is not known yet does no harm
             match partition.directory(node_id) {
                 None | Some(directories::MIGRATING | directories::UNASSIGNED) => continue,
-                Some(directory) if directory == own => continue,
+                Some(directory) if own.contains(&directory) => continue,
                 Some(_) => {}
             }
             let follows = partition.leader != NO_LEADER && partition.leader != node_id;
@@ -96,6 +98,19 @@ pub(crate) fn misplaced(image: &ClusterImage, node_id: i32, own: Uuid) -> Mispla
         }
     }
     Misplaced { there, is_last }
+}
+
+/// Whether the metadata counts on a replica in a directory that this broker does not have any more.
+pub(super) fn has_lost_records(image: &ClusterImage, node_id: i32, own: &[Uuid]) -> bool {
+    let is_lost = |it: Uuid| {
+        it != directories::MIGRATING && it != directories::UNASSIGNED && !own.contains(&it)
+    };
+    let mut partitions = image.topics.iter().flat_map(|it| &it.partitions);
+    partitions.any(|it| {
+        it.replicas.len() > 1
+            && (it.isr.contains(&node_id) || it.elr.contains(&node_id))
+            && it.directory(node_id).is_some_and(is_lost)
+    })
 }
 
 #[cfg(test)]
@@ -131,14 +146,14 @@ mod tests {
                 partition(3, 2, directories::UNASSIGNED).into(),
             ],
         );
-        let found = misplaced(&image, 1, own);
+        let found = misplaced(&image, 1, &[own]);
         let partitions: Vec<_> = found.there[0]
             .partitions
             .iter()
             .map(|it| it.partition_index)
             .collect();
         assert_eq!((partitions, found.is_last), (vec![0], false));
-        let others = misplaced(&image, 2, Uuid::from_u128(9_002));
+        let others = misplaced(&image, 2, &[Uuid::from_u128(9_002)]);
         assert_eq!((others.there.len(), others.is_last), (0, true));
     }
 }

@@ -7,6 +7,8 @@ pub mod default_principal_data;
 pub mod end_txn_marker;
 pub mod kraft_version_record;
 pub mod leader_change_message;
+pub mod remote_log_segment_metadata_record;
+pub mod remote_log_segment_metadata_update_record;
 pub mod snapshot_footer_record;
 pub mod snapshot_header_record;
 pub mod voters_record;

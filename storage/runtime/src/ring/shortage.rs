@@ -16,7 +16,7 @@ const WARN_EVERY: Duration = Duration::from_secs(60);
 /// See the module.
 #[derive(Default)]
 pub(super) struct Shortage {
-    close_idle: RefCell<Option<Box<dyn Fn() -> bool>>>,
+    close_idle: RefCell<Vec<Box<dyn Fn() -> bool>>>,
     warned: Cell<Option<Duration>>,
 }
 
@@ -38,13 +38,17 @@ impl Ring {
     /// Says how to close files that nobody uses at the moment; the function answers whether it closed any. It is
     /// called when there is no descriptor left.
     pub fn close_idle_with(&self, close_idle: impl Fn() -> bool + 'static) {
-        *self.0.shortage.close_idle.borrow_mut() = Some(Box::new(close_idle));
+        self.0
+            .shortage
+            .close_idle
+            .borrow_mut()
+            .push(Box::new(close_idle));
     }
 
     /// Whether there is a descriptor again, because idle files were closed.
     fn closes_idle(&self) -> bool {
         let close_idle = self.0.shortage.close_idle.borrow();
-        close_idle.as_ref().is_some_and(|close_idle| close_idle())
+        close_idle.iter().any(|close_idle| close_idle())
     }
 
     /// Returns when it is worth trying again to open a file.

@@ -7,6 +7,7 @@ use std::cell::{Cell, OnceCell};
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::fd::AsFd;
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::thread;
@@ -22,6 +23,8 @@ const TOGETHER_MIN: usize = 8;
 #[derive(Debug, Default)]
 pub(super) struct Syncs {
     under_way: Cell<usize>,
+    /// Of the first directory.
+    device: OnceCell<u64>,
     thread: OnceCell<Sender<Sender<bool>>>,
 }
 
@@ -37,6 +40,13 @@ impl Drop for UnderWay<'_> {
 impl Syncs {
     /// From now on many at once are made together, on the file system of this directory.
     pub(super) fn make_together(&self, directory: &Path) -> io::Result<()> {
+        let device = directory.metadata()?.dev();
+        if *self.device.get_or_init(|| device) != device {
+            // for good: a sync of one file system says nothing of a file on the other
+            self.thread
+                .get_or_init(|| async_channel::unbounded().0)
+                .close();
+        }
         if self.thread.get().is_some() {
             return Ok(());
         }

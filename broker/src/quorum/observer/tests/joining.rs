@@ -31,6 +31,7 @@ fn client() -> Option<Box<Requester>> {
 
 fn options(data_dir: &Path, port: u16) -> ObserverOptions {
     ObserverOptions {
+        dirs: [crate::host::log_dir::LogDir::new(data_dir)].into(),
         node_id: 2,
         data_dir: data_dir.to_owned(),
         cluster: ClusterSettings {

@@ -1,0 +1,154 @@
+//! The settings of tiered storage, and which of them a topic may have together. Pure.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::effective::Reader;
+use super::relations::problem;
+use crate::config::internal_topics::InternalTopic;
+use crate::config::layers::Layers;
+use crate::config::problem::Problem;
+use crate::config::topic::TopicConfig;
+
+const ENABLED: &str = "remote.log.storage.system.enable";
+const CLASSES: [(&str, &str); 2] = [
+    (
+        "remote.log.storage.manager.class.name",
+        "io.aiven.kafka.tieredstorage.RemoteStorageManager",
+    ),
+    (
+        "remote.log.metadata.manager.class.name",
+        "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager",
+    ),
+];
+
+#[derive(Clone, Debug)]
+pub(crate) struct TieringSettings {
+    pub(crate) enabled: bool,
+    pub(crate) topic: InternalTopic,
+    pub(crate) interval: Duration,
+    pub(crate) orphan_ms: i64,
+    pub(crate) memory_bytes: usize,
+    pub(crate) copy_rate: u64,
+    pub(crate) fetch_rate: u64,
+    pub(crate) reads_max: u64,
+    pub(crate) search_timeout: Duration,
+    /// A new replica begins behind all that is copied, not where its leader's disk does.
+    pub(crate) follows_last_tiered: bool,
+}
+
+/// What a topic does with the remote tier.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TierUse {
+    Off,
+    Copies,
+    ReadOnly,
+    /// Off, and what it has there is deleted.
+    Deletes,
+}
+
+impl TierUse {
+    pub(crate) fn is_on(self) -> bool {
+        matches!(self, Self::Copies | Self::ReadOnly)
+    }
+}
+
+impl TieringSettings {
+    pub(super) fn read(read: &Reader<'_>) -> Self {
+        Self {
+            enabled: read.bool(ENABLED),
+            topic: InternalTopic::remote_log_metadata(read),
+            interval: read.duration("remote.log.manager.task.interval.ms"),
+            orphan_ms: read.long("millrace.remote.orphan.ms"),
+            memory_bytes: usize::try_from(read.long("millrace.remote.memory.bytes"))
+                .unwrap_or(usize::MAX),
+            copy_rate: read.u64("remote.log.manager.copy.max.bytes.per.second"),
+            fetch_rate: read.u64("remote.log.manager.fetch.max.bytes.per.second"),
+            reads_max: read.u64("remote.log.reader.max.pending.tasks"),
+            search_timeout: read.duration("remote.list.offsets.request.timeout.ms"),
+            follows_last_tiered: read.bool("follower.fetch.last.tiered.offset.enable"),
+        }
+    }
+}
+
+/// What Kafka would hand to the plugin. It has secrets.
+pub(crate) fn of_store(layers: &Layers) -> BTreeMap<String, String> {
+    let read = Reader { layers };
+    let prefix = read.text("remote.log.storage.manager.impl.prefix");
+    layers
+        .iter()
+        .filter_map(|(name, _)| Some((name.strip_prefix(prefix)?.to_owned(), read.optional(name)?)))
+        .collect()
+}
+
+/// The name under which a setting of the metadata topic is given, and its value.
+pub(super) fn of_metadata_topic<'a>(read: &Reader<'a>, setting: &str) -> Option<(String, &'a str)> {
+    let names = [read.text("remote.log.metadata.manager.impl.prefix"), ""]
+        .map(|prefix| format!("{prefix}remote.log.metadata.topic.{setting}"));
+    let name = names.into_iter().find(|it| read.layers.is_given(it))?;
+    let value = read.text(&name);
+    Some((name, value))
+}
+
+pub(super) fn check(layers: &Layers) -> Option<Problem> {
+    let read = Reader { layers };
+    if !read.bool(ENABLED) {
+        return None;
+    }
+    if let Some((name, class)) = CLASSES
+        .iter()
+        .find(|(name, class)| read.optional(name).is_some_and(|it| it != *class))
+    {
+        return Some(problem(
+            layers,
+            name,
+            format!("no Java class can be loaded; what {class} does is built in"),
+        ));
+    }
+    let mut numbers = ["num.partitions", "replication.factor", "min.isr"]
+        .into_iter()
+        .filter_map(|it| of_metadata_topic(&read, it));
+    numbers
+        .find(|it| !matches!(it.1.parse::<i16>(), Ok(1..)))
+        .map(|it| problem(layers, &it.0, "expected a number from 1 to 32767"))
+}
+
+/// Whether a topic may change its own settings so.
+pub(crate) fn check_topic(
+    before: Option<&BTreeMap<String, String>>,
+    values: &BTreeMap<String, String>,
+    layers: impl FnOnce() -> Layers,
+) -> Result<(), &'static str> {
+    let is_on = |values: &BTreeMap<String, String>| {
+        values
+            .get("remote.storage.enable")
+            .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+    };
+    if !is_on(values) && !before.is_some_and(is_on) {
+        return Ok(());
+    }
+    let layers = &layers();
+    let topic = TopicConfig::from_layers(values, layers);
+    let limits = [
+        (topic.local_retention_ms, topic.retention_ms),
+        (topic.local_retention_bytes, topic.retention_bytes),
+    ]
+    .map(|(local, total)| local.unwrap_or(u64::MAX).cmp(&total.unwrap_or(u64::MAX)));
+    Err(match topic.tier {
+        TierUse::Deletes => return Ok(()),
+        TierUse::Off => {
+            "To delete the remote data add remote.log.delete.on.disable=true; to keep it set remote.log.copy.disable=true instead."
+        }
+        _ if !(Reader { layers }).bool(ENABLED) => {
+            "Tiered storage is off: the brokers and controllers need remote.log.storage.system.enable=true."
+        }
+        _ if topic.cleanup_policy.compact => "A compacted topic cannot have remote storage.",
+        _ if limits.iter().any(|it| it.is_gt()) => {
+            "local.retention.ms and local.retention.bytes must not exceed retention.ms and retention.bytes."
+        }
+        TierUse::ReadOnly if limits.iter().any(|it| it.is_ne()) => {
+            "With remote.log.copy.disable=true the local retention must be the total one, or -2."
+        }
+        TierUse::Copies | TierUse::ReadOnly => return Ok(()),
+    })
+}

@@ -1,0 +1,118 @@
+//! Keeps the metadata saying in which directory each partition of this shard is; a new one gets that with the fewest. Shell.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use protocol::messages::assign_replicas_to_dirs_request::{
+    AssignReplicasToDirsRequest, DirectoryData, PartitionData, TopicData,
+};
+use protocol::types::Uuid;
+use runtime::tasks;
+use storage::log::LogId;
+
+use super::locate;
+use crate::metadata::image::ClusterImage;
+use crate::metadata::image::directories::{MIGRATING, UNASSIGNED};
+use crate::metadata::records::DIRECTORIES;
+use crate::partition::table::PartitionId;
+use crate::shard::Shard;
+
+const PAUSE: Duration = Duration::from_millis(50);
+/// Kafka's brokers put no more into one request.
+const REPLICAS_MAX: usize = 2_250;
+
+pub(crate) async fn run(shard: Rc<Shard>) {
+    let disks = &shard.disks;
+    while disks.all.len() > 1 && !shard.stop.is_requested() {
+        disks.changed.until(|| disks.is_stale.get()).await;
+        disks.is_stale.set(false);
+        let (image, broker_id) = (shard.image(), shard.settings.node_id);
+        let mut by_directory: BTreeMap<Uuid, Vec<TopicData>> = BTreeMap::new();
+        for ((topic_id, partition_index), at) in untold(&shard, &image).await {
+            if let Some(id) = disks.all[at].dir.id.get() {
+                by_directory.entry(*id).or_default().push(TopicData {
+                    topic_id,
+                    partitions: vec![PartitionData { partition_index }],
+                });
+            }
+        }
+        if !by_directory.is_empty() && image.metadata_version() >= DIRECTORIES {
+            let directories = by_directory
+                .into_iter()
+                .map(|(id, topics)| DirectoryData { id, topics })
+                .collect();
+            let broker_epoch = image.brokers.get(&broker_id).map_or(-1, |it| it.epoch);
+            // the next look shows what has come of it
+            shard
+                .ask_controller(
+                    AssignReplicasToDirsRequest {
+                        broker_id,
+                        broker_epoch,
+                        directories,
+                    },
+                    0,
+                )
+                .await;
+            disks.is_stale.set(true);
+        }
+        tasks::sleep(PAUSE).await;
+    }
+}
+
+/// A replica that the metadata has in a lost directory is left out: `moved_replicas` knows when it may count again.
+async fn untold(shard: &Shard, image: &ClusterImage) -> Vec<(PartitionId, usize)> {
+    let (disks, mut pieces) = (&shard.disks, shard.long_work.pieces());
+    let (mut counts, mut untold, mut new) = (vec![0; disks.all.len()], Vec::new(), Vec::new());
+    for topic in image.topics.iter() {
+        for id in shard.owned_of(topic) {
+            pieces.spend(1).await;
+            let Some(told) = locate::told(shard, image, id) else {
+                continue;
+            };
+            let wanted = disks.moves.borrow().get(&id).and_then(|it| it.announced());
+            let wanted = wanted.or_else(|| Some(disks.of(shard.partitions.get(id)?.log())));
+            match disks.with_id(told) {
+                Some(at) => {
+                    counts[at] += 1;
+                    untold.extend(wanted.filter(|it| *it != at).map(|it| (id, it)));
+                }
+                None if told == UNASSIGNED || told == MIGRATING => new.push((topic, id, wanted)),
+                None => {}
+            }
+        }
+    }
+    for (topic, id, wanted) in new.into_iter().take(REPLICAS_MAX) {
+        pieces.spend(10).await;
+        let log = LogId {
+            topic_id: id.0,
+            topic: Arc::clone(&topic.name),
+            partition: id.1,
+        };
+        let at = wanted
+            .or_else(|| locate::holders(disks, &log).next())
+            .unwrap_or_else(|| emptiest(shard, &counts));
+        counts[at] += 1;
+        untold.push((id, at));
+    }
+    untold.truncate(REPLICAS_MAX);
+    untold
+}
+
+/// Among equals each shard begins with another.
+pub(super) fn emptiest(shard: &Shard, counts: &[usize]) -> usize {
+    let rank = |at: &usize| {
+        (
+            shard.disks.all[*at].dir.is_cordoned(),
+            counts[*at],
+            (at + shard.index) % counts.len(),
+        )
+    };
+    shard
+        .disks
+        .online()
+        .map(|it| it.0)
+        .min_by_key(rank)
+        .unwrap_or(0)
+}

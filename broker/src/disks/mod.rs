@@ -1,0 +1,173 @@
+//! The data directories as one shard has them: a store with its own journal in each, so that one can fail alone. Shell.
+//!
+//! With several, `assignment` gives each partition one and tells the controller, `locate` finds its log, and `moves` takes it to
+//! another. `start` makes them ready.
+
+pub(crate) mod assignment;
+pub(crate) mod locate;
+pub(crate) mod moves;
+pub(crate) mod start;
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use foldhash::HashMap;
+use protocol::types::Uuid;
+use runtime::event::Event;
+use runtime::tasks;
+use storage::log::Log;
+use storage::store::Store;
+
+use self::moves::Moving;
+use crate::config::Settings;
+use crate::host::directory::volume;
+use crate::host::log_dir::LogDir;
+use crate::metadata::image::PartitionImage;
+use crate::partition::table::PartitionId;
+use crate::shard::Shard;
+use crate::shard::budget::Budget;
+use crate::shard::disk_space::{DiskSpace, SpaceChange};
+
+pub(crate) struct Disk {
+    pub(crate) dir: Arc<LogDir>,
+    /// None when the start could not use it.
+    store: Option<Rc<Store>>,
+    space: DiskSpace,
+}
+
+/// A directory is named by its place in `all`.
+pub(crate) struct Disks {
+    pub(crate) all: Vec<Disk>,
+    pub(crate) moves: RefCell<HashMap<PartitionId, Rc<Moving>>>,
+    /// The metadata may not say where every partition is.
+    is_stale: Cell<bool>,
+    /// One move at a time.
+    copying: Budget,
+    changed: Event,
+}
+
+impl Disk {
+    /// Unless it is offline.
+    fn store(&self) -> Option<&Rc<Store>> {
+        self.store.as_ref().filter(|_| !self.dir.is_offline())
+    }
+
+    /// Takes up how much is free: with less than is to be kept, produce requests are refused.
+    fn look_at_space(&self, shard: &Shard) {
+        let Ok(volume) = volume(&self.dir.path) else {
+            return;
+        };
+        let free = volume.usable_bytes;
+        match self.space.note_free(free) {
+            Some(SpaceChange::Short) => tracing::error!(
+                "shard {}: only {free} bytes are free below {}, less than millrace.disk.reserve.bytes = {}; \
+                 produce requests are refused until there is more",
+                shard.index,
+                self.dir.path.display(),
+                shard.settings.limits.disk_reserve_bytes
+            ),
+            Some(SpaceChange::Enough) => tracing::info!(
+                "shard {}: there is space again: produce requests are accepted",
+                shard.index
+            ),
+            None => {}
+        }
+    }
+}
+
+impl Disks {
+    pub(crate) fn new(settings: &Settings, stores: Vec<(Arc<LogDir>, Option<Rc<Store>>)>) -> Self {
+        let disk = |(dir, store)| Disk {
+            dir,
+            store,
+            space: DiskSpace::new(settings.limits.disk_reserve_bytes, settings.shards),
+        };
+        Self {
+            all: stores.into_iter().map(disk).collect(),
+            moves: RefCell::default(),
+            is_stale: Cell::default(),
+            copying: Budget::new(1),
+            changed: Event::default(),
+        }
+    }
+
+    /// Those that are online.
+    pub(crate) fn stores(&self) -> impl Iterator<Item = &Rc<Store>> {
+        self.all.iter().filter_map(Disk::store)
+    }
+
+    fn online(&self) -> impl Iterator<Item = (usize, &Rc<Store>)> {
+        self.all
+            .iter()
+            .enumerate()
+            .filter_map(|(at, it)| Some((at, it.store()?)))
+    }
+
+    fn with_id(&self, id: Uuid) -> Option<usize> {
+        self.all.iter().position(|it| it.dir.id.get() == Some(&id))
+    }
+
+    pub(crate) fn of(&self, log: &Log) -> usize {
+        self.all
+            .iter()
+            .position(|it| {
+                it.store
+                    .as_ref()
+                    .is_some_and(|it| Rc::ptr_eq(it, log.store()))
+            })
+            .unwrap_or(0)
+    }
+
+    pub(crate) fn is_offline(&self, log: &Log) -> bool {
+        self.all[self.of(log)].dir.is_offline()
+    }
+
+    /// The metadata has changed, or where a partition is.
+    pub(crate) fn look_again(&self) {
+        self.is_stale.set(true);
+        self.changed.notify();
+    }
+
+    /// Writes everything out, on all disks at a time.
+    pub(crate) async fn close(&self) -> Result<(), storage::store::StoreError> {
+        tasks::for_each(
+            self.stores().cloned(),
+            self.all.len(),
+            async |it: Rc<Store>| it.close().await,
+        )
+        .await
+        .into_iter()
+        .collect()
+    }
+}
+
+/// Whether a batch may be appended without touching the reserve of its disk.
+pub(crate) fn has_space_for(shard: &Shard, placed: &PartitionImage, bytes: usize) -> bool {
+    let disks = &shard.disks;
+    let disk = &disks.all[placed
+        .directory(shard.settings.node_id)
+        .and_then(|it| disks.with_id(it))
+        .unwrap_or(0)];
+    if disk.space.wants_look(bytes) {
+        disk.look_at_space(shard);
+    }
+    !disk.space.is_short()
+}
+
+/// Each second. A directory in which a write has failed goes offline, unless it is the last.
+pub(crate) fn look(shard: &Shard) {
+    let disks = &shard.disks;
+    for disk in &disks.all {
+        let Some(store) = &disk.store else { continue };
+        if store.has_failed_write() && disks.stores().count() > 1 {
+            disk.dir.take_offline("a write has failed");
+        }
+        if !disk.dir.is_offline() {
+            disk.look_at_space(shard);
+            store.second_passed();
+        } else if !store.is_failed() {
+            store.abandon();
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! A partition moves to another directory of this broker: it is copied, the controller is told, and the shard's appends wait
+//! for the last step. Shell; `storage::log::Move` has the files' part.
+
+use std::cell::Cell;
+use std::io;
+use std::rc::Rc;
+use std::time::Duration;
+
+use runtime::{clock, tasks};
+use storage::log::{Log, Move};
+
+use super::locate;
+use crate::replication::throttle::Throttle;
+use crate::shard::{Shard, append_order};
+
+/// Between two looks at the wish and the rate.
+const STEP: Duration = Duration::from_millis(100);
+
+#[derive(Debug, Default)]
+pub(crate) struct Moving {
+    /// A later request may change it.
+    pub(crate) target: Cell<usize>,
+    pub(crate) copied_until: Cell<i64>,
+    /// The target, once nearly all is there.
+    announced: Cell<Option<usize>>,
+}
+
+impl Moving {
+    pub(super) fn announced(&self) -> Option<usize> {
+        self.announced.get()
+    }
+}
+
+/// To ask for the directory where it is ends a move.
+pub(crate) fn begin(shard: &Rc<Shard>, log: &Rc<Log>, target: usize) {
+    let mut moves = shard.disks.moves.borrow_mut();
+    if let Some(moving) = moves.get(&log.id().partition_id()) {
+        return moving.target.set(target);
+    }
+    if shard.disks.of(log) != target {
+        let moving = Rc::new(Moving {
+            target: target.into(),
+            ..Moving::default()
+        });
+        moves.insert(log.id().partition_id(), Rc::clone(&moving));
+        tasks::spawn(run(Rc::clone(shard), Rc::clone(log), moving)).detach();
+    }
+}
+
+/// A log has been opened: a move that a stop has interrupted begins again.
+pub(crate) fn resume(shard: &Rc<Shard>, log: &Rc<Log>) {
+    let disks = &shard.disks;
+    if let Some((target, _)) = disks
+        .online()
+        .find(|it| it.0 != disks.of(log) && Move::was_begun(it.1, log.id()))
+    {
+        begin(shard, log, target);
+    }
+    disks.look_again();
+}
+
+async fn run(shard: Rc<Shard>, log: Rc<Log>, moving: Rc<Moving>) {
+    let (disks, id) = (&shard.disks, log.id());
+    while disks.of(&log) != moving.target.get() {
+        let target = moving.target.get();
+        let path = disks.all[target].dir.path.display();
+        match Box::pin(attempt(&shard, &log, &moving, target)).await {
+            Ok(()) => tracing::info!("{id} has moved to {path}"),
+            Err(_) if moving.target.get() != target => {}
+            Err(error) => {
+                tracing::warn!("{id} has not moved to {path}: {error}");
+                break;
+            }
+        }
+    }
+    disks.moves.borrow_mut().remove(&id.partition_id());
+}
+
+async fn attempt(
+    shard: &Rc<Shard>,
+    log: &Rc<Log>,
+    moving: &Moving,
+    target: usize,
+) -> io::Result<()> {
+    let (disks, id) = (&shard.disks, log.id().partition_id());
+    let store = disks.all[target]
+        .store()
+        .ok_or_else(|| io::Error::other("it is offline"))?;
+    let check = || match moving.target.get() != target
+        || log.has_failed()
+        || store.is_failed()
+        || shard.stop.is_requested()
+    {
+        true => Err(io::Error::other("the move was ended")),
+        false if disks.all[target].space.is_short() => Err(io::ErrorKind::StorageFull.into()),
+        false => Ok(()),
+    };
+    let pace = async |bytes, offset| {
+        moving.copied_until.set(offset);
+        let (since, mut left) = (clock::monotonic(), STEP);
+        while !left.is_zero() {
+            check()?;
+            let mut throttle = Throttle::default();
+            throttle.took(
+                bytes,
+                shard.share_of(shard.settings_now.borrow().replication.move_rate),
+                since,
+            );
+            left = throttle.rests_until().saturating_sub(clock::monotonic());
+            if !left.is_zero() {
+                tasks::sleep(left.min(STEP)).await;
+            }
+        }
+        Ok(())
+    };
+    let is_told =
+        || locate::told(shard, &shard.image(), id).as_ref() == disks.all[target].dir.id.get();
+    let mut copy = Move::begin(Rc::clone(log), Rc::clone(store)).await?;
+    let moved: io::Result<()> = async {
+        let _turn = disks.copying.acquire(1).await;
+        loop {
+            check()?;
+            copy.catch_up(&pace).await?;
+            moving.announced.set(Some(target));
+            disks.look_again();
+            if is_told() {
+                log.store().checkpoint().await?; // leaves little to the one for which appends wait
+                let _held = append_order::hold(shard).await;
+                if copy.finish().await? {
+                    return Ok(());
+                }
+            }
+            tasks::sleep(STEP).await;
+        }
+    }
+    .await;
+    moving.announced.set(None);
+    disks.look_again();
+    if moved.is_err() {
+        // while the metadata names the target, the copy tells a start that the log is elsewhere
+        while is_told() && !shard.stop.is_requested() {
+            tasks::sleep(STEP).await;
+        }
+        if !shard.stop.is_requested() {
+            drop(copy.give_up().await);
+        }
+    }
+    moved
+}

@@ -1,0 +1,72 @@
+//! The data directories at a start. The first has to work; a further one that does not is offline. Shell; on the main thread.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::ensure;
+use storage::durable_file;
+use storage::recovery::{check_format, mark_spread};
+
+use crate::config::Settings;
+use crate::host::directory::{DirectoryLock, LOCK_FILE};
+use crate::host::log_dir::{FURTHER_MARK, LogDir, LogDirs};
+use crate::quorum::data_dirs;
+
+/// The directories, and their locks: that of the first comes first.
+pub(crate) fn take(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>)> {
+    let (first, metadata) = (&settings.data_dir, &settings.metadata_dir);
+    match settings.cluster.has_controller {
+        true => data_dirs::check(first, metadata)?,
+        false => data_dirs::check_joining(first)?,
+    }
+    for further in settings
+        .further_dirs()
+        .iter()
+        .filter(|_| settings.cluster.has_controller)
+    {
+        data_dirs::check_known(further, metadata)?;
+    }
+    let (mut dirs, mut locks) = (vec![LogDir::new(first)], vec![DirectoryLock::take(first)?]);
+    if !data_dirs::is_same(first, metadata) {
+        locks.push(DirectoryLock::take(metadata)?);
+    }
+    check_format(first)?;
+    for path in settings.further_dirs() {
+        if data_dirs::is_same(path, metadata)
+            || dirs.iter().any(|it| data_dirs::is_same(&it.path, path))
+        {
+            tracing::warn!(
+                "log.dirs: {} is passed over: it is named twice, or is metadata.log.dir and not the first",
+                path.display()
+            );
+            continue;
+        }
+        mark_spread(first)?;
+        let dir = LogDir::new(path);
+        match take_further(path) {
+            Ok(lock) => locks.push(lock),
+            Err(error) => dir.take_offline(error),
+        }
+        dirs.push(dir);
+    }
+    for dir in &dirs {
+        dir.set_cordoned(settings.is_cordoned(&dir.path));
+    }
+    Ok((dirs.into(), locks))
+}
+
+fn take_further(path: &Path) -> anyhow::Result<DirectoryLock> {
+    data_dirs::check_joining(path)?;
+    if !path.join(FURTHER_MARK).exists() {
+        ensure!(
+            !path.join(LOCK_FILE).exists(),
+            "it has been the first directory of a broker"
+        );
+        fs::create_dir_all(path)?;
+        durable_file::replace(path, FURTHER_MARK, b"")?;
+    }
+    let lock = DirectoryLock::take(path)?;
+    check_format(path)?;
+    mark_spread(path)?;
+    Ok(lock)
+}

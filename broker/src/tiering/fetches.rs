@@ -1,0 +1,143 @@
+//! Remote reads for fetches. A fetch begins one and waits as it does for new records; the result stays for its next look, or for
+//! the client's next fetch. So a slow store holds up no other partition, and still delivers. Shell.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use foldhash::HashMap;
+use protocol::error_code::ErrorCode;
+use protocol::records::BatchIter;
+use runtime::event::Event;
+use runtime::{clock, tasks};
+use storage::log::{Log, LogPart, LogSlice};
+
+use super::read;
+use super::read::Piece;
+use crate::partition::Isolation;
+use crate::partition::table::PartitionId;
+use crate::partition::watches::Awaited;
+use crate::shard::Shard;
+
+const BYTES_MAX: usize = 2 << 20;
+const KEPT_FOR: Duration = Duration::from_secs(5);
+/// Clients ask again at once.
+const FAILURE_DELAY: Duration = Duration::from_millis(300);
+
+/// With the offset, and whether for committed records.
+type Key = (PartitionId, i64, bool);
+
+struct Outcome {
+    piece: Result<Piece, ErrorCode>,
+    at: Duration,
+    is_seen: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct RemoteFetches {
+    /// None while it is under way.
+    reads: RefCell<HashMap<Key, Option<Outcome>>>,
+    done: Event,
+}
+
+impl RemoteFetches {
+    /// Returns when one of these has a result.
+    pub(crate) async fn until_any(&self, awaited: &[Awaited]) {
+        let has_result = |it: &Awaited| {
+            matches!(
+                self.reads.borrow().get(&(
+                    it.id,
+                    it.offset,
+                    it.isolation == Isolation::ReadCommitted
+                )),
+                Some(Some(_))
+            )
+        };
+        if awaited.is_empty() {
+            return std::future::pending().await;
+        }
+        self.done.until(|| awaited.iter().any(has_result)).await;
+    }
+
+    pub(crate) fn forget_old(&self) {
+        self.reads.borrow_mut().retain(|_, it| {
+            it.as_ref()
+                .is_none_or(|it| clock::monotonic() < it.at + KEPT_FOR)
+        });
+    }
+}
+
+/// What has been read from an offset; `None` until that is done.
+pub(crate) fn look(
+    shard: &Rc<Shard>,
+    log: &Rc<Log>,
+    offset: i64,
+    bytes_max: usize,
+    isolation: Isolation,
+) -> Option<Result<Piece, ErrorCode>> {
+    let key = (
+        log.id().partition_id(),
+        offset,
+        isolation == Isolation::ReadCommitted,
+    );
+    let mut reads = shard.tiering.fetches.reads.borrow_mut();
+    if let Some(read) = reads.get_mut(&key) {
+        let outcome = read.as_mut()?;
+        outcome.is_seen = true;
+        return Some(
+            outcome
+                .piece
+                .clone()
+                .inspect_err(|_| drop(reads.remove(&key))),
+        );
+    }
+    let reads_max = shard
+        .settings
+        .per_shard(shard.settings.tiering.reads_max)
+        .max(8);
+    let is_full = reads.len() >= reads_max;
+    reads.retain(|other, it| {
+        !it.as_ref()
+            .is_some_and(|it| it.is_seen && (is_full || other.0 == key.0))
+    });
+    if reads.len() < reads_max {
+        reads.insert(key, None);
+        let (shard, log) = (Rc::clone(shard), Rc::clone(log));
+        tasks::spawn(async move {
+            let piece =
+                read::piece(&shard, &log, offset, bytes_max.min(BYTES_MAX), isolation).await;
+            if piece.is_err() {
+                tasks::sleep(FAILURE_DELAY).await;
+            }
+            let fetches = &shard.tiering.fetches;
+            fetches.reads.borrow_mut().insert(
+                key,
+                Some(Outcome {
+                    piece,
+                    at: clock::monotonic(),
+                    is_seen: false,
+                }),
+            );
+            fetches.done.notify();
+        })
+        .detach();
+    }
+    None
+}
+
+/// The batches that fit; with `at_least_one` the first whatever its size.
+pub(crate) fn slice(batches: &Bytes, bytes_max: usize, at_least_one: bool) -> LogSlice {
+    let fitting = BatchIter::new(batches)
+        .take_while(|(at, _, batch)| at + batch.len() <= bytes_max || (*at == 0 && at_least_one));
+    fitting
+        .last()
+        .map_or_else(LogSlice::default, |(at, header, batch)| {
+            let bytes = at + batch.len();
+            LogSlice {
+                parts: vec![LogPart::Remote(batches.slice(..bytes))],
+                bytes,
+                end_offset: header.next_offset(),
+            }
+        })
+}

@@ -1,0 +1,178 @@
+//! Records and offsets that only the store has. Each call takes as long as the store does. Shell.
+//!
+//! What cannot be read is `KAFKA_STORAGE_ERROR`, which clients try again, and never `OFFSET_OUT_OF_RANGE`, which makes them skip it.
+
+use std::ops::Range;
+use std::rc::Rc;
+
+use anyhow::Context as _;
+use bytes::Bytes;
+use protocol::error_code::ErrorCode;
+use protocol::records::{BatchBuilder, BatchHeader, BatchIter, BatchOptions};
+use storage::log::aborted::AbortedTransaction;
+use storage::log::{Log, TimestampOffset};
+use tier::catalog::Link;
+
+use super::records;
+use crate::metrics::tally::Tally;
+use crate::partition::{Isolation, Partition};
+use crate::shard::Shard;
+
+/// Whole batches, and the aborted transactions among them for those who read committed records.
+pub(crate) type Piece = (Bytes, Vec<AbortedTransaction>);
+
+fn told(log: &Log, error: &anyhow::Error) -> ErrorCode {
+    Tally::RemoteFetchErrors.add(1);
+    tracing::error!("{}: the remote tier cannot be read: {error:#}", log.id());
+    ErrorCode::KafkaStorageError
+}
+
+async fn link_at(shard: &Rc<Shard>, log: &Log, offset: i64) -> anyhow::Result<Link> {
+    let known = || {
+        shard
+            .tiering
+            .look(log, |it, lineage| it.at(offset, lineage))
+    };
+    if let Some(link) = known() {
+        return Ok(link);
+    }
+    shard.tiering.remote()?;
+    Box::pin(records::catch_up_on(shard, log.id().partition_id())).await?;
+    known().with_context(|| format!("there is no copy of offset {offset}; restore the objects, or delete the records up to the next one"))
+}
+
+pub(crate) async fn piece(
+    shard: &Rc<Shard>,
+    log: &Log,
+    offset: i64,
+    bytes_max: usize,
+    isolation: Isolation,
+) -> Result<Piece, ErrorCode> {
+    let read = async {
+        let mut link = link_at(shard, log, offset).await?;
+        let next = shard
+            .tiering
+            .look(log, |it, lineage| it.at(link.offsets.end, lineage))
+            .filter(|it| log.is_remote(it.offsets.start));
+        // from the disk's first offset on the disk serves, which knows what is committed
+        link.offsets.end = link.offsets.end.min(log.start_offset());
+        let batches = shard
+            .tiering
+            .remote()?
+            .read(&link, bytes_max, next.map(|it| it.segment))
+            .await
+            .inspect_err(|error| {
+                if tier::is_missing(error) {
+                    // another leader may have made a copy too
+                    shard.tiering.with_catalog(link.segment.partition, |it| {
+                        it.missing.push(link.segment.id)
+                    });
+                }
+            })?;
+        Tally::RemoteFetches.add(1);
+        Tally::RemoteFetchBytes.add(batches.len());
+        if batches.is_empty() {
+            return Ok((passed_over(&link), Vec::new()));
+        }
+        let last = BatchIter::new(&batches)
+            .map(|it| it.1)
+            .filter(BatchHeader::is_transactional)
+            .last();
+        match last.filter(|_| isolation == Isolation::ReadCommitted) {
+            Some(last) => Ok((
+                batches,
+                aborted(shard, log, offset..last.next_offset()).await?,
+            )),
+            None => Ok((batches, Vec::new())),
+        }
+    };
+    Box::pin(read).await.map_err(|error| told(log, &error))
+}
+
+/// A batch without records, for offsets that compaction had removed before the topic was tiered.
+fn passed_over(link: &Link) -> Bytes {
+    let last_offset_delta = Some(
+        i32::try_from(link.offsets.end - link.offsets.start - 1)
+            .unwrap_or(0)
+            .max(0),
+    );
+    BatchBuilder::new(BatchOptions {
+        base_offset: link.offsets.start,
+        last_offset_delta,
+        partition_leader_epoch: -1,
+        ..BatchOptions::default()
+    })
+    .build()
+}
+
+/// A transaction is listed where its marker is: in this segment, a later one, or on the disk.
+async fn aborted(
+    shard: &Rc<Shard>,
+    log: &Log,
+    read: Range<i64>,
+) -> anyhow::Result<Vec<AbortedTransaction>> {
+    let (mut found, mut next, mut is_complete) = (Vec::new(), read.start, false);
+    let mut pieces = shard.long_work.pieces();
+    while !is_complete {
+        pieces.spend(1).await;
+        if next < log.start_offset() {
+            let link = link_at(shard, log, next).await?;
+            is_complete = link.segment.has_aborted
+                && shard
+                    .tiering
+                    .remote()?
+                    .aborted(&link)
+                    .await?
+                    .collect(read.start, read.end, &mut found);
+            next = link.offsets.end;
+        } else {
+            found.extend(log.aborted_transactions(read.start, read.end).await?);
+            is_complete = next >= log.start_offset();
+        }
+    }
+    found.sort_unstable_by_key(|it| (it.first_offset, it.producer_id));
+    found.dedup_by_key(|it| (it.first_offset, it.producer_id));
+    Ok(found)
+}
+
+/// The first readable record at or after a time, in the store or on the disk.
+pub(crate) async fn offset_for_timestamp(
+    shard: &Rc<Shard>,
+    partition: &Partition,
+    timestamp: i64,
+    isolation: Isolation,
+) -> Result<Option<TimestampOffset>, ErrorCode> {
+    let (log, mut next, mut pieces) = (partition.log(), 0, shard.long_work.pieces());
+    loop {
+        next = log.earliest_offset().max(next);
+        if !log.is_remote(next) {
+            let found = partition.offset_for_timestamp(timestamp, isolation).await;
+            if !log.is_remote(next) {
+                return found;
+            }
+        }
+        let searched = async {
+            let link = link_at(shard, log, next).await?;
+            next = link.offsets.end;
+            match link.segment.max_timestamp >= timestamp {
+                true => shard.tiering.remote()?.search(&link, timestamp).await,
+                false => Ok(None),
+            }
+        };
+        if let Some(found) = Box::pin(searched)
+            .await
+            .map_err(|error| told(log, &error))?
+        {
+            return Ok(Some(found));
+        }
+        pieces.spend(1).await;
+    }
+}
+
+/// The first offset that the store does not have.
+pub(crate) async fn first_uncopied(shard: &Rc<Shard>, log: &Log) -> Result<i64, ErrorCode> {
+    Box::pin(records::catch_up_on(shard, log.id().partition_id()))
+        .await
+        .map_err(|error| told(log, &error))?;
+    Ok(shard.tiering.uncopied(log))
+}

@@ -1,0 +1,256 @@
+//! `__remote_log_metadata`, wherever its partitions are led. A record counts when it has been read back. Shell.
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+use bytes::Bytes;
+use protocol::error_code::ErrorCode;
+use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
+use protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::records::{BatchBuilder, BatchIter, BatchOptions, RecordIter, records_of};
+use runtime::{clock, tasks};
+use storage::journal::space::append_bytes;
+use tier::segment::{Event, METADATA_TOPIC, Segment, State, metadata_partition};
+
+use crate::coordinator::internal_topic;
+use crate::coordinator::running::append_all;
+use crate::metadata::image::{ClusterImage, TopicImage};
+use crate::partition::table::PartitionId;
+use crate::replication::peers;
+use crate::shard::{Shard, append_order};
+
+const PIECE_BYTES: i32 = 256 << 10;
+const RECORDS_IN_A_BATCH: usize = 500;
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// A partition of the topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Home {
+    id: PartitionId,
+    pub(super) leader: i32,
+}
+
+pub(super) fn homes(image: &ClusterImage) -> Vec<Home> {
+    let all = |topic: &Arc<TopicImage>| {
+        (0..)
+            .zip(&topic.partitions)
+            .map(|(index, it)| Home {
+                id: (topic.id, index),
+                leader: it.leader,
+            })
+            .collect()
+    };
+    image.topic(METADATA_TOPIC).map(all).unwrap_or_default()
+}
+
+/// Where the records of a partition are. The topic is made for the first who asks.
+pub(super) async fn home_of(shard: &Rc<Shard>, id: PartitionId) -> Result<Home> {
+    let topic = Box::pin(internal_topic::ensure(shard, &shard.settings.tiering.topic))
+        .await
+        .with_context(|| {
+            format!("{METADATA_TOPIC} cannot be created: are there brokers for its replicas?")
+        })?;
+    let index = metadata_partition(id, topic.partitions.len());
+    Ok(Home {
+        id: (topic.id, index),
+        leader: topic.partition(index).map_or(-1, |it| it.leader),
+    })
+}
+
+pub(super) async fn catch_up_on(shard: &Rc<Shard>, id: PartitionId) -> Result<()> {
+    catch_up(shard, home_of(shard, id).await?).await
+}
+
+/// Applies all that is committed. Several tasks may do so at a time.
+pub(super) async fn catch_up(shard: &Rc<Shard>, home: Home) -> Result<()> {
+    let position = || {
+        shard
+            .tiering
+            .positions
+            .borrow()
+            .get(&home.id)
+            .copied()
+            .unwrap_or(0)
+    };
+    let mut pieces = shard.long_work.pieces();
+    loop {
+        let (piece, end) = in_time(home, Box::pin(fetch(shard, home, position()))).await?;
+        for (_, header, batch) in BatchIter::new(&piece) {
+            pieces
+                .spend(header.records_count.unsigned_abs() as usize)
+                .await;
+            if header.next_offset() > position() {
+                if !header.is_control() {
+                    apply(
+                        shard,
+                        &records_of(
+                            batch,
+                            &header,
+                            shard.settings.limits.decompressed_bytes_max as usize,
+                        )?,
+                    );
+                }
+                shard
+                    .tiering
+                    .positions
+                    .borrow_mut()
+                    .insert(home.id, header.next_offset());
+            }
+        }
+        if position() >= end {
+            return Ok(());
+        }
+        ensure!(
+            !piece.is_empty(),
+            "{METADATA_TOPIC} cannot be read to its end"
+        );
+    }
+}
+
+fn apply(shard: &Shard, records: &[u8]) {
+    for value in RecordIter::new(records)
+        .map_while(Result::ok)
+        .filter_map(|it| it.value)
+    {
+        match Event::decode(Bytes::copy_from_slice(value)) {
+            Ok(event) if shard.owner_of(event.segment.partition) == shard.index => shard
+                .tiering
+                .with_catalog(event.segment.partition, |it| it.apply(event)),
+            Ok(_) => {}
+            Err(error) => tracing::warn!("a record of {METADATA_TOPIC} is passed over: {error}"),
+        }
+    }
+}
+
+/// Says that segments of one partition are in a state.
+pub(super) async fn write(
+    shard: &Rc<Shard>,
+    segments: &[Arc<Segment>],
+    state: State,
+) -> Result<()> {
+    for some in segments.chunks(RECORDS_IN_A_BATCH) {
+        let (home, now_ms) = (home_of(shard, some[0].partition).await?, clock::now_ms());
+        let mut batch = BatchBuilder::new(BatchOptions::default());
+        for segment in some {
+            batch.append(
+                now_ms,
+                None,
+                Some(&segment.record(state, shard.settings.node_id, now_ms)),
+                &[],
+            );
+        }
+        in_time(home, Box::pin(produce(shard, home, batch.build()))).await?;
+        catch_up(shard, home).await?;
+    }
+    Ok(())
+}
+
+async fn in_time<T>(home: Home, call: impl Future<Output = Result<T>>) -> Result<T> {
+    let answered = tasks::timeout(PATIENCE, call)
+        .await
+        .unwrap_or_else(|_| Err(anyhow!("no answer")));
+    answered.with_context(|| format!("{METADATA_TOPIC}-{} at broker {}", home.id.1, home.leader))
+}
+
+fn refusal(code: ErrorCode) -> anyhow::Error {
+    anyhow!(code.name())
+}
+
+fn check(code: i16) -> Result<()> {
+    ensure!(
+        code == 0,
+        refusal(ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError))
+    );
+    Ok(())
+}
+
+/// Batches, and the high watermark.
+async fn fetch(
+    shard: &Rc<Shard>,
+    Home { id, leader }: Home,
+    fetch_offset: i64,
+) -> Result<(Bytes, i64)> {
+    if leader == shard.settings.node_id {
+        let here = async move |owner: Rc<Shard>| {
+            let partition = owner.partition(id).await.map_err(refusal)?;
+            let end = partition.high_watermark().get();
+            let slice = partition
+                .read(fetch_offset, PIECE_BYTES as usize, true)
+                .await
+                .map_err(refusal)?;
+            Ok((slice.to_vec(&owner.ring, &owner.pool).await?.into(), end))
+        };
+        return shard
+            .ask_at_length(shard.owner_of(id), here)
+            .await
+            .context("it stops")?;
+    }
+    let partitions = vec![FetchPartition {
+        partition: id.1,
+        fetch_offset,
+        partition_max_bytes: PIECE_BYTES,
+        ..Default::default()
+    }];
+    let request = FetchRequest {
+        topics: vec![FetchTopic {
+            topic: METADATA_TOPIC.to_owned(),
+            topic_id: id.0,
+            partitions,
+        }],
+        ..Default::default()
+    };
+    let answers = peers::ask(shard, leader, &request).await?.responses;
+    let answer = answers
+        .into_iter()
+        .flat_map(|it| it.partitions)
+        .next()
+        .context("an empty answer")?;
+    check(answer.error_code)?;
+    Ok((answer.records.unwrap_or_default(), answer.high_watermark))
+}
+
+async fn produce(shard: &Rc<Shard>, Home { id, leader }: Home, batch: Bytes) -> Result<()> {
+    if leader == shard.settings.node_id {
+        let here = async move |owner: Rc<Shard>| {
+            let partition = owner.partition(id).await?;
+            append_order::enter(&owner, append_bytes(batch.len() as u64), move |_| {
+                let (epoch, last) = (
+                    partition.leader_epoch(),
+                    append_all(&partition, &[batch], clock::now_ms()),
+                );
+                async move { partition.committed(last? + 1, epoch, PATIENCE).await }
+            })
+            .await
+        };
+        return shard
+            .ask_at_length(shard.owner_of(id), here)
+            .await
+            .context("it stops")?
+            .map_err(refusal);
+    }
+    let partition_data = vec![PartitionProduceData {
+        index: id.1,
+        records: Some(batch),
+    }];
+    let request = ProduceRequest {
+        transactional_id: None,
+        acks: -1,
+        timeout_ms: PATIENCE.as_millis().try_into()?,
+        topic_data: vec![TopicProduceData {
+            name: METADATA_TOPIC.to_owned(),
+            topic_id: id.0,
+            partition_data,
+        }],
+    };
+    let answers = peers::ask(shard, leader, &request).await?.responses;
+    check(
+        answers
+            .iter()
+            .flat_map(|it| &it.partition_responses)
+            .next()
+            .context("an empty answer")?
+            .error_code,
+    )
+}

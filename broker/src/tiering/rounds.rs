@@ -1,0 +1,147 @@
+//! Every `remote.log.manager.task.interval.ms`: the news of the metadata, then the upkeep of each partition. Shell.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use anyhow::Result;
+use protocol::types::Uuid;
+use runtime::{clock, tasks};
+use tier::Remote;
+use tier::segment::METADATA_TOPIC;
+
+use super::records::Home;
+use super::{records, upkeep};
+use crate::config::tiering::TierUse;
+use crate::maintenance::retention::with_files;
+use crate::maintenance::wall_clock::{Trust, WallClock};
+use crate::metrics::tally::Tally;
+use crate::partition::table::PartitionId;
+use crate::shard::Shard;
+use crate::shard::budget::Budget;
+
+/// Partitions of a shard that take a step at a time.
+const AT_ONCE: usize = 8;
+
+/// `deleted`: the topics whose deletion the start has read of.
+pub(crate) async fn run(shard: Rc<Shard>, remote: Remote, deleted: BTreeSet<Uuid>) {
+    let remote = shard.tiering.remote.get_or_init(|| remote);
+    shard.tiering.deleted_topics.borrow_mut().extend(deleted);
+    let (mut wall_clock, turns) = (WallClock::default(), Rc::new(Budget::new(AT_ONCE)));
+    while !shard.stop.is_requested() {
+        let settings = Arc::clone(&shard.settings_now.borrow());
+        remote.set_rates(settings.tiering.copy_rate, settings.tiering.fetch_rate);
+        let now_ms = clock::now_ms();
+        // for a clock that has jumped nothing is old
+        let now_ms = if wall_clock.look(now_ms, clock::monotonic()) == Trust::Runs {
+            now_ms
+        } else {
+            0
+        };
+        if let Err(error) = round(&shard, &turns, now_ms).await {
+            failed("tiered storage", &error);
+        }
+        tasks::sleep(settings.tiering.interval).await;
+    }
+}
+
+fn failed(what: impl Display, error: &anyhow::Error) {
+    Tally::RemoteCopyErrors.add(1);
+    tracing::warn!("{what}: the remote tier has to wait for the next round: {error:#}");
+}
+
+async fn round(shard: &Rc<Shard>, turns: &Rc<Budget>, now_ms: i64) -> Result<()> {
+    let (image, own, tiering) = (shard.image(), shard.settings.node_id, &shard.tiering);
+    let is_known = |id: &PartitionId| image.topic_by_id(id.0).is_some();
+    tiering
+        .catalogs
+        .borrow_mut()
+        .retain(|id, it| is_known(id) || !it.is_empty());
+    tiering.attempts.borrow_mut().retain(|id, _| is_known(id));
+    tiering
+        .copied_until
+        .borrow_mut()
+        .retain(|id, _| is_known(id));
+    // who leads a partition of the metadata clears up after the deleted topics in it
+    let mut by_home: BTreeMap<Home, Vec<PartitionId>> = records::homes(&image)
+        .into_iter()
+        .filter(|it| it.leader == own)
+        .map(|it| (it, Vec::new()))
+        .collect();
+    let unknown: Vec<_> = tiering
+        .catalogs
+        .borrow()
+        .keys()
+        .filter(|id| !is_known(id))
+        .copied()
+        .collect();
+    for id in unknown {
+        if let Some(ids) = by_home.get_mut(&records::home_of(shard, id).await?) {
+            ids.push(id);
+        }
+    }
+    let mut pieces = shard.long_work.pieces();
+    for topic in image
+        .topics
+        .iter()
+        .filter(|it| !it.internal && &*it.name != METADATA_TOPIC)
+    {
+        let is_off = shard.topic_config(&image, topic).tier == TierUse::Off;
+        for id in shard.owned_of(topic) {
+            pieces.spend(1).await;
+            let partition = match is_off {
+                true => shard
+                    .partitions
+                    .get(id)
+                    .filter(|it| it.log().is_remote(it.log().earliest_offset())),
+                false => with_files(shard, topic, id).await,
+            };
+            if partition.is_some() {
+                by_home
+                    .entry(records::home_of(shard, id).await?)
+                    .or_default()
+                    .push(id);
+            }
+        }
+    }
+    let (shard, turns) = (Rc::clone(shard), Rc::clone(turns));
+    tasks::for_each(by_home, AT_ONCE, move |(home, ids)| {
+        begin_all(Rc::clone(&shard), Rc::clone(&turns), home, ids, now_ms)
+    })
+    .await;
+    Ok(())
+}
+
+async fn begin_all(
+    shard: Rc<Shard>,
+    turns: Rc<Budget>,
+    home: Home,
+    ids: Vec<PartitionId>,
+    now_ms: i64,
+) {
+    if let Err(error) = records::catch_up(&shard, home).await {
+        return failed("tiered storage", &error);
+    }
+    for id in ids {
+        if shard.tiering.busy.borrow_mut().insert(id) {
+            tasks::spawn(take_steps(Rc::clone(&shard), Rc::clone(&turns), id, now_ms)).detach();
+        }
+    }
+}
+
+async fn take_steps(shard: Rc<Shard>, turns: Rc<Budget>, id: PartitionId, now_ms: i64) {
+    while !shard.stop.is_requested() {
+        let _turn = turns.acquire(1).await;
+        match Box::pin(upkeep::step(&shard, id, now_ms)).await {
+            Ok(true) => continue,
+            Ok(false) => {}
+            Err(error) => match shard.partitions.get(id) {
+                Some(partition) => failed(partition.log().id(), &error),
+                None => failed(id.0, &error),
+            },
+        }
+        break;
+    }
+    shard.tiering.busy.borrow_mut().remove(&id);
+}

@@ -1,0 +1,215 @@
+//! What is done for one tiered partition: every replica frees its disk, the leader also copies and deletes in the store. Shell.
+
+use std::ops::Range;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use anyhow::{Result, ensure};
+use runtime::clock;
+use storage::log::Log;
+use storage::log::producers::Expiry;
+use tier::segment::{Segment, State};
+
+use super::records;
+use crate::config::tiering::TierUse;
+use crate::config::topic::TopicConfig;
+use crate::metrics::tally::Tally;
+use crate::partition::config::{local_retention, retention};
+use crate::partition::table::PartitionId;
+use crate::quorum::startup::random_id;
+use crate::shard::Shard;
+
+/// In one step; other partitions have their turn then.
+const SEGMENTS_MAX: usize = 64;
+
+/// Says whether there may be more to do.
+pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Result<bool> {
+    let (image, tiering) = (shard.image(), &shard.tiering);
+    let Some(topic) = image.topic_by_id(id.0) else {
+        if tiering.deleted_topics.borrow().contains(&id.0) {
+            give_up(shard, id, i64::MAX..i64::MAX, i32::MAX).await?;
+        }
+        return delete_objects(shard, id).await;
+    };
+    let Some(partition) = shard
+        .partitions
+        .get(id)
+        .filter(|it| !it.log().has_failed() && !it.log().is_truncating())
+    else {
+        return Ok(false);
+    };
+    let (config, log, epoch) = (
+        shard.topic_config(&image, topic),
+        partition.log(),
+        partition.leader_epoch(),
+    );
+    tiering.with_catalog(id, |it| it.missing.clear());
+    match config.tier == TierUse::Copies {
+        true => tiering
+            .copied_until
+            .borrow_mut()
+            .insert(id, tiering.uncopied(log)),
+        false => tiering.copied_until.borrow_mut().remove(&id),
+    };
+    if !partition.is_led_here() {
+        return free_disk(shard, log, &config, now_ms).await;
+    }
+    if config.tier == TierUse::Deletes {
+        log.advance_start_offset(log.start_offset()).await?;
+        give_up(shard, id, i64::MAX..i64::MAX, epoch).await?;
+        return delete_objects(shard, id).await;
+    }
+    let (remote, uncopied) = (
+        log.earliest_offset()..log.start_offset(),
+        tiering.uncopied(log),
+    );
+    let start = tiering.look(log, |it, lineage| {
+        it.kept_from(
+            remote,
+            lineage,
+            retention(&config),
+            log.bytes_from(uncopied).0,
+            now_ms,
+        )
+    });
+    let start = log
+        .advance_start_offset(start.min(partition.high_watermark().get()))
+        .await?;
+    give_up(
+        shard,
+        id,
+        start..tiering.look(log, |it, lineage| it.copied_until(start, lineage)),
+        epoch,
+    )
+    .await?;
+    // none of the three keeps the others from being tried
+    let deleted = delete_objects(shard, id).await;
+    let freed = free_disk(shard, log, &config, now_ms).await;
+    let copied =
+        config.tier == TierUse::Copies && partition.is_led_here() && copy_next(shard, log).await?;
+    Ok(copied || deleted? | freed?)
+}
+
+async fn give_up(
+    shard: &Rc<Shard>,
+    id: PartitionId,
+    copied: Range<i64>,
+    leader_epoch: i32,
+) -> Result<()> {
+    let surplus: Vec<_> = shard
+        .tiering
+        .with_catalog(id, |it| it.surplus(copied, leader_epoch).collect());
+    records::write(shard, &surplus, State::DeleteStarted).await
+}
+
+async fn delete_objects(shard: &Rc<Shard>, id: PartitionId) -> Result<bool> {
+    let before_ms = clock::now_ms().saturating_sub(shard.settings.tiering.orphan_ms);
+    let doomed: Vec<_> = shard
+        .tiering
+        .with_catalog(id, |it| it.doomed(before_ms).take(SEGMENTS_MAX).collect());
+    for segment in &doomed {
+        shard.tiering.remote()?.delete(segment).await?;
+        Tally::RemoteDeletes.add(1);
+    }
+    records::write(shard, &doomed, State::DeleteFinished).await?;
+    Ok(doomed.len() == SEGMENTS_MAX)
+}
+
+/// Local retention. A segment goes only when the store says, now, that it has the copy.
+async fn free_disk(
+    shard: &Rc<Shard>,
+    log: &Rc<Log>,
+    config: &TopicConfig,
+    now_ms: i64,
+) -> Result<bool> {
+    if !config.tier.is_on() {
+        return Ok(false);
+    }
+    let Some(due) = log.due_before(local_retention(config), now_ms).await? else {
+        return Ok(false);
+    };
+    let (tiering, mut proved) = (&shard.tiering, log.start_offset());
+    let due = log.segment_base(due.min(tiering.uncopied(log)));
+    while proved < due
+        && let Some(link) = tiering.look(log, |it, lineage| it.at(proved, lineage))
+    {
+        if tiering.remote()?.has(&link.segment).await? {
+            proved = link.offsets.end;
+        } else {
+            tracing::error!(
+                "{}: the store has lost the copy from offset {proved} on; the segment stays until it is copied again",
+                log.id()
+            );
+            tiering.with_catalog(link.segment.partition, |it| {
+                it.missing.push(link.segment.id)
+            });
+        }
+    }
+    // the log may have been truncated meanwhile
+    let before = log.segment_base(proved.min(due).min(tiering.uncopied(log)));
+    Ok(!log.is_truncating() && log.delete_copied(before).await? > 0)
+}
+
+async fn copy_next(shard: &Rc<Shard>, log: &Log) -> Result<bool> {
+    let (tiering, id) = (&shard.tiering, log.id().partition_id());
+    let from = tiering.uncopied(log);
+    let Some(local) = log.copyable(from).await? else {
+        return Ok(false);
+    };
+    let mut segment = Segment::of(
+        log.id(),
+        &local,
+        tiering
+            .attempts
+            .borrow()
+            .get(&id)
+            .copied()
+            .unwrap_or_default(),
+    );
+    ensure!(
+        tiering.look(log, |_, lineage| segment.agrees_until(lineage)) == local.end_offset,
+        "the leader epochs of segment {} are not known",
+        local.base_offset
+    );
+    let is_begun = tiering.with_catalog(id, |it| it.state_of(&segment)) == Some(State::CopyStarted);
+    if !is_begun {
+        segment.id = random_id(&mut || shard.random());
+    }
+    let segments = [Arc::new(segment)];
+    let [segment] = &segments;
+    if !is_begun {
+        tiering.attempts.borrow_mut().insert(id, segment.id);
+        records::write(shard, &segments, State::CopyStarted).await?;
+        ensure!(
+            tiering
+                .with_catalog(id, |it| it.state_of(segment))
+                .is_some(),
+            "its record has not come back"
+        );
+    }
+    let whole_before = |offset: i64| {
+        tiering
+            .look(log, |it, lineage| it.at(offset - 1, lineage))
+            .filter(|it| it.is_whole())
+    };
+    let before = whole_before(from)
+        .or_else(|| whole_before(local.base_offset))
+        .map(|it| it.segment);
+    let expiry = Expiry {
+        now_ms: clock::now_ms(),
+        expiration_ms: log.config().producer_expiration_ms,
+    };
+    tiering
+        .remote()?
+        .copy(segment, local, before, expiry)
+        .await?;
+    records::write(shard, &segments, State::CopyFinished).await?;
+    Tally::RemoteCopies.add(1);
+    Tally::RemoteCopyBytes.add(segment.bytes);
+    let state = tiering.with_catalog(id, |it| it.state_of(segment));
+    if state.is_none() {
+        // the next leader has given it up, and cleared up before it was written
+        tiering.remote()?.delete(segment).await?;
+    }
+    Ok(state == Some(State::CopyFinished))
+}

@@ -1,0 +1,320 @@
+//! A log moves to another data directory while it is in use. Shell.
+//!
+//! Sealed segments are copied into a `-future` directory. Then appends rest for these steps:
+//! 1. The journal lets go of the log, and the other files are copied.
+//! 2. The old inventory forgets the log.
+//! 3. The copy gets the partition's name, and its inventory lists it.
+//! 4. The old directory loses its name.
+//!
+//! A stop between 3 and 4 leaves two equal logs, of which the old one is not listed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::PathBuf;
+use std::rc::Rc;
+
+use runtime::clock;
+use runtime::ring::{FileOptions, WriteSync};
+
+use crate::log::delete::remove_in_background;
+use crate::log::directory::{self, FUTURE_SUFFIX};
+use crate::log::disk::PartitionDir;
+use crate::log::partition_dir::{displace, make_dir, own_files, set_aside, topic_of};
+use crate::log::units::to_usize;
+use crate::log::{DirectoryTopic, Log, LogId};
+use crate::store::Store;
+
+/// Copied at once: a write of the journal waits behind it.
+const PIECE_BYTES: usize = 256 << 10;
+/// Copied while appends rest, about.
+const LAST_BYTES: u64 = 8 << 20;
+
+/// See the module.
+#[derive(Debug)]
+pub struct Move {
+    log: Rc<Log>,
+    target: Rc<Store>,
+    future: PathBuf,
+    /// The sealed segments that are copied, as they were after so many swaps.
+    copied: BTreeSet<i64>,
+    swaps: u64,
+}
+
+fn place(store: &Store, id: &LogId) -> PathBuf {
+    directory::partition_path(&store.options.data_dir, &id.topic, id.partition)
+}
+
+fn future(store: &Store, id: &LogId) -> PathBuf {
+    directory::displaced_path(&place(store, id), 0, FUTURE_SUFFIX)
+}
+
+impl Move {
+    /// Whether a stop has interrupted a move to this store.
+    pub fn was_begun(target: &Store, id: &LogId) -> bool {
+        topic_of(&target.ring, &future(target, id))
+            .is_ok_and(|it| it == DirectoryTopic::Is(id.topic_id))
+    }
+
+    /// # Errors
+    /// The target cannot be written.
+    pub async fn begin(log: Rc<Log>, target: Rc<Store>) -> io::Result<Self> {
+        let (ring, future) = (&target.ring, future(&target, &log.id));
+        // an older copy must not be found there once the metadata names the target
+        if target.is_listed(&log.id) || Log::exists(&target, &log.id) {
+            return Err(io::Error::other("an older copy of the partition is there"));
+        }
+        if !Self::was_begun(&target, &log.id) {
+            make_dir(ring, &target.pool, &future, log.id.topic_id, &|it| {
+                target.is_deleted_topic(it)
+            })
+            .await?;
+        }
+        ring.sync_dir(&target.options.data_dir).await?;
+        Ok(Self {
+            swaps: log.swaps.get(),
+            log,
+            target,
+            future,
+            copied: BTreeSet::new(),
+        })
+    }
+
+    /// Copies until little is left. `pace` hears of the bytes of each piece, and of the offset up to which all is copied.
+    ///
+    /// # Errors
+    /// Those of the disks, and of `pace`.
+    pub async fn catch_up(
+        &mut self,
+        pace: &impl AsyncFn(usize, i64) -> io::Result<()>,
+    ) -> io::Result<()> {
+        loop {
+            let Some((base, is_sealed)) = self.next_segment() else {
+                return Ok(());
+            };
+            pace(0, base).await?;
+            if !is_sealed {
+                self.log.until_truncated().await;
+                self.log.roll_at(self.log.end_offset(), clock::now_ms());
+                self.log.seal_rolled().await?;
+                continue;
+            }
+            for file in directory::segment_files(&self.log.dir.path, base) {
+                match self
+                    .copy(file, u64::MAX, async |bytes| pace(bytes, base).await)
+                    .await
+                {
+                    // not every segment has every file; what should be there is copied at the end
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                    copied => copied?,
+                }
+            }
+            self.copied.insert(base);
+        }
+    }
+
+    /// The first one that is not copied and whether it is sealed, unless little is left.
+    fn next_segment(&mut self) -> Option<(i64, bool)> {
+        if std::mem::replace(&mut self.swaps, self.log.swaps.get()) != self.swaps {
+            self.copied.clear();
+        }
+        let state = self.log.state.borrow();
+        let next = state
+            .segments
+            .iter()
+            .find(|it| !self.copied.contains(&it.base_offset))?;
+        (self.log.bytes_from(next.base_offset).0 > LAST_BYTES)
+            .then(|| (next.base_offset, next.is_sealed()))
+    }
+
+    /// Takes the steps, unless much is left to copy; says whether it did. Appends are refused meanwhile. Must not be dropped.
+    ///
+    /// # Errors
+    /// The log stays where it was. It is fenced when the copy may have got its name.
+    pub async fn finish(&mut self) -> io::Result<bool> {
+        let log = Rc::clone(&self.log);
+        if self.next_segment().is_some() || log.is_truncating() {
+            return Ok(false);
+        }
+        log.truncating.update(|it| it + 1);
+        let finished = self.take_steps(&log).await;
+        log.truncating.update(|it| it - 1);
+        log.changed.notify();
+        finished
+    }
+
+    async fn take_steps(&mut self, log: &Rc<Log>) -> io::Result<bool> {
+        log.leave_journal().await.map_err(io::Error::other)?;
+        let _maintenance = log.maintenance.acquire().await;
+        let _saving = log.saving_offsets.acquire().await;
+        let (source, old) = (Rc::clone(&log.store), Rc::clone(&log.dir));
+        let _using = old.enter()?;
+        if log.has_failed() {
+            return Err(io::Error::other("the log is fenced"));
+        }
+        if self.next_segment().is_some() {
+            return Ok(false);
+        }
+        old.ensure(&source).await?;
+        self.copy_rest().await?;
+        let (ring, place, was_listed) = (
+            &source.ring,
+            place(&self.target, &log.id),
+            source.is_listed(&log.id),
+        );
+
+        if ring.exists(&place) {
+            set_aside(ring, &place).await?;
+        }
+        source.unlist(&log.id).await;
+        let named = async {
+            ring.rename(&self.future, &place).await?;
+            ring.sync_dir(&self.target.options.data_dir).await?;
+
+            match was_listed {
+                true => self.target.list(&log.id).await,
+                false => Ok(()),
+            }
+        };
+        named
+            .await
+            .inspect_err(|error| log.fail(&format!("move to {}: {error}", place.display())))?;
+        self.switch(place);
+        old.note_removed();
+        match displace(ring, &old.path, directory::MOVED_SUFFIX).await {
+            Ok(renamed) => remove_in_background(source, renamed),
+            Err(error) => tracing::warn!(
+                "{} has moved, and is removed at the next start: {error}",
+                old.path.display()
+            ),
+        }
+        Ok(true)
+    }
+
+    /// Makes the copy have the files of the log and no others, durably.
+    async fn copy_rest(&self) -> io::Result<()> {
+        let (ring, dir) = (&self.target.ring, &self.log.dir.path);
+        let counts = |file: &PathBuf| {
+            file.extension()
+                .is_none_or(|it| it != "deleted" && it != "cleaned")
+        };
+        let files = own_files(ring, dir)?.0.into_iter().filter(counts);
+        let mut missing: BTreeMap<PathBuf, PathBuf> = files
+            .map(|it| (self.future.join(it.file_name().unwrap_or_default()), it))
+            .collect();
+        let mut copied: BTreeSet<PathBuf> = self
+            .copied
+            .iter()
+            .flat_map(|base| directory::segment_files(&self.future, *base))
+            .collect();
+        copied.insert(self.future.join(directory::METADATA_FILE));
+        for file in own_files(ring, &self.future)?.0 {
+            if !copied.contains(&file) || missing.remove(&file).is_none() {
+                ring.unlink(&file).await?;
+            }
+        }
+        let end = self.log.state.borrow().end_point();
+        for file in missing.into_values() {
+            let is_active = file == directory::segment_path(dir, end.segment_base);
+            self.copy(
+                file,
+                if is_active { end.position } else { u64::MAX },
+                async |_| Ok(()),
+            )
+            .await?;
+        }
+        ring.sync_dir(&self.future).await
+    }
+
+    async fn copy(
+        &self,
+        file: PathBuf,
+        bytes_max: u64,
+        pace: impl AsyncFn(usize) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let (ring, direct) = (
+            &self.target.ring,
+            FileOptions {
+                direct: true,
+                ..FileOptions::default()
+            },
+        );
+        let from = ring
+            .open(
+                &file,
+                FileOptions {
+                    read: true,
+                    ..direct
+                },
+            )
+            .await?;
+        let copy = self.future.join(file.file_name().unwrap_or_default());
+        let to = ring
+            .open(
+                &copy,
+                FileOptions {
+                    write: true,
+                    create: true,
+                    ..direct
+                },
+            )
+            .await?;
+        let bytes = ring.file_len(&from)?.min(bytes_max);
+        for position in (0..bytes).step_by(PIECE_BYTES) {
+            let mut piece = ring
+                .read_at(
+                    &from,
+                    self.target.pool.allocate(PIECE_BYTES),
+                    PIECE_BYTES,
+                    position,
+                )
+                .await?;
+            let read = piece.len();
+            if read < PIECE_BYTES.min(to_usize(bytes - position)) {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+            piece.zero_page_tail();
+            ring.write_at(
+                &to,
+                [piece.padded_slice(0..read)],
+                position,
+                WriteSync::None,
+            )
+            .await?;
+            pace(read).await?;
+        }
+        ring.truncate(&to, bytes).await?;
+        ring.sync_all(&to).await
+    }
+
+    /// From now on the log is the target's.
+    fn switch(&self, place: PathBuf) {
+        let log = &self.log;
+        let before = log.state.borrow().memory_bytes();
+        while log.release_oldest().is_some() {}
+        log.store.memory_given_back(before);
+        log.store.let_go(log);
+        log.store.replace(Rc::clone(&self.target));
+        log.dir
+            .replace(Rc::new(PartitionDir::new(place, log.id.clone(), true)));
+        let memory = {
+            let state = &mut *log.state.borrow_mut();
+            state.close_files();
+            state.listed.flush = false;
+            state.blocks_waiting = 0;
+            state.memory_bytes()
+        };
+        self.target.register(log);
+        self.target.memory_taken(log, memory);
+        // readers look for their files again, and a round of compaction under way does not count
+        log.swaps.update(|it| it + 1);
+        log.truncations.update(|it| it + 1);
+    }
+
+    /// Removes the copy.
+    ///
+    /// # Errors
+    /// As unlink(2).
+    pub async fn give_up(self) -> io::Result<()> {
+        self.target.remove_dir(&self.future).await
+    }
+}

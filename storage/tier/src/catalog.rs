@@ -1,0 +1,339 @@
+//! The remote segments of one partition: which count, and which may go. Pure.
+//!
+//! A finished copy goes only when the log start has passed it, an unfinished one also when finished ones have its offsets. So two
+//! brokers that both believe they lead cannot each delete the copy that the other relies on.
+
+use std::collections::{BTreeMap, HashMap};
+use std::iter;
+use std::ops::Range;
+use std::sync::Arc;
+
+use protocol::types::Uuid;
+use storage::log::retention::{OldSegment, Retention, RetentionCheck, Verdict};
+
+use crate::segment::{Event, Lineage, Segment, State};
+
+#[derive(Debug)]
+struct Entry {
+    segment: Arc<Segment>,
+    state: State,
+    since_ms: i64,
+    was_finished: bool,
+}
+
+#[derive(Debug, Default)]
+pub struct Catalog {
+    /// By first offset, then in the order in which they were begun.
+    entries: BTreeMap<(i64, u64), Entry>,
+    keys: HashMap<Uuid, (i64, u64)>,
+    begun: u64,
+    /// The end of the last finished copy that was deleted.
+    deleted_before: i64,
+    /// The store did not have them a moment ago.
+    pub missing: Vec<Uuid>,
+}
+
+/// The offsets of a log that one segment stands for.
+#[derive(Debug, Clone)]
+pub struct Link {
+    pub segment: Arc<Segment>,
+    pub offsets: Range<i64>,
+}
+
+impl Link {
+    /// Whether the state of producers and epochs at its end is that of the log.
+    pub fn is_whole(&self) -> bool {
+        self.offsets.end == self.segment.offsets.end
+    }
+}
+
+impl Catalog {
+    /// What goes back, or is about nothing, is passed over: so a former leader cannot finish a copy that was given up.
+    pub fn apply(
+        &mut self,
+        Event {
+            segment,
+            state,
+            time_ms,
+        }: Event,
+    ) {
+        let key = self.keys.get(&segment.id).copied();
+        match key.and_then(|key| Some((key, self.entries.get_mut(&key)?))) {
+            None if state == State::CopyStarted => {
+                self.begun += 1;
+                let key = (segment.offsets.start, self.begun);
+                self.keys.insert(segment.id, key);
+                self.entries.insert(
+                    key,
+                    Entry {
+                        segment: Arc::new(segment),
+                        state,
+                        since_ms: time_ms,
+                        was_finished: false,
+                    },
+                );
+            }
+            Some((key, entry))
+                if state == State::DeleteFinished && entry.state == State::DeleteStarted =>
+            {
+                self.keys.remove(&segment.id);
+                self.entries.remove(&key);
+            }
+            Some((_, entry)) if state > entry.state && state != State::DeleteFinished => {
+                if entry.was_finished {
+                    self.deleted_before = self.deleted_before.max(entry.segment.offsets.end);
+                }
+                entry.was_finished |= state == State::CopyFinished;
+                (entry.state, entry.since_ms) = (state, time_ms);
+            }
+            _ => {}
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    pub fn state_of(&self, segment: &Segment) -> Option<State> {
+        let entry = self.entries.get(self.keys.get(&segment.id)?)?;
+        (*entry.segment == *segment).then_some(entry.state)
+    }
+
+    fn finished_with(&self, offset: i64) -> impl Iterator<Item = &Arc<Segment>> {
+        let before = self
+            .entries
+            .range(..=(offset, u64::MAX))
+            .rev()
+            .map(|it| it.1);
+        before
+            .filter(move |it| {
+                it.state == State::CopyFinished
+                    && it.segment.offsets.end > offset
+                    && !self.missing.contains(&it.segment.id)
+            })
+            .map(|it| &it.segment)
+    }
+
+    /// The segment that counts for an offset.
+    pub fn at(&self, offset: i64, lineage: Lineage<'_>) -> Option<Link> {
+        let links = self.finished_with(offset).map(|it| Link {
+            segment: Arc::clone(it),
+            offsets: offset..it.agrees_until(lineage),
+        });
+        links.into_iter().find(|it| !it.offsets.is_empty())
+    }
+
+    /// The segment whose last record has this offset and epoch.
+    pub fn ending_with(&self, offset: i64, epoch: i32) -> Option<Arc<Segment>> {
+        self.finished_with(offset)
+            .find(|it| it.offsets.end - 1 == offset && it.last_epoch() == epoch)
+            .cloned()
+    }
+
+    /// What follows an offset without a gap.
+    pub fn chain(&self, from: i64, lineage: Lineage<'_>) -> impl Iterator<Item = Link> {
+        iter::successors(self.at(from, lineage), move |last| {
+            self.at(last.offsets.end, lineage)
+        })
+    }
+
+    /// The first offset from this one on that is not copied.
+    pub fn copied_until(&self, from: i64, lineage: Lineage<'_>) -> i64 {
+        self.chain(from, lineage)
+            .last()
+            .map_or(from, |it| it.offsets.end)
+    }
+
+    /// Where the log starts after its retention. `remote` are its offsets that are not on the disk, and `uncopied_bytes` what only
+    /// the disk has.
+    pub fn kept_from(
+        &self,
+        remote: Range<i64>,
+        lineage: Lineage<'_>,
+        retention: Retention,
+        uncopied_bytes: u64,
+        now_ms: i64,
+    ) -> i64 {
+        // a former leader may have deleted segments before this broker heard of the log's new start
+        let starts = self
+            .entries
+            .keys()
+            .map(|it| it.0)
+            .filter(|it| remote.contains(it));
+        let first = iter::once(remote.start)
+            .chain(starts)
+            .find(|it| self.at(*it, lineage).is_some());
+        let mut start = first
+            .unwrap_or(remote.end)
+            .min(self.deleted_before)
+            .max(remote.start);
+        let chain: Vec<_> = self
+            .chain(start, lineage)
+            .map(|it| {
+                (
+                    it.segment.max_timestamp,
+                    OldSegment {
+                        end_offset: it.offsets.end,
+                        bytes: bytes_of(&it),
+                    },
+                )
+            })
+            .collect();
+        let bytes = uncopied_bytes + chain.iter().map(|it| it.1.bytes).sum::<u64>();
+        let mut check = RetentionCheck::new(retention, bytes, start, i64::MAX, now_ms);
+        for (max_timestamp, segment) in chain {
+            match check.judge(segment) {
+                Verdict::Delete => {}
+                Verdict::DeleteIfBefore(oldest) if max_timestamp < oldest => {}
+                Verdict::DeleteIfBefore(_) | Verdict::Keep => break,
+            }
+            check.note_deleted(segment);
+            start = segment.end_offset;
+        }
+        start
+    }
+
+    /// What a leader begins to delete whose log has finished copies of the offsets from its start on.
+    pub fn surplus(
+        &self,
+        copied: Range<i64>,
+        leader_epoch: i32,
+    ) -> impl Iterator<Item = Arc<Segment>> {
+        let is_surplus = move |it: &&Entry| match it.state {
+            State::CopyStarted => it.segment.offsets.end <= copied.end,
+            State::CopyFinished => it.segment.offsets.end <= copied.start,
+            State::DeleteStarted | State::DeleteFinished => false,
+        };
+        self.entries
+            .values()
+            .filter(is_surplus)
+            .filter(move |it| it.segment.last_epoch() <= leader_epoch)
+            .map(|it| Arc::clone(&it.segment))
+    }
+
+    /// Those whose objects are to go. Somebody may still write an unfinished one: it must have been given up before a time.
+    pub fn doomed(&self, given_up_before_ms: i64) -> impl Iterator<Item = Arc<Segment>> {
+        let deleting = self
+            .entries
+            .values()
+            .filter(|it| it.state == State::DeleteStarted);
+        deleting
+            .filter(move |it| it.was_finished || it.since_ms <= given_up_before_ms)
+            .map(|it| Arc::clone(&it.segment))
+    }
+}
+
+/// By its share of the offsets: copies of two leaders overlap.
+fn bytes_of(link: &Link) -> u64 {
+    let count = |offsets: &Range<i64>| offsets.end.abs_diff(offsets.start);
+    (u64::from(link.segment.bytes).saturating_mul(count(&link.offsets))
+        / count(&link.segment.offsets))
+    .max(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use storage::log::leader_epochs::{EpochStart, LeaderEpochs};
+
+    use super::*;
+
+    fn tell(catalog: &mut Catalog, segment: &Segment, state: State) {
+        catalog.apply(Event::decode(segment.record(state, 1, 500)).unwrap());
+    }
+
+    fn begin(catalog: &mut Catalog, offsets: Range<i64>, epochs: &[(i32, i64)]) -> Segment {
+        let epochs = epochs
+            .iter()
+            .map(|&(epoch, start_offset)| EpochStart {
+                epoch,
+                start_offset,
+            })
+            .collect();
+        let segment = Segment {
+            id: Uuid::from_u128(catalog.begun.into()),
+            max_timestamp: offsets.end,
+            offsets,
+            epochs,
+            bytes: 100,
+            ..Segment::default()
+        };
+        tell(catalog, &segment, State::CopyStarted);
+        segment
+    }
+
+    fn copy(catalog: &mut Catalog, offsets: Range<i64>, epochs: &[(i32, i64)]) -> Segment {
+        let segment = begin(catalog, offsets, epochs);
+        tell(catalog, &segment, State::CopyFinished);
+        segment
+    }
+
+    const ONE_EPOCH: Lineage<'_> = &|_| Some((0, 1000));
+
+    #[test]
+    fn after_an_unclean_election_a_copy_counts_as_far_as_its_epochs_agree() {
+        let mut catalog = Catalog::default();
+        let epochs = LeaderEpochs::from_text("0\n2\n0 0\n2 50\n").unwrap();
+        let lineage = |epoch| epochs.end_offset_for(epoch, 300);
+        copy(&mut catalog, 0..100, &[(0, 0), (1, 80)]);
+        assert_eq!(catalog.copied_until(0, &lineage), 50);
+        let ours = copy(&mut catalog, 40..150, &[(0, 40), (2, 50)]);
+        copy(&mut catalog, 100..200, &[(1, 100)]);
+        assert_eq!(*catalog.at(120, &lineage).unwrap().segment, ours);
+        assert_eq!(catalog.copied_until(0, &lineage), 150);
+    }
+
+    #[test]
+    fn an_unfinished_copy_goes_when_another_has_its_offsets_and_cannot_be_finished_then() {
+        let mut catalog = Catalog::default();
+        let torn = begin(&mut catalog, 0..100, &[(0, 0)]);
+        assert_eq!(catalog.copied_until(0, ONE_EPOCH), 0);
+        assert_eq!(catalog.surplus(0..0, 0).count(), 0);
+        copy(&mut catalog, 0..100, &[(0, 0)]);
+        copy(&mut catalog, 0..100, &[(0, 0)]);
+        begin(&mut catalog, 0..100, &[(1, 0)]);
+        assert!(catalog.surplus(0..100, 0).map(|it| it.id).eq([torn.id]));
+        tell(&mut catalog, &torn, State::DeleteStarted);
+        tell(&mut catalog, &torn, State::CopyFinished);
+        assert_eq!([499, 500].map(|time| catalog.doomed(time).count()), [0, 1]);
+    }
+
+    #[test]
+    fn retention_counts_each_offset_once_and_passes_only_gaps_that_were_deleted() {
+        let mut catalog = Catalog::default();
+        let kept = |catalog: &Catalog, ms, bytes| {
+            catalog.kept_from(0..300, ONE_EPOCH, Retention { ms, bytes }, 50, 1000)
+        };
+        for start in [100, 100, 150, 200] {
+            copy(&mut catalog, start..start + 100, &[(0, start)]);
+        }
+        assert_eq!(kept(&catalog, Some(1), None), 0);
+        let first = copy(&mut catalog, 0..100, &[(0, 0)]);
+        assert_eq!(
+            [251, 250].map(|it| kept(&catalog, None, Some(it))),
+            [0, 100]
+        );
+        assert_eq!(kept(&catalog, Some(750), None), 200);
+        tell(&mut catalog, &first, State::DeleteStarted);
+        assert_eq!(kept(&catalog, None, None), 100);
+    }
+
+    #[test]
+    fn a_damaged_record_is_refused_or_harmless() {
+        let record =
+            begin(&mut Catalog::default(), 0..100, &[(0, 0)]).record(State::CopyStarted, 1, 0);
+        for (at, byte) in (0..record.len()).flat_map(|at| [(at, 0x7f), (at, 0xff)]) {
+            let mut damaged = record.to_vec();
+            damaged[at] = byte;
+            let Ok(event) = Event::decode(damaged.into()) else {
+                continue;
+            };
+            let (mut catalog, segment) = (Catalog::default(), event.segment.clone());
+            catalog.apply(event);
+            tell(&mut catalog, &segment, State::CopyFinished);
+            assert_eq!(
+                catalog.kept_from(0..100, ONE_EPOCH, Retention::default(), 0, 0),
+                0
+            );
+        }
+    }
+}

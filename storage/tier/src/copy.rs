@@ -1,0 +1,128 @@
+//! A segment goes to the store: its file, its indexes, and last its manifest. Shell.
+
+use std::fs;
+use std::ops::Range;
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
+use object_store::{MultipartUpload, ObjectStoreExt as _};
+use storage::log::Copyable;
+use storage::log::producers::{Expiry, Producers};
+use tokio::task::JoinSet;
+
+use crate::direct::DirectFile;
+use crate::layout::{INDEXES, Index, LOG, MANIFEST};
+use crate::remote::Bucket;
+use crate::scan::Scan;
+use crate::segment::Segment;
+use crate::{is_missing, layout, snapshot};
+
+const PART_BYTES: usize = 8 << 20;
+const PARTS_AT_ONCE: usize = 2;
+
+impl Bucket {
+    pub(crate) async fn copy(
+        &self,
+        segment: &Segment,
+        local: &Copyable,
+        before: Option<Arc<Segment>>,
+        expiry: Expiry,
+    ) -> Result<()> {
+        let _turn = self.copying.acquire().await?;
+        let mut scan = Scan::new(segment, self.producers_after(before).await?, expiry);
+        let (file, key, bytes) = (
+            DirectFile::new(fs::File::open(&local.path)?),
+            self.key(segment, LOG)?,
+            segment.bytes as usize,
+        );
+        if bytes <= PART_BYTES {
+            self.store
+                .put(&key, self.part(&file, 0..bytes, &mut scan).await?.into())
+                .await?;
+        } else {
+            let mut upload = self.store.put_multipart(&key).await?;
+            if let Err(error) = self.send_parts(&mut *upload, &file, bytes, &mut scan).await {
+                drop(upload.abort().await); // the first error says more
+                return Err(error);
+            }
+        }
+        let indexes = scan.finish(local)?;
+        self.store
+            .put(&self.key(segment, INDEXES)?, indexes.concat().into())
+            .await?;
+        self.store
+            .put(
+                &self.key(segment, MANIFEST)?,
+                layout::manifest(segment, &indexes).into(),
+            )
+            .await?;
+        ensure!(
+            self.has(segment).await?,
+            "the store does not have what it has taken"
+        );
+        Ok(())
+    }
+
+    async fn producers_after(&self, before: Option<Arc<Segment>>) -> Result<(i64, Producers)> {
+        let Some(before) = before else {
+            return Ok(Default::default());
+        };
+        match self
+            .index(&before, Index::Producers)
+            .await
+            .and_then(snapshot::decode)
+        {
+            Ok(producers) => Ok((before.offsets.end, producers)),
+            Err(error) if error.is::<object_store::Error>() && !is_missing(&error) => Err(error),
+            // one lost object must not stop all copies after it
+            Err(error) => {
+                tracing::error!(
+                    topic = before.topic,
+                    "new replicas will not know the producers from before offset {}: {error:#}",
+                    before.offsets.end
+                );
+                Ok(Default::default())
+            }
+        }
+    }
+
+    async fn send_parts(
+        &self,
+        upload: &mut dyn MultipartUpload,
+        file: &DirectFile,
+        bytes: usize,
+        scan: &mut Scan<'_>,
+    ) -> Result<()> {
+        let mut under_way: JoinSet<object_store::Result<()>> = JoinSet::new();
+        for position in (0..bytes).step_by(PART_BYTES) {
+            if under_way.len() == PARTS_AT_ONCE
+                && let Some(sent) = under_way.join_next().await
+            {
+                sent??;
+            }
+            let part = self
+                .part(file, position..bytes.min(position + PART_BYTES), scan)
+                .await?;
+            under_way.spawn(upload.put_part(part.into()));
+        }
+        while let Some(sent) = under_way.join_next().await {
+            sent??;
+        }
+        upload.complete().await?;
+        Ok(())
+    }
+
+    async fn part(
+        &self,
+        file: &DirectFile,
+        range: Range<usize>,
+        scan: &mut Scan<'_>,
+    ) -> Result<Bytes> {
+        self.uploads.admit(range.len()).await;
+        let part = file.read(range.start as u64, range.len()).await?;
+        scan.take(&part)
+            .context("its file is damaged; `millrace log verify` says where")?;
+        Ok(part)
+    }
+}

@@ -1,0 +1,66 @@
+//! Files past the page cache, in small pieces: a write of the journal waits behind each. Shell.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::sync::Arc;
+
+use bytes::{Bytes, BytesMut};
+use rustix::fs::{OFlags, fcntl_setfl};
+use tokio::task::spawn_blocking;
+
+pub(crate) const PAGE_BYTES: usize = 4096;
+const PIECE_BYTES: usize = 256 << 10;
+
+#[derive(Debug, Clone)]
+pub(crate) struct DirectFile(Arc<File>);
+
+impl DirectFile {
+    pub(crate) fn new(file: File) -> Self {
+        // not every file system has it
+        let (Ok(()) | Err(_)) = fcntl_setfl(&file, OFlags::DIRECT);
+        Self(Arc::new(file))
+    }
+
+    /// From the beginning of a page.
+    pub(crate) async fn read(&self, position: u64, bytes: usize) -> io::Result<Bytes> {
+        let file = Arc::clone(&self.0);
+        spawn_blocking(move || {
+            let (mut pages, mut done) = (pages(bytes), 0);
+            while done < bytes {
+                let end = pages.len().min(done + PIECE_BYTES);
+                match file.read_at(&mut pages[done..end], position + done as u64)? {
+                    0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+                    read => done += read,
+                }
+            }
+            Ok(pages.freeze().slice(..bytes))
+        })
+        .await?
+    }
+
+    /// To the beginning of a page; the last page is filled up.
+    pub(crate) async fn write(&self, position: u64, bytes: Bytes) -> io::Result<()> {
+        let file = Arc::clone(&self.0);
+        spawn_blocking(move || {
+            let mut pages = pages(PIECE_BYTES);
+            for (piece, at) in bytes
+                .chunks(PIECE_BYTES)
+                .zip((position..).step_by(PIECE_BYTES))
+            {
+                pages[..piece.len()].copy_from_slice(piece);
+                file.write_all_at(&pages[..piece.len().next_multiple_of(PAGE_BYTES)], at)?;
+            }
+            Ok(())
+        })
+        .await?
+    }
+}
+
+fn pages(bytes: usize) -> BytesMut {
+    let bytes = bytes.next_multiple_of(PAGE_BYTES);
+    let mut memory = BytesMut::zeroed(bytes + PAGE_BYTES);
+    memory
+        .split_off(memory.as_ptr().align_offset(PAGE_BYTES))
+        .split_to(bytes)
+}

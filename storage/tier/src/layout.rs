@@ -1,0 +1,118 @@
+//! The three objects of a segment: its file, its indexes one after the other, and a manifest that says where each is. Pure.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use anyhow::{Context as _, Result, ensure};
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::segment::Segment;
+
+pub(crate) const LOG: &str = "log";
+pub(crate) const INDEXES: &str = "indexes";
+pub(crate) const MANIFEST: &str = "rsm-manifest";
+/// What is read from the store at once.
+pub(crate) const CHUNK_BYTES: usize = 4 << 20;
+const INDEX_BYTES_MAX: usize = 64 << 20;
+
+/// Each in the format of Kafka's file, in the order of the object.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Index {
+    Offset,
+    Timestamp,
+    Producers,
+    Epochs,
+    Aborted,
+}
+
+const NAMES: [&str; 5] = [
+    "offset",
+    "timestamp",
+    "producerSnapshot",
+    "leaderEpoch",
+    "transaction",
+];
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Manifest {
+    segment_indexes: BTreeMap<String, Option<Place>>,
+    compression: bool,
+    encryption: Option<serde::de::IgnoredAny>,
+}
+
+#[derive(Deserialize)]
+struct Place {
+    position: u32,
+    size: u32,
+}
+
+pub(crate) fn key(prefix: &str, segment: &Segment, suffix: &str) -> String {
+    let Segment {
+        topic,
+        partition: (topic_id, index),
+        id,
+        offsets,
+        ..
+    } = segment;
+    format!(
+        "{prefix}{topic}-{topic_id}/{index}/{:020}-{id}.{suffix}",
+        offsets.start
+    )
+}
+
+pub(crate) fn manifest(segment: &Segment, indexes: &[Vec<u8>; 5]) -> String {
+    let (mut places, mut position) = (serde_json::Map::new(), 0);
+    for (name, index) in NAMES.into_iter().zip(indexes) {
+        let place = json!({"position": position, "size": index.len()});
+        places.insert(name.to_owned(), (!index.is_empty()).then_some(place).into());
+        position += index.len();
+    }
+    let chunks = json!({
+        "type": "fixed", "originalChunkSize": CHUNK_BYTES, "transformedChunkSize": CHUNK_BYTES, "originalFileSize": segment.bytes,
+        "finalTransformedChunkSize": (segment.bytes as usize).saturating_sub(1) % CHUNK_BYTES + 1,
+    });
+    json!({"version": "1", "chunkIndex": chunks, "segmentIndexes": places, "compression": false})
+        .to_string()
+}
+
+/// Where an index is in its object.
+pub(crate) fn place(manifest: &[u8], index: Index) -> Result<Range<usize>> {
+    let manifest: Manifest = serde_json::from_slice(manifest).context("its manifest is damaged")?;
+    ensure!(
+        !manifest.compression && manifest.encryption.is_none(),
+        "the plugin has compressed or encrypted it"
+    );
+    let Some(Some(place)) = manifest.segment_indexes.get(NAMES[index as usize]) else {
+        return Ok(0..0);
+    };
+    let (position, size) = (place.position as usize, place.size as usize);
+    ensure!(size <= INDEX_BYTES_MAX, "it has an index of {size} bytes");
+    Ok(position..position + size)
+}
+
+/// By the offset index: a batch at or before the one with this offset from the segment's first.
+pub(crate) fn position_of(index: &[u8], offset: i64) -> usize {
+    value_before::<8>(index, |it| i64::from(word(&it[..4])) <= offset) as usize
+}
+
+/// By the time index: an offset from the segment's first, before which no record has this time.
+pub(crate) fn offset_before(index: &[u8], timestamp: i64) -> i64 {
+    value_before::<12>(index, |it| {
+        it.first_chunk()
+            .is_some_and(|it| i64::from_be_bytes(*it) < timestamp)
+    })
+    .into()
+}
+
+fn value_before<const N: usize>(index: &[u8], is_before: impl Fn(&[u8; N]) -> bool) -> u32 {
+    let entries = index.as_chunks().0;
+    entries[..entries.partition_point(is_before)]
+        .last()
+        .map_or(0, |it| word(it))
+}
+
+fn word(bytes: &[u8]) -> u32 {
+    bytes.last_chunk().map_or(0, |it| u32::from_be_bytes(*it))
+}

@@ -1,0 +1,40 @@
+//! Bytes a second, for all transfers in one direction together. Shell.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep};
+
+/// The rate is looked at again after so long.
+const STEP: Duration = Duration::from_millis(100);
+
+#[derive(Debug)]
+pub(crate) struct Pace {
+    rate: AtomicU64,
+    last: Mutex<Instant>,
+}
+
+impl Pace {
+    pub(crate) fn unlimited() -> Self {
+        Self {
+            rate: AtomicU64::new(u64::MAX),
+            last: Mutex::new(Instant::now()),
+        }
+    }
+
+    pub(crate) fn set(&self, rate: u64) {
+        self.rate.store(rate.max(1), Ordering::Relaxed);
+    }
+
+    /// Returns when so many bytes may go.
+    pub(crate) async fn admit(&self, bytes: usize) {
+        let mut last = self.last.lock().await;
+        let takes =
+            || Duration::from_micros(bytes as u64 * 1_000_000 / self.rate.load(Ordering::Relaxed));
+        while let Some(left) = takes().checked_sub(last.elapsed()) {
+            sleep(left.min(STEP)).await;
+        }
+        *last = Instant::now();
+    }
+}

@@ -1,0 +1,202 @@
+//! Batches of a remote segment, found by its indexes and checked by their checksums. Shell.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use anyhow::{Result, ensure};
+use bytes::Bytes;
+use object_store::ObjectStoreExt as _;
+use protocol::records::{
+    BATCH_HEADER_BYTES, BatchHeader, BatchIter, DECOMPRESSED_BYTES_MAX, check_crc,
+    first_at_or_after,
+};
+use storage::log::TimestampOffset;
+
+use crate::layout;
+use crate::layout::{CHUNK_BYTES, INDEXES, Index, LOG, MANIFEST};
+use crate::remote::Bucket;
+use crate::scan::bytes_needed;
+use crate::segment::Segment;
+
+const CHUNKS_AHEAD: usize = 2;
+const SEARCHED_AT_ONCE: usize = 256 << 10;
+
+impl Bucket {
+    async fn chunk(
+        &self,
+        segment: &Segment,
+        suffix: &'static str,
+        number: usize,
+        is_done_with: bool,
+    ) -> Result<Bytes> {
+        let download = async {
+            let from = (number * CHUNK_BYTES) as u64;
+            let chunk = self
+                .store
+                .get_range(&self.key(segment, suffix)?, from..from + CHUNK_BYTES as u64)
+                .await?;
+            self.downloads.admit(chunk.len()).await;
+            Ok(chunk)
+        };
+        self.cache
+            .get(
+                (segment.id, suffix, number),
+                is_done_with,
+                Box::pin(download),
+            )
+            .await
+    }
+
+    async fn range(
+        &self,
+        segment: &Segment,
+        suffix: &'static str,
+        range: Range<usize>,
+    ) -> Result<Bytes> {
+        let mut joined = Vec::new();
+        while joined.len() < range.len() {
+            let position = range.start + joined.len();
+            let from = position % CHUNK_BYTES;
+            let to = CHUNK_BYTES.min(from + range.end - position);
+            let is_done_with =
+                suffix != LOG || to == CHUNK_BYTES || range.end == segment.bytes as usize;
+            let chunk = self
+                .chunk(segment, suffix, position / CHUNK_BYTES, is_done_with)
+                .await?;
+            ensure!(chunk.len() >= to, "its .{suffix} is too short");
+            if to - from == range.len() {
+                return Ok(chunk.slice(from..to));
+            }
+            joined.extend_from_slice(&chunk[from..to]);
+        }
+        Ok(joined.into())
+    }
+
+    pub(crate) async fn index(&self, segment: &Segment, index: Index) -> Result<Bytes> {
+        let place = layout::place(&self.chunk(segment, MANIFEST, 0, true).await?, index)?;
+        self.range(segment, INDEXES, place).await
+    }
+
+    /// The bytes of the first batch that reaches an offset.
+    async fn find(&self, segment: &Segment, offset: i64) -> Result<Option<Range<usize>>> {
+        let indexed = layout::position_of(
+            &self.index(segment, Index::Offset).await?,
+            offset - segment.offsets.start,
+        );
+        let mut position = indexed;
+        ensure!(
+            indexed == 0 || indexed < segment.bytes as usize,
+            "its index is damaged"
+        );
+        while position < segment.bytes as usize {
+            let head = self
+                .range(segment, LOG, position..position + BATCH_HEADER_BYTES)
+                .await?;
+            let (header, end) = (BatchHeader::parse(&head)?, position + bytes_needed(&head)?);
+            let is_behind = position == indexed && indexed > 0 && header.base_offset > offset;
+            ensure!(
+                segment.offsets.contains(&header.base_offset) && !is_behind,
+                "it is damaged at byte {position}"
+            );
+            if header.last_offset() >= offset {
+                return Ok(Some(position..end));
+            }
+            position = end;
+        }
+        Ok(None)
+    }
+
+    /// Checked batches, and where they end in the file.
+    async fn batches(
+        &self,
+        segment: &Segment,
+        offsets: Range<i64>,
+        bytes_max: usize,
+    ) -> Result<(Bytes, usize)> {
+        let Some(first) = self.find(segment, offsets.start).await? else {
+            return Ok(Default::default());
+        };
+        let end = (first.start + bytes_max)
+            .min(segment.bytes as usize)
+            .max(first.end);
+        let (read, mut whole, mut next) = (
+            self.range(segment, LOG, first.start..end).await?,
+            0,
+            segment.offsets.start,
+        );
+        for (_, header, batch) in
+            BatchIter::new(&read).take_while(|it| it.1.base_offset < offsets.end)
+        {
+            if header.base_offset < next || check_crc(batch, &header).is_err() {
+                ensure!(whole > 0, "it is damaged at byte {}", first.start);
+                break;
+            }
+            (whole, next) = (whole + batch.len(), header.next_offset());
+        }
+        Ok((read.slice(..whole), first.start + whole))
+    }
+
+    pub(crate) async fn read(
+        self: &Arc<Self>,
+        segment: &Arc<Segment>,
+        offsets: Range<i64>,
+        bytes_max: usize,
+        next: Option<Arc<Segment>>,
+    ) -> Result<Bytes> {
+        let (batches, end) = self.batches(segment, offsets, bytes_max).await?;
+        let chunks = |it: &Segment| (it.bytes as usize).div_ceil(CHUNK_BYTES);
+        for number in (end / CHUNK_BYTES + 1..).take(CHUNKS_AHEAD) {
+            match (number.checked_sub(chunks(segment)), &next) {
+                (None, _) => self.read_ahead(segment, number).await,
+                (Some(number), Some(next)) if number < chunks(next) => {
+                    self.read_ahead(next, number).await
+                }
+                (Some(_), _) => {}
+            }
+        }
+        // a slow client must not hold a whole chunk
+        Ok(Bytes::copy_from_slice(&batches))
+    }
+
+    async fn read_ahead(self: &Arc<Self>, segment: &Arc<Segment>, number: usize) {
+        if self.cache.may_read_ahead((segment.id, LOG, number)).await {
+            let (bucket, segment) = (Arc::clone(self), Arc::clone(segment));
+            // a failure is told to whoever comes to read it
+            tokio::spawn(async move {
+                bucket.chunk(&segment, LOG, number, false).await?;
+                bucket.index(&segment, Index::Offset).await
+            });
+        }
+    }
+
+    pub(crate) async fn search(
+        &self,
+        segment: &Segment,
+        offsets: Range<i64>,
+        timestamp: i64,
+    ) -> Result<Option<TimestampOffset>> {
+        let passed =
+            layout::offset_before(&self.index(segment, Index::Timestamp).await?, timestamp);
+        let mut next = offsets.start.max(segment.offsets.start + passed);
+        while next < offsets.end {
+            let (batches, _) = self
+                .batches(segment, next..offsets.end, SEARCHED_AT_ONCE)
+                .await?;
+            next = offsets.end;
+            for (_, header, batch) in BatchIter::new(&batches) {
+                if header.max_timestamp >= timestamp
+                    && let Some(found) =
+                        first_at_or_after(batch, timestamp, offsets.start, DECOMPRESSED_BYTES_MAX)?
+                {
+                    return Ok(Some(TimestampOffset {
+                        offset: found.offset,
+                        timestamp: found.timestamp,
+                        leader_epoch: header.partition_leader_epoch,
+                    }));
+                }
+                next = header.next_offset();
+            }
+        }
+        Ok(None)
+    }
+}

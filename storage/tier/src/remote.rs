@@ -1,0 +1,253 @@
+//! The store as shards see it. Each call runs on the tier's threads, and goes on when its caller stops waiting. Shell.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
+use object_store::path::Path as Key;
+use object_store::{ObjectStore, ObjectStoreExt as _};
+use storage::log::aborted::AbortedIndex;
+use storage::log::leader_epochs::LeaderEpochs;
+use storage::log::producers::{Expiry, Producers};
+use storage::log::{Copyable, TimestampOffset};
+use tokio::runtime::{Builder, Runtime};
+use tokio::sync::Semaphore;
+
+use crate::cache::Cache;
+use crate::catalog::Link;
+use crate::layout::{INDEXES, Index, LOG, MANIFEST};
+use crate::pace::Pace;
+use crate::segment::Segment;
+use crate::spill::Spill;
+use crate::{backend, layout, snapshot};
+
+/// Of the memory, this much pays for one more copy at a time.
+const BYTES_FOR_A_COPY: usize = 32 << 20;
+
+#[derive(Debug)]
+pub struct RemoteOptions {
+    /// For the cache on disk, unless the plugin's settings name another.
+    pub directory: PathBuf,
+    /// For chunks. Transfers under way take as much again.
+    pub memory_bytes: usize,
+    pub threads: usize,
+    pub on_thread_start: fn(),
+}
+
+/// What the tier's threads share.
+pub(crate) struct Bucket {
+    pub(crate) store: Box<dyn ObjectStore>,
+    root: Option<PathBuf>,
+    prefix: String,
+    pub(crate) cache: Cache,
+    pub(crate) copying: Semaphore,
+    pub(crate) uploads: Pace,
+    pub(crate) downloads: Pace,
+}
+
+/// Every call fails with what the store says, or with what is wrong with an object.
+#[derive(Clone)]
+pub struct Remote {
+    bucket: Arc<Bucket>,
+    threads: &'static Runtime,
+}
+
+impl fmt::Debug for Remote {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.bucket.store)
+    }
+}
+
+/// Whether the store has said that it does not have an object.
+pub fn is_missing(error: &anyhow::Error) -> bool {
+    matches!(
+        error.downcast_ref(),
+        Some(object_store::Error::NotFound { .. })
+    )
+}
+
+#[expect(clippy::missing_errors_doc, reason = "the same for all: see the type")]
+impl Remote {
+    /// `settings` are those of the plugin, without `rsm.config.`. Does not ask the store yet. The threads end with the process.
+    pub fn start(settings: &BTreeMap<String, String>, options: &RemoteOptions) -> Result<Self> {
+        let (store, root) = backend::open(settings)?;
+        let directory = settings
+            .get("fetch.chunk.cache.path")
+            .map_or(&*options.directory, Path::new);
+        let size = settings
+            .get("fetch.chunk.cache.size")
+            .filter(|it| *it != "-1")
+            .map_or(Ok(1 << 30), |it| it.parse());
+        let spill = Spill::new(
+            directory,
+            size.context("rsm.config.fetch.chunk.cache.size")?,
+        )
+        .with_context(|| format!("its cache in {}", directory.display()))?;
+        let bucket = Bucket {
+            store,
+            root,
+            prefix: settings.get("key.prefix").cloned().unwrap_or_default(),
+            cache: Cache::new(options.memory_bytes, spill),
+            copying: Semaphore::new(options.memory_bytes.div_ceil(BYTES_FOR_A_COPY)),
+            uploads: Pace::unlimited(),
+            downloads: Pace::unlimited(),
+        };
+        bucket
+            .key(&Segment::default(), LOG)
+            .context("rsm.config.key.prefix")?;
+        let threads = Builder::new_multi_thread()
+            .worker_threads(options.threads)
+            .max_blocking_threads(16)
+            .thread_name("tier")
+            .on_thread_start(options.on_thread_start)
+            .enable_all()
+            .build()?;
+        Ok(Self {
+            bucket: Arc::new(bucket),
+            threads: Box::leak(Box::new(threads)),
+        })
+    }
+
+    /// Bytes a second to and from the store.
+    pub fn set_rates(&self, copy: u64, fetch: u64) {
+        self.bucket.uploads.set(copy);
+        self.bucket.downloads.set(fetch);
+    }
+
+    async fn run<T: Send + 'static, F: Future<Output = Result<T>> + Send + 'static>(
+        &self,
+        segment: &Arc<Segment>,
+        call: impl FnOnce(Arc<Bucket>, Arc<Segment>) -> F,
+    ) -> Result<T> {
+        let (bucket, id, called) = (
+            Arc::clone(&self.bucket),
+            segment.id,
+            Box::pin(call(Arc::clone(&self.bucket), Arc::clone(segment))),
+        );
+        let done = self.threads.spawn(async move {
+            let done = called.await;
+            if done
+                .as_ref()
+                .is_err_and(|it| !it.is::<object_store::Error>())
+            {
+                bucket.cache.forget(id).await;
+            }
+            done
+        });
+        done.await?
+            .with_context(|| format!("remote segment {:020}-{id}", segment.offsets.start))
+    }
+
+    /// Returns when the store has all of it. `before` is the segment whose producers it goes on with.
+    pub async fn copy(
+        &self,
+        segment: &Arc<Segment>,
+        local: Copyable,
+        before: Option<Arc<Segment>>,
+        expiry: Expiry,
+    ) -> Result<()> {
+        self.run(segment, async move |bucket, segment| {
+            bucket.copy(&segment, &local, before, expiry).await
+        })
+        .await
+    }
+
+    /// Whether the store has the three objects, and the records in their length.
+    pub async fn has(&self, segment: &Arc<Segment>) -> Result<bool> {
+        self.run(segment, async |bucket, segment| bucket.has(&segment).await)
+            .await
+    }
+
+    pub async fn delete(&self, segment: &Arc<Segment>) -> Result<()> {
+        self.run(segment, async |bucket, segment| {
+            bucket.delete(&segment).await
+        })
+        .await
+    }
+
+    /// Whole batches from the link's first offset on, one at least unless it has none. Reads ahead, also into the `next` segment.
+    pub async fn read(
+        &self,
+        link: &Link,
+        bytes_max: usize,
+        next: Option<Arc<Segment>>,
+    ) -> Result<Bytes> {
+        let offsets = link.offsets.clone();
+        self.run(&link.segment, async move |bucket, segment| {
+            bucket.read(&segment, offsets, bytes_max, next).await
+        })
+        .await
+    }
+
+    /// The first record of a link that has this time or a later one.
+    pub async fn search(&self, link: &Link, timestamp: i64) -> Result<Option<TimestampOffset>> {
+        let offsets = link.offsets.clone();
+        self.run(&link.segment, async move |bucket, segment| {
+            bucket.search(&segment, offsets, timestamp).await
+        })
+        .await
+    }
+
+    /// The transactions that a marker before the link's end has aborted.
+    pub async fn aborted(&self, link: &Link) -> Result<AbortedIndex> {
+        let end = link.offsets.end;
+        self.run(&link.segment, async move |bucket, segment| {
+            let index = bucket.index(&segment, Index::Aborted).await?;
+            AbortedIndex::decode(&index).context("its transaction index is damaged")?;
+            Ok(AbortedIndex::decode_before(&index, end))
+        })
+        .await
+    }
+
+    /// What the log knew at the end of a segment.
+    pub async fn state_at_end(&self, segment: &Arc<Segment>) -> Result<(LeaderEpochs, Producers)> {
+        self.run(segment, async |bucket, segment| {
+            let epochs = LeaderEpochs::from_text(str::from_utf8(
+                &bucket.index(&segment, Index::Epochs).await?,
+            )?)?;
+            Ok((
+                epochs,
+                snapshot::decode(bucket.index(&segment, Index::Producers).await?)?,
+            ))
+        })
+        .await
+    }
+}
+
+impl Bucket {
+    pub(crate) fn key(&self, segment: &Segment, suffix: &str) -> Result<Key> {
+        // clients can write to the metadata topic
+        ensure!(!segment.topic.contains('/'), "its topic has no legal name");
+        Ok(Key::parse(layout::key(&self.prefix, segment, suffix))?)
+    }
+
+    pub(crate) async fn has(&self, segment: &Segment) -> Result<bool> {
+        for suffix in [LOG, INDEXES, MANIFEST] {
+            match self.store.head(&self.key(segment, suffix)?).await {
+                Ok(found) if suffix != LOG || found.size == u64::from(segment.bytes) => {}
+                Ok(_) | Err(object_store::Error::NotFound { .. }) => return Ok(false),
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(true)
+    }
+
+    async fn delete(&self, segment: &Segment) -> Result<()> {
+        for suffix in [MANIFEST, INDEXES, LOG] {
+            let key = self.key(segment, suffix)?;
+            match self.store.delete(&key).await {
+                Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
+            if let Some(root) = &self.root {
+                // the name under which an interrupted copy was written
+                drop(fs::remove_file(root.join(format!("{key}#1"))));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,168 @@
+//! A segment on its way to the store: every batch is checked, and Kafka's indexes are made of it. Pure.
+
+use std::mem;
+
+use anyhow::{Result, ensure};
+use protocol::records::{BATCH_HEADER_BYTES, BatchHeader, check_crc};
+use storage::log::Copyable;
+use storage::log::producers::{Expiry, Producers};
+use storage::log::transactions::TransactionEnd;
+
+use crate::segment::Segment;
+use crate::snapshot;
+
+const INDEX_INTERVAL_BYTES: usize = 16 << 10;
+const PRODUCERS_MAX: usize = 1_000_000;
+
+pub(crate) struct Scan<'a> {
+    segment: &'a Segment,
+    /// As they were at `known_until`, and with the batches since.
+    producers: Producers,
+    known_until: i64,
+    expiry: Expiry,
+    /// The beginning of a batch that the next piece goes on with.
+    partial: Vec<u8>,
+    position: usize,
+    indexed_at: Option<usize>,
+    /// The offset and the epoch of the last batch.
+    last: (i64, i32),
+    /// The largest timestamp and its offset, and the last such that was indexed.
+    latest: Option<(i64, u32)>,
+    indexed: Option<(i64, u32)>,
+    offsets: Vec<u8>,
+    times: Vec<u8>,
+}
+
+impl<'a> Scan<'a> {
+    pub(crate) fn new(
+        segment: &'a Segment,
+        (known_until, producers): (i64, Producers),
+        expiry: Expiry,
+    ) -> Self {
+        Self {
+            segment,
+            producers,
+            known_until,
+            expiry,
+            partial: Vec::new(),
+            position: 0,
+            indexed_at: None,
+            last: (segment.offsets.start - 1, -1),
+            latest: None,
+            indexed: None,
+            offsets: Vec::new(),
+            times: Vec::new(),
+        }
+    }
+
+    pub(crate) fn take(&mut self, mut piece: &[u8]) -> Result<()> {
+        while !piece.is_empty() {
+            if self.partial.is_empty()
+                && let Some((batch, rest)) = piece.split_at_checked(bytes_needed(piece)?)
+            {
+                self.note(batch)?;
+                piece = rest;
+                continue;
+            }
+            let (more, rest) = piece.split_at(
+                piece
+                    .len()
+                    .min(bytes_needed(&self.partial)? - self.partial.len()),
+            );
+            self.partial.extend_from_slice(more);
+            piece = rest;
+            if self.partial.len() == bytes_needed(&self.partial)? {
+                let batch = mem::take(&mut self.partial);
+                self.note(&batch)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn note(&mut self, batch: &[u8]) -> Result<()> {
+        let header = BatchHeader::parse(batch)?;
+        check_crc(batch, &header)?;
+        ensure!(
+            (self.last.0 + 1..self.segment.offsets.end).contains(&header.base_offset),
+            "a batch at byte {} has a wrong offset",
+            self.position
+        );
+        self.last = (header.last_offset(), header.partition_leader_epoch);
+        let relative = u32::try_from(self.last.0 - self.segment.offsets.start)?;
+        if self.latest.is_none_or(|it| header.max_timestamp > it.0) {
+            self.latest = Some((header.max_timestamp, relative));
+        }
+        if self
+            .indexed_at
+            .is_none_or(|at| self.position >= at + INDEX_INTERVAL_BYTES)
+        {
+            self.indexed_at = Some(self.position);
+            self.offsets.extend(
+                [relative, u32::try_from(self.position)?]
+                    .into_iter()
+                    .flat_map(u32::to_be_bytes),
+            );
+            self.index_time();
+        }
+        self.position += batch.len();
+        if header.base_offset < self.known_until {
+            return Ok(());
+        }
+        if !header.is_control() {
+            self.producers
+                .record(&header, self.expiry.now_ms, PRODUCERS_MAX);
+        } else if let Some(end) = TransactionEnd::of_batch(batch, &header) {
+            self.producers
+                .record_marker(&header, end, self.expiry.now_ms, PRODUCERS_MAX);
+        }
+        Ok(())
+    }
+
+    fn index_time(&mut self) {
+        if let Some((timestamp, offset)) = self.latest
+            && self.indexed != self.latest
+        {
+            self.indexed = self.latest;
+            self.times.extend(
+                timestamp
+                    .to_be_bytes()
+                    .into_iter()
+                    .chain(offset.to_be_bytes()),
+            );
+        }
+    }
+
+    /// The indexes, in the order of their object.
+    pub(crate) fn finish(mut self, local: &Copyable) -> Result<[Vec<u8>; 5]> {
+        let is_same = self.position == self.segment.bytes as usize
+            && local
+                .epochs
+                .epoch_of(self.last.0)
+                .is_none_or(|it| it == self.last.1);
+        ensure!(is_same, "its file is not what it was");
+        self.index_time();
+        self.producers.expire(self.expiry);
+        Ok([
+            self.offsets,
+            self.times,
+            snapshot::encode(&self.producers),
+            local.epochs.to_text().into_bytes(),
+            local.aborted.clone(),
+        ])
+    }
+}
+
+/// Of the batch that begins so, as far as that can be told.
+pub(crate) fn bytes_needed(begin: &[u8]) -> Result<usize> {
+    /// A larger one is a damaged length.
+    const BATCH_BYTES_MAX: usize = 256 << 20;
+    if begin.len() < BATCH_HEADER_BYTES {
+        return Ok(BATCH_HEADER_BYTES);
+    }
+    let bytes = BatchHeader::parse(begin)?.size_bytes();
+    ensure!(
+        (BATCH_HEADER_BYTES..=BATCH_BYTES_MAX).contains(&bytes),
+        "a batch says that it has {bytes} bytes"
+    );
+    Ok(bytes)
+}

@@ -1,0 +1,217 @@
+//! A remote segment, and Kafka's records of it in `__remote_log_metadata`. Pure.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use protocol::codec::{DecodeError, Message, Reader, Writer};
+use protocol::messages::data::{
+    remote_log_segment_metadata_record as whole,
+    remote_log_segment_metadata_update_record as update,
+};
+use protocol::types::Uuid;
+use storage::log::Copyable;
+use storage::log::leader_epochs::EpochStart;
+
+pub const METADATA_TOPIC: &str = "__remote_log_metadata";
+const FRAME_VERSION: u8 = 1;
+
+/// For an epoch, the largest one of a log that is not above it, and where that ends (KIP-101).
+pub type Lineage<'a> = &'a dyn Fn(i32) -> Option<(i32, i64)>;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Segment {
+    pub topic: String,
+    pub partition: (Uuid, i32),
+    pub id: Uuid,
+    pub offsets: Range<i64>,
+    pub max_timestamp: i64,
+    pub epochs: Vec<EpochStart>,
+    pub bytes: u32,
+    pub has_aborted: bool,
+}
+
+/// A segment only goes forward through these.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum State {
+    CopyStarted,
+    CopyFinished,
+    DeleteStarted,
+    DeleteFinished,
+}
+
+/// One record of the metadata.
+#[derive(Debug)]
+pub struct Event {
+    /// Of a state other than the first it has only the ids.
+    pub segment: Segment,
+    pub state: State,
+    pub time_ms: i64,
+}
+
+impl Segment {
+    pub fn of(log: &storage::log::LogId, local: &Copyable, id: Uuid) -> Self {
+        let mut epochs = local.epochs.clone();
+        epochs.truncate_from_start(local.base_offset);
+        Self {
+            topic: log.topic.to_string(),
+            partition: (log.topic_id, log.partition),
+            id,
+            offsets: local.base_offset..local.end_offset,
+            max_timestamp: local.max_timestamp,
+            epochs: epochs.starts().to_vec(),
+            bytes: u32::try_from(local.bytes).unwrap_or(u32::MAX),
+            has_aborted: !local.aborted.is_empty(),
+        }
+    }
+
+    pub fn last_epoch(&self) -> i32 {
+        self.epochs.last().map_or(-1, |it| it.epoch)
+    }
+
+    /// Up to where it has the records of a log: two logs that have one offset in the same epoch are equal up to there.
+    pub fn agrees_until(&self, lineage: Lineage<'_>) -> i64 {
+        let mut until = self.offsets.end;
+        for run in self.epochs.iter().rev() {
+            match lineage(run.epoch) {
+                Some((epoch, end)) if epoch == run.epoch && end > run.start_offset => {
+                    return until.min(end);
+                }
+                _ => until = until.min(run.start_offset),
+            }
+        }
+        self.offsets.start
+    }
+
+    /// The value of the record that says that it is in a state.
+    pub fn record(&self, state: State, broker_id: i32, event_timestamp_ms: i64) -> Bytes {
+        let (name, (id, partition)) = (self.topic.clone(), self.partition);
+        let mut writer = Writer::new();
+        writer.raw(&[FRAME_VERSION, u8::from(state != State::CopyStarted), 0]);
+        if state == State::CopyStarted {
+            let epoch = |it: &EpochStart| whole::SegmentLeaderEpochEntry {
+                leader_epoch: it.epoch,
+                offset: it.start_offset,
+            };
+            let record = whole::RemoteLogSegmentMetadataRecord {
+                remote_log_segment_id: whole::RemoteLogSegmentIdEntry {
+                    topic_id_partition: whole::TopicIdPartitionEntry {
+                        name,
+                        id,
+                        partition,
+                    },
+                    id: self.id,
+                },
+                start_offset: self.offsets.start,
+                end_offset: self.offsets.end - 1,
+                broker_id,
+                max_timestamp_ms: self.max_timestamp,
+                event_timestamp_ms,
+                segment_leader_epochs: self.epochs.iter().map(epoch).collect(),
+                segment_size_in_bytes: self.bytes.cast_signed(),
+                txn_index_empty: !self.has_aborted,
+                ..Default::default()
+            };
+            record.encode(&mut writer, 0);
+        } else {
+            let record = update::RemoteLogSegmentMetadataUpdateRecord {
+                remote_log_segment_id: update::RemoteLogSegmentIdEntry {
+                    topic_id_partition: update::TopicIdPartitionEntry {
+                        name,
+                        id,
+                        partition,
+                    },
+                    id: self.id,
+                },
+                broker_id,
+                event_timestamp_ms,
+                custom_metadata: None,
+                remote_log_segment_state: state as i8,
+            };
+            record.encode(&mut writer, 0);
+        }
+        writer.freeze()
+    }
+}
+
+impl Event {
+    /// # Errors
+    /// It is no record of a segment.
+    pub fn decode(value: Bytes) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new(value);
+        match *reader.slice(3)? {
+            [FRAME_VERSION, 0, 0] => Self::started(Message::decode(&mut reader, 0)?),
+            [FRAME_VERSION, 1, 0] => {
+                let record = update::RemoteLogSegmentMetadataUpdateRecord::decode(&mut reader, 0)?;
+                let state = match record.remote_log_segment_state {
+                    1 => State::CopyFinished,
+                    2 => State::DeleteStarted,
+                    3 => State::DeleteFinished,
+                    other => return Err(DecodeError::UnknownRecordType(other.into())),
+                };
+                let (id, place) = (
+                    record.remote_log_segment_id.id,
+                    record.remote_log_segment_id.topic_id_partition,
+                );
+                Ok(Self {
+                    segment: Segment {
+                        partition: (place.id, place.partition),
+                        id,
+                        ..Segment::default()
+                    },
+                    state,
+                    time_ms: record.event_timestamp_ms,
+                })
+            }
+            ref frame => Err(DecodeError::UnknownRecordType(frame[1].into())),
+        }
+    }
+
+    fn started(record: whole::RemoteLogSegmentMetadataRecord) -> Result<Self, DecodeError> {
+        let offsets = record.start_offset..record.end_offset.saturating_add(1);
+        if offsets.start < 0 || offsets.is_empty() || record.segment_size_in_bytes < 0 {
+            return Err(DecodeError::InvalidLength(record.end_offset));
+        }
+        let (id, place) = (
+            record.remote_log_segment_id.id,
+            record.remote_log_segment_id.topic_id_partition,
+        );
+        let mut epochs: Vec<_> = record
+            .segment_leader_epochs
+            .iter()
+            .map(|it| EpochStart {
+                epoch: it.leader_epoch,
+                start_offset: it.offset,
+            })
+            .collect();
+        epochs.sort_unstable_by_key(|it| it.epoch);
+        let segment = Segment {
+            topic: place.name,
+            partition: (place.id, place.partition),
+            id,
+            offsets,
+            max_timestamp: record.max_timestamp_ms,
+            epochs,
+            bytes: record.segment_size_in_bytes.cast_unsigned(),
+            has_aborted: !record.txn_index_empty,
+        };
+        Ok(Self {
+            segment,
+            state: State::CopyStarted,
+            time_ms: record.event_timestamp_ms,
+        })
+    }
+}
+
+/// The partition of the metadata topic that has the records of a partition. Kafka goes by Java's hash of the halves of the
+/// topic's id, and the index.
+pub fn metadata_partition((topic, index): (Uuid, i32), partitions: usize) -> i32 {
+    let word = |at: usize| i32::from_be_bytes(topic.as_bytes().as_chunks().0[at]);
+    let hash = [word(2) ^ word(3), word(0) ^ word(1), index]
+        .into_iter()
+        .fold(1_i32, |hash, it| hash.wrapping_mul(31).wrapping_add(it));
+    i32::try_from(protocol::partitioner::partition_of(
+        &hash.to_be_bytes(),
+        partitions,
+    ))
+    .unwrap_or(0)
+}
