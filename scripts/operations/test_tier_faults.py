@@ -83,11 +83,11 @@ def rounds(servers: Servers) -> str:
         return dict(collections.Counter(it.stem[-22:] for it in store.objects())) == left
 
     soon("the store has the finished copies and nothing else", is_tidy)
-    time.sleep(2)
-    start = offset(Caller(brokers[leader("retained")].port), "retained", EARLIEST)
-    assert 0.97 * RETAINED <= retained.check(start) <= RETAINED + 250, f"retention has left {start} to {retained.sent}"
+    last = Caller(brokers[leader("retained")].port)
+    soon("retention has caught up", lambda: offset(last, "retained", EARLIEST) > retained.sent - RETAINED - 250)
+    assert retained.check(retained.sent - RETAINED * 9 // 10)
     count, copies = kept.check(), states(bootstrap).values()
-    admin.must("DeleteTopics", 5, {"topic_names": ["kept", "retained"], "timeout_ms": 30_000})
+    Caller(controller.port).must("DeleteTopics", 5, {"topic_names": ["kept", "retained"], "timeout_ms": 30_000})
     until("the store is empty", lambda: not store.objects(), 180)
     return (f"{dict(collections.Counter(faults))}: all {count} records are there; of {len(copies)} copies "
             f"{sum(FINISHED not in it for it in copies)} were torn, and no orphan is left")

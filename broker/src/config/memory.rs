@@ -8,7 +8,7 @@ use super::table;
 /// Settings whose table default is for 4 GiB and more, or 24 GiB for the largest, with the part of
 /// the memory that each may have, and the least that the broker works with.
 const PARTS: [(&str, u64, u64); 7] = [
-    ("millrace.remote.memory.bytes", 16, 16 << 20),
+    ("millrace.remote.memory.bytes", 32, 1 << 20),
     ("millrace.tail.bytes", 16, 1 << 20),
     ("millrace.tail.bytes.max", 8, 1 << 20),
     ("millrace.request.memory.bytes", 16, 1 << 20),

@@ -135,7 +135,13 @@ async fn free_disk(
     {
         if tiering.remote()?.has(&link.segment).await? {
             proved = link.offsets.end;
-        } else {
+            continue;
+        }
+        // its leader may just have deleted it
+        records::catch_up_on(shard, link.segment.partition).await?;
+        if tiering.with_catalog(link.segment.partition, |it| it.state_of(&link.segment))
+            == Some(State::CopyFinished)
+        {
             tracing::error!(
                 "{}: the store has lost the copy from offset {proved} on; the segment stays until it is copied again",
                 log.id()

@@ -276,7 +276,7 @@ fn what_this_version_cannot_do_is_refused_with_the_reason() {
             "Java classes cannot be loaded",
         ),
         (
-            "remote.log.storage.system.enable=true\nremote.log.storage.manager.class.name=org.example.Mine",
+            "remote.log.storage.manager.class.name=org.example.Mine\nremote.log.storage.system.enable=true",
             "no Java class can be loaded",
         ),
     ];
