@@ -258,7 +258,7 @@ mod tests {
 
     #[test]
     fn banner_names_what_is_used_in_one_line() {
-        let features = RingFeatures::default();
+        let features = RingFeatures::default().with(Feature::Uring, true);
         assert_eq!(features.to_string(), "io_uring (plain)");
         let features = features
             .with(Feature::MsgRing, true)
@@ -273,6 +273,6 @@ mod tests {
             assert!(!features.has(feature), "{feature:?}");
         }
         let (_, features) = set_up(8, Fallback::linux_5_10()).unwrap();
-        assert_eq!(features, RingFeatures::default());
+        assert_eq!(features, RingFeatures::default().with(Feature::Uring, true));
     }
 }
