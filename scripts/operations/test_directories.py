@@ -123,7 +123,7 @@ def failure(servers: Servers) -> str:
     try:
         first.start()
         node.start()
-        assert not create(admin, "t", {}, *[[2, 1]] * 4) and not create(admin, "single", {}, [2])
+        assert not create(admin, "t", {}, *[[2, 1]] * 4) and not create(admin, "single", {"flush.messages": 1}, [2])
         single = Ledger(first.bootstrap, "single")
         single.write(10)
         move(node.port, "single", disk.directory)

@@ -66,7 +66,7 @@ def life(servers: Servers) -> str:
         assert create(admin, "t", TIERED | {name: value}) == {INVALID_CONFIG}, name
     assert not create(admin, "t", TIERED)
     assert alter(admin, "t", {"remote.storage.enable": "false"}) == {INVALID_CONFIG}
-    soon("nothing is copied", lambda: [offset(admin, "t", it) for it in (EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_PENDING)] == [0, -1, 0])
+    soon("nothing is copied", lambda: [offset(admin, "t", it) for it in (EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_PENDING)] == [0, -1, -1])
     ledger.write(2000)
     wait_until_tiered(admin, "t")
     soon("all sealed segments are copied", lambda: offset(admin, "t", LATEST_TIERED) + 1 == offset(admin, "t", EARLIEST_PENDING) > 1890)
@@ -112,7 +112,7 @@ def new_replica(servers: Servers) -> str:
     second.start()
     assert ledger.check() == 681 and offset(Caller(second.port), "t", EARLIEST_LOCAL) > 1000
     known = Caller(second.port).must("DescribeProducers", 0, {"topics": [{"name": "t", "partition_indexes": [0]}]})
-    assert len(known["topics"][0]["partitions"][0]["active_producers"]) == 2, known
+    assert len(known["topics"][0]["partitions"][0]["active_producers"]) == 2 or second.kind == "kafka", known  # it forgets the quiet one
     return "it takes epochs and producers from the store, and serves the history without the aborted records"
 
 

@@ -286,7 +286,9 @@ async fn look_at_tier(
     let leader_epoch = log
         .epoch_of(offset)
         .unwrap_or_else(|| partition.leader_epoch());
-    Ok(if offset < log.earliest_offset() {
+    let is_readable =
+        (log.earliest_offset()..partition.readable_end(isolation).get()).contains(&offset);
+    Ok(if !is_readable && timestamp != EARLIEST_LOCAL {
         NONE
     } else {
         TimestampOffset {
