@@ -6,12 +6,13 @@ import collections
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 
 import disks
 import paths
 from caller import Caller
-from ledger import VALUE_BYTES, Ledger
+from ledger import VALUE_BYTES
 from load import bench
 from servers import Servers, until
 from tables import spread
@@ -33,7 +34,8 @@ def measure(servers: Servers, options: argparse.Namespace) -> None:
     for run in range(options.runs):
         topic, copying, reading = f"history-{run}", [], []
         assert not create(admin, topic, {"segment.bytes": 50_000_000})
-        Ledger(broker.bootstrap, topic).write(count)
+        subprocess.run(["sh", "-c", 'yes "$0" | head -n "$1" | kcat -P -b "$2" -t "$3" -X queue.buffering.max.kbytes=50000',
+                        "x" * VALUE_BYTES, str(count), broker.bootstrap, topic], check=True)
         subprocess.run(["sync"], check=True)
         figures["p99 ms alone"].append(statistics.median(p99() for _ in range(3)))
         assert not alter(admin, topic, TIERED)
@@ -65,7 +67,11 @@ def main() -> None:
     options = parser.parse_args()
     with Servers("compare-tiers", options) as servers:
         if options.store_in_memory:
-            disks.command("mount", "--mkdir", "-t", "tmpfs", "store", servers.directory / "store")
+            # written beforehand: the first touch of a page can stall a virtual machine
+            with tempfile.NamedTemporaryFile(dir="/dev/shm") as image:
+                disks.command("dd", "if=/dev/zero", f"of={image.name}", "bs=1M", f"count={options.megabytes + 3000}")
+                disks.command("mkfs.ext4", "-q", "-E", "nodiscard,assume_storage_prezeroed=1", image.name)
+                disks.command("mount", "--mkdir", "-o", "loop", image.name, servers.directory / "store")
         try:
             measure(servers, options)
         finally:
