@@ -52,3 +52,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.consumergroup }} falls behind in {{ $labels.topic }}"}
+      - alert: TierFails
+        expr: rate(kafka_server_brokertopicmetrics_remotecopyerrors_total[5m]) + rate(kafka_server_brokertopicmetrics_remotefetcherrors_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} cannot use the remote tier"}
