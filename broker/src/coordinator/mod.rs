@@ -25,13 +25,16 @@ use foldhash::HashMap;
 use protocol::error_code::ErrorCode;
 use runtime::clock;
 use runtime::tasks::Elapsed;
+use storage::log::Appended;
+use storage::log::transactions::Marker;
 
-use self::machine::{Machine, Transaction};
+use self::machine::Machine;
 use self::running::Running;
 use crate::metadata::delta::ImageChange;
 use crate::metadata::image::TRANSACTION_STATE_TOPIC;
 use crate::metadata::image::{ClusterImage, TopicImage};
 use crate::metrics::tally::Tally;
+use crate::partition::Partition;
 use crate::shard::Shard;
 use crate::shard::owners::by_owner;
 
@@ -280,17 +283,23 @@ pub(crate) fn image_changed<M: Coordinated>(shard: &Rc<Shard>, change: &ImageCha
     }
 }
 
-/// The marker of a transaction was appended to a partition of the internal topic that this shard
-/// owns: the coordinator's records of that transaction count now, or never.
-pub(crate) async fn marker_written<M: Coordinated>(
-    shard: &Rc<Shard>,
-    index: i32,
-    transaction: Transaction,
-    committed: bool,
-) {
-    // one that is not loaded finds the marker in the log
-    if let Ok(running) = active::<M>(shard, index).await {
-        running.end_transaction(transaction, committed);
+/// Appends the marker of a transaction to a partition of the internal topic that this shard owns. The coordinator learns of it
+/// in the same step: were it told later, a marker that came twice could end the producer's next transaction.
+///
+/// # Errors
+/// Those of the append, or `NOT_LEADER_OR_FOLLOWER`, on which the marker is sent again.
+pub(crate) fn append_marker<M: Coordinated>(
+    shard: &Shard,
+    partition: &Partition,
+    marker: &Marker,
+    now_ms: i64,
+) -> Result<Appended, ErrorCode> {
+    let entries = M::coordinators(shard).entries.borrow();
+    match entries.get(&partition.log().id().partition) {
+        Some(Entry::Active(running)) => running.append_marker(partition, marker, now_ms),
+        Some(Entry::Loading(_)) => Err(ErrorCode::NotLeaderOrFollower),
+        // a later load finds the marker in the log
+        Some(Entry::Failed) | None => partition.append_marker(marker, now_ms),
     }
 }
 

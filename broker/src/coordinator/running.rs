@@ -4,6 +4,7 @@
 //! happens at once, so decisions are in the log in the order in which they were made.
 
 use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -16,6 +17,8 @@ use protocol::records::{BatchHeader, BatchOptions, ValidBatch};
 use runtime::clock;
 use runtime::tasks::Task;
 use storage::journal::space::append_bytes;
+use storage::log::Appended;
+use storage::log::transactions::Marker;
 
 use super::Coordinated;
 use super::batches::batches;
@@ -34,6 +37,8 @@ pub(crate) struct Running<M: Machine> {
     machine: RefCell<M>,
     /// It was given up: after a failed append, or because its topic is gone.
     has_ended: Cell<bool>,
+    /// The transactions of records that are replayed and wait for room in the journal, oldest first.
+    parked: RefCell<VecDeque<Transaction>>,
     alarm: Alarm,
 }
 
@@ -61,6 +66,7 @@ impl<M: Coordinated> Running<M> {
             partition,
             machine: RefCell::new(machine),
             has_ended: Cell::new(false),
+            parked: RefCell::default(),
             alarm: Alarm::default(),
         });
         runtime::tasks::spawn(keep_time(Rc::clone(shard), Rc::clone(&running))).detach();
@@ -139,11 +145,26 @@ impl<M: Coordinated> Running<M> {
         committed.map(|()| seen).map_err(|_| OUT_OF_SERVICE)
     }
 
-    /// The marker of a transaction is in this partition.
-    pub(super) fn end_transaction(&self, transaction: Transaction, committed: bool) {
-        self.machine
-            .borrow_mut()
-            .end_transaction(transaction, committed);
+    /// Appends a marker, and ends its transaction in the state; refused while the state has records of its producer that the
+    /// log will have behind it.
+    pub(super) fn append_marker(
+        &self,
+        partition: &Partition,
+        marker: &Marker,
+        now_ms: i64,
+    ) -> Result<Appended, ErrorCode> {
+        let is_of_producer = |it: &Transaction| it.producer_id == marker.producer_id;
+        if self.parked.borrow().iter().any(is_of_producer) {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
+        let appended = partition.append_marker(marker, now_ms)?;
+        let transaction = Transaction {
+            producer_id: marker.producer_id,
+            producer_epoch: marker.producer_epoch,
+        };
+        let mut machine = self.machine.borrow_mut();
+        machine.end_transaction(transaction, marker.end.committed);
+        Ok(appended)
     }
 
     /// Serves no more; whoever waits is told.
@@ -183,14 +204,25 @@ impl<M: Coordinated> Running<M> {
             machine.replay(record, transaction, Replay::Live);
         }
         drop(machine);
-        Some(Ok(self.append(shard, batches, wall_ms)))
+        Some(Ok(self.append(shard, batches, transaction, wall_ms)))
     }
 
-    fn append(self: &Rc<Self>, shard: &Rc<Shard>, batches: Vec<Bytes>, wall_ms: i64) -> Written {
+    fn append(
+        self: &Rc<Self>,
+        shard: &Rc<Shard>,
+        batches: Vec<Bytes>,
+        transaction: Option<Transaction>,
+        wall_ms: i64,
+    ) -> Written {
         let room_of = |batch: &Bytes| append_bytes(batch.len() as u64);
         let room = batches.iter().map(room_of).sum();
-        let partition = Rc::clone(&self.partition);
+        let running = Rc::clone(self);
+        self.parked.borrow_mut().extend(transaction);
         let entered = append_order::enter(shard, room, move |_| {
+            if transaction.is_some() {
+                running.parked.borrow_mut().pop_front();
+            }
+            let partition = Rc::clone(&running.partition);
             let last = append_all(&partition, &batches, wall_ms);
             let epoch = partition.leader_epoch();
             async move {

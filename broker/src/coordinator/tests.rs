@@ -1,6 +1,7 @@
 //! A coordinator on a shard of its own, whose journal is full when it says so.
 
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,6 +17,7 @@ use storage::log::{Log, LogId};
 use storage::store::{Durability, Store, StoreOptions};
 
 use super::Coordinated;
+use super::machine::Transaction;
 use super::running::Running;
 use crate::api::offset_commit::commit_in_parts;
 use crate::config::Settings;
@@ -40,6 +42,15 @@ use crate::txn::transactions::Transactions;
 /// Longer than anything here takes that does not have to wait.
 const A_MOMENT: Duration = Duration::from_millis(50);
 const A_MINUTE: Duration = Duration::from_secs(60);
+const COMMIT: Marker = Marker {
+    producer_id: 7,
+    producer_epoch: 0,
+    end: TransactionEnd {
+        committed: true,
+        coordinator_epoch: 0,
+    },
+    bumps_epoch: false,
+};
 
 fn settings(dir: &Path) -> Arc<Settings> {
     let set = |name: &str, value: &str| Override {
@@ -231,13 +242,7 @@ fn a_request_with_many_offsets_leaves_turns_to_others() {
         leader_epoch: -1,
         metadata: None,
     });
-    let committer = Committer {
-        group_id: "group".to_owned(),
-        member_id: String::new(),
-        group_instance_id: None,
-        generation_or_epoch: -1,
-        version: 9,
-    };
+    let committer = committer();
     with_coordinator::<Groups, _>(async |shard, running| {
         let committing = tasks::spawn(async move {
             let commit = |groups: &mut Groups, now, offsets| {
@@ -292,20 +297,77 @@ fn a_marker_counts_when_the_followers_have_it() {
         let id = (topic.id, led_here.unwrap());
         shard.apply_image(image, &ImageChange::default());
         let partition = shard.partition(id).await.unwrap();
-        let marker = Marker {
-            producer_id: 7,
-            producer_epoch: 0,
-            end: TransactionEnd {
-                committed: true,
-                coordinator_epoch: 0,
-            },
-            bumps_epoch: false,
-        };
-        let written = tasks::spawn(async move { markers::write(&shard, vec![(id, marker)]).await });
+
+        let written = tasks::spawn(async move { markers::write(&shard, vec![(id, COMMIT)]).await });
         partition.log().durable().wait_for(1).await.unwrap();
         tasks::sleep(A_MOMENT).await;
         assert!(!written.is_finished(), "the follower has nothing");
         partition.log().set_replicated(1);
         assert_eq!(written.await, [Ok(())]);
     });
+}
+
+fn committer() -> Committer {
+    Committer {
+        group_id: "group".to_owned(),
+        member_id: String::new(),
+        group_instance_id: None,
+        generation_or_epoch: -1,
+        version: 9,
+    }
+}
+
+#[test]
+fn a_marker_ends_no_offsets_that_come_behind_it_in_the_log() {
+    for is_journal_full in [false, true] {
+        let image = cluster_with(Groups::TOPIC, 1, 1);
+        with_coordinator::<Transactions, _>(async move |shard, _| {
+            let topic = image.topic(Groups::TOPIC).unwrap();
+            let id = (topic.id, 0);
+            shard.apply_image(Arc::clone(&image), &ImageChange::default());
+            let running = loop {
+                match super::active::<Groups>(&shard, 0).await {
+                    Err(ErrorCode::CoordinatorLoadInProgress) => {}
+                    loaded => break loaded.unwrap(),
+                }
+            };
+            running.partition.log().set_replicated(0);
+            let full = Some(append_order::hold(&shard).await).filter(|_| is_journal_full);
+            let late = markers::write(&shard, vec![(id, COMMIT)]);
+            let offset = OffsetToCommit {
+                topic: Arc::clone(&topic.name),
+                topic_id: topic.id,
+                partition: 0,
+                offset: 5,
+                leader_epoch: -1,
+                metadata: None,
+            };
+            let next = Transaction {
+                producer_id: 7,
+                producer_epoch: 0,
+            };
+            let mut late = pin!(late);
+            tasks::timeout(A_MOMENT, &mut late).await.unwrap_err();
+            let mut offsets =
+                pin!(
+                    running.write(&shard, |groups, now| groups.commit_in_transaction(
+                        &committer(),
+                        next,
+                        vec![offset],
+                        (now, &image)
+                    ))
+                );
+            tasks::timeout(A_MOMENT, &mut offsets).await.unwrap_err();
+            drop(full);
+            running.partition.log().set_replicated(i64::MAX);
+            assert_eq!(offsets.await, Ok(Ok(vec![ErrorCode::None])));
+            let late = late.await;
+            let is_pending = |groups: &Groups| groups.get("group").unwrap().offsets.has_pending();
+            assert!(running.look(is_pending));
+            assert_eq!(late[0].is_err(), is_journal_full);
+            assert_eq!(markers::write(&shard, vec![(id, COMMIT)]).await, [Ok(())]);
+            assert!(!running.look(is_pending));
+            Groups::coordinators(&shard).end_all(&shard);
+        });
+    }
 }

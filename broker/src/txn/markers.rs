@@ -3,7 +3,6 @@
 //! One message to each owning shard; there many markers enter at once, so that one commit makes
 //! them durable together.
 
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -14,7 +13,6 @@ use storage::log::Appended;
 use storage::log::transactions::Marker;
 
 use crate::coordinator;
-use crate::coordinator::machine::Transaction;
 use crate::group::Groups;
 use crate::metadata::image::GROUP_OFFSETS_TOPIC;
 use crate::partition::table::PartitionId;
@@ -49,19 +47,11 @@ pub(crate) async fn write(
 async fn write_here(shard: Rc<Shard>, markers: Vec<Placed>) -> Vec<(usize, Result<(), ErrorCode>)> {
     let mut written = Vec::with_capacity(markers.len());
     let mut ready = Vec::with_capacity(markers.len());
-    let image = shard.image();
-    let offsets_topic = image.topic(GROUP_OFFSETS_TOPIC).map(|topic| topic.id);
-    let mut offsets = BTreeMap::new();
     let mut pieces = shard.long_work.pieces();
     for (place, id, marker) in markers {
         pieces.spend(1).await;
         match shard.partition(id).await {
-            Ok(partition) => {
-                if Some(id.0) == offsets_topic {
-                    offsets.insert(place, (id.1, marker));
-                }
-                ready.push((place, partition, marker));
-            }
+            Ok(partition) => ready.push((place, partition, marker)),
             Err(error) => written.push((place, Err(error))),
         }
     }
@@ -74,11 +64,6 @@ async fn write_here(shard: Rc<Shard>, markers: Vec<Placed>) -> Vec<(usize, Resul
     }
     for appended in pending {
         for (place, result) in appended.await {
-            if result.is_ok()
-                && let Some((index, marker)) = offsets.get(&place)
-            {
-                tell_groups(&shard, *index, marker).await;
-            }
             written.push((place, result.map(drop)));
         }
     }
@@ -91,10 +76,14 @@ fn append(
     markers: Vec<(usize, Rc<Partition>, Marker)>,
 ) -> impl Future<Output = ByPlace<Appended>> + use<> {
     let room = markers.len() as u64 * append_bytes(MARKER_BYTES);
-    append_order::enter(shard, room, move |_| {
+    append_order::enter(shard, room, move |shard| {
         let now_ms = clock::now_ms();
         let append = |(place, partition, marker): (usize, Rc<Partition>, Marker)| {
-            let appended = partition.append_marker(&marker, now_ms);
+            let appended = if &*partition.log().id().topic == GROUP_OFFSETS_TOPIC {
+                coordinator::append_marker::<Groups>(shard, &partition, &marker, now_ms)
+            } else {
+                partition.append_marker(&marker, now_ms)
+            };
             (
                 place,
                 appended.map(|appended| InLog::new(partition, appended)),
@@ -103,14 +92,4 @@ fn append(
         let appended = markers.into_iter().map(append).collect();
         wait_for_all(appended, Until::Committed(REPLICATION_TIME))
     })
-}
-
-/// Offsets that groups have pending count from now on, or never.
-async fn tell_groups(shard: &Rc<Shard>, index: i32, marker: &Marker) {
-    let transaction = Transaction {
-        producer_id: marker.producer_id,
-        producer_epoch: marker.producer_epoch,
-    };
-    let committed = marker.end.committed;
-    coordinator::marker_written::<Groups>(shard, index, transaction, committed).await;
 }
