@@ -114,6 +114,11 @@ fn followers_keep_what_they_must() {
     }
 }
 
+#[test]
+fn an_append_that_waits_for_room_goes_on_when_the_journal_grows() {
+    follower::run_seed(2076, &pool()).unwrap();
+}
+
 /// Cuts a log that has records in its journal, in notes of the last start, and in several segments.
 #[test]
 fn a_log_opens_after_a_stop_at_any_operation_of_a_truncation() {

@@ -109,6 +109,7 @@ impl Store {
             Ok(more) => {
                 let unwritten = logs as u64 * FLUSH_BYTES_MIN;
                 self.memory.grow(to_usize(more.min(unwritten)));
+                self.events.room.notify();
             }
             Err(error) => tracing::debug!("the journal stays as it is: {error}"),
         }
