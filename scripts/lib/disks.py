@@ -36,9 +36,10 @@ class Disk:
         command("umount", self.mount_point)
 
     def _wait_for_end(self):
-        for _ in range(100 if self.options else 0):
-            if not command("losetup", "--associated", self.device):
-                return
+        deadline = time.monotonic() + 60
+        while self.options and command("losetup", "--associated", self.device):
+            if time.monotonic() > deadline:
+                raise RuntimeError(f"{self.device} is unmounted, but a process or another mount namespace still holds it")
             time.sleep(0.1)
 
     def free_bytes(self):
