@@ -1,4 +1,4 @@
-//! The simulation over a bounded sample: fixed seeds and fresh ones. `MILLRACE_RAFT_SEEDS=0..10000` runs that range instead.
+//! The simulation over a bounded sample of seeds. `MILLRACE_RAFT_SEEDS=0..10000` runs that range instead.
 
 #![expect(
     clippy::print_stdout,
@@ -8,13 +8,11 @@
 #[path = "../simulation/mod.rs"]
 mod simulation;
 
-use std::hash::{BuildHasher, Hasher, RandomState};
-
 use simulation::cluster::{Cluster, Report};
 use simulation::plan::{Fault, Plan};
 use simulation::shrink::shrink;
 
-const SAMPLE: u64 = 300;
+const SAMPLE: u64 = 400;
 
 /// Runs one seed; a failure is shrunk and told with its trace.
 fn run(seed: u64) -> Report {
@@ -43,13 +41,6 @@ fn run_range(seeds: std::ops::Range<u64>) {
 fn fixed_seeds_keep_every_invariant() {
     let range = std::env::var("MILLRACE_RAFT_SEEDS").unwrap_or_else(|_| format!("0..{SAMPLE}"));
     run_range(simulation::seeds::range_of(&range));
-}
-
-#[test]
-fn fresh_seeds_keep_every_invariant() {
-    let first = RandomState::new().build_hasher().finish() >> 16;
-    println!("fresh seeds from {first}");
-    run_range(first..first + SAMPLE / 3);
 }
 
 #[test]

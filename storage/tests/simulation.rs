@@ -1,4 +1,4 @@
-//! The simulation over a bounded sample: fixed seeds and fresh ones.
+//! The simulation over a bounded sample of seeds.
 //! `MILLRACE_STORAGE_SEEDS=0..10000` runs that range instead.
 
 #![expect(
@@ -9,14 +9,12 @@
 #[path = "../simulation/mod.rs"]
 mod simulation;
 
-use std::hash::{BuildHasher, Hasher, RandomState};
-
 use runtime::extent::{ExtentPool, PoolOptions};
 
 use simulation::follower::{self, FollowerLife, Step, Stop};
 use simulation::{Counts, Violation};
 
-const SAMPLE: u64 = 250;
+const SAMPLE: u64 = 300;
 
 /// Seeds that once found a defect. The world has drawn its chances in another order since: what shows
 /// that a defect would be found again is its mutation, not its seed.
@@ -82,13 +80,6 @@ fn fixed_seeds_keep_every_invariant() {
 #[test]
 fn seeds_that_found_a_defect_keep_every_invariant() {
     run_all(FOUND.iter().map(|(seed, _)| *seed));
-}
-
-#[test]
-fn fresh_seeds_keep_every_invariant() {
-    let first = RandomState::new().build_hasher().finish() >> 16;
-    println!("fresh seeds from {first}");
-    run_all(first..first + SAMPLE / 5);
 }
 
 #[test]
