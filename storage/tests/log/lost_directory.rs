@@ -99,6 +99,29 @@ fn a_directory_that_is_emptied_or_of_another_topic_is_missed_too() {
 }
 
 #[test]
+fn the_journal_is_not_replayed_into_the_directory_of_another_topic() {
+    let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    fill(dir.path(), 0, 0..5, false);
+    fill(other.path(), 0, 100..103, true);
+    let place = dir_of(dir.path(), 0);
+    if place.exists() {
+        fs::remove_dir_all(&place).unwrap();
+    }
+    fs::rename(dir_of(other.path(), 0), &place).unwrap();
+    let metadata = "version: 0\ntopic_id: AQEBAQEBAQEBAQEBAQEBAQ";
+    fs::write(place.join("partition.metadata"), metadata).unwrap();
+    let segment = |dir: &Path| fs::read(dir.join("00000000000000000000.log")).unwrap();
+    let before = segment(&place);
+
+    assert_eq!(records(dir.path(), 0).unwrap(), [0, 1, 2, 3, 4]);
+    let stray = fs::read_dir(dir.path())
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .find(|path| path.to_string_lossy().ends_with("-stray"));
+    assert_eq!(segment(&stray.unwrap()), before);
+}
+
+#[test]
 fn one_that_goes_while_the_log_is_not_open_is_missed() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), 0, 0..5, true);
