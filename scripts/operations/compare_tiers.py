@@ -6,7 +6,6 @@ import collections
 import statistics
 import subprocess
 import sys
-import tempfile
 import time
 
 import disks
@@ -67,11 +66,7 @@ def main() -> None:
     options = parser.parse_args()
     with Servers("compare-tiers", options) as servers:
         if options.store_in_memory:
-            # written beforehand: the first touch of a page can stall a virtual machine
-            with tempfile.NamedTemporaryFile(dir="/dev/shm") as image:
-                disks.command("dd", "if=/dev/zero", f"of={image.name}", "bs=1M", f"count={options.megabytes + 3000}")
-                disks.command("mkfs.ext4", "-q", "-E", "nodiscard,assume_storage_prezeroed=1", image.name)
-                disks.command("mount", "--mkdir", "-o", "loop", image.name, servers.directory / "store")
+            disks.command("mount", "--mkdir", "-t", "tmpfs", "store", servers.directory / "store")
         try:
             measure(servers, options)
         finally:

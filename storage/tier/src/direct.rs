@@ -10,7 +10,7 @@ use rustix::fs::{OFlags, fcntl_setfl};
 use tokio::task::spawn_blocking;
 
 pub(crate) const PAGE_BYTES: usize = 4096;
-const PIECE_BYTES: usize = 64 << 10;
+const PIECE_BYTES: usize = 256 << 10;
 
 #[derive(Debug, Clone)]
 pub(crate) struct DirectFile(Arc<File>);
