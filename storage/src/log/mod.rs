@@ -18,6 +18,7 @@ mod expire;
 mod gap;
 mod high_watermark;
 mod id;
+pub mod incomplete;
 pub mod index;
 mod last_batch;
 mod latest_timestamps;

@@ -1,0 +1,36 @@
+//! The marker of a replica that may lack records which it once had. Shell.
+//!
+//! An offline repair writes it before it drops anything. The broker replicates such a replica again when another one is
+//! healthy, and serves it as it is when it is the only one. Only the file's presence counts; its text is for the operator.
+
+use std::io;
+use std::path::Path;
+
+use runtime::ring::Ring;
+
+/// The marker's name in a partition's directory.
+pub const FILE: &str = "incomplete-replica";
+
+/// Whether a partition's directory has the marker. A directory that does not exist has none.
+///
+/// # Errors
+/// The directory cannot be read.
+pub fn is_marked(ring: &Ring, partition_dir: &Path) -> io::Result<bool> {
+    match ring.file_info(&partition_dir.join(FILE)) {
+        Ok(_) => Ok(true),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+/// Removes the marker durably, if there is one.
+///
+/// # Errors
+/// The marker cannot be removed, or the directory cannot be synced.
+pub async fn unmark(ring: &Ring, partition_dir: &Path) -> io::Result<()> {
+    if !is_marked(ring, partition_dir)? {
+        return Ok(());
+    }
+    ring.unlink_if_there(&partition_dir.join(FILE)).await?;
+    ring.sync_dir(partition_dir).await
+}
