@@ -1,0 +1,65 @@
+"""Runs the replication cases, several at a time, each on a cluster of its own."""
+import argparse
+import contextlib
+import importlib
+import io
+import multiprocessing
+import pathlib
+import shutil
+import sys
+import time
+import traceback
+
+import paths
+from harness import CASES, PORTS, Lab
+
+from broker import fresh_directory
+
+JOBS_MAX = 5  # a stage of scripts/test has 200 ports
+first_port = paths.FIRST_PORT
+
+
+def claim_ports(free: "multiprocessing.Queue[int]") -> None:
+    global first_port
+    first_port = free.get()
+
+
+def run(job: tuple[str, int]) -> tuple[bool, str]:
+    """Whether the case passed, and what to print. A failed case leaves its data and logs."""
+    name, shards = job
+    directory = fresh_directory(f"replication-{name}-{shards}")
+    began, output = time.monotonic(), io.StringIO()
+    try:
+        with contextlib.redirect_stdout(output), Lab(directory, first_port, shards) as lab:
+            CASES[name](lab)
+    except Exception:
+        return False, f"{output.getvalue()}{traceback.format_exc()}FAILED {name}, {shards} shards; see {directory}"
+    shutil.rmtree(directory)
+    return True, f"ok {name}, {shards} shards ({time.monotonic() - began:.1f} s)"
+
+
+def main() -> None:
+    for module in sorted(pathlib.Path(__file__).parent.glob("cases_*.py")):
+        importlib.import_module(module.stem)
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("cases", nargs="*", metavar="CASE", help=f"default: all of {', '.join(CASES)}")
+    parser.add_argument("--shards", type=int, action="append", help="of each broker, 4 by default; may be repeated")
+    parser.add_argument("--jobs", type=int, default=3, choices=range(1, JOBS_MAX + 1), help="cases that run at a time")
+    options = parser.parse_args()
+    if unknown := set(options.cases) - set(CASES):
+        parser.error(f"unknown cases: {', '.join(sorted(unknown))}")
+    jobs = [(name, shards) for name in options.cases or CASES for shards in options.shards or [4]]
+    free: multiprocessing.Queue[int] = multiprocessing.Queue()
+    for worker in range(options.jobs):
+        free.put(paths.FIRST_PORT + worker * PORTS)
+    passed = 0
+    with multiprocessing.Pool(options.jobs, claim_ports, (free,)) as pool:
+        for has_passed, text in pool.imap_unordered(run, jobs):
+            print(text, flush=True)
+            passed += has_passed
+    print(f"{passed} passed, {len(jobs) - passed} failed")
+    sys.exit(0 if passed == len(jobs) else 1)
+
+
+if __name__ == "__main__":
+    main()
