@@ -27,6 +27,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $value }} partitions miss a replica"}
+      - alert: PartitionsStalled
+        expr: millrace_stalled_partitions > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.activity }} makes no progress for {{ $value }} partitions on {{ $labels.instance }}"}
       - alert: StorageFailed
         expr: kafka_server_replicamanager_offlinereplicacount + kafka_log_logmanager_offlinelogdirectorycount > 0
         for: 0m

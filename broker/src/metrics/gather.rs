@@ -19,6 +19,7 @@ use crate::metrics::totals::Counted;
 use crate::partition::Bounds;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
+use crate::shard::stalls::Activity;
 
 /// Of one shard; further groups are counted, without their offsets.
 const OFFSETS_MAX: usize = 100_000;
@@ -37,6 +38,8 @@ pub(super) struct Listed {
     pub(super) share_lags: Vec<(String, Vec<(PartitionId, i64)>)>,
     pub(super) software: HashMap<[String; 2], u64>,
     pub(super) replica_lag: i64,
+    /// Partitions, by activity.
+    pub(super) stalled: [usize; Activity::ALL.len()],
     pub(super) copy_lag_bytes: u64,
     pub(super) failed_logs: usize,
     pub(super) transactional_ids: usize,
@@ -140,6 +143,7 @@ fn at_once(shard: &Shard) -> Listed {
         topics: meters.topics.clone(),
         errors: meters.errors.clone(),
         replica_lag: meters.replica_lags.values().copied().max().unwrap_or(0),
+        stalled: shard.stalls.counts(),
         copy_lag_bytes: shard.tiering.lag_bytes(shard),
         failed_logs: shard.partitions.failed(),
         transactional_ids: shard

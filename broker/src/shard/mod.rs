@@ -16,6 +16,7 @@ pub(crate) mod owners;
 pub(crate) mod placement;
 pub(crate) mod request_memory;
 pub(crate) mod run;
+pub(crate) mod stalls;
 pub(crate) mod topic_configs;
 
 use std::cell::RefCell;
@@ -61,6 +62,7 @@ use crate::shard::fetches::Fetches;
 use crate::shard::long_work::LongWork;
 use crate::shard::mailbox::{HasMailbox, Mailbox};
 use crate::shard::run::Stop;
+use crate::shard::stalls::Stalls;
 use crate::shard::topic_configs::TopicConfigs;
 use crate::share::states::States;
 use crate::share::{self, Shares};
@@ -105,6 +107,7 @@ pub(crate) struct Shard {
     pub(crate) computing: Computing,
     pub(crate) telemetry: Telemetry,
     pub(crate) meters: RefCell<Meters>,
+    pub(crate) stalls: Stalls,
     /// Those of one shard count: see [`LOGGERS_OWNER`].
     pub(crate) loggers: RefCell<Loggers>,
     /// The way to the active controller, wherever it is.
@@ -173,6 +176,7 @@ impl Shard {
             computing: Default::default(),
             telemetry: Default::default(),
             meters: RefCell::default(),
+            stalls: Stalls::default(),
             loggers: RefCell::new(Loggers::read(&settings.log_filter)),
             control: parts.control,
             own_controller: parts.own_controller,

@@ -5,6 +5,7 @@ mod groups;
 mod node;
 mod partitions;
 mod requests;
+mod stalls;
 mod tiering;
 
 use std::fmt::Display;
@@ -43,6 +44,7 @@ impl Scrape<'_> {
         requests::write(self, out);
         if self.settings.cluster.has_broker {
             partitions::write(self, out);
+            stalls::write(self, out);
             tiering::write(self, out);
             groups::write(self, out);
             groups::transactions(self, out);
