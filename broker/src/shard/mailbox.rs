@@ -1,12 +1,12 @@
 //! The mailbox: bounded lanes between every ordered pair of the broker's threads. Shell.
 //!
-//! One call lane and one reply lane for each pair. A call takes a credit of its lane and gives it
-//! back when the reply is taken in, so a reply always has room and a full lane is back-pressure on
-//! the caller, never a drop. A call's closure runs at once, in the order sent, when the target
-//! drains its lanes; the future that it returns runs on as a task of the target.
+//! Each pair has a call lane and a reply queue. A call's closure runs at once, in the order sent, when the target drains
+//! its lanes; the future that it returns runs on as a task of the target.
 //!
-//! **A call must not await a call to another shard.** It holds a credit of its lane until its future is done, so two shards
-//! whose calls await each other's could use up both lanes and stop.
+//! **A call occupies its lane only until the target has taken it**, however long its reply takes. The target takes calls in
+//! every turn of its loop, unconditionally, so a call may wait for replicas, a timer or another shard without blocking
+//! the calls behind it. A full lane is back-pressure on the caller, never a drop. Replies need no bound of their own:
+//! there is one for each call in progress, and each of those belongs to a request or a task that is bounded elsewhere.
 //!
 //! The state type is a parameter only so that the lanes can be tested without a shard.
 
@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, Waker};
 
-use crossbeam_queue::ArrayQueue;
+use crossbeam_queue::{ArrayQueue, SegQueue};
 use runtime::ring::{Notifier, Ring};
 use slab::Slab;
 
@@ -30,18 +30,23 @@ const LANE_BATCH: usize = 128;
 
 type Call<S> = Box<dyn FnOnce(&Rc<S>) + Send>;
 
-struct ReplyValue {
-    slot: usize,
-    value: Box<dyn Any + Send>,
+/// What a target sends back to a caller.
+enum Returned {
+    Reply {
+        slot: usize,
+        value: Box<dyn Any + Send>,
+    },
+    /// The target has taken this many calls off the lane.
+    Credits(usize),
 }
 
 /// Every lane between `threads` callers and `shards` targets; made once at start.
 pub(crate) struct Lanes<S> {
     shards: usize,
-    /// Calls that one thread may have open at another: the length of a lane.
+    /// The length of a call lane.
     calls_max: usize,
     calls: Vec<ArrayQueue<Call<S>>>,
-    replies: Vec<ArrayQueue<ReplyValue>>,
+    replies: Vec<SegQueue<Returned>>,
     notifiers: Vec<Notifier>,
     /// Shards that will call no other any more.
     quiet: AtomicUsize,
@@ -65,7 +70,7 @@ impl<S> Lanes<S> {
             shards,
             calls_max,
             calls: (0..pairs).map(|_| ArrayQueue::new(calls_max)).collect(),
-            replies: (0..pairs).map(|_| ArrayQueue::new(calls_max)).collect(),
+            replies: (0..pairs).map(|_| SegQueue::new()).collect(),
             notifiers,
             quiet: AtomicUsize::new(0),
         })
@@ -104,29 +109,27 @@ impl<S> Lanes<S> {
 
     /// From the control thread: the answer to the request that holds `slot` on shard `to`.
     pub(crate) fn reply_from_control(&self, to: usize, slot: usize, value: Box<dyn Any + Send>) {
-        self.push_reply(self.shards, to, ReplyValue { slot, value });
+        self.replies[self.pair(self.shards, to)].push(Returned::Reply { slot, value });
         self.notifiers[to].notify();
-    }
-
-    fn push_reply(&self, from: usize, to: usize, reply: ReplyValue) {
-        let pushed = self.replies[self.pair(from, to)].push(reply);
-        assert!(
-            pushed.is_ok(),
-            "a reply lane has room for every credit given"
-        );
     }
 }
 
 enum Slot {
-    Waiting {
-        target: usize,
-        waker: Option<Waker>,
-    },
+    Waiting(Option<Waker>),
     Arrived(Box<dyn Any + Send>),
-    /// Nobody waits any more; the reply still gives the credit back.
-    Abandoned {
-        target: usize,
-    },
+    /// The caller is gone; the slot is freed when the reply arrives.
+    Abandoned,
+}
+
+/// The caller's end of one call lane.
+struct Outgoing<S> {
+    /// Free places in the lane. Zero while there is a backlog.
+    credits: usize,
+    /// Calls that wait for a credit, oldest first, with their callers. They enter the lane when credits return, whether or
+    /// not the caller is polled.
+    backlog: VecDeque<(Call<S>, Option<Waker>)>,
+    /// Calls that have left the backlog so far.
+    dequeued: usize,
 }
 
 /// One shard's end of the lanes. Lives on its thread.
@@ -134,8 +137,10 @@ pub(crate) struct Mailbox<S> {
     index: usize,
     lanes: Arc<Lanes<S>>,
     ring: Ring,
-    credits: Vec<Cell<usize>>,
-    credit_waiters: RefCell<VecDeque<Waker>>,
+    /// By target.
+    outgoing: Vec<RefCell<Outgoing<S>>>,
+    /// By calling shard: calls taken whose credits have not been returned yet.
+    credits_owed: Vec<Cell<usize>>,
     slots: RefCell<Slab<Slot>>,
 }
 
@@ -149,13 +154,17 @@ impl<S> std::fmt::Debug for Mailbox<S> {
 
 impl<S: 'static> Mailbox<S> {
     pub(crate) fn new(index: usize, lanes: Arc<Lanes<S>>, ring: Ring) -> Rc<Self> {
-        let targets = lanes.shards + 1;
+        let outgoing = || Outgoing {
+            credits: lanes.calls_max,
+            backlog: VecDeque::new(),
+            dequeued: 0,
+        };
         Rc::new(Self {
             index,
             ring,
-            credits: (0..targets).map(|_| Cell::new(lanes.calls_max)).collect(),
+            outgoing: (0..lanes.shards).map(|_| outgoing().into()).collect(),
+            credits_owed: vec![Cell::new(0); lanes.shards],
             lanes,
-            credit_waiters: RefCell::default(),
             slots: RefCell::default(),
         })
     }
@@ -174,63 +183,69 @@ impl<S: 'static> Mailbox<S> {
         S: HasMailbox,
     {
         assert!(to != self.index, "a shard calls itself directly");
-        let (slot, reply) = self.open_slot(to).await;
+        let (slot, reply) = self.open_slot();
         let from = self.index;
         let boxed: Call<S> = Box::new(move |state: &Rc<S>| {
             let future = call(Rc::clone(state));
             let state = Rc::clone(state);
             runtime::tasks::spawn(async move {
-                let value = future.await;
-                state.mailbox().answer(
-                    from,
-                    ReplyValue {
-                        slot,
-                        value: Box::new(value),
-                    },
-                );
+                let value = Box::new(future.await);
+                let reply = Returned::Reply { slot, value };
+                state.mailbox().send_back(from, reply);
             })
             .detach();
         });
-        let pushed = self.lanes.calls[self.lanes.pair(self.index, to)].push(boxed);
-        assert!(
-            pushed.is_ok(),
-            "a call lane has room for every credit given"
-        );
-        self.ring.notify_ring(&self.lanes.notifiers[to]);
+        if let Some(ticket) = self.push_or_enqueue(to, boxed) {
+            self.dequeued(to, ticket).await;
+        }
         reply
     }
 
-    /// Takes a credit for a request to thread `to` (a shard, or the control thread's index) and a
-    /// slot in which its reply will arrive.
-    pub(crate) async fn open_slot<R>(self: &Rc<Self>, to: usize) -> (usize, Reply<R, S>) {
-        std::future::poll_fn(|context| {
-            let credits = &self.credits[to];
-            if credits.get() == 0 {
-                self.credit_waiters
-                    .borrow_mut()
-                    .push_back(context.waker().clone());
-                return Poll::Pending;
-            }
-            credits.set(credits.get() - 1);
-            Poll::Ready(())
-        })
-        .await;
-        let slot = self.slots.borrow_mut().insert(Slot::Waiting {
-            target: to,
-            waker: None,
-        });
-        (
-            slot,
-            Reply {
-                mailbox: Rc::clone(self),
-                slot: Some(slot),
-                value: PhantomData,
-            },
-        )
+    /// Puts a call on its lane, or else at the end of the backlog; then it returns the call's ticket.
+    fn push_or_enqueue(&self, to: usize, call: Call<S>) -> Option<usize> {
+        let outgoing = &mut *self.outgoing[to].borrow_mut();
+        if outgoing.credits == 0 {
+            let ticket = outgoing.dequeued + outgoing.backlog.len();
+            outgoing.backlog.push_back((call, None));
+            return Some(ticket);
+        }
+        self.push(to, outgoing, call);
+        None
     }
 
-    fn answer(&self, to: usize, reply: ReplyValue) {
-        self.lanes.push_reply(self.index, to, reply);
+    fn push(&self, to: usize, outgoing: &mut Outgoing<S>, call: Call<S>) {
+        outgoing.credits -= 1;
+        let pushed = self.lanes.calls[self.lanes.pair(self.index, to)].push(call);
+        assert!(pushed.is_ok(), "a call lane has room for every credit");
+        self.ring.notify_ring(&self.lanes.notifiers[to]);
+    }
+
+    /// Waits until the call with this ticket has left the backlog.
+    async fn dequeued(&self, to: usize, ticket: usize) {
+        std::future::poll_fn(|context| {
+            let outgoing = &mut *self.outgoing[to].borrow_mut();
+            let Some(position) = ticket.checked_sub(outgoing.dequeued) else {
+                return Poll::Ready(());
+            };
+            outgoing.backlog[position].1 = Some(context.waker().clone());
+            Poll::Pending
+        })
+        .await;
+    }
+
+    /// A slot in which a reply will arrive, from a shard or from the control thread.
+    pub(crate) fn open_slot<R>(self: &Rc<Self>) -> (usize, Reply<R, S>) {
+        let slot = self.slots.borrow_mut().insert(Slot::Waiting(None));
+        let reply = Reply {
+            mailbox: Rc::clone(self),
+            slot: Some(slot),
+            value: PhantomData,
+        };
+        (slot, reply)
+    }
+
+    fn send_back(&self, to: usize, returned: Returned) {
+        self.lanes.replies[self.lanes.pair(self.index, to)].push(returned);
         self.ring.notify_ring(&self.lanes.notifiers[to]);
     }
 
@@ -240,19 +255,49 @@ impl<S: 'static> Mailbox<S> {
         // The control thread's lane first: calls of other shards may rest on what it has told them.
         for from in (0..=self.lanes.shards).rev() {
             let pair = self.lanes.pair(from, self.index);
-            while let Some(reply) = self.lanes.replies[pair].pop() {
-                self.take_reply(reply);
+            while let Some(returned) = self.lanes.replies[pair].pop() {
+                match returned {
+                    Returned::Reply { slot, value } => self.take_reply(slot, value),
+                    Returned::Credits(credits) => self.take_credits(from, credits),
+                }
                 any = true;
             }
             for _ in 0..LANE_BATCH {
                 let Some(call) = self.lanes.calls[pair].pop() else {
                     break;
                 };
+                self.return_credit(from);
                 call(state);
                 any = true;
             }
         }
         any
+    }
+
+    /// Credits go back half a lane at a time, so that a call costs no message beyond its reply. A caller with an empty
+    /// lane therefore always has, or is about to get, the other half.
+    fn return_credit(&self, caller: usize) {
+        let Some(owed) = self.credits_owed.get(caller) else {
+            return; // the control thread uses no credits
+        };
+        owed.set(owed.get() + 1);
+        if owed.get() * 2 >= self.lanes.calls_max {
+            self.send_back(caller, Returned::Credits(owed.take()));
+        }
+    }
+
+    fn take_credits(&self, target: usize, credits: usize) {
+        let outgoing = &mut *self.outgoing[target].borrow_mut();
+        outgoing.credits += credits;
+        while outgoing.credits > 0
+            && let Some((call, caller)) = outgoing.backlog.pop_front()
+        {
+            outgoing.dequeued += 1;
+            self.push(target, outgoing, call);
+            if let Some(caller) = caller {
+                caller.wake();
+            }
+        }
     }
 
     /// Whether something waits on a lane to this shard: asked after the sleeping flag is raised.
@@ -263,28 +308,13 @@ impl<S: 'static> Mailbox<S> {
         })
     }
 
-    fn take_reply(&self, reply: ReplyValue) {
+    fn take_reply(&self, slot: usize, value: Box<dyn Any + Send>) {
         let mut slots = self.slots.borrow_mut();
-        let target = match &mut slots[reply.slot] {
-            Slot::Waiting { target, waker } => {
-                let (target, waker) = (*target, waker.take());
-                slots[reply.slot] = Slot::Arrived(reply.value);
-                if let Some(waker) = waker {
-                    waker.wake();
-                }
-                target
-            }
-            Slot::Abandoned { target } => {
-                let target = *target;
-                slots.remove(reply.slot);
-                target
-            }
+        match std::mem::replace(&mut slots[slot], Slot::Arrived(value)) {
+            Slot::Waiting(Some(caller)) => caller.wake(),
+            Slot::Waiting(None) => {}
+            Slot::Abandoned => drop(slots.remove(slot)),
             Slot::Arrived(_) => unreachable!("a slot gets one reply"),
-        };
-        drop(slots);
-        self.credits[target].set(self.credits[target].get() + 1);
-        for waker in self.credit_waiters.take() {
-            waker.wake();
         }
     }
 }
@@ -317,7 +347,7 @@ impl<R: 'static, S> Future for Reply<R, S> {
             unreachable!("polled after completion")
         };
         let mut slots = self.mailbox.slots.borrow_mut();
-        if let Slot::Waiting { waker, .. } = &mut slots[slot] {
+        if let Slot::Waiting(waker) = &mut slots[slot] {
             *waker = Some(context.waker().clone());
             return Poll::Pending;
         }
@@ -337,8 +367,8 @@ impl<R, S> Drop for Reply<R, S> {
     fn drop(&mut self) {
         let Some(slot) = self.slot else { return };
         let mut slots = self.mailbox.slots.borrow_mut();
-        if let Slot::Waiting { target, .. } = slots[slot] {
-            slots[slot] = Slot::Abandoned { target };
+        if let Slot::Waiting(_) = slots[slot] {
+            slots[slot] = Slot::Abandoned;
         } else {
             slots.remove(slot);
         }
@@ -355,7 +385,7 @@ mod tests {
 
     use super::*;
 
-    const CALLS_MAX: usize = 1024;
+    const CALLS_MAX: usize = 16;
 
     /// A state that notes in which order calls ran.
     struct Noted {
@@ -494,27 +524,62 @@ mod tests {
     }
 
     #[test]
-    fn a_full_lane_holds_the_caller_back() {
+    fn a_full_lane_holds_the_caller_back_and_keeps_the_order() {
         static DONE: AtomicUsize = AtomicUsize::new(0);
-        on_shards(2, |state| async move {
-            if state.mailbox.index == 0 {
-                let mut replies = Vec::new();
-                let slow = |_| tasks::sleep(Duration::from_millis(100));
-                for _ in 0..CALLS_MAX {
-                    replies.push(state.mailbox.send(1, slow).await);
+        static SENT: AtomicUsize = AtomicUsize::new(0);
+        const CALLS: u64 = 3 * CALLS_MAX as u64;
+        on_shards(2, async |state| {
+            if state.mailbox.index == 1 {
+                while SENT.load(Ordering::SeqCst) == 0 {
+                    std::thread::yield_now(); // takes no calls meanwhile
                 }
-                let before = runtime::clock::monotonic();
-                replies.push(state.mailbox.send(1, slow).await);
-                let waited = runtime::clock::monotonic() - before;
-                assert!(
-                    waited > Duration::from_millis(20),
-                    "sent after only {waited:?}"
-                );
-                for reply in replies {
-                    reply.await;
+                rendezvous(&state, &DONE).await;
+                assert!(state.order.borrow().iter().copied().eq(0..CALLS));
+                return;
+            }
+            let mut held_back = Vec::new();
+            let mut accepted = 0;
+            for number in 0..CALLS {
+                let note = move |target: Rc<Noted>| {
+                    target.order.borrow_mut().push(number);
+                    std::future::ready(())
+                };
+                let mut sending = Box::pin(state.mailbox.send(1, note));
+                match futures_lite::future::poll_once(&mut sending).await {
+                    Some(_) => accepted += 1,
+                    None => held_back.push(sending),
                 }
             }
+            SENT.store(1, Ordering::SeqCst);
+            // the last one first: a caller that is not polled blocks none behind it
+            for sending in held_back.into_iter().rev() {
+                sending.await.await;
+            }
             rendezvous(&state, &DONE).await;
+            assert_eq!(accepted, CALLS_MAX);
+        });
+    }
+
+    #[test]
+    fn calls_that_wait_do_not_block_their_lane() {
+        static DONE: AtomicUsize = AtomicUsize::new(0);
+        on_shards(2, async |state| {
+            let (own, other) = (state.mailbox.index, 1 - state.mailbox.index);
+            let calling = async {
+                let mut waiting = Vec::new();
+                for _ in 0..CALLS_MAX * 10 {
+                    let forever = |_| std::future::pending::<()>();
+                    waiting.push(state.mailbox.send(other, forever).await);
+                }
+                let call_back = move |target: Rc<Noted>| async move {
+                    let reply = target.mailbox.send(own, |_| std::future::ready(7)).await;
+                    reply.await
+                };
+                state.mailbox.send(other, call_back).await.await
+            };
+            let reply = tasks::timeout(Duration::from_secs(30), calling).await;
+            rendezvous(&state, &DONE).await;
+            assert_eq!(reply, Ok(7));
         });
     }
 

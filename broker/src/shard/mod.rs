@@ -294,8 +294,8 @@ impl Shard {
         requester: Option<Box<Requester>>,
     ) -> ControlResponse {
         let lanes = Arc::clone(self.mailbox.lanes());
-        let (shard, control) = (self.index, lanes.shards());
-        let (slot, answer) = self.mailbox.open_slot(control).await;
+        let shard = self.index;
+        let (slot, answer) = self.mailbox.open_slot();
         let reply = Box::new(move |response: ControlResponse| {
             lanes.reply_from_control(shard, slot, Box::new(response));
         });
