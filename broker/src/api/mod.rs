@@ -293,14 +293,8 @@ pub(crate) async fn answer(
     let decoded = if matches!(key, ApiKey::Produce | ApiKey::Fetch) {
         None
     } else {
-        Some(
-            connection
-                .shard
-                .clients
-                .request_memory
-                .decoded(body.len())
-                .await,
-        )
+        let memory = connection.shard.clients.request_memory(frame.class);
+        Some(memory.decoded(body.len()).await)
     };
     if decoded.is_some() {
         let mut pieces = connection.shard.long_work.pieces();

@@ -3,7 +3,8 @@
 //! Third step of the produce walk. The batches are checked where the connection lives, then sent
 //! to their owners, one hop for each owning shard, and appended there in the order in which the
 //! connection's requests came. Only then is the next request read; the acknowledgement follows
-//! when all of it is durable, whatever `acks` says. `acks=0` is never answered: a failure closes.
+//! when all of it is durable here and, with `acks=all`, below the high watermark. `acks=0` is never
+//! answered: a failure closes.
 
 use std::future::Future;
 use std::iter;

@@ -10,17 +10,23 @@ use crate::config::Settings;
 use crate::net::connection::Connection;
 use crate::net::connection_rates::ConnectionRates;
 use crate::net::outlet::SealedBuffers;
+use crate::net::request_class::RequestClass;
 use crate::security::SharedSecurity;
 use crate::shard::budget::Budget;
 use crate::shard::connection_counts::{ConnectionCounts, ConnectionLimits};
 use crate::shard::request_memory::RequestMemory;
 
 const LOGIN_MEMORY_BYTES: usize = 16 << 20;
+/// Of each request class that only nodes send. Limits, not allocations: these requests are few and small.
+const RESERVED_MEMORY_BYTES: usize = 8 << 20;
 
 pub(crate) struct Clients {
     pub(crate) connections: RefCell<Slab<Rc<Connection>>>,
     pub(crate) counts: ConnectionCounts,
-    pub(crate) request_memory: RequestMemory,
+    client_memory: RequestMemory,
+    inter_broker_memory: RequestMemory,
+    controller_memory: RequestMemory,
+    replication_memory: RequestMemory,
     /// Of connections that have not logged in: they take nothing from those that have.
     pub(crate) login_memory: RequestMemory,
     pub(crate) rates: ConnectionRates,
@@ -42,7 +48,10 @@ impl Clients {
                 shards,
                 ConnectionLimits::new(settings, &settings.listeners),
             ),
-            request_memory: RequestMemory::new(settings.per_shard(limits.request_memory_bytes)),
+            client_memory: RequestMemory::new(settings.per_shard(limits.request_memory_bytes)),
+            inter_broker_memory: RequestMemory::new(RESERVED_MEMORY_BYTES),
+            controller_memory: RequestMemory::new(RESERVED_MEMORY_BYTES),
+            replication_memory: RequestMemory::new(RESERVED_MEMORY_BYTES),
             login_memory: RequestMemory::new(LOGIN_MEMORY_BYTES),
             rates: ConnectionRates::new(settings),
             sealed_buffers: SealedBuffers::default(),
@@ -50,5 +59,26 @@ impl Clients {
             security_changed: Event::default(),
             handshake_turn: Budget::new(1),
         }
+    }
+
+    pub(crate) fn request_memory(&self, class: RequestClass) -> &RequestMemory {
+        match class {
+            RequestClass::Client => &self.client_memory,
+            RequestClass::InterBroker => &self.inter_broker_memory,
+            RequestClass::Controller => &self.controller_memory,
+            RequestClass::Replication => &self.replication_memory,
+        }
+    }
+
+    /// Whether a request of any class has waited for memory since the last call.
+    pub(crate) fn is_request_memory_stuck(&self) -> bool {
+        let pools = [
+            &self.client_memory,
+            &self.inter_broker_memory,
+            &self.controller_memory,
+            &self.replication_memory,
+        ];
+        // every pool is checked, because each remembers its previous check
+        pools.map(RequestMemory::is_stuck).contains(&true)
     }
 }

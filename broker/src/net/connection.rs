@@ -11,6 +11,7 @@ use std::rc::Rc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
+use futures_lite::future;
 use protocol::api_key::ApiKey;
 use protocol::frame::RequestHeader;
 use runtime::clock;
@@ -30,6 +31,7 @@ use crate::net::inlet::{Inlet, ReceiveError};
 use crate::net::login::Login;
 use crate::net::outbox::Outbox;
 use crate::net::outlet::Outlet;
+use crate::net::request_class::{Classifier, ListenerRole};
 use crate::net::response::Response;
 use crate::net::silence::silence;
 use crate::quorum::dead_broker::HeardBroker;
@@ -71,6 +73,7 @@ pub(crate) struct Connection {
     caller: RefCell<Rc<Caller>>,
     /// When the login that is under way must be complete.
     login_due: Cell<Option<Duration>>,
+    pub(crate) classifier: Classifier,
     pub(crate) granted: Granted,
     pub(crate) quotas: Quotas,
     pub(crate) share_sessions: RefCell<Sessions>,
@@ -239,6 +242,7 @@ pub(crate) fn open(shard: &Rc<Shard>, socket: Socket, peer: SocketAddr, listener
         heard_broker: Cell::new(None),
         caller: RefCell::new(Rc::new(Caller::new(Principal::anonymous(), peer.ip()))),
         login_due: Cell::new(None),
+        classifier: Classifier::new(role_of(shard, listener)),
         granted: Granted::default(),
         quotas: Quotas::default(),
         share_sessions: RefCell::default(),
@@ -250,6 +254,17 @@ pub(crate) fn open(shard: &Rc<Shard>, socket: Socket, peer: SocketAddr, listener
         awaits_end: RefCell::default(),
     });
     tasks::spawn(serve(connection)).detach();
+}
+
+fn role_of(shard: &Shard, listener: usize) -> ListenerRole {
+    let listener = &shard.settings.listeners[listener];
+    if listener.controller {
+        ListenerRole::Controller
+    } else if listener.endpoint.name == shard.settings.replication.listener {
+        ListenerRole::InterBroker
+    } else {
+        ListenerRole::Clients
+    }
 }
 
 async fn serve(connection: Rc<Connection>) {
@@ -350,6 +365,7 @@ async fn serve_requests(
         log_end(connection, &error);
     }
     writer.await;
+    reader_end.finish_produces().await;
 }
 
 async fn read_requests(
@@ -364,8 +380,9 @@ async fn read_requests(
     let is_muted = || connection.quotas.muted_for().is_some();
     while outbox.has_room().await && (!is_muted() || connection.rest().await) {
         frames.login_bytes_max = login.as_ref().and_then(|login| login.bytes_max());
+        let awaits = |bytes| connection.awaits(bytes);
         let frame = match (
-            frames.next(|bytes| connection.awaits(bytes)).await,
+            frames.next(&connection.classifier, awaits).await,
             &mut login,
         ) {
             (Ok(None), _) => break,
@@ -421,7 +438,10 @@ async fn write_answers(connection: &Connection, outbox: Outbox, mut outlet: Outl
             Outcome::Respond(mut response) => {
                 let behind = append_ready_answers(&mut response, &outbox).await;
                 sending = Some(clock::monotonic());
-                let sent = response.send(&connection.shard, &mut outlet);
+                let sent = future::or(
+                    response.send(&connection.shard, &mut outlet),
+                    outbox.keep_polling(),
+                );
                 if sent.await.is_err() {
                     break;
                 }

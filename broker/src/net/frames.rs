@@ -11,6 +11,7 @@ use protocol::frame::request_length;
 use runtime::extent::{ExtentPool, ExtentWriter, PAGE_BYTES};
 
 use crate::net::inlet::{Inlet, ReceiveError};
+use crate::net::request_class::{Classifier, HEAD_BYTES, RequestClass};
 use crate::shard::Shard;
 use crate::shard::request_memory::{Charge, RequestMemory};
 
@@ -31,6 +32,27 @@ pub(crate) struct Frame {
     pub(crate) bytes: Bytes,
     /// What it was charged; held until the request is answered.
     pub(crate) memory: Charge,
+    pub(crate) class: RequestClass,
+}
+
+/// What is known of a request before memory is charged for it.
+#[derive(Clone, Copy)]
+struct Head {
+    /// The first bytes of the body.
+    bytes: [u8; HEAD_BYTES],
+    /// Of the whole body.
+    length: usize,
+    class: RequestClass,
+}
+
+impl Head {
+    fn into_frame(self, bytes: Bytes, memory: Charge) -> Frame {
+        Frame {
+            bytes,
+            memory,
+            class: self.class,
+        }
+    }
 }
 
 /// Why no further request is read from a connection.
@@ -72,61 +94,74 @@ impl FrameReader {
     /// the peer has to send now, and 0 when it is our turn.
     pub(crate) async fn next(
         &mut self,
+        classifier: &Classifier,
         awaits: impl Fn(usize),
     ) -> Result<Option<Frame>, FrameError> {
         let mut prefix = [0; 4];
-        match self.fill(&mut prefix[..]).await? {
+        match self.fill(&mut prefix[..], HEAD_BYTES).await? {
             4 => {}
             0 => return Ok(None),
             _ => return Err(FrameError::Torn),
         }
         let length = request_length(prefix, self.login_bytes_max.unwrap_or(self.bytes_max))?;
-        // no memory is held for a body of which nothing has come
+        let mut bytes = [0; HEAD_BYTES];
+        if self.fill(&mut bytes[..], 0).await? < HEAD_BYTES {
+            return Err(FrameError::Torn);
+        }
+        let head = Head {
+            bytes,
+            length,
+            class: classifier.classify(bytes, length),
+        };
+        let missing = length - HEAD_BYTES;
+        // no memory is held for a body of which only the head has come
         let is_expected = length >= LARGE_BYTES && self.has_sent_large;
-        if self.available() == 0 && !is_expected && !self.inlet.more(length).await? {
+        if self.available() == 0 && !is_expected && !self.inlet.more(missing).await? {
             return Err(FrameError::Torn);
         }
         let frame = if length >= LARGE_BYTES {
-            self.large_body(length, &awaits).await?
-        } else if self.available() >= length {
-            self.whole_body(length).await
+            self.large_body(head, &awaits).await?
+        } else if self.available() >= missing {
+            self.whole_body(head).await
         } else {
-            self.small_body(length, &awaits).await?
+            self.small_body(head, &awaits).await?
         };
         awaits(0);
         Ok(Some(frame))
     }
 
-    fn memory<'a>(&self, shard: &'a Shard) -> &'a RequestMemory {
+    fn memory<'a>(&self, shard: &'a Shard, head: Head) -> &'a RequestMemory {
         match self.login_bytes_max {
             Some(_) => &shard.clients.login_memory,
-            None => &shard.clients.request_memory,
+            None => shard.clients.request_memory(head.class),
         }
     }
 
     /// A small body that is there, as nearly all are.
-    async fn whole_body(&mut self, length: usize) -> Frame {
-        let memory = self.memory(&self.shard).small(length).await;
-        let mut body = Vec::with_capacity(length);
-        self.take(length, |bytes| body.extend_from_slice(bytes));
+    async fn whole_body(&mut self, head: Head) -> Frame {
+        let memory = self.memory(&self.shard, head).small(head.length).await;
+        let mut body = Vec::with_capacity(head.length);
+        body.extend_from_slice(&head.bytes);
+        self.take(head.length - HEAD_BYTES, |bytes| {
+            body.extend_from_slice(bytes)
+        });
         self.note_small();
-        Frame {
-            bytes: body.into(),
-            memory,
-        }
+        head.into_frame(body.into(), memory)
     }
 
     /// A small body that comes in pieces.
     async fn small_body(
         &mut self,
-        length: usize,
+        head: Head,
         awaits: &impl Fn(usize),
     ) -> Result<Frame, FrameError> {
         let shard = Rc::clone(&self.shard);
-        let mut held = length.min(PROMISED_FACTOR * self.available());
-        let mut memory = self.memory(&shard).part(held).await;
+        let length = head.length;
+        let mut held = length.min(PROMISED_FACTOR * (HEAD_BYTES + self.available()));
+        let mut memory = self.memory(&shard, head).part(held).await;
         let mut body = Vec::with_capacity(held);
-        self.take(length, |bytes| body.extend_from_slice(bytes));
+        body.extend_from_slice(&head.bytes);
+        self.take(length - HEAD_BYTES, |bytes| body.extend_from_slice(bytes));
         while body.len() < length {
             let missing = length - body.len();
             awaits(missing);
@@ -137,17 +172,14 @@ impl FrameReader {
             let come = body.len() + self.available().min(missing);
             if come > held {
                 let more = length.min(PROMISED_FACTOR * come) - held;
-                self.memory(&shard).grow(&mut memory, more).await;
+                self.memory(&shard, head).grow(&mut memory, more).await;
                 held += more;
                 body.reserve_exact(held - body.len());
             }
             self.take(missing, |bytes| body.extend_from_slice(bytes));
         }
         self.note_small();
-        Ok(Frame {
-            bytes: body.into(),
-            memory,
-        })
+        Ok(head.into_frame(body.into(), memory))
     }
 
     fn note_small(&mut self) {
@@ -159,25 +191,27 @@ impl FrameReader {
 
     async fn large_body(
         &mut self,
-        length: usize,
+        head: Head,
         awaits: &impl Fn(usize),
     ) -> Result<Frame, FrameError> {
         let shard = Rc::clone(&self.shard);
+        let length = head.length;
         let pool = &shard.pool;
         let first_bytes = if self.has_sent_large {
             length.min(FIRST_EXTENT_BYTES)
         } else {
             PAGE_BYTES.max(PROMISED_FACTOR * self.available())
         };
-        let mut memory = self.memory(&shard).part(first_bytes).await;
+        let mut memory = self.memory(&shard, head).part(first_bytes).await;
         let mut body = pool.allocate(first_bytes);
+        body.append(&head.bytes);
         self.inlet.receive_by_size().await;
         self.small_in_a_row = 0;
         while body.len() < length {
             if body.remaining() == 0 {
                 awaits(0);
                 let grown = (body.capacity() * 2).min(length);
-                self.memory(&shard)
+                self.memory(&shard, head)
                     .grow(&mut memory, grown - body.capacity())
                     .await;
                 body = copied(pool, &body, grown);
@@ -197,18 +231,19 @@ impl FrameReader {
             }
         }
         self.has_sent_large = true;
-        Ok(Frame {
-            bytes: body.freeze().into_bytes(),
-            memory,
-        })
+        Ok(head.into_frame(body.freeze().into_bytes(), memory))
     }
 
-    /// Fills `into`; returns how much came before the peer closed.
-    async fn fill(&mut self, mut into: impl BufMut) -> Result<usize, FrameError> {
+    /// Fills `into`; returns how much came before the peer closed. `read_ahead` more bytes may be received with it.
+    async fn fill(
+        &mut self,
+        mut into: impl BufMut,
+        read_ahead: usize,
+    ) -> Result<usize, FrameError> {
         let wanted = into.remaining_mut();
         while into.remaining_mut() > 0 {
             let missing = into.remaining_mut();
-            if self.available() == 0 && !self.inlet.more(missing).await? {
+            if self.available() == 0 && !self.inlet.more(missing + read_ahead).await? {
                 break;
             }
             self.take(missing, |bytes| into.put_slice(bytes));

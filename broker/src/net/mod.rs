@@ -12,6 +12,7 @@ mod login;
 pub(crate) mod outbox;
 pub(crate) mod outlet;
 pub(crate) mod reload;
+pub(crate) mod request_class;
 pub(crate) mod response;
 mod silence;
 mod tls_inlet;

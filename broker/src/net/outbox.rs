@@ -176,6 +176,35 @@ impl Outbox {
         Poll::Pending
     }
 
+    /// Polls the answer that the writer has begun, while the writer sends earlier ones; never returns. That answer may hold
+    /// a permit or a place in a queue, which must not depend on how fast the client reads.
+    pub(crate) async fn keep_polling<T>(&self) -> T {
+        std::future::poll_fn(|context| {
+            let is_pending = |answer: &mut Answer| matches!(answer, Answer::Pending { .. });
+            let awaited = self.state.borrow_mut().awaited.take_if(is_pending);
+            if let Some(answer) = awaited {
+                let polled = answer.poll_outcome(context);
+                let answer = polled.map_or_else(|pending| pending, Answer::Ready);
+                self.state.borrow_mut().awaited = Some(answer);
+            }
+            Poll::Pending
+        })
+        .await
+    }
+
+    /// Waits for the produces whose responses will never be sent. They go on at the partitions' owners, so they stay
+    /// charged to the request memory and to the connection limits until they are complete.
+    pub(crate) async fn finish_produces(&self) {
+        let next = || self.state.borrow_mut().take_next();
+        let answers = std::iter::from_fn(next);
+        let produces: Vec<_> = answers.filter(Answer::is_produce).collect();
+        for answer in produces {
+            if let Answer::Appended(outcome) = answer {
+                drop(outcome.await);
+            }
+        }
+    }
+
     /// All that the writer has taken has left.
     pub(crate) fn sent(&self, note: impl FnMut(Timing)) {
         let state = &mut *self.state.borrow_mut();

@@ -1,8 +1,7 @@
 //! Fetches of this shard's connections that wait for records on other shards. Shell.
 //!
-//! Waiting must not hold a lane's credit for half a second, so it is three short calls: the owner
-//! is told to watch, it calls back when there is more to read, and it is told to stop when the
-//! fetch has been answered for another reason.
+//! A wait is three short calls, so that it can be cancelled: the owner is told to watch, it calls back when there is
+//! more to read, and it is told to stop when the fetch has been answered for another reason.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;

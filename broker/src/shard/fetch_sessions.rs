@@ -3,6 +3,8 @@
 //! One cache for each shard; a session lives where its connection lives. A client that reconnects
 //! to another shard is told `FETCH_SESSION_ID_NOT_FOUND` and begins a new session, as it does after
 //! an eviction. Ids of different shards never meet: an id modulo the shard count is its shard.
+//!
+//! As in Kafka, a follower's session evicts those of consumers when the cache is full.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -75,6 +77,7 @@ pub(crate) struct SessionRequest {
     pub(crate) user: Arc<str>,
     pub(crate) session_id: i32,
     pub(crate) session_epoch: i32,
+    pub(crate) is_follower: bool,
     pub(crate) uses_topic_ids: bool,
     pub(crate) wanted: Vec<(PartitionKey, Wanted)>,
     pub(crate) forgotten: Vec<PartitionKey>,
@@ -142,6 +145,7 @@ impl Answered {
 struct Session {
     /// Ids can be guessed: nobody else may learn its topics, or end it.
     user: Arc<str>,
+    is_follower: bool,
     epoch_next: i32,
     uses_topic_ids: bool,
     used_at: Duration,
@@ -158,6 +162,7 @@ impl Session {
     fn new(request: &SessionRequest, now: Duration) -> Self {
         Self {
             user: Arc::clone(&request.user),
+            is_follower: request.is_follower,
             epoch_next: 1,
             uses_topic_ids: request.uses_topic_ids,
             used_at: now,
@@ -275,14 +280,14 @@ impl FetchSessions {
     }
 
     fn open(&mut self, request: &SessionRequest, now: Duration) -> i32 {
-        if !self.make_room(now) {
+        if self.sessions.len() >= self.sessions_max && !self.evict(request.is_follower, now) {
             return 0;
         }
         let mut session = Session::new(request, now);
         for (key, wanted) in &request.wanted {
             session.want(key.clone(), *wanted);
         }
-        if self.held_bytes + session.held_bytes > HELD_BYTES_MAX {
+        if !self.make_room(session.held_bytes, request.is_follower, now) {
             return 0;
         }
         let id = self.unused_id();
@@ -297,20 +302,28 @@ impl FetchSessions {
         }
     }
 
-    fn make_room(&mut self, now: Duration) -> bool {
-        if self.sessions.len() < self.sessions_max {
-            return true;
+    /// Whether `bytes` more fit, if need be after evictions.
+    fn make_room(&mut self, bytes: usize, for_follower: bool, now: Duration) -> bool {
+        while self.held_bytes + bytes > HELD_BYTES_MAX {
+            if bytes > HELD_BYTES_MAX || !self.evict(for_follower, now) {
+                return false;
+            }
         }
-        let oldest = self
-            .sessions
-            .iter()
-            .min_by_key(|(_, session)| session.used_at);
-        let Some((&id, session)) = oldest else {
+        true
+    }
+
+    /// Evicts the least recently used of the sessions that are stale or, for a follower, belong to a consumer. False when
+    /// there is none.
+    fn evict(&mut self, for_follower: bool, now: Duration) -> bool {
+        let is_evictable = |session: &Session| {
+            let is_stale = now.saturating_sub(session.used_at) >= EVICTION_AGE;
+            is_stale || (for_follower && !session.is_follower)
+        };
+        let sessions = self.sessions.iter();
+        let evictable = sessions.filter(|(_, session)| is_evictable(session));
+        let Some((&id, _)) = evictable.min_by_key(|(id, session)| (session.used_at, **id)) else {
             return false;
         };
-        if now.saturating_sub(session.used_at) < EVICTION_AGE {
-            return false;
-        }
         self.close(id);
         self.evictions += 1;
         true
@@ -363,7 +376,7 @@ impl FetchSessions {
         }
         self.held_bytes = self.held_bytes - held_before + session.held_bytes;
         if self.held_bytes > HELD_BYTES_MAX {
-            self.close(id); // the client begins anew, and is served without a session
+            self.close(id); // the client starts over, and gets a session if room can be made
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
         let partitions = session.in_order();
@@ -420,6 +433,7 @@ mod tests {
             user: "User:a".into(),
             session_id,
             session_epoch,
+            is_follower: false,
             uses_topic_ids: false,
             wanted,
             forgotten: vec![],
@@ -520,6 +534,35 @@ mod tests {
             .begin(request(first, 1, vec![]), later)
             .unwrap_err();
         assert_eq!(gone, ErrorCode::FetchSessionIdNotFound);
+    }
+
+    fn open_as_follower(sessions: &mut FetchSessions, partitions: i32) -> i32 {
+        let all = (0..partitions).map(|p| (key(p), wanted(0))).collect();
+        let mut request = request(0, EPOCH_INITIAL, all);
+        request.is_follower = true;
+        sessions.begin(request, Duration::ZERO).unwrap().session_id
+    }
+
+    #[test]
+    fn a_follower_evicts_consumers_but_no_active_follower() {
+        let mut sessions = FetchSessions::new(2, 0, 1);
+        let follower = open_as_follower(&mut sessions, 1);
+        let consumer = open(&mut sessions, 1);
+        assert_ne!(open_as_follower(&mut sessions, 1), 0);
+        assert!(!sessions.sessions.contains_key(&consumer));
+        assert_eq!(open_as_follower(&mut sessions, 1), 0);
+        assert_eq!(open(&mut sessions, 1), 0);
+        assert!(sessions.sessions.contains_key(&follower));
+        assert_eq!(sessions.counts(), (2, 1));
+    }
+
+    #[test]
+    fn a_follower_evicts_consumers_that_hold_the_memory() {
+        let mut sessions = FetchSessions::new(10, 0, 1);
+        let most = i32::try_from(HELD_BYTES_MAX / (PARTITION_BYTES + 1)).unwrap();
+        assert_ne!(open(&mut sessions, most), 0);
+        assert_ne!(open_as_follower(&mut sessions, 1_000), 0);
+        assert_eq!(sessions.counts(), (1, 1));
     }
 
     #[test]

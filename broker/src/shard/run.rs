@@ -243,7 +243,7 @@ async fn sweep(shard: Rc<Shard>) {
         close_log::sum_up();
         audit::sum_up();
         let now = clock::monotonic();
-        let memory_is_stuck = shard.clients.request_memory.is_stuck();
+        let memory_is_stuck = shard.clients.is_request_memory_stuck();
         let mut any = false;
         for (_, connection) in shard.clients.connections.borrow().iter() {
             if let Some(reason) = connection.overdue(now, idle_max, memory_is_stuck) {

@@ -67,6 +67,8 @@ pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
         request.replica_id >= 0 && call.rights().cluster(Operation::ClusterAction).is_ok();
     if is_follower {
         call.exempt();
+    } else {
+        call.connection.classifier.note_client();
     }
     call.connection.taken.update(|it| Taken {
         is_of_follower: is_follower,
@@ -77,11 +79,10 @@ pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
     if allowance.is_none() && request.session_epoch <= 0 {
         return Ok(Answer::Ready(refused(&call, ErrorCode::None))); // it begins its session after the rest
     }
-    let begun = shard
-        .fetches
-        .sessions
-        .borrow_mut()
-        .begin(session_request(&call, &request), clock::monotonic());
+    let begun = shard.fetches.sessions.borrow_mut().begin(
+        session_request(&call, &request, is_follower),
+        clock::monotonic(),
+    );
     let session = match begun {
         Ok(session) => session,
         Err(error) => return Ok(Answer::Ready(refused(&call, error))),
@@ -175,7 +176,7 @@ fn not_asked(partition: i32, error: ErrorCode) -> FetchOutcome {
     }
 }
 
-fn session_request(call: &Call, request: &FetchRequest) -> SessionRequest {
+fn session_request(call: &Call, request: &FetchRequest, is_follower: bool) -> SessionRequest {
     let wanted = request.partitions.iter().map(|partition| {
         let topic = request.topic_of(partition).clone();
         let key = PartitionKey {
@@ -202,6 +203,7 @@ fn session_request(call: &Call, request: &FetchRequest) -> SessionRequest {
         session_id: request.session_id,
         session_epoch: request.session_epoch,
         user: Arc::clone(call.caller.principal.text()),
+        is_follower,
         uses_topic_ids: call.header.api_version >= TOPIC_IDS_FROM_VERSION,
         wanted: wanted.collect(),
         forgotten: forgotten.collect(),
