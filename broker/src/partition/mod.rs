@@ -15,6 +15,7 @@ use std::time::Duration;
 use protocol::error_code::ErrorCode;
 use protocol::fetch::EpochEndOffset;
 use protocol::records::ValidBatch;
+use runtime::clock;
 use runtime::watermark::Watermark;
 use smallvec::SmallVec;
 use storage::log::aborted::AbortedTransaction;
@@ -54,15 +55,25 @@ impl InLog {
         }
     }
 
-    async fn wait(&self, until: Until) -> Result<(), ErrorCode> {
+    async fn wait(&self, until: Until, appended_at: Duration) -> Result<(), ErrorCode> {
         let (partition, end) = (&self.partition, self.appended.last_offset + 1);
+        let durable = partition.log.durable();
         match until {
-            Until::Durable => {
-                let durable = partition.log.durable();
-                partition.passes(durable, end, self.leader_epoch).await
+            Until::Durable => partition.passes(durable, end, self.leader_epoch).await?,
+            Until::Committed(timeout) => {
+                let left = timeout.saturating_sub(clock::monotonic().saturating_sub(appended_at));
+                partition.committed(end, self.leader_epoch, left).await?;
+                assert!(
+                    partition.high_watermark().get() >= end,
+                    "acks=all is acknowledged only below the high watermark"
+                );
             }
-            Until::Committed(time) => partition.committed(end, self.leader_epoch, time).await,
         }
+        assert!(
+            partition.is_led_here() && partition.leader_epoch() == self.leader_epoch,
+            "only the leader that appended records acknowledges them"
+        );
+        Ok(())
     }
 }
 
@@ -78,18 +89,24 @@ pub(crate) enum Until {
     Committed(Duration),
 }
 
-/// Waits for all of it; what never will be so gets the reason.
-pub(crate) async fn wait_for_all(mut all: ByPlace<InLog>, until: Until) -> ByPlace<Appended> {
-    for (_, in_log) in &mut all {
-        if let Ok(appended) = in_log
-            && let Err(error) = appended.wait(until).await
-        {
-            *in_log = Err(error);
+/// Waits for all of it; what never will be so gets the reason. One timeout covers all, and starts with this call.
+pub(crate) fn wait_for_all(
+    mut all: ByPlace<InLog>,
+    until: Until,
+) -> impl Future<Output = ByPlace<Appended>> {
+    let appended_at = clock::monotonic();
+    async move {
+        for (_, in_log) in &mut all {
+            if let Ok(appended) = in_log
+                && let Err(error) = appended.wait(until, appended_at).await
+            {
+                *in_log = Err(error);
+            }
         }
+        all.into_iter()
+            .map(|(place, in_log)| (place, in_log.map(|in_log| in_log.appended)))
+            .collect()
     }
-    all.into_iter()
-        .map(|(place, in_log)| (place, in_log.map(|it| it.appended)))
-        .collect()
 }
 
 /// `isolation.level`: what a consumer wants to see of transactions.
@@ -154,12 +171,18 @@ impl Partition {
     }
 
     pub(crate) fn bounds(&self) -> Bounds {
-        Bounds {
+        let bounds = Bounds {
             high_watermark: self.high_watermark().get(),
             last_stable_offset: self.log.last_stable().get(),
             log_start_offset: self.log.earliest_offset(),
             log_end_offset: self.log.end_offset(),
-        }
+        };
+        assert!(
+            bounds.last_stable_offset <= bounds.high_watermark
+                && bounds.high_watermark <= bounds.log_end_offset,
+            "last stable offset <= high watermark <= log end offset: {bounds:?}"
+        );
+        bounds
     }
 
     /// First offset that is not to be read at this isolation level.
