@@ -265,6 +265,7 @@ impl Broker {
             mailbox: Rc::clone(&mailbox),
             control,
             own_controller: None,
+            broker_epoch: self.identity.get().epoch,
             fenced: recovered.fenced.into(),
             security: security::load(&self.settings.listeners, self.settings.layers()).unwrap(),
         };

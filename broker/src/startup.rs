@@ -26,6 +26,7 @@ use crate::config::effective::{Durability, Listener};
 use crate::config::listeners::SecurityProtocol;
 use crate::controller::{ControllerSettings, TopicLimits};
 use crate::host::directory::DirectoryLock;
+use crate::host::fatal::Fatal;
 use crate::host::file_system::FileSystem;
 use crate::host::log_dir::LogDirs;
 use crate::host::{self, Resource, cores};
@@ -57,13 +58,14 @@ const LEAVING_PART: f64 = 0.3;
 /// Runs the broker until it is told to stop.
 ///
 /// # Errors
-/// What kept it from starting, with the cure where there is one.
+/// What kept it from starting or made it stop, with the cure where there is one.
 pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     clock::monotonic(); // the start of its time
     // `nohup` has it ignored, so that the broker outlives its terminal
     let stops = [SIGTERM, SIGINT, SIGHUP].into_iter();
     let stops = stops.filter(|signal| *signal != SIGHUP || !host::is_ignored(SIGHUP));
     let mut signals = Signals::new(stops).context("cannot wait for signals")?;
+    let fatal = Fatal::new(signals.handle());
     raise_limits(&settings);
     leave_closed(&mut settings);
     let security = security::load(&settings.listeners, settings.layers())?;
@@ -83,10 +85,12 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     let shards = Shards::spawn(&settings, cores.as_deref(), &locks[0], dirs)?;
     let monitor = shards.monitor(&settings, &security);
     let http = http::start(&settings, Arc::clone(&monitor))?;
-    let mut is_to_stop = || signals.pending().next().is_some();
+    let mut is_to_stop = || fatal.is_raised() || signals.pending().next().is_some();
     let sockets = controller_sockets(&settings, &listeners)?;
-    let Some(link) = link_to_cluster(&settings, &security, sockets, &shards, &mut is_to_stop)?
-    else {
+    let options = observer_options(&settings, &security, &shards.dirs, &fatal);
+    let link = link_to_cluster(&settings, options, sockets, &shards, &mut is_to_stop)?;
+    fatal.check()?;
+    let Some(link) = link else {
         tracing::info!("stopped before the start was over");
         return Ok(());
     };
@@ -117,11 +121,13 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
         wait(signals);
     }
     monitor.enter(Stage::Stopping);
-    link.leave(settings.shutdown_timeout.mul_f64(LEAVING_PART));
+    if !fatal.is_raised() {
+        link.leave(settings.shutdown_timeout.mul_f64(LEAVING_PART));
+    }
     let is_clean = stop(&lanes, threads);
     link.stop(is_clean);
     tracing::info!("stopped");
-    Ok(())
+    fatal.check()
 }
 
 /// Raises what may be raised. What is missing is told loudly only where it limits this broker; and
@@ -341,6 +347,7 @@ impl Shards {
                 lanes: Arc::clone(&self.lanes),
                 control: link.metadata().handle(),
                 own_controller: link.own_controller(),
+                broker_epoch: link.observer.broker_epoch(),
                 cleaner: background.cleaner.clone(),
                 scrubber: background.scrubber.clone(),
                 fenced: Arc::clone(&fenced),
@@ -431,7 +438,7 @@ fn rings(
 /// Starts the controller, if this node has one, and joins the cluster; `None` when the broker is told to stop meanwhile.
 fn link_to_cluster(
     settings: &Settings,
-    security: &SharedSecurity,
+    options: ObserverOptions,
     controller_sockets: Vec<(usize, TcpListener)>,
     shards: &Shards,
     is_to_stop: impl FnMut() -> bool,
@@ -459,7 +466,6 @@ fn link_to_cluster(
         }
         false => (None, None),
     };
-    let options = observer_options(settings, security, &shards.dirs);
     let observer = Observer::start(options, own, Box::new(publish), is_to_stop)?;
     Ok(observer.map(|observer| ClusterLink { observer, control }))
 }
@@ -468,6 +474,7 @@ fn observer_options(
     settings: &Settings,
     security: &SharedSecurity,
     dirs: &LogDirs,
+    fatal: &Fatal,
 ) -> ObserverOptions {
     ObserverOptions {
         node_id: settings.node_id,
@@ -478,10 +485,10 @@ fn observer_options(
         controllers: controller_endpoints(settings),
         listener: settings.replication.listener.clone(),
         rack: settings.rack.clone(),
-        is_durable: settings.durability == Durability::Durable,
         ring: small_ring(settings),
         security: Arc::clone(security),
         access: settings.access.clone(),
+        fatal: fatal.clone(),
     }
 }
 
@@ -593,7 +600,8 @@ fn wait(mut signals: Signals) {
     let name = match signals.forever().next() {
         Some(SIGINT) => "SIGINT",
         Some(SIGHUP) => "SIGHUP",
-        Some(_) | None => "SIGTERM",
+        Some(_) => "SIGTERM",
+        None => return, // closed by a fatal error
     };
     tracing::info!("{name}: stopping");
 }

@@ -117,6 +117,7 @@ fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
             stores: vec![(LogDir::new(&settings.data_dir), Some(Rc::clone(&store)))],
             control: quorum::channel().0,
             own_controller: None,
+            broker_epoch: 0,
             fenced: Arc::default(),
             security: crate::security::load(&[], &Default::default()).unwrap(),
         };

@@ -43,7 +43,7 @@ pub(crate) async fn run(shard: Rc<Shard>) {
                 .into_iter()
                 .map(|(id, topics)| DirectoryData { id, topics })
                 .collect();
-            let broker_epoch = image.brokers.get(&broker_id).map_or(-1, |it| it.epoch);
+            let broker_epoch = shard.broker_epoch;
             // the next look shows what has come of it
             shard
                 .ask_controller(

@@ -4,6 +4,7 @@
 pub(crate) mod child;
 pub(crate) mod cores;
 pub(crate) mod directory;
+pub(crate) mod fatal;
 pub(crate) mod file_system;
 pub(crate) mod host_name;
 pub(crate) mod log_dir;

@@ -12,7 +12,7 @@ use crate::controller::features;
 use crate::metadata::image::BrokerEndpoint;
 use crate::quorum::meta_properties::MetaProperties;
 
-/// `former_epoch` is that of the incarnation before, if it has lost nothing that was acknowledged.
+/// `former_epoch` is that of the incarnation before, if it shut down cleanly.
 pub(super) fn broker_registration(
     identity: &MetaProperties,
     incarnation_id: Uuid,

@@ -167,10 +167,9 @@ impl Fetcher {
                 continue;
             }
             let own = shard.settings.node_id;
-            let registered = shard.image().brokers.get(&own).map(|broker| broker.epoch);
             let replica = ReplicaState {
                 replica_id: own,
-                replica_epoch: registered.unwrap_or(-1),
+                replica_epoch: shard.broker_epoch,
             };
             let position_of = |id| Some(position(&*self.followed(id)?));
             let settings = &shard.settings.replication;

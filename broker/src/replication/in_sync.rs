@@ -68,8 +68,8 @@ async fn send_all(shard: Rc<Shard>) {
 
 /// What these partitions ask for now.
 fn request(shard: &Shard, wanted: &BTreeSet<PartitionId>) -> AlterPartitionRequest {
-    let (image, own) = (shard.image(), shard.settings.node_id);
-    let own_epoch = image.brokers.get(&own).map_or(-1, |broker| broker.epoch);
+    let own = shard.settings.node_id;
+    let own_epoch = shard.broker_epoch;
     let mut topics: Vec<TopicData> = Vec::new();
     for id in wanted {
         let Some(partition) = shard.partitions.get(*id) else {

@@ -114,6 +114,8 @@ pub(crate) struct Shard {
     pub(crate) control: ControlHandle,
     /// The controller of this process: other nodes ask it.
     pub(crate) own_controller: Option<ControlHandle>,
+    /// Of this process's own registration, for every request: the image may have that of a successor (KIP-903).
+    pub(crate) broker_epoch: i64,
     pub(crate) catalog: ConfigCatalog,
     pub(crate) image: RefCell<Arc<ClusterImage>>,
     /// The settings with what was changed at run time.
@@ -146,6 +148,7 @@ pub(crate) struct Parts {
     pub(crate) mailbox: Rc<Mailbox<Shard>>,
     pub(crate) control: ControlHandle,
     pub(crate) own_controller: Option<ControlHandle>,
+    pub(crate) broker_epoch: i64,
     pub(crate) fenced: Arc<[PartitionId]>,
     pub(crate) security: SharedSecurity,
 }
@@ -180,6 +183,7 @@ impl Shard {
             loggers: RefCell::new(Loggers::read(&settings.log_filter)),
             control: parts.control,
             own_controller: parts.own_controller,
+            broker_epoch: parts.broker_epoch,
             catalog: ConfigCatalog::new(settings.layers().clone()),
             image: RefCell::new(Arc::new(ClusterImage::empty("".into()))),
 

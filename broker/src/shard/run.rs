@@ -70,6 +70,7 @@ pub(crate) struct Assembly {
     pub(crate) lanes: Arc<Lanes<Shard>>,
     pub(crate) control: ControlHandle,
     pub(crate) own_controller: Option<ControlHandle>,
+    pub(crate) broker_epoch: i64,
     /// None when compaction is switched off.
     pub(crate) cleaner: Option<Cleaner>,
     /// None when the scrub is switched off.
@@ -143,6 +144,7 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
         mailbox: Rc::clone(&mailbox),
         control: assembly.control,
         own_controller: assembly.own_controller,
+        broker_epoch: assembly.broker_epoch,
         fenced: assembly.fenced,
         security: assembly.security,
     };

@@ -57,11 +57,7 @@ impl ProducerIds {
 
 async fn ask_for_block(shard: &Rc<Shard>) -> Result<Range<i64>, ErrorCode> {
     let broker_id = shard.settings.node_id;
-    let broker_epoch = shard
-        .image()
-        .brokers
-        .get(&broker_id)
-        .map_or(-1, |broker| broker.epoch);
+    let broker_epoch = shard.broker_epoch;
     let request = AllocateProducerIdsRequest {
         broker_id,
         broker_epoch,

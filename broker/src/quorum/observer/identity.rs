@@ -1,13 +1,10 @@
-//! Whose directory it is, and the broker epoch of the last start. Shell: files, and the question to a controller.
+//! Whose directory it is. Shell: files, and the question to a controller.
 
-use std::fs;
-use std::io;
 use std::path::Path;
 
 use client::ConnectionError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
-use storage::durable_file;
 
 use super::JoinError;
 use super::controllers::{CallError, Controllers, RETRY_PAUSE, call};
@@ -17,8 +14,6 @@ use crate::quorum::meta_properties::MetaProperties;
 use crate::quorum::startup::random_id;
 use crate::random::random_source;
 
-/// Of the last start that lost nothing: the controller then leaves this broker where it was in sync.
-const EPOCH_FILE: &str = "broker-epoch";
 const CONTROLLERS: i8 = 2;
 
 /// The id of the cluster that the controllers are of; waits for one that answers.
@@ -96,27 +91,6 @@ pub(super) fn claim_all(dirs: &LogDirs, own: &MetaProperties) {
     }
 }
 
-/// The epoch that was kept, or -1.
-pub(super) fn kept_epoch(data_dir: &Path) -> io::Result<i64> {
-    match fs::read_to_string(data_dir.join(EPOCH_FILE)) {
-        Ok(text) => Ok(text.trim().parse().unwrap_or(-1)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(-1),
-        Err(error) => Err(error),
-    }
-}
-
-pub(super) fn keep_epoch(data_dir: &Path, epoch: i64) -> io::Result<()> {
-    durable_file::replace(data_dir, EPOCH_FILE, format!("{epoch}\n").as_bytes())
-}
-
-/// From now on a sudden end may lose records.
-pub(super) fn forget_epoch(data_dir: &Path) -> io::Result<()> {
-    match fs::remove_file(data_dir.join(EPOCH_FILE)) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => durable_file::sync_directory(data_dir),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -129,16 +103,5 @@ mod tests {
         assert!(claim(folder.path(), 3, "ours").is_err());
         let other = claim(folder.path(), 2, "theirs").unwrap_err().to_string();
         assert!(other.contains("belongs to cluster ours"), "{other}");
-    }
-
-    #[test]
-    fn an_epoch_is_kept_until_it_is_forgotten() {
-        let folder = tempfile::tempdir().unwrap();
-        assert_eq!(kept_epoch(folder.path()).unwrap(), -1);
-        forget_epoch(folder.path()).unwrap();
-        keep_epoch(folder.path(), 77).unwrap();
-        assert_eq!(kept_epoch(folder.path()).unwrap(), 77);
-        forget_epoch(folder.path()).unwrap();
-        assert_eq!(kept_epoch(folder.path()).unwrap(), -1);
     }
 }

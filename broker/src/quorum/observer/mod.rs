@@ -4,6 +4,7 @@
 //! With a controller in this process it has the metadata from there, and speaks to other controllers for it. Else it
 //! follows the log of the others, and keeps none: a start reads the leader's snapshot and what came after it.
 
+mod clean_shutdown;
 mod controllers;
 mod early_listener;
 mod envelope;
@@ -11,6 +12,7 @@ mod follow;
 mod follower;
 mod forward;
 mod identity;
+pub(crate) mod incarnation;
 mod lifecycle;
 pub(crate) mod moved_replicas;
 mod own;
@@ -45,6 +47,7 @@ use self::requirements::Unmet;
 use self::view::{Obstacle, View};
 use crate::config::access::AccessSettings;
 use crate::config::cluster::ClusterSettings;
+use crate::host::fatal::Fatal;
 use crate::host::log_dir::{LogDirs, ids};
 use crate::metadata::image::{BrokerEndpoint, ClusterImage};
 use crate::quorum::OwnController;
@@ -99,11 +102,10 @@ pub(crate) struct ObserverOptions {
     /// The listener between brokers.
     pub(crate) listener: String,
     pub(crate) rack: Option<String>,
-    /// Whatever is acknowledged survives a sudden end.
-    pub(crate) is_durable: bool,
     pub(crate) ring: RingOptions,
     pub(crate) security: SharedSecurity,
     pub(crate) access: AccessSettings,
+    pub(crate) fatal: Fatal,
 }
 
 /// What a start has found and made.
@@ -118,7 +120,7 @@ struct Joined {
 pub(crate) struct Observer {
     pub(super) metadata: MetadataThread,
     epoch: Option<i64>,
-    data_dir: PathBuf,
+    dirs: LogDirs,
     wishes: Sender<Wish>,
 }
 
@@ -135,7 +137,7 @@ impl Observer {
         publish: Publish,
         is_to_stop: impl FnMut() -> bool,
     ) -> Result<Option<Self>, JoinError> {
-        let data_dir = options.data_dir.clone();
+        let dirs = Arc::clone(&options.dirs);
         let (handle, queue) = channel();
         let (wishes, wished) = async_channel::unbounded();
         let (started, joined) = mpsc::sync_channel(1);
@@ -158,7 +160,7 @@ impl Observer {
             Ok(Some(Ok(Joined { first, epoch }))) => Ok(Some(Self {
                 metadata: MetadataThread::new(handle, first, thread),
                 epoch,
-                data_dir,
+                dirs,
                 wishes,
             })),
             Ok(Some(Err(error))) => Err(error),
@@ -177,6 +179,11 @@ impl Observer {
         served
             .map(|it| it.is_some())
             .map_err(|Died| JoinError::Died)
+    }
+
+    /// The epoch of this process's own registration.
+    pub(crate) fn broker_epoch(&self) -> i64 {
+        self.epoch.unwrap_or(incarnation::NO_EPOCH)
     }
 
     /// The shards accept connections now, also those of other controllers.
@@ -209,9 +216,9 @@ impl Observer {
     pub(crate) fn stop(self, is_clean: bool) {
         if is_clean
             && let Some(epoch) = self.epoch
-            && let Err(error) = identity::keep_epoch(&self.data_dir, epoch)
+            && let Err(error) = clean_shutdown::write(&self.dirs, epoch)
         {
-            tracing::warn!("the next start counts as one after a crash: {error}");
+            tracing::warn!(%error, "failed to write the clean shutdown marker; this shutdown counts as unclean");
         }
         drop(self.metadata);
     }
@@ -295,7 +302,7 @@ async fn join(
         let seconds = limit.as_secs();
         JoinError::Late { seconds, reason }
     };
-    let publisher = Publisher::new(publish);
+    let publisher = Publisher::new(publish, options.fatal.clone());
     let (view, following) = match own {
         Some(own) => begin_with_own(&ring, &options, own, publisher),
         None => {
@@ -398,7 +405,7 @@ async fn register(view: &View, options: &ObserverOptions) -> Result<i64, JoinErr
     let online = ids(&options.dirs, |it| !it.is_offline());
     let has_lost = online.len() == options.dirs.len()
         && moved_replicas::has_lost_records(&view.image(), node_id, &online);
-    let former_epoch = Some(identity::kept_epoch(&options.data_dir)?).filter(|_| !has_lost);
+    let former_epoch = clean_shutdown::read(&options.dirs).filter(|_| !has_lost);
     let mut request = broker_registration(
         &view.identity,
         random_id(&mut random_source()),
@@ -408,10 +415,8 @@ async fn register(view: &View, options: &ObserverOptions) -> Result<i64, JoinErr
     );
     request.log_dirs = online;
     let epoch = lifecycle::register(view, &request).await?;
-    match options.is_durable {
-        true => identity::keep_epoch(&options.data_dir, epoch)?,
-        false => identity::forget_epoch(&options.data_dir)?,
-    }
+    clean_shutdown::remove(&options.dirs)?;
+    view.publisher.note_registration(node_id, epoch);
     view.registered(node_id, epoch).await;
     Ok(epoch)
 }

@@ -1,9 +1,12 @@
 //! What the shards are told of the metadata, and when. Shell: it tells them.
 //! They see the first image before they start, and no change until they serve: their mailboxes are not emptied before.
+//! They never see an image in which another process has replaced this one.
 
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
+use super::incarnation::successor_epoch;
+use crate::host::fatal::Fatal;
 use crate::metadata::delta::ImageChange;
 use crate::metadata::difference::change_between;
 use crate::metadata::image::ClusterImage;
@@ -18,6 +21,9 @@ pub(super) struct Publisher {
     told: RefCell<Option<Arc<ClusterImage>>>,
     /// The shards serve.
     flows: Cell<bool>,
+    /// The node id and the broker epoch of this process, once it has registered.
+    registration: Cell<Option<(i32, i64)>>,
+    pub(super) fatal: Fatal,
 }
 
 impl std::fmt::Debug for Publisher {
@@ -29,12 +35,18 @@ impl std::fmt::Debug for Publisher {
 }
 
 impl Publisher {
-    pub(super) fn new(publish: Publish) -> Self {
+    pub(super) fn new(publish: Publish, fatal: Fatal) -> Self {
         Self {
             publish,
             told: RefCell::default(),
             flows: Cell::new(false),
+            registration: Cell::new(None),
+            fatal,
         }
+    }
+
+    pub(super) fn note_registration(&self, node_id: i32, epoch: i64) {
+        self.registration.set(Some((node_id, epoch)));
     }
 
     pub(super) fn begin(&self, image: &Arc<ClusterImage>) {
@@ -58,6 +70,17 @@ impl Publisher {
     }
 
     fn tell(&self, image: &Arc<ClusterImage>, change: ImageChange) {
+        if let Some((node_id, epoch)) = self.registration.get()
+            && let Some(successor) = successor_epoch(image, node_id, epoch)
+        {
+            self.fatal.raise(format_args!(
+                "another process has registered with this node.id node_id={node_id} own_epoch={epoch} \
+                 registered_epoch={successor}; run only one process for each node.id"
+            ));
+        }
+        if self.fatal.is_raised() {
+            return;
+        }
         (self.publish)(Arc::clone(image), Arc::new(change));
         self.told.replace(Some(Arc::clone(image)));
     }

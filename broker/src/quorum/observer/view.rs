@@ -177,14 +177,14 @@ impl View {
             .await;
     }
 
-    /// Resolves when the metadata has this registration.
+    /// Resolves when the metadata has this registration, or a later one.
     pub(super) async fn registered(&self, node_id: i32, epoch: i64) {
         let is_there = || {
             let image = self.image.borrow();
             image
                 .brokers
                 .get(&node_id)
-                .is_some_and(|it| it.epoch == epoch)
+                .is_some_and(|it| it.epoch >= epoch)
         };
         self.changed.until(is_there).await;
     }

@@ -8,7 +8,7 @@ use protocol::api_key::ApiKey;
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use runtime::ring::RingOptions;
 
-use super::super::{JoinError, Observer, ObserverOptions, Unmet, identity};
+use super::super::{JoinError, Observer, ObserverOptions, Unmet, clean_shutdown};
 use super::stand_in::{StandIn, Trick};
 use crate::config::access::AccessSettings;
 use crate::config::cluster::{ClusterSettings, ControllerAddress, QuorumTimeouts};
@@ -64,7 +64,7 @@ fn options(data_dir: &Path, port: u16) -> ObserverOptions {
         controllers: Vec::new(),
         listener: String::from("PLAINTEXT"),
         rack: None,
-        is_durable: true,
+        fatal: Default::default(),
         security: security::load(&[], &Layers::default()).unwrap(),
         access: AccessSettings::read(&Layers::default()),
         ring: RingOptions {
@@ -116,13 +116,17 @@ fn a_broker_joins_asks_and_leaves_whatever_the_controller_does_in_between() {
     let observer = start(options(folder.path(), controller.port)).unwrap();
     let own = &observer.metadata.first_image().brokers[&2];
     assert!(own.fenced);
-    assert_eq!(identity::kept_epoch(folder.path()).unwrap(), own.epoch);
+    let epoch = own.epoch;
+    let dirs = options(folder.path(), controller.port).dirs;
+    assert_eq!(observer.broker_epoch(), epoch);
+    assert_eq!(clean_shutdown::read(&dirs), None);
     assert!(observer.serve(|| false).unwrap());
     assert!(creates(&observer, "orders"));
     assert_eq!(controller.count(ApiKey::Envelope), 4);
     observer.leave(LIMIT);
     let handle = observer.metadata.handle();
     observer.stop(true);
+    assert_eq!(clean_shutdown::read(&dirs), Some(epoch));
     let (sender, receiver) = mpsc::channel();
     let reply = Box::new(move |response| drop(sender.send(response)));
     let late = ControlRequest::CreateTopics(CreateTopicsRequest::default(), 7);
