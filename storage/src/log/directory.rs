@@ -72,6 +72,7 @@ pub(crate) fn is_own_file(name: &str) -> bool {
         "leader-epoch-checkpoint.tmp",
         SPARE_SNAPSHOT,
         DAMAGED_FILE,
+        super::incomplete::FILE,
     ];
     let extensions = ["log", "index", "txnindex", "snapshot", "staged", "tmp"];
     let is_of_offset = |extension: &&str| offset_in(whole, extension).is_some();

@@ -14,6 +14,7 @@ use super::segment_bytes::SegmentBytes;
 use super::segment_walk::{Hole, Piece, SegmentWalk};
 use crate::log::aborted::AbortedIndex;
 use crate::log::directory::{self, DAMAGED_FILE};
+use crate::log::incomplete;
 use crate::log::index::Index;
 use crate::log::partition_dir::{DirectoryTopic, Snapshots};
 use crate::log::partition_offsets::PartitionOffsets;
@@ -140,6 +141,11 @@ fn check_small_files(report: &mut PartitionReport) {
         let what = error.to_string();
         let path = dir.join(directory::EPOCHS_FILE);
         report.note(&path, None, what, Effect::Rebuildable);
+    }
+    let marker = dir.join(incomplete::FILE);
+    if marker.exists() {
+        let what = "a repair has marked this replica as incomplete".to_owned();
+        report.note(&marker, None, what, Effect::Ordinary);
     }
     for path in report.files.repaired.clone() {
         let what = "left by a repair that was interrupted".to_owned();

@@ -2,18 +2,25 @@
 //! Shell.
 //!
 //! The copy is what a fenced partition's entries are kept in, and the next start replays it. What the
-//! damaged commits held is lost; a partition that has later entries shows it as damage of its log.
+//! damaged commits held is lost; a partition that has later entries shows it as damage of its log. Every partition that
+//! may have had entries in them is marked as incomplete first.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
+use protocol::types::Uuid;
+
+use super::incomplete;
 use super::journal::{JournalFile, Journals};
+use super::partition_files::{PartitionFiles, partitions_in};
 use super::repair::KEPT_DIR;
 use crate::durable_file::sync_directory;
 use crate::journal::format::{COMMIT_HEADER_BYTES, CommitHeader, PAGE_BYTES, Superblock};
 use crate::journal::new_incarnation;
+use crate::log::DirectoryTopic;
 use crate::log::units::to_usize;
 use crate::recovery::{SALVAGE_SHARD, salvage};
 
@@ -42,11 +49,41 @@ impl JournalRepair {
         unreadable.chain(damaged).collect()
     }
 
+    /// The directories of the partitions that may lose records. The entries of a corrupt commit cannot be trusted, so these
+    /// are all partitions that the journal mentions, and all of the log directory when none of it can be read.
+    ///
+    /// # Errors
+    /// The log directory cannot be read.
+    pub fn affected(&self, data_dir: &Path, journals: &Journals) -> io::Result<Vec<PathBuf>> {
+        let mut found = journals.journals.iter();
+        let mentioned = found
+            .find(|journal| journal.path == self.path)
+            .map(partitions_of);
+        let is_affected = |dir: &PathBuf| {
+            // An unreadable directory keeps its partition offline anyway.
+            let Ok(files) = PartitionFiles::read(dir, None) else {
+                return false;
+            };
+            match (files.topic_id, &mentioned) {
+                (DirectoryTopic::Nothing, _) => false,
+                (DirectoryTopic::Is(id), Some(ids)) => ids.contains(&(id, files.partition)),
+                (DirectoryTopic::Is(_) | DirectoryTopic::Unreadable, _) => true,
+            }
+        };
+        let mut dirs = partitions_in(data_dir)?;
+        dirs.retain(is_affected);
+        Ok(dirs)
+    }
+
     /// Copies what is whole, and moves the journal aside; returns where to.
     ///
     /// # Errors
     /// A file cannot be read or written.
     pub fn apply(&self, data_dir: &Path, journals: &Journals, now_ms: i64) -> io::Result<PathBuf> {
+        incomplete::forget_clean_shutdown(data_dir)?;
+        for dir in self.affected(data_dir, journals)? {
+            incomplete::mark(&dir)?;
+        }
         let mut found = journals.journals.iter();
         if let Some(journal) = found.find(|journal| journal.path == self.path)
             && !journal.commits.is_empty()
@@ -79,6 +116,15 @@ impl fmt::Display for JournalRepair {
             ),
         }
     }
+}
+
+fn partitions_of(journal: &JournalFile) -> BTreeSet<(Uuid, i32)> {
+    let whole = journal.commits.iter().flat_map(|commit| &commit.entries);
+    let corrupt = journal.damage.iter().flat_map(|damage| &damage.held);
+    let headers = whole.map(|entry| &entry.header).chain(corrupt);
+    headers
+        .map(|header| (header.topic_id, header.partition))
+        .collect()
 }
 
 /// Writes a journal with the same commits, durably, under its name.

@@ -6,6 +6,7 @@
 
 mod check;
 mod finding;
+mod incomplete;
 mod inventory;
 mod journal;
 mod journal_repair;

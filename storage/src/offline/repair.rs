@@ -6,7 +6,8 @@
 //! keeps the broker away, says what is to be removed; then they take their places; then the note goes.
 //! A repair that was interrupted in between is finished by the next one.
 //!
-//! No offset that was given out is given out again: what is lost leaves a gap, as compaction does.
+//! No offset that was given out is given out again: what is lost leaves a gap, as compaction does. Other replicas may have it, so
+//! the replica is marked as incomplete first.
 
 use std::fmt;
 use std::io;
@@ -18,6 +19,7 @@ use thiserror::Error;
 
 use super::check::{PartitionReport, SegmentReport};
 use super::finding::Effect;
+use super::incomplete;
 use super::journal::Journals;
 use super::rewrite::{place_of, write_index, write_segment, write_small};
 use super::segment_bytes::SegmentBytes;
@@ -100,6 +102,8 @@ pub struct RepairPlan {
     pub steps: Vec<RepairStep>,
     /// Offsets of records that are lost, whether it is carried out or not.
     pub lost: Vec<Range<i64>>,
+    /// The repaired log may have less than the replica had, so it gets the marker of [`crate::log::incomplete`].
+    pub leaves_incomplete: bool,
 }
 
 impl RepairPlan {
@@ -109,10 +113,17 @@ impl RepairPlan {
     /// The operator has to say more first, or the broker has.
     pub fn new(report: &PartitionReport, options: RepairOptions) -> Result<Self, RepairError> {
         let files = &report.files;
+        let lost: Vec<Range<i64>> = report.findings.iter().filter_map(lost_of).collect();
+        // What an interrupted repair drops is not known, and a log start offset from the operator may be too high.
+        let leaves_incomplete = !lost.is_empty()
+            || files.missing.is_some()
+            || files.marker.is_some()
+            || files.offsets.is_err();
         let mut plan = Self {
             dir: files.dir.clone(),
             steps: Vec::new(),
-            lost: report.findings.iter().filter_map(lost_of).collect(),
+            lost,
+            leaves_incomplete,
         };
         if files.marker.is_some() {
             plan.steps.push(RepairStep::Finish);
@@ -272,6 +283,10 @@ impl RepairPlan {
         if !self.dir.exists() {
             std::fs::create_dir(&self.dir)?;
             sync_directory(data_dir)?;
+        }
+        if self.leaves_incomplete {
+            incomplete::forget_clean_shutdown(data_dir)?;
+            incomplete::mark(&self.dir)?;
         }
         let mut note = NOTE.to_owned();
         if self.steps.contains(&RepairStep::Finish) {

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use storage::log::{Log, LogConfig, OpenError};
+use storage::log::{Log, LogConfig, OpenError, incomplete};
 use storage::offline::{
     Effect, JournalRepair, Journals, Listed, PartitionReport, RepairError, RepairOptions,
     RepairPlan, RepairStep, check_partition,
@@ -64,6 +64,10 @@ fn repair(dir: &Path, options: RepairOptions) -> RepairPlan {
     plan
 }
 
+fn is_marked(dir: &Path) -> bool {
+    partition(dir).join(incomplete::FILE).exists()
+}
+
 fn bases(dir: &Path) -> Vec<i64> {
     check(dir).1.files.bases
 }
@@ -110,7 +114,10 @@ fn a_rotten_batch_of_a_sealed_segment_costs_itself_alone() {
     damage(&segment(dir.path(), base), 1_000);
     let (_, report) = check(dir.path());
     assert_eq!(lost(&report), vec![base + 1..base + 2]);
+    let clean_shutdown = dir.path().join("clean-shutdown");
+    std::fs::write(&clean_shutdown, "7\n").unwrap();
     repair(dir.path(), RepairOptions::default());
+    assert!(is_marked(dir.path()) && !clean_shutdown.exists());
     let (_, report) = check(dir.path());
     assert!(!report.is_damaged(), "{:?}", report.findings);
     let gone = (base + 1).unsigned_abs();
@@ -197,6 +204,7 @@ fn indexes_and_snapshots_are_made_again() {
     assert!(damaged.clone().count() >= 2, "{:?}", report.findings);
     assert!(damaged.clone().all(|one| one.effect == Effect::Rebuildable));
     repair(dir.path(), RepairOptions::default());
+    assert!(!is_marked(dir.path()), "no record was dropped");
     assert_eq!(records(dir.path()), ((0..RECORDS).collect(), 60));
     let (_, report) = check(dir.path());
     assert!(!report.is_damaged(), "{:?}", report.findings);
@@ -294,6 +302,7 @@ fn a_journal_without_superblocks_is_moved_aside() {
     let repairs = JournalRepair::all(&journals);
     assert_eq!(repairs.len(), 1, "{repairs:?}");
     repairs[0].apply(dir.path(), &journals, 1).unwrap();
+    assert!(is_marked(dir.path()));
     assert_eq!(records(dir.path()), ((0..RECORDS).collect(), 60));
 }
 
@@ -324,6 +333,27 @@ fn a_damaged_journal_costs_the_damaged_commit_alone() {
 }
 
 #[test]
+fn a_journal_repair_marks_only_the_partitions_that_the_journal_mentions() {
+    let dir = tempfile::tempdir().unwrap();
+    run(dir.path(), Setup::default(), async |broker| {
+        let idle = Log::create(&broker.store, id(1), config());
+        append_durably(&broker.store, &idle, &batch(0, 1, 500)).await;
+        broker.store.close().await.unwrap();
+    });
+    fill(dir.path(), 1, true);
+    fill(dir.path(), 5, false);
+    let journal_path = journal(dir.path());
+    let commits = commits(&journal_path);
+    damage(&journal_path, commits[commits.len() - 2].0 + 300);
+    let journals = Journals::read(dir.path()).unwrap();
+    let repairs = JournalRepair::all(&journals);
+    repairs[0].apply(dir.path(), &journals, 1).unwrap();
+    assert!(is_marked(dir.path()));
+    let idle = dir.path().join("topic7-1");
+    assert!(idle.exists() && !idle.join(incomplete::FILE).exists());
+}
+
+#[test]
 fn a_log_of_which_nothing_is_left_goes_on_where_the_operator_says() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), RECORDS, true);
@@ -341,6 +371,7 @@ fn a_log_of_which_nothing_is_left_goes_on_where_the_operator_says() {
     let refused = RepairPlan::new(&report, from(known - 1));
     assert!(matches!(refused, Err(RepairError::GivenOutBefore { least }) if least == known));
     repair(dir.path(), from(100));
+    assert!(is_marked(dir.path()));
     assert!(!check(dir.path()).1.is_damaged());
     assert_eq!(records(dir.path()), (Vec::new(), 100));
     fill(dir.path(), 2, true);

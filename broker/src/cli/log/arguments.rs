@@ -14,7 +14,8 @@ pub(crate) enum LogCommand {
     /// Make damaged partitions servable again; says what that costs before it does it
     #[command(
         after_help = "Without --execute nothing is changed. Whatever is replaced is kept below \
-                            DIR/repaired.\nExit codes: 0 nothing to do or done, 1 failed, 2 wrong usage, \
+                            DIR/repaired.\nA replica that loses records is marked as incomplete: in a cluster \
+                            the broker replicates it again from a healthy one.\nExit codes: 0 nothing to do or done, 1 failed, 2 wrong usage, \
                             3 there is something to do (without --execute)."
     )]
     Repair(RepairArguments),

@@ -15,6 +15,10 @@ use super::verify::{journal_findings, row_of};
 use super::{DAMAGED, Output};
 use crate::host::directory::DirectoryLock;
 
+/// What the marker means, printed once after the steps.
+const INCOMPLETE: &str = "in a cluster the broker replicates an incomplete replica again from a healthy one, and nothing is \
+                          lost; without another replica it serves what the repair has left";
+
 /// Plans, and repairs with `--execute`; returns the exit code.
 pub(super) fn run(arguments: &RepairArguments) -> anyhow::Result<u8> {
     let mut place = Place::lock_for_reading(&arguments.what)?;
@@ -27,6 +31,7 @@ pub(super) fn run(arguments: &RepairArguments) -> anyhow::Result<u8> {
         execute: arguments.execute,
         steps: 0,
         refused: 0,
+        leaves_incomplete: false,
     };
     let mut journals = Journals::read(data_dir)?;
     if place.is_whole && work.journals(data_dir, &journals, &mut output)? {
@@ -41,6 +46,9 @@ pub(super) fn run(arguments: &RepairArguments) -> anyhow::Result<u8> {
         let report = check_partition(dir, listed, &journals, &mut |_| {});
         let report = report.with_context(|| dir.display().to_string())?;
         work.partition(&report, &journals, options, &mut output)?;
+    }
+    if work.leaves_incomplete {
+        output.line(INCOMPLETE)?;
     }
     if work.steps == 0 && work.refused == 0 {
         output.line("nothing to repair")?;
@@ -62,9 +70,16 @@ struct Work {
     execute: bool,
     steps: usize,
     refused: usize,
+    leaves_incomplete: bool,
 }
 
 impl Work {
+    fn marking_step(&mut self, partition: &str) -> Row {
+        self.leaves_incomplete = true;
+        let what = format!("mark the replica of {partition} as incomplete");
+        Row::new("step").with("what", what)
+    }
+
     /// A journal with a damaged commit gives way to a copy of its whole ones. Says whether one did.
     fn journals(
         &mut self,
@@ -78,6 +93,10 @@ impl Work {
         let mut repaired = false;
         for repair in JournalRepair::all(journals) {
             self.steps += 1;
+            for dir in repair.affected(data_dir, journals)? {
+                let name = dir.file_name().unwrap_or_default().to_string_lossy();
+                output.row(&self.marking_step(&name))?;
+            }
             output.row(&Row::new("step").with("what", repair.to_string()))?;
             if self.execute {
                 let kept = repair.apply(data_dir, journals, clock::now_ms())?;
@@ -112,6 +131,9 @@ impl Work {
             .filter(|finding| finding.effect.is_damage())
         {
             output.row(&row_of(finding).below(1))?;
+        }
+        if plan.leaves_incomplete {
+            output.row(&self.marking_step(&report.files.name).below(1))?;
         }
         for step in &plan.steps {
             self.steps += 1;

@@ -1,0 +1,33 @@
+//! What a repair does before it drops records, so that the replica cannot lead with less than it had. Shell.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::Path;
+
+use crate::durable_file::sync_directory;
+use crate::log::incomplete;
+
+/// With this file in its log directory a broker tells the controller that it has every record that it acknowledged.
+const CLEAN_SHUTDOWN_FILE: &str = "clean-shutdown";
+const MARKER_TEXT: &str = "`millrace log repair` may have dropped records of this replica\n";
+
+/// Makes the next startup count as one after an unclean shutdown, durably.
+pub(super) fn forget_clean_shutdown(data_dir: &Path) -> io::Result<()> {
+    match fs::remove_file(data_dir.join(CLEAN_SHUTDOWN_FILE)) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        Ok(()) | Err(_) => sync_directory(data_dir),
+    }
+}
+
+/// Writes the marker of [`incomplete`] durably.
+pub(super) fn mark(partition_dir: &Path) -> io::Result<()> {
+    match File::create_new(partition_dir.join(incomplete::FILE)) {
+        Ok(mut file) => {
+            file.write_all(MARKER_TEXT.as_bytes())?;
+            file.sync_all()?;
+        }
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+        Err(error) => return Err(error),
+    }
+    sync_directory(partition_dir)
+}
