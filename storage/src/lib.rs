@@ -3,6 +3,7 @@
 pub mod budget;
 pub mod compaction;
 pub mod durable_file;
+pub mod high_watermarks;
 mod inventory;
 pub mod journal;
 pub mod log;

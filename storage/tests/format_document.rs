@@ -4,6 +4,7 @@
 
 use protocol::records::{BatchHeader, RecordIter, check_crc, records_of};
 use protocol::types::Uuid;
+use storage::high_watermarks::Checkpoint;
 use storage::journal::format::{CommitHeader, PAGE_BYTES, Superblock, entries};
 use storage::log::aborted::AbortedIndex;
 use storage::log::index::Index;
@@ -114,6 +115,16 @@ fn the_partitions_offsets_are_accepted() {
     let offsets = PartitionOffsets::from_text(block("text offsets")).unwrap();
     assert_eq!(offsets.log_start, 1005);
     assert_eq!((offsets.first_dirty, offsets.gaps_below), (0, 0));
+}
+
+#[test]
+fn the_high_watermark_has_its_epoch_and_purge_offset() {
+    let line = block("text high-watermarks");
+    let (id, checkpoint) = Checkpoint::from_line(line).unwrap();
+    assert_eq!(checkpoint.committed.high_watermark, 1011);
+    assert_eq!(checkpoint.committed.leader_epoch, 3);
+    assert_eq!(checkpoint.purge_offset, Some(1005));
+    assert_eq!(checkpoint.to_line(id), line);
 }
 
 #[test]

@@ -20,6 +20,8 @@ pub(crate) struct ReplicationSettings {
     pub(crate) response_bytes_max: i32,
     /// Before a partition whose fetch failed is fetched again.
     pub(crate) backoff: Duration,
+    /// Between two checkpoints of the high watermarks.
+    pub(crate) checkpoint_interval: Duration,
     /// A leader sends consumers to a replica in their rack.
     pub(crate) finds_replica_in_rack: bool,
     /// Bytes a second that a leader sends to throttled replicas, and that throttled replicas here fetch.
@@ -44,6 +46,7 @@ impl ReplicationSettings {
             fetch_bytes_max: read.i32("replica.fetch.max.bytes"),
             response_bytes_max: read.i32("replica.fetch.response.max.bytes"),
             backoff: read.duration("replica.fetch.backoff.ms"),
+            checkpoint_interval: read.duration("replica.high.watermark.checkpoint.interval.ms"),
             finds_replica_in_rack: read.optional("replica.selector.class").as_deref()
                 == Some(RACK_AWARE),
             move_rate: read.u64("replica.alter.log.dirs.io.max.bytes.per.second"),

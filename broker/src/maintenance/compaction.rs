@@ -13,7 +13,7 @@ use storage::compaction::plan::{Cleanable, Lags};
 
 use crate::config::topic::TopicConfig;
 use crate::maintenance::cleaner::Cleaner;
-use crate::maintenance::retention;
+use crate::maintenance::{retention, tombstones};
 use crate::partition::Partition;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
@@ -135,14 +135,21 @@ async fn round(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Result<Round,
     let now_ms = clock::now_ms();
     let delete_retention_ms = i64::try_from(due.config.delete_retention_ms).unwrap_or(i64::MAX);
     let limits = limits(shard, &due.config);
-    let job = log
+    let mut job = log
         .clean_job(&due.cleanable, limits, now_ms, delete_retention_ms)
         .await?;
-    let swap = async |group| match log.swap(group).await {
-        Ok(()) => !shard.stop.is_requested(),
-        Err(error) => {
-            tracing::warn!(partition = %log.id(), "compaction: {error}");
-            false
+    let removable_below = tombstones::removable_below(shard, due.id);
+    job.removable_below = removable_below;
+    let swap = async |group| {
+        if tombstones::removable_below(shard, due.id) < removable_below {
+            return false; // a replica was added or left the ISR during the round
+        }
+        match log.swap(group).await {
+            Ok(()) => !shard.stop.is_requested(),
+            Err(error) => {
+                tracing::warn!(partition = %log.id(), "compaction: {error}");
+                false
+            }
         }
     };
     let cleaned = cleaner.run(job, swap).await;

@@ -3,8 +3,10 @@
 pub(crate) mod background;
 pub(crate) mod cleaner;
 pub(crate) mod compaction;
+pub(crate) mod high_watermarks;
 pub(crate) mod reopen;
 pub(crate) mod retention;
 pub(crate) mod scrub;
 pub(crate) mod scrubber;
+pub(crate) mod tombstones;
 pub(crate) mod wall_clock;

@@ -41,6 +41,8 @@ use crate::group::coordinator::GroupCoordination;
 use crate::group::{self, Groups};
 use crate::host::log_dir::LogDir;
 use crate::logging::loggers::Loggers;
+use crate::maintenance::high_watermarks::{self, HighWatermarks};
+use crate::maintenance::tombstones::Tombstones;
 use crate::metadata::config_catalog::ConfigCatalog;
 use crate::metadata::delta::ImageChange;
 use crate::metadata::image::{ClusterImage, ConfigResource, ResourceType, TopicImage};
@@ -101,6 +103,8 @@ pub(crate) struct Shard {
     pub(crate) shares: Shares,
     pub(crate) partitions: PartitionTable,
     pub(crate) replication: Replication,
+    pub(crate) high_watermarks: HighWatermarks,
+    pub(crate) tombstones: Tombstones,
     /// Recovery could not bring them up to date: they stay closed until the next start.
     pub(crate) fenced: Arc<[PartitionId]>,
     pub(crate) topic_configs: TopicConfigs,
@@ -174,6 +178,8 @@ impl Shard {
             shares: Default::default(),
             partitions: Default::default(),
             replication: Default::default(),
+            high_watermarks: Default::default(),
+            tombstones: Default::default(),
             fenced: parts.fenced,
             topic_configs: Default::default(),
             computing: Default::default(),
@@ -358,7 +364,7 @@ impl Shard {
                 let log = shard.open_log(&topic, index).await;
                 let partition = log.map(|log| {
                     if !is_alone {
-                        log.forget_high_watermark();
+                        high_watermarks::restore(&shard, id, &log);
                     }
                     Rc::new(Partition::new(log, leader_epoch))
                 });

@@ -29,6 +29,7 @@ use crate::disks::{self, assignment};
 use crate::host::log_dir::LogDir;
 use crate::maintenance::cleaner::Cleaner;
 use crate::maintenance::compaction;
+use crate::maintenance::high_watermarks;
 use crate::maintenance::reopen;
 use crate::maintenance::retention;
 use crate::maintenance::scrub;
@@ -218,6 +219,7 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
     runtime::tasks::spawn(sweep(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(watch_space(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(retention::run(Rc::clone(&shard))).detach();
+    runtime::tasks::spawn(high_watermarks::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(in_sync::run(Rc::clone(&shard))).detach();
     // the main thread stops listening only when it gives the start up
     drop(reports.send(StartReport::Serving));
@@ -226,7 +228,8 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
     let begun = clock::monotonic();
     drain(&shard, time.mul_f64(DRAIN_PART)).await;
     let left = (begun + time).saturating_sub(clock::monotonic());
-    let closed = runtime::tasks::timeout(left, shard.disks.close()).await;
+    let closing = futures_lite::future::zip(shard.disks.close(), high_watermarks::save(&shard));
+    let closed = runtime::tasks::timeout(left, async { closing.await.0 }).await;
     match &closed {
         Ok(Ok(())) => {}
         Ok(Err(error)) => tracing::error!("shard {index}: not closed cleanly: {error}"),

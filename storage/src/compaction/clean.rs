@@ -42,6 +42,8 @@ pub struct CleanJob {
     pub(crate) limits: CleanLimits,
     pub(crate) now_ms: i64,
     pub(crate) delete_retention_ms: i64,
+    /// Tombstones and transaction markers from this offset on stay. The owner of a replicated log lowers it from `i64::MAX`.
+    pub removable_below: i64,
 }
 
 /// How large segments become, and what a round may take.
@@ -138,6 +140,7 @@ pub async fn clean(
         end_offset,
         now_ms: job.now_ms,
         delete_retention_ms: job.delete_retention_ms,
+        removable_below: job.removable_below,
     };
     let mut transactions = CleanedTransactions::new(job.aborted.clone());
     let mut rest = &job.segments[..touched];

@@ -4,6 +4,8 @@
 //! batch's delete horizon, which is set when a round first keeps it (KIP-534); records without a
 //! key and aborted ones go. A batch without records stays, empty, where it says what its producer
 //! wrote last, or where the round ended.
+//!
+//! Unlike in Kafka, a tombstone or marker that another replica may lack outlives its delete horizon.
 
 use foldhash::HashMap;
 use protocol::records::{BatchHeader, Record};
@@ -27,6 +29,8 @@ pub struct RetainRules<'a> {
     pub end_offset: i64,
     pub now_ms: i64,
     pub delete_retention_ms: i64,
+    /// Tombstones and markers from this offset on stay, whatever their delete horizon.
+    pub removable_below: i64,
 }
 
 /// What is left of a batch.
@@ -62,8 +66,7 @@ impl RetainRules<'_> {
         records: impl Iterator<Item = Record<'a>>,
     ) -> Left<'a> {
         let horizon = header.delete_horizon();
-        let horizon_passed = horizon.is_some_and(|horizon| horizon <= self.now_ms);
-        let discard = is_discardable && (horizon_passed || !header.is_control());
+        let discard = is_discardable && (self.has_expired(header) || !header.is_control());
         let mut all = true;
         let mut has_tombstones = false;
         let mut kept = Vec::new();
@@ -105,10 +108,14 @@ impl RetainRules<'_> {
             return false;
         };
         let is_latest = self.keys.get(key).is_none_or(|latest| offset >= latest);
-        let may_be_read = header
-            .delete_horizon()
-            .is_none_or(|horizon| self.now_ms < horizon);
-        is_latest && (record.value.is_some() || may_be_read)
+        is_latest && (record.value.is_some() || !self.has_expired(header))
+    }
+
+    /// Whether neither a consumer nor a replica needs the tombstones or the marker of a batch any more.
+    fn has_expired(&self, header: &BatchHeader) -> bool {
+        let horizon = header.delete_horizon();
+        horizon.is_some_and(|horizon| horizon <= self.now_ms)
+            && header.last_offset() < self.removable_below
     }
 
     /// Whether a batch without records has something to say.
@@ -145,6 +152,7 @@ mod tests {
         last_written: HashMap<i64, LastWritten>,
         end_offset: i64,
         now_ms: i64,
+        removable_below: i64,
     }
 
     impl Round {
@@ -159,6 +167,7 @@ mod tests {
                 last_written: HashMap::default(),
                 end_offset: 1_000,
                 now_ms: NOW,
+                removable_below: i64::MAX,
             }
         }
 
@@ -169,6 +178,7 @@ mod tests {
                 end_offset: self.end_offset,
                 now_ms: self.now_ms,
                 delete_retention_ms: 500,
+                removable_below: self.removable_below,
             };
             let header = BatchHeader::parse(batch).unwrap();
             let records = RecordIter::new(&batch[61..]).map(Result::unwrap);
@@ -258,6 +268,10 @@ mod tests {
         assert_eq!(round.left(&marked, false), (vec![0, 1], None, true));
         round.now_ms = NOW + 500;
         assert_eq!(round.left(&marked, false), (vec![1], None, true));
+        round.removable_below = 11;
+        assert_eq!(round.left(&marked, false), (vec![0, 1], None, true));
+        round.removable_below = 12;
+        assert_eq!(round.left(&marked, false), (vec![1], None, true));
     }
 
     #[test]
@@ -291,6 +305,9 @@ mod tests {
         write_compacted(&header, &all, Some(NOW + 500), &mut marked).unwrap();
         assert_eq!(round.left(&marked, true), (vec![0], None, true));
         round.now_ms = NOW + 500;
+        round.removable_below = 10;
+        assert_eq!(round.left(&marked, true), (vec![0], None, true));
+        round.removable_below = 11;
         assert_eq!(round.left(&marked, true), (vec![], None, false));
         let fenced = LastWritten {
             last_data_offset: None,

@@ -60,6 +60,7 @@ impl Log {
             limits,
             now_ms,
             delete_retention_ms,
+            removable_below: i64::MAX,
         })
     }
 

@@ -1,6 +1,7 @@
 //! Up to where a log is committed: the least of what is durable here and what the other replicas have. Shell only in that it
 //! wakes who waits.
 
+use crate::high_watermarks::Committed;
 use crate::log::Log;
 use runtime::watermark::Watermark;
 
@@ -35,6 +36,30 @@ impl Log {
         self.replicated.set(start_offset);
         self.high_watermark.reset(start_offset);
         self.stable.reset(start_offset);
+    }
+
+    /// The high watermark as a checkpoint records it.
+    pub fn high_watermark_checkpoint(&self) -> Committed {
+        let high_watermark = self.high_watermark.get();
+        Committed {
+            leader_epoch: self.epoch_of(high_watermark - 1).unwrap_or(-1),
+            high_watermark,
+        }
+    }
+
+    /// After [`Self::forget_high_watermark`]: raises the high watermark to a checkpoint, as far as the log still has the records
+    /// that were committed then.
+    pub fn restore_high_watermark(&self, checkpoint: Committed) {
+        let epoch = checkpoint.leader_epoch;
+        let has_epoch = {
+            let state = self.state.borrow();
+            let mut starts = state.epochs.starts().iter();
+            starts.any(|start| start.epoch == epoch)
+        };
+        if has_epoch && let Some((_, epoch_end)) = self.end_offset_for_epoch(epoch) {
+            let committed = checkpoint.high_watermark.min(epoch_end);
+            self.set_replicated(committed.max(self.high_watermark.get()));
+        }
     }
 
     /// Everything before an offset is durable here.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use protocol::records::{BatchBuilder, BatchHeader, BatchIter, BatchOptions, ControlRecord};
 use runtime::tasks::timeout;
+use storage::high_watermarks::Committed;
 use storage::log::aborted::AbortedTransaction;
 use storage::log::{AppendError, Log, Origin, TimestampOffset};
 use storage::offline::{Journals, Listed, check_partition};
@@ -360,6 +361,33 @@ fn offsets_that_the_leader_has_left_out_are_passed_over() {
         let log = open(&broker.store, 0).await;
         assert_eq!(facts(&broker.store, &log).await, before);
         assert_eq!(found(&broker.store, &log).await, offsets);
+    });
+}
+
+#[test]
+fn a_checkpoint_raises_the_high_watermark_only_over_records_that_it_describes() {
+    let dir = tempfile::tempdir().unwrap();
+    run(dir.path(), Setup::default(), async |broker| {
+        let log = open(&broker.store, 0).await;
+        follow(&broker.store, &log, &leaders_batches(0, 30, 0)).await;
+        let restored = |checkpoint| {
+            log.forget_high_watermark();
+            log.restore_high_watermark(checkpoint);
+            log.high_watermark().get()
+        };
+        let checkpoint = log.high_watermark_checkpoint();
+        assert_eq!(restored(checkpoint), log.end_offset());
+        let of_unknown_epoch = Committed {
+            leader_epoch: checkpoint.leader_epoch + 1,
+            ..checkpoint
+        };
+        assert_eq!(restored(of_unknown_epoch), 0);
+        let truncated = log.truncate(log.end_offset() - 1).await.unwrap();
+        assert_eq!(restored(checkpoint), truncated);
+        let of_next_leader = leaders_batches(truncated, 2, 100);
+        follow(&broker.store, &log, &of_next_leader).await;
+        assert!(log.end_offset() > checkpoint.high_watermark);
+        assert_eq!(restored(checkpoint), truncated);
     });
 }
 

@@ -10,6 +10,7 @@ use runtime::tasks;
 use storage::log::LogSlice;
 use storage::log::aborted::AbortedTransaction;
 
+use crate::maintenance::tombstones;
 use crate::partition::table::PartitionId;
 use crate::partition::{Bounds, Isolation, Partition};
 use crate::replication::leader::{self, Follower};
@@ -223,6 +224,11 @@ async fn read_for(
     }
     let found = read_partition(shard, partition, read.wanted, limit, reader.isolation).await?;
     if let Records::Slice(slice) = &found {
+        if let Some(start) =
+            tombstones::check_follower(shard, read.id, partition, follower.id, read.wanted)
+        {
+            return Ok(Records::Diverging(start));
+        }
         leader::sent(shard, read.id, follower, slice.bytes);
     }
     if reader.is_first_look && matches!(found, Records::Slice(_)) {

@@ -87,8 +87,8 @@ Bool "follower.fetch.last.tiered.offset.enable" = "false", ANY, ClusterWide, HON
     "A new follower starts behind what is in remote storage.";
 Int "num.replica.fetchers" = "1", ANY, ClusterWide, THREADS,
     "Fetcher threads of the Java broker.";
-Long "replica.high.watermark.checkpoint.interval.ms" = "5000", ANY, ReadOnly, Treatment::Ignored("the high watermark is not kept in a checkpoint file"),
-    "How often the Java broker writes its high watermarks.";
+Long "replica.high.watermark.checkpoint.interval.ms" = "5000", ANY, ReadOnly, HONOURED,
+    "How often the high watermarks of replicated partitions are written to disk.";
 Bool "auto.leader.rebalance.enable" = "true", ANY, ReadOnly, HONOURED,
     "Give leadership back to preferred replicas.";
 Long "leader.imbalance.check.interval.seconds" = "300", ONE, ReadOnly, HONOURED,

@@ -32,16 +32,19 @@ pub(crate) enum Activity {
     Move,
     /// An offline replica waits to be replicated again.
     Recovery,
+    /// Compaction keeps tombstones and transaction markers for a replica that is not in the ISR.
+    Compaction,
 }
 
 impl Activity {
-    pub(crate) const ALL: [Self; 6] = [
+    pub(crate) const ALL: [Self; 7] = [
         Self::Replication,
         Self::IsrChange,
         Self::Coordinator,
         Self::Marker,
         Self::Move,
         Self::Recovery,
+        Self::Compaction,
     ];
 
     /// Its name in the log and in the metric.
@@ -53,6 +56,7 @@ impl Activity {
             Self::Marker => "transaction_marker",
             Self::Move => "directory_move",
             Self::Recovery => "replica_recovery",
+            Self::Compaction => "compaction",
         }
     }
 }

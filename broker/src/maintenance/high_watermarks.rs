@@ -1,0 +1,175 @@
+//! Checkpoints the high watermarks and purge offsets of a shard's replicated partitions, periodically and at shutdown. Shell;
+//! `storage::high_watermarks` has the file.
+//!
+//! Without a checkpoint a leader that restarts with too few in-sync replicas could serve nothing: its high watermark would be
+//! at the log start offset and could not advance. One file has all partitions of the shard, and is written only after a change.
+
+use std::cell::{Cell, RefCell, RefMut};
+use std::rc::Rc;
+use std::time::Duration;
+
+use runtime::event::Event;
+use storage::high_watermarks::{self, Checkpoint, Checkpoints};
+use storage::log::Log;
+
+use crate::maintenance::tombstones::{self, rules};
+use crate::metadata::image::{ClusterImage, PartitionImage};
+use crate::partition::table::PartitionId;
+use crate::shard::Shard;
+
+const INTERVAL_MIN: Duration = Duration::from_millis(100);
+
+/// The checkpoints of one shard.
+#[derive(Debug, Default)]
+pub(crate) struct HighWatermarks {
+    /// What is on disk. It is read when the first replicated partition needs it.
+    saved: RefCell<Option<Checkpoints>>,
+    is_saving: Cell<bool>,
+    saving_ended: Event,
+    /// The last write has failed, and that has been logged.
+    is_failing: Cell<bool>,
+}
+
+impl HighWatermarks {
+    /// The offset below which this replica's log may lack tombstones and transaction markers.
+    pub(super) fn purge_offset(&self, id: PartitionId) -> Option<i64> {
+        self.saved.borrow().as_ref()?.get(&id)?.purge_offset
+    }
+}
+
+fn saved(shard: &Shard) -> RefMut<'_, Checkpoints> {
+    let saved = shard.high_watermarks.saved.borrow_mut();
+    RefMut::map(saved, |saved| saved.get_or_insert_with(|| read(shard)))
+}
+
+fn read(shard: &Shard) -> Checkpoints {
+    let mut checkpoints = Checkpoints::new();
+    let is_owned = |id| shard.owner_of(id) == shard.index;
+    for store in shard.disks.stores() {
+        if let Err(error) = high_watermarks::read(store, is_owned, &mut checkpoints) {
+            tracing::warn!(%error, "cannot read the high watermark checkpoints");
+        }
+    }
+    checkpoints
+}
+
+/// The partition, if it has a replica on this broker and on another one.
+fn replicated<'a>(
+    shard: &Shard,
+    image: &'a ClusterImage,
+    (topic_id, index): PartitionId,
+) -> Option<&'a PartitionImage> {
+    let placed = image.topic_by_id(topic_id)?.partition(index)?;
+    let has_replica = placed.replicas.contains(&shard.settings.node_id);
+    (has_replica && placed.replicas.len() > 1).then_some(placed)
+}
+
+/// Sets the high watermark of a replicated partition's log that has just been opened.
+pub(crate) fn restore(shard: &Shard, id: PartitionId, log: &Log) {
+    log.forget_high_watermark();
+    let mut saved = saved(shard);
+    if log.end_offset() == 0 {
+        saved.remove(&id); // it describes a former replica
+    }
+    if let Some(checkpoint) = saved.get(&id) {
+        log.restore_high_watermark(checkpoint.committed);
+    } else if let Some(placed) = replicated(shard, &shard.image(), id) {
+        // Nothing lies below the high watermark yet, so this checkpoint does not have to be on disk.
+        saved.insert(id, next_checkpoint(shard, None, placed, log));
+    }
+}
+
+fn next_checkpoint(
+    shard: &Shard,
+    before: Option<&Checkpoint>,
+    placed: &PartitionImage,
+    log: &Log,
+) -> Checkpoint {
+    let committed = log.high_watermark_checkpoint();
+    let purge_offset = rules::next_purge_offset(
+        before.and_then(|before| before.purge_offset),
+        placed,
+        shard.settings.node_id,
+        committed.high_watermark,
+    );
+    Checkpoint {
+        committed,
+        purge_offset,
+    }
+}
+
+/// Saves every `replica.high.watermark.checkpoint.interval.ms` until the shard stops.
+pub(crate) async fn run(shard: Rc<Shard>) {
+    let interval = shard.settings.replication.checkpoint_interval;
+    loop {
+        runtime::tasks::sleep(interval.max(INTERVAL_MIN)).await;
+        if shard.stop.is_requested() {
+            return;
+        }
+        save(&shard).await;
+    }
+}
+
+/// Writes the shard's file if a checkpoint has changed. A failure is logged, and the old checkpoints stay in force.
+pub(crate) async fn save(shard: &Shard) {
+    let state = &shard.high_watermarks;
+    state.saving_ended.until(|| !state.is_saving.get()).await;
+    state.is_saving.set(true);
+    tombstones::forget_complete(shard);
+    let changed = changed_checkpoints(shard).await;
+    if !changed.is_empty() {
+        write(shard, changed).await;
+    }
+    state.is_saving.set(false);
+    state.saving_ended.notify();
+}
+
+async fn changed_checkpoints(shard: &Shard) -> Checkpoints {
+    let mut changed = Checkpoints::new();
+    let mut pieces = shard.long_work.pieces();
+    for (id, partition) in shard.partitions.all_open() {
+        pieces.spend(1).await;
+        // The ISR must not be older than the high watermark.
+        let image = shard.image();
+        let Some(placed) = replicated(shard, &image, id) else {
+            continue;
+        };
+        tombstones::report_missing_replica(shard, &image, id, &partition);
+        let before = saved(shard).get(&id).copied();
+        let next = next_checkpoint(shard, before.as_ref(), placed, partition.log());
+        if before != Some(next) {
+            changed.insert(id, next);
+        }
+    }
+    changed
+}
+
+async fn write(shard: &Shard, changed: Checkpoints) {
+    let image = shard.image();
+    saved(shard).retain(|id, _| replicated(shard, &image, *id).is_some());
+    let mut all = saved(shard).clone();
+    all.extend(&changed);
+    let mut lines = String::new();
+    let mut pieces = shard.long_work.pieces();
+    for (id, checkpoint) in all {
+        pieces.spend(1).await;
+        lines.push_str(&checkpoint.to_line(id));
+    }
+    let stores: Vec<_> = shard.disks.stores().cloned().collect();
+    let mut failure = None;
+    for store in stores.iter().filter(|store| !store.is_failed()) {
+        match high_watermarks::write(store, &lines).await {
+            Ok(()) => {
+                saved(shard).extend(changed);
+                shard.high_watermarks.is_failing.set(false);
+                return;
+            }
+            Err(error) => failure = Some(error),
+        }
+    }
+    if let Some(error) = failure
+        && !shard.high_watermarks.is_failing.replace(true)
+    {
+        tracing::warn!(shard = shard.index, %error, "cannot write the high watermark checkpoint");
+    }
+}

@@ -1,0 +1,172 @@
+//! Keeps the tombstones and transaction markers of compacted topics until every replica has them. Shell; `rules` has the rules
+//! and their reasons.
+
+pub(super) mod rules;
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use foldhash::HashMap;
+use protocol::fetch::EpochEndOffset;
+use runtime::clock;
+
+use crate::metadata::image::ClusterImage;
+use crate::partition::Partition;
+use crate::partition::table::PartitionId;
+use crate::shard::Shard;
+use crate::shard::fetch_sessions::Wanted;
+use crate::shard::stalls::{Activity, StallDetail};
+
+/// The compacted partitions that a shard leads without a full ISR.
+#[derive(Debug, Default)]
+pub(crate) struct Tombstones {
+    waiting: RefCell<HashMap<PartitionId, Waiting>>,
+}
+
+#[derive(Debug)]
+struct Waiting {
+    leader_epoch: i32,
+    since: Duration,
+    /// Followers that began with an empty log in this leader epoch: all that they have is from this broker's log.
+    copying: Vec<i32>,
+}
+
+impl Tombstones {
+    fn with_waiting<R>(
+        &self,
+        id: PartitionId,
+        leader_epoch: i32,
+        call: impl FnOnce(&mut Waiting) -> R,
+    ) -> R {
+        let mut all = self.waiting.borrow_mut();
+        let waiting = all.entry(id).or_insert_with(|| Waiting {
+            leader_epoch,
+            since: clock::monotonic(),
+            copying: Vec::new(),
+        });
+        if waiting.leader_epoch != leader_epoch {
+            waiting.leader_epoch = leader_epoch;
+            waiting.copying.clear();
+        }
+        call(waiting)
+    }
+}
+
+/// The offset below which the cleaner may remove expired tombstones and markers of a partition now.
+pub(super) fn removable_below(shard: &Shard, id: PartitionId) -> i64 {
+    let image = shard.image();
+    let (topic_id, index) = id;
+    let placed = image
+        .topic_by_id(topic_id)
+        .and_then(|topic| topic.partition(index));
+    placed.map_or(0, |placed| {
+        rules::removable_below(placed, shard.high_watermarks.purge_offset(id))
+    })
+}
+
+/// Checks a follower's fetch. Returns the diverging epoch that makes it truncate its whole log, when it may have missed
+/// tombstones or markers.
+pub(crate) fn check_follower(
+    shard: &Shard,
+    id: PartitionId,
+    partition: &Partition,
+    follower: i32,
+    wanted: Wanted,
+) -> Option<EpochEndOffset> {
+    let fetch_offset = wanted.fetch_offset;
+    if fetch_offset >= partition.high_watermark().get() {
+        return None; // every fetch of an in-sync replica
+    }
+    let image = shard.image();
+    let (topic_id, index) = id;
+    let topic = image.topic_by_id(topic_id)?;
+    if !shard.topic_config(&image, topic).cleanup_policy.compact {
+        return None;
+    }
+    let log_start_offset = partition.log().earliest_offset();
+    let note_copying = |waiting: &mut Waiting| {
+        if fetch_offset <= log_start_offset && !waiting.copying.contains(&follower) {
+            waiting.copying.push(follower);
+        }
+        waiting.copying.contains(&follower)
+    };
+    let tombstones = &shard.tombstones;
+    let is_copying = tombstones.with_waiting(id, partition.leader_epoch(), note_copying);
+    let purge_offset = shard.high_watermarks.purge_offset(id);
+    // Without an epoch in the request the response cannot name one.
+    let can_truncate = wanted.last_fetched_epoch >= 0;
+    if is_copying
+        || !can_truncate
+        || !rules::may_have_missed(
+            topic.partition(index)?,
+            follower,
+            fetch_offset,
+            purge_offset,
+        )
+    {
+        return None;
+    }
+    tracing::warn!(
+        partition = %partition.log().id(), follower, fetch_offset, purge_offset,
+        "follower may have missed removed tombstones or transaction markers; it replicates the partition again"
+    );
+    Some(EpochEndOffset {
+        epoch: wanted.last_fetched_epoch,
+        end_offset: log_start_offset,
+    })
+}
+
+/// Called periodically for each replicated partition: reports a replica that has kept tombstones from being removed for longer
+/// than `delete.retention.ms`.
+pub(super) fn report_missing_replica(
+    shard: &Shard,
+    image: &ClusterImage,
+    id: PartitionId,
+    partition: &Partition,
+) {
+    let Some((replica, delete_retention)) = awaited_replica(shard, image, id) else {
+        return;
+    };
+    let since = |waiting: &mut Waiting| waiting.since;
+    let tombstones = &shard.tombstones;
+    let since = tombstones.with_waiting(id, partition.leader_epoch(), since);
+    if clock::monotonic().saturating_sub(since) >= delete_retention {
+        let detail = StallDetail {
+            partition: partition.log().id(),
+            peer: Some(replica),
+            cause: &"tombstones and transaction markers are kept for a replica that is not in the ISR; \
+                     start its broker or reassign the partition",
+        };
+        shard.stalls.report(Activity::Compaction, id, detail);
+    }
+}
+
+/// Forgets the partitions that no longer wait for a replica.
+pub(super) fn forget_complete(shard: &Shard) {
+    let image = shard.image();
+    shard.tombstones.waiting.borrow_mut().retain(|id, _| {
+        let is_waiting = awaited_replica(shard, &image, *id).is_some();
+        if !is_waiting {
+            shard.stalls.clear(Activity::Compaction, *id);
+        }
+        is_waiting
+    });
+}
+
+/// Of a compacted partition that this broker leads: a replica that is not in the ISR, and `delete.retention.ms`.
+fn awaited_replica(
+    shard: &Shard,
+    image: &ClusterImage,
+    (topic_id, index): PartitionId,
+) -> Option<(i32, Duration)> {
+    let topic = image.topic_by_id(topic_id)?;
+    let placed = topic.partition(index)?;
+    if placed.leader != shard.settings.node_id {
+        return None;
+    }
+    let replica = rules::missing_replica(placed)?;
+    let config = shard.topic_config(image, topic);
+    let delete_retention = Duration::from_millis(config.delete_retention_ms);
+    let is_compacted = config.cleanup_policy.compact;
+    is_compacted.then_some((replica, delete_retention))
+}

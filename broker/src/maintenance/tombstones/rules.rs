@@ -1,0 +1,118 @@
+//! When compaction may remove the tombstones and transaction markers of a replicated partition, and which follower may have
+//! missed some. Pure.
+//!
+//! A replica that has a record but misses its tombstone keeps the key for ever, and one that misses a marker treats aborted
+//! records as committed. Two rules prevent that. Both use only the metadata and Fetch, so followers may be Apache Kafka's.
+//!
+//! 1. A replica removes them only while every assigned replica is in the ISR, and only below its *purge offset*: its high
+//!    watermark at a time when that was so. The purge offset is on disk before it is used.
+//! 2. A follower that comes to a leader with a log that ends below the leader's purge offset replicates the partition again from
+//!    the start. It was restored from a backup, or it began its copy at another leader, whose cleaner was behind and still had
+//!    the deleted records.
+//!
+//! The second rule also covers a replica that applied the first one to an outdated ISR.
+
+use crate::metadata::image::PartitionImage;
+
+/// An assigned replica that is not in the ISR.
+pub(crate) fn missing_replica(placed: &PartitionImage) -> Option<i32> {
+    let mut replicas = placed.replicas.iter().copied();
+    replicas.find(|replica| !placed.isr.contains(replica))
+}
+
+/// The purge offset of the replica on broker `own`, which was `before` until now.
+pub(crate) fn next_purge_offset(
+    before: Option<i64>,
+    placed: &PartitionImage,
+    own: i32,
+    high_watermark: i64,
+) -> Option<i64> {
+    // A new replica lacks whatever its leader had removed.
+    let has_finished_copy = before.is_none() && placed.isr.contains(&own);
+    if has_finished_copy || missing_replica(placed).is_none() {
+        before.max(Some(high_watermark))
+    } else {
+        before
+    }
+}
+
+/// The offset below which the cleaner may remove expired tombstones and markers now.
+pub(crate) fn removable_below(placed: &PartitionImage, saved_purge_offset: Option<i64>) -> i64 {
+    if placed.replicas.len() <= 1 {
+        i64::MAX
+    } else if missing_replica(placed).is_some() {
+        0
+    } else {
+        saved_purge_offset.unwrap_or(0)
+    }
+}
+
+/// Whether a follower whose log ends at `fetch_offset` may hold records whose tombstones or markers the leader no longer has.
+/// A replica that may be elected has every committed record, and must never lose one.
+pub(crate) fn may_have_missed(
+    placed: &PartitionImage,
+    follower: i32,
+    fetch_offset: i64,
+    purge_offset: Option<i64>,
+) -> bool {
+    let is_electable = placed.isr.contains(&follower) || placed.elr.contains(&follower);
+    !is_electable && purge_offset.is_some_and(|purge_offset| fetch_offset < purge_offset)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn placed(replicas: &[i32], isr: &[i32], elr: &[i32]) -> PartitionImage {
+        PartitionImage {
+            replicas: replicas.to_vec(),
+            directories: Vec::new(),
+            isr: isr.to_vec(),
+            adding_replicas: Vec::new(),
+            removing_replicas: Vec::new(),
+            elr: elr.to_vec(),
+            last_known_elr: Vec::new(),
+            leader: 1,
+            leader_recovery_state: 0,
+            leader_epoch: 0,
+            partition_epoch: 0,
+        }
+    }
+
+    #[test]
+    fn the_purge_offset_advances_only_with_a_full_isr() {
+        let full = placed(&[1, 2, 3], &[3, 2, 1], &[]);
+        let shrunk = placed(&[1, 2, 3], &[1, 2], &[]);
+        assert_eq!(next_purge_offset(Some(10), &full, 2, 50), Some(50));
+        assert_eq!(next_purge_offset(Some(10), &full, 2, 5), Some(10));
+        assert_eq!(next_purge_offset(Some(10), &shrunk, 2, 50), Some(10));
+    }
+
+    #[test]
+    fn a_new_replica_gets_its_purge_offset_when_it_joins_the_isr() {
+        let shrunk = placed(&[1, 2, 3], &[1, 2], &[]);
+        assert_eq!(next_purge_offset(None, &shrunk, 3, 50), None);
+        assert_eq!(next_purge_offset(None, &shrunk, 2, 50), Some(50));
+    }
+
+    #[test]
+    fn nothing_is_removed_while_a_replica_is_out_of_the_isr() {
+        assert_eq!(removable_below(&placed(&[1, 2], &[1], &[]), Some(50)), 0);
+        assert_eq!(
+            removable_below(&placed(&[1, 2], &[1, 2], &[]), Some(50)),
+            50
+        );
+        assert_eq!(removable_below(&placed(&[1, 2], &[1, 2], &[]), None), 0);
+        assert_eq!(removable_below(&placed(&[1], &[1], &[]), None), i64::MAX);
+    }
+
+    #[test]
+    fn only_a_follower_that_cannot_be_elected_is_replicated_again() {
+        let partition = placed(&[1, 2, 3, 4], &[1, 2], &[3]);
+        assert!(may_have_missed(&partition, 4, 49, Some(50)));
+        assert!(!may_have_missed(&partition, 4, 50, Some(50)));
+        assert!(!may_have_missed(&partition, 4, 49, None));
+        assert!(!may_have_missed(&partition, 3, 49, Some(50)));
+        assert!(!may_have_missed(&partition, 2, 49, Some(50)));
+    }
+}

@@ -1,0 +1,158 @@
+"""What a replica keeps on disk: the high watermark checkpoint, tombstones for absent replicas, and offline repairs."""
+from __future__ import annotations
+
+import itertools
+import shutil
+from collections.abc import Callable
+
+from cluster import Node
+from confluent_kafka import Producer
+from harness import TIMEOUT, Lab, case, consume, produce, request, wait_for, wait_for_isr
+
+FREQUENT_CHECKPOINTS = {"replica.high.watermark.checkpoint.interval.ms": 100}
+EAGER_CLEANER = FREQUENT_CHECKPOINTS | {"log.cleaner.backoff.ms": 50, "log.initial.task.delay.ms": 0}
+COMPACTED = {"cleanup.policy": "compact", "delete.retention.ms": 100, "segment.ms": 100, "min.cleanable.dirty.ratio": 0.001}
+# Enough rounds of the cleaner to drop a record, set the delete horizon of its tombstone or marker, and drop that.
+CLEANER_ROUNDS = 6
+
+
+def numbers(count: int) -> list[str]:
+    return [str(number) for number in range(count)]
+
+
+def stop(node: Node) -> None:
+    status, _ = node.stop(TIMEOUT)
+    assert status == 0, f"node {node.node_id} stopped with status {status}"
+
+
+def fetch_high_watermark(node: Node, topic: str) -> int:
+    """As a consumer's fetch reports it; -1 after an error."""
+    partitions = [{"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1}]
+    response = request(node, "Fetch", 4, {"replica_id": -1, "max_bytes": 1, "topics": [{"topic": topic, "partitions": partitions}]})
+    return int(response["responses"][0]["partitions"][0]["high_watermark"])
+
+
+@case
+def high_watermark_survives_restart(lab: Lab) -> None:
+    """With too few in-sync replicas a restarted leader serves what was committed, and nothing else."""
+    leader, follower = lab.start_cluster(2, **{"replica.high.watermark.checkpoint.interval.ms": 3_600_000})
+    lab.create_topic(leader, "t", "1:2", min_insync_replicas=2)
+    produce(leader, "t", numbers(100))
+    stop(follower)
+    wait_for_isr(leader, "t", {1})
+    produce(leader, "t", ["uncommitted"], "-X", "acks=1")
+    stop(leader)
+    leader.settings["millrace.shards"] = lab.shards + 1
+    lab.start(leader)
+    wait_for_isr(leader, "t", {1}, leader=1)
+    wait_for("the leader has opened the partition", lambda: fetch_high_watermark(leader, "t") >= 0, leader)
+    assert fetch_high_watermark(leader, "t") == 100
+    assert consume(leader, "t", "-c", "100") == numbers(100)
+
+
+@case
+def high_watermark_survives_crash(lab: Lab) -> None:
+    leader, follower = lab.start_cluster(2, **FREQUENT_CHECKPOINTS)
+    lab.create_topic(leader, "t", "1:2", min_insync_replicas=2)
+    produce(leader, "t", numbers(100))
+    stop(follower)
+    wait_for_isr(leader, "t", {1})
+
+    def is_checkpointed() -> bool:
+        return any(" 0 100 " in file.read_text() for file in leader.data.glob("high-watermarks.*[0-9]"))
+    wait_for("the high watermark is checkpointed", is_checkpointed, leader)
+    leader.kill()
+    lab.start(leader)
+    lab.tool("LeaderElectionCommand", leader, "--election-type", "unclean", "--topic", "t", "--partition", "0", status=None)
+    wait_for("the leader has opened the partition", lambda: fetch_high_watermark(leader, "t") >= 0, leader)
+    assert fetch_high_watermark(leader, "t") == 100
+
+
+class CompactedTopic:
+    """The topic `t` on the brokers 1 and 2, with an eager cleaner."""
+
+    def __init__(self, lab: Lab) -> None:
+        self.lab = lab
+        self.first, self.second = lab.start_cluster(2, **EAGER_CLEANER)
+        lab.create_topic(self.first, "t", "1:2", **COMPACTED)
+        self.client = {"bootstrap.servers": self.first.bootstrap, "linger.ms": 0, "log_level": 0}
+        self.producer = Producer(self.client)
+        self.fillers = itertools.count()
+
+    def put(self, key: str, value: str | None) -> None:
+        self.producer.produce("t", key=key, value=value)
+        assert self.producer.flush(TIMEOUT) == 0
+
+    def fill_until(self, what: str, check: Callable[[], object]) -> None:
+        """Only new records make the cleaner run."""
+        def is_reached() -> object:
+            self.put("filler", str(next(self.fillers)))
+            return check()
+        wait_for(what, is_reached, self.first)
+
+    def compact(self, node: Node) -> None:
+        rounds = node.said("compacted partition=t-0") + CLEANER_ROUNDS
+        self.fill_until("the cleaner has run", lambda: node.said("compacted partition=t-0") >= rounds)
+
+    def keys(self) -> dict[str, bool]:
+        """Whether the last committed record of each key has a value."""
+        lines = consume(self.first, "t", "-f", "%k %S\n", "-X", "isolation.level=read_committed")
+        return {key: size != "-1" for key, size in map(str.split, lines)}
+
+    def lead_on_second(self) -> None:
+        wait_for_isr(self.first, "t", {1, 2})
+        self.lab.reassign(self.first, "t", [2, 1])
+        self.lab.elect(self.first, "t")
+        wait_for_isr(self.first, "t", {1, 2}, leader=2)
+        self.put("filler", "last")
+
+
+@case
+def tombstones_and_markers_wait_for_absent_replica(lab: Lab) -> None:
+    topic = CompactedTopic(lab)
+    first, second = topic.first, topic.second
+    lab.create_topic(first, "__transaction_state", "1", cleanup_policy="compact")
+    topic.put("deleted", "old")
+    transactional = Producer(topic.client | {"transactional.id": "x"})
+    transactional.init_transactions(TIMEOUT)
+    transactional.begin_transaction()
+    transactional.produce("t", key="aborted", value="never")
+    assert transactional.flush(TIMEOUT) == 0
+    stop(second)
+    wait_for_isr(first, "t", {1})
+    transactional.abort_transaction(TIMEOUT)
+    topic.put("deleted", None)
+    transactional.begin_transaction()
+    transactional.produce("t", key="committed", value="yes")
+    transactional.commit_transaction(TIMEOUT)
+    topic.compact(first)
+    assert topic.keys() == {"deleted": False, "committed": True, "filler": True}
+    stalled = 'millrace_stalled_partitions{activity="compaction"'
+    wait_for("the absent replica shows in the metric", lambda: lab.metric(first, stalled) == 1, first)
+    assert first.said("tombstones and transaction markers are kept")
+
+    lab.start(second)
+    topic.lead_on_second()
+    assert {key for key, has_value in topic.keys().items() if has_value} == {"committed", "filler"}
+    assert not first.said("replicates the partition again")
+    topic.fill_until("the tombstone is removed", lambda: "deleted" not in topic.keys())
+    assert lab.metric(first, stalled) == 0
+
+
+@case
+def restored_replica_does_not_bring_back_deleted_keys(lab: Lab) -> None:
+    topic = CompactedTopic(lab)
+    first, second = topic.first, topic.second
+    topic.put("deleted", "old")
+    stop(second)
+    backup = shutil.copytree(second.data, lab.directory / "backup")
+    lab.start(second)
+    wait_for_isr(first, "t", {1, 2})
+    topic.put("deleted", None)
+    topic.fill_until("the tombstone is removed", lambda: "deleted" not in topic.keys())
+    stop(second)
+    shutil.rmtree(second.data)
+    shutil.move(backup, second.data)
+    lab.start(second)
+    topic.lead_on_second()
+    assert topic.keys() == {"filler": True}

@@ -1,0 +1,77 @@
+//! The files `high-watermarks.<shard>`: what a shard knew to be committed of its replicated partitions. Shell; `format` has
+//! the lines.
+//!
+//! A checkpoint is checked against the log when it is used ([`crate::log::Log::restore_high_watermark`]). A missing, corrupt or
+//! stale line therefore only lowers the high watermark, and a truncation does not have to rewrite the file.
+
+mod format;
+
+use std::collections::BTreeMap;
+use std::io;
+
+use protocol::types::Uuid;
+
+pub use self::format::{Checkpoint, Committed};
+use crate::log::disk::write_file_over;
+use crate::store::Store;
+
+const PREFIX: &str = "high-watermarks.";
+
+/// Checkpoints by topic id and partition.
+pub type Checkpoints = BTreeMap<(Uuid, i32), Checkpoint>;
+
+/// Adds the wanted partitions from the files of all shards in a store's directory: the number of shards may have changed.
+///
+/// # Errors
+/// The directory or one of the files cannot be read.
+pub fn read(
+    store: &Store,
+    is_wanted: impl Fn((Uuid, i32)) -> bool,
+    checkpoints: &mut Checkpoints,
+) -> io::Result<()> {
+    let data_dir = &store.options.data_dir;
+    for entry in store.ring.list_dir(data_dir)? {
+        let shard = entry.name().strip_prefix(PREFIX);
+        if shard.is_none_or(|shard| shard.parse::<u32>().is_err()) {
+            continue;
+        }
+        let path = data_dir.join(entry.name());
+        let bytes = store.ring.read_file(&path)?;
+        let mut corrupt_lines = 0_usize;
+        for line in String::from_utf8_lossy(&bytes).lines() {
+            match Checkpoint::from_line(line) {
+                Some((id, found)) if is_wanted(id) => {
+                    let known = checkpoints.entry(id).or_insert(found);
+                    *known = known.newest(found);
+                }
+                Some(_) => {}
+                None => corrupt_lines += 1,
+            }
+        }
+        if corrupt_lines > 0 {
+            let file = path.display();
+            tracing::warn!(%file, corrupt_lines, "ignored corrupt high watermark checkpoints");
+        }
+    }
+    Ok(())
+}
+
+/// Durably replaces the file of a store's shard with lines of [`Checkpoint::to_line`]. One call at a time.
+///
+/// # Errors
+/// The file cannot be written; the old one or the new one is there.
+pub async fn write(store: &Store, lines: &str) -> io::Result<()> {
+    let data_dir = &store.options.data_dir;
+    let name = format!("{PREFIX}{}", store.options.shard);
+    let unfinished = data_dir.join(format!("{name}.tmp"));
+    let path = data_dir.join(name);
+    write_file_over(
+        &store.ring,
+        &store.pool,
+        &unfinished,
+        &path,
+        lines.as_bytes(),
+    )
+    .await?;
+    store.ring.sync_dir(data_dir).await
+}
