@@ -206,18 +206,18 @@ fn check_outbound(settings: &Settings, security: &SharedSecurity) -> anyhow::Res
     }
 }
 
-/// Binds every listener; port 0 becomes the port that was bound.
-fn bind(settings: &mut Settings) -> anyhow::Result<Vec<TcpListener>> {
+/// Binds every listener; port 0 becomes the port that was bound. Each socket comes with the index of its listener.
+fn bind(settings: &mut Settings) -> anyhow::Result<Vec<(usize, TcpListener)>> {
     let mut bound = Vec::new();
     let sockets = settings.sockets;
-    for listener in &mut settings.listeners {
+    for (index, listener) in settings.listeners.iter_mut().enumerate() {
         let endpoint = &mut listener.endpoint;
-        let socket = listener::bind(&endpoint.host, endpoint.port, &sockets)?;
-        endpoint.port = socket.local_addr()?.port();
+        let of_host = listener::bind(&endpoint.host, endpoint.port, &sockets)?;
+        endpoint.port = of_host[0].local_addr()?.port();
         if listener.advertised_port == 0 {
             listener.advertised_port = endpoint.port;
         }
-        bound.push(socket);
+        bound.extend(of_host.into_iter().map(|socket| (index, socket)));
     }
     Ok(bound)
 }
@@ -495,12 +495,12 @@ fn observer_options(
 /// Those of the listeners for other nodes, a second time.
 fn controller_sockets(
     settings: &Settings,
-    sockets: &[TcpListener],
+    sockets: &[(usize, TcpListener)],
 ) -> std::io::Result<Vec<(usize, TcpListener)>> {
-    let of_listeners = settings.listeners.iter().zip(sockets).enumerate();
-    of_listeners
-        .filter(|(_, (listener, _))| listener.controller)
-        .map(|(index, (_, socket))| Ok((index, socket.try_clone()?)))
+    sockets
+        .iter()
+        .filter(|(index, _)| settings.listeners[*index].controller)
+        .map(|(index, socket)| Ok((*index, socket.try_clone()?)))
         .collect()
 }
 

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
 use client::{Connection, ConnectionError, Refusal};
@@ -101,12 +101,16 @@ pub(crate) struct Identity {
     pub(crate) node_ids: Vec<i32>,
 }
 
+/// Of several addresses of a host, the first that accepts a connection.
 pub(crate) fn resolve(address: &str) -> Result<SocketAddr, ClusterError> {
+    const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
     let failed = |error| ClusterError::Address(address.to_owned(), error);
-    let mut found = address.to_socket_addrs().map_err(failed)?;
-    found
-        .next()
-        .ok_or_else(|| failed(io::ErrorKind::NotFound.into()))
+    let found: Vec<SocketAddr> = address.to_socket_addrs().map_err(failed)?.collect();
+    let (last, others) = found
+        .split_last()
+        .ok_or_else(|| failed(io::ErrorKind::NotFound.into()))?;
+    let accepts = |other: &&SocketAddr| TcpStream::connect_timeout(other, CONNECT_TIMEOUT).is_ok();
+    Ok(*others.iter().find(accepts).unwrap_or(last))
 }
 
 /// A connection to the first of the bootstrap servers that answers.

@@ -39,7 +39,9 @@ pub(crate) fn start(settings: &Settings, monitor: Arc<Monitor>) -> anyhow::Resul
         "millrace.http.tls: the listener of millrace.console.listener has no certificate"
     );
     let socket = if settings.layers().is_given(HTTP_LISTENER) {
-        listener::bind(host, *port, &settings.sockets).context(HTTP_LISTENER)?
+        listener::bind(host, *port, &settings.sockets)
+            .context(HTTP_LISTENER)?
+            .swap_remove(0)
     } else if let Ok(socket) = TcpListener::bind((host.as_str(), *port)) {
         socket
     } else {
@@ -121,7 +123,7 @@ pub(super) fn entrance(
             credentials: None,
         },
         client_id: "millrace-console".into(),
-        shortcut: (host, endpoint.port).to_socket_addrs()?.next(),
+        shortcut: (host, endpoint.port).to_socket_addrs()?.collect(),
     };
     let hosts = settings
         .listeners

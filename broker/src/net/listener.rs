@@ -31,6 +31,7 @@ const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
 const TOLD_AGAIN_AFTER: Duration = Duration::from_secs(60);
 
 /// Binds one listener. Without a host, or with 0.0.0.0 as in Kafka, it is for IPv4 and IPv6 on every interface.
+/// A host name gets a socket for each of its addresses that this machine has, one at least: clients differ in which they try.
 ///
 /// # Errors
 /// Names the address, and for a port in use the process that holds it.
@@ -38,10 +39,10 @@ pub(crate) fn bind(
     host: &str,
     port: u16,
     settings: &SocketSettings,
-) -> anyhow::Result<TcpListener> {
+) -> anyhow::Result<Vec<TcpListener>> {
     if host.is_empty() || host == "0.0.0.0" {
         let both = bind_patiently((Ipv6Addr::UNSPECIFIED, port).into(), settings);
-        return match both {
+        let bound = match both {
             Err(error) if !is_in_use(&error) => {
                 // a machine without IPv6
                 let address = (Ipv4Addr::UNSPECIFIED, port).into();
@@ -49,13 +50,31 @@ pub(crate) fn bind(
             }
             bound => bound.map_err(|error| explain((Ipv4Addr::UNSPECIFIED, port).into(), &error)),
         };
+        return Ok(vec![bound?]);
     }
-    let address = (host, port)
+    let addresses = (host, port)
         .to_socket_addrs()
-        .with_context(|| format!("cannot resolve the listener's host {host}"))?
-        .next()
-        .with_context(|| format!("the listener's host {host} has no address"))?;
-    bind_patiently(address, settings).map_err(|error| explain(address, &error))
+        .with_context(|| format!("cannot resolve the listener's host {host}"))?;
+    let (mut sockets, mut tried) = (Vec::<TcpListener>::new(), Vec::new());
+    let mut failure = anyhow::anyhow!("the listener's host {host} has no address");
+    for mut address in addresses {
+        if tried.contains(&address.ip()) {
+            continue;
+        }
+        tried.push(address.ip());
+        if let Some(first) = sockets.first() {
+            address.set_port(first.local_addr()?.port()); // `port` may be 0
+        }
+        match bind_patiently(address, settings) {
+            Ok(socket) => sockets.push(socket),
+            Err(error) if is_in_use(&error) => return Err(explain(address, &error)),
+            Err(error) => failure = explain(address, &error),
+        }
+    }
+    if sockets.is_empty() {
+        return Err(failure);
+    }
+    Ok(sockets)
 }
 
 /// Binds, if need be when the sockets of a killed broker are gone.

@@ -23,6 +23,9 @@ pub(crate) enum PeerError {
         host: String,
         source: io::Error,
     },
+    /// With the error of each address of the host.
+    #[error("{0}")]
+    Unreachable(String),
     #[error("{0}")]
     Security(String),
     #[error(transparent)]
@@ -34,7 +37,7 @@ impl PeerError {
     pub(crate) fn may_pass(&self) -> bool {
         match self {
             Self::Connection(error) => error.may_pass(),
-            Self::NoAddress { .. } | Self::Resolve { .. } => true,
+            Self::NoAddress { .. } | Self::Resolve { .. } | Self::Unreachable(_) => true,
             Self::Security(_) => false,
         }
     }
@@ -83,7 +86,7 @@ impl Peers {
 /// A new connection; `purpose` is a part of the client id that the other broker sees.
 ///
 /// # Errors
-/// The metadata names no address, or nobody answers there.
+/// The metadata names no host, or none of its addresses can be reached.
 pub(crate) async fn connect(
     shard: &Shard,
     id: i32,
@@ -112,6 +115,13 @@ pub(crate) async fn connect(
         .to_brokers
         .clone()
         .map_err(PeerError::Security)?;
-    let address = (endpoint.host.as_str(), addresses[0]);
-    Ok(Connection::open_secured(shard.ring.clone(), address, &client_id, &security).await?)
+    let mut failures = Vec::new();
+    for address in addresses {
+        let address = (endpoint.host.as_str(), address);
+        match Connection::open_secured(shard.ring.clone(), address, &client_id, &security).await {
+            Err(error) if error.may_pass() => failures.push(error.to_string()),
+            opened => return Ok(opened?),
+        }
+    }
+    Err(PeerError::Unreachable(failures.join("; ")))
 }

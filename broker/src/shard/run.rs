@@ -206,9 +206,9 @@ async fn open_stores(
 }
 
 /// Lets clients in; on the shard that accepts for all.
-pub(crate) fn accept(shard: &Rc<Shard>, listeners: Vec<TcpListener>) {
+pub(crate) fn accept(shard: &Rc<Shard>, listeners: Vec<(usize, TcpListener)>) {
     runtime::tasks::spawn(reload::watch(Rc::clone(shard))).detach();
-    for (index, socket) in listeners.into_iter().enumerate() {
+    for (index, socket) in listeners {
         runtime::tasks::spawn(listener::accept(Rc::clone(shard), socket, index)).detach();
     }
 }

@@ -64,7 +64,7 @@ impl Target {
                 .get("client.id")
                 .map_or(client_id, String::as_str)
                 .to_owned(),
-            shortcut: None,
+            shortcut: Vec::new(),
         };
         let mut cluster = Cluster::new(route, patience)?;
         cluster.properties = properties;

@@ -43,8 +43,8 @@ pub struct Route {
     pub servers: Vec<(String, u16)>,
     pub security: Security,
     pub client_id: String,
-    /// Where the first server listens. From within a container its advertised address may lead nowhere.
-    pub shortcut: Option<SocketAddr>,
+    /// The addresses at which the first server may listen, if known. From within a container its advertised address may lead nowhere.
+    pub shortcut: Vec<SocketAddr>,
 }
 
 #[derive(Debug)]
@@ -185,12 +185,10 @@ impl Cluster {
     fn connect(&self, servers: &[(String, u16)]) -> Result<Connection> {
         let (route, mut failure) = (&self.route, anyhow!("no broker is named"));
         for server in servers {
-            let addresses = match route
-                .shortcut
-                .filter(|_| route.servers.first() == Some(server))
-            {
-                Some(address) => Ok(vec![address].into_iter()),
-                None => server.to_socket_addrs(),
+            let addresses = if !route.shortcut.is_empty() && route.servers.first() == Some(server) {
+                Ok(route.shortcut.clone().into_iter())
+            } else {
+                server.to_socket_addrs()
             };
             let addresses =
                 addresses.inspect_err(|error| failure = anyhow!("{}: {error}", server.0));
