@@ -24,11 +24,18 @@ pub(crate) struct ReplicationSettings {
     pub(crate) checkpoint_interval: Duration,
     /// A leader sends consumers to a replica in their rack.
     pub(crate) finds_replica_in_rack: bool,
-    /// Bytes a second that a leader sends to throttled replicas, and that throttled replicas here fetch.
+    /// Bytes a second that this broker sends for the throttled replicas that it leads.
     pub(crate) leader_rate: u64,
+    /// Bytes a second that it fetches for the throttled replicas that follow.
+    pub(crate) follower_rate: u64,
     /// For moves between this broker's directories.
     pub(crate) move_rate: u64,
-    pub(crate) follower_rate: u64,
+    /// How much of an unused replication rate may be used at once.
+    pub(crate) quota_window: Duration,
+    /// All windows together: how long the traffic of in-sync replicas counts against a replication rate.
+    pub(crate) quota_span: Duration,
+    /// As `quota_window`, for moves.
+    pub(crate) move_quota_window: Duration,
 }
 
 /// The selectors that Apache Kafka brings along; without one consumers read from the leader, too.
@@ -38,6 +45,9 @@ pub(super) const SELECTORS: [&str; 2] =
 
 impl ReplicationSettings {
     pub(super) fn read(read: &Reader<'_>) -> Self {
+        let window = read.u64("replication.quota.window.size.seconds");
+        let windows = read.u64("replication.quota.window.num");
+        let move_window = read.u64("alter.log.dirs.replication.quota.window.size.seconds");
         Self {
             listener: listener(read.layers),
             lag_max: read.duration("replica.lag.time.max.ms"),
@@ -52,6 +62,9 @@ impl ReplicationSettings {
             move_rate: read.u64("replica.alter.log.dirs.io.max.bytes.per.second"),
             leader_rate: read.u64("leader.replication.throttled.rate"),
             follower_rate: read.u64("follower.replication.throttled.rate"),
+            quota_window: Duration::from_secs(window),
+            quota_span: Duration::from_secs(window.saturating_mul(windows)),
+            move_quota_window: Duration::from_secs(move_window),
         }
     }
 }

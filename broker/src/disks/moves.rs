@@ -6,11 +6,11 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
-use runtime::{clock, tasks};
+use runtime::tasks;
 use storage::log::{Log, Move};
 
 use super::locate;
-use crate::replication::throttle::Throttle;
+use crate::replication::throttle::{self, Traffic};
 use crate::shard::{Shard, append_order};
 
 /// Between two looks at the wish and the rate.
@@ -97,19 +97,14 @@ async fn attempt(
     };
     let pace = async |bytes, offset| {
         moving.copied_until.set(offset);
-        let (since, mut left) = (clock::monotonic(), STEP);
-        while !left.is_zero() {
+        check()?;
+        let throttle = || throttle::of(shard, Traffic::Move);
+        if let Some(throttle) = throttle() {
+            throttle.record(bytes, false);
+        }
+        while let Some(delay) = throttle().and_then(|throttle| throttle.delay()) {
+            tasks::sleep(delay).await;
             check()?;
-            let mut throttle = Throttle::default();
-            throttle.took(
-                bytes,
-                shard.share_of(shard.settings_now.borrow().replication.move_rate),
-                since,
-            );
-            left = throttle.rests_until().saturating_sub(clock::monotonic());
-            if !left.is_zero() {
-                tasks::sleep(left.min(STEP)).await;
-            }
         }
         Ok(())
     };

@@ -7,6 +7,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// How long a follower that the controller did not admit to the ISR waits before the leader asks again.
+const JOIN_BACKOFF: Duration = Duration::from_millis(200);
+
 /// A set of in-sync replicas, and the partition epoch that it came with.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct InSync {
@@ -40,6 +43,8 @@ struct Follower {
     leader_end: i64,
     /// When it had all that the leader had; never, if it has not been in sync.
     caught_up_at: Option<Duration>,
+    /// No fetch before this time lets it join the ISR.
+    joins_from: Duration,
 }
 
 impl Follower {
@@ -52,6 +57,7 @@ impl Follower {
             fetched_at: Duration::ZERO,
             leader_end: 0,
             caught_up_at,
+            joins_from: Duration::ZERO,
         }
     }
 
@@ -87,6 +93,10 @@ impl Followers {
             followers: BTreeMap::new(),
         };
         followers.set_replicas(replicas, at.now);
+        assert!(
+            !followers.followers.contains_key(&own),
+            "a leader is not its own follower"
+        );
         followers
     }
 
@@ -120,7 +130,25 @@ impl Followers {
 
     /// The controller has refused what it was asked for.
     pub(crate) fn refused(&mut self) {
-        self.asked = None;
+        for id in self.asked.take().unwrap_or_default() {
+            if let Some(follower) = self.followers.get_mut(&id)
+                && !self.in_sync.members.contains(&id)
+            {
+                follower.joins_from = follower.fetched_at + JOIN_BACKOFF;
+            }
+        }
+    }
+
+    /// Where the log ended when this leader's epoch began.
+    pub(crate) fn epoch_start(&self) -> i64 {
+        self.epoch_start
+    }
+
+    /// The longest time for which one of these followers has not been caught up.
+    pub(crate) fn longest_lag(&self, ids: &[i32], now: Duration) -> Option<Duration> {
+        let caught_up_at = |id: &i32| self.followers.get(id)?.caught_up_at;
+        let earliest = ids.iter().filter_map(caught_up_at).min();
+        earliest.map(|at| now.saturating_sub(at))
     }
 
     pub(crate) fn in_sync(&self) -> &InSync {
@@ -217,6 +245,7 @@ impl Followers {
     pub(crate) fn join(&mut self, id: i32, high_watermark: i64) -> bool {
         let least = high_watermark.max(self.epoch_start);
         let has_all = (self.followers.get(&id))
+            .filter(|follower| follower.fetched_at >= follower.joins_from)
             .and_then(|follower| follower.end_offset)
             .is_some_and(|end| end >= least);
         if !has_all || self.asked.is_some() || self.in_sync.members.contains(&id) {
@@ -243,6 +272,7 @@ impl Followers {
         if lagging.is_empty() {
             return false;
         }
+        assert!(!lagging.contains(&self.own), "a leader stays in its ISR");
         self.asked = Some(members);
         true
     }
@@ -326,6 +356,18 @@ mod tests {
         assert!(!followers.join(3, 100), "one change at a time");
         followers.refused();
         assert!(followers.join(3, 100));
+    }
+
+    #[test]
+    fn a_refused_follower_joins_after_a_backoff() {
+        let mut followers = led_by_1(&[1], 0);
+        followers.fetched(2, 7, (0, 0), at(0, 1));
+        assert!(followers.join(2, 0));
+        followers.refused();
+        followers.fetched(2, 7, (0, 0), at(0, 1));
+        assert!(!followers.join(2, 0));
+        followers.fetched(2, 7, (0, 0), at(0, 2));
+        assert!(followers.join(2, 0));
     }
 
     #[test]

@@ -88,7 +88,9 @@ impl Partition {
             let at = self.moment();
             match &mut *followers {
                 Some(followers) if !takes_office => {
+                    let before = followers.in_sync().clone();
                     followers.take_up(&placed.replicas, in_sync, at.now);
+                    self.note_isr_change(&before, followers);
                 }
                 _ => {
                     // followers with older tails are told where the epochs before it ended
@@ -113,7 +115,48 @@ impl Partition {
         }
     }
 
+    /// The controller has committed the ISR that this leader asked for.
+    pub(crate) fn isr_committed(&self, in_sync: InSync) {
+        self.with_followers(|followers, _| {
+            let before = followers.in_sync().clone();
+            followers.committed(in_sync);
+            self.note_isr_change(&before, followers);
+        });
+    }
+
+    fn note_isr_change(&self, before: &InSync, followers: &Followers) {
+        let after = followers.in_sync();
+        assert!(
+            after.partition_epoch >= before.partition_epoch,
+            "partition epochs never fall"
+        );
+        let missing_in = |isr: &InSync, of: &InSync| -> Vec<i32> {
+            let members = of.members.iter().copied();
+            members.filter(|id| !isr.members.contains(id)).collect()
+        };
+        let (removed, added) = (missing_in(after, before), missing_in(before, after));
+        if removed.is_empty() && added.is_empty() {
+            return;
+        }
+        let list = |isr: &InSync| {
+            let ids: Vec<String> = isr.members.iter().map(i32::to_string).collect();
+            ids.join(",")
+        };
+        let (partition, from, to) = (self.log.id(), list(before), list(after));
+        if removed.is_empty() {
+            tracing::info!(%partition, %from, %to, "ISR expanded");
+        } else {
+            let lag = followers.longest_lag(&removed, clock::monotonic());
+            let lag_ms = lag.and_then(|lag| u64::try_from(lag.as_millis()).ok());
+            tracing::info!(%partition, %from, %to, lag_ms, "ISR shrank");
+        }
+    }
+
     fn begin(&self, leader_epoch: i32, leads: bool) {
+        assert!(
+            leader_epoch >= self.office.leader_epoch.get(),
+            "leader epochs never fall"
+        );
         self.office.leader_epoch.set(leader_epoch);
         self.office.leads.set(leads);
         self.office.changed.notify();
@@ -147,6 +190,12 @@ impl Partition {
         if let Some(replicated) = replicated {
             let here = self.high_watermark().get();
             self.log.set_replicated(replicated.unwrap_or(here));
+            let committed = self.high_watermark().get();
+            assert!(committed >= here, "a leader's high watermark never falls");
+            assert!(
+                committed <= self.log.end_offset(),
+                "high watermark above the log end"
+            );
         }
     }
 

@@ -4,7 +4,7 @@
 //! the later partition epoch counts.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -18,10 +18,12 @@ use protocol::messages::alter_partition_response::AlterPartitionResponse;
 use crate::partition::followers::InSync;
 use crate::partition::table::PartitionId;
 use crate::replication::leader;
+use crate::replication::response::error_name;
 use crate::shard::Shard;
+use crate::shard::stalls::{Activity, StallDetail};
 
-/// Before a request is sent again that found no controller, or one that knows this broker by another epoch.
-const RETRY: Duration = Duration::from_millis(50);
+/// The longest backoff while no controller is active: `acks=all` may be waiting for a smaller ISR.
+const UNREACHABLE_BACKOFF_MAX: Duration = Duration::from_millis(200);
 /// How often followers are looked at that may have stopped; half of `replica.lag.time.max.ms` if that is less.
 const LOOK_INTERVAL_MAX: Duration = Duration::from_secs(5);
 
@@ -45,23 +47,31 @@ impl InSyncChanges {
 async fn send_all(shard: Rc<Shard>) {
     let changes = &shard.replication.changes;
     while !shard.stop.is_requested() {
-        let wanted = changes.wanted.take();
-        let request = request(&shard, &wanted);
-        if request.topics.is_empty() {
+        let mut wanted = changes.wanted.take();
+        wanted.retain(|id| {
+            let is_pending = is_pending(&shard, *id);
+            if !is_pending {
+                shard.stalls.clear(Activity::IsrChange, *id);
+            }
+            is_pending
+        });
+        if wanted.is_empty() {
             break;
         }
+        let request = request(&shard, &wanted);
         let newest = AlterPartitionRequest::VERSIONS.max;
-        let answer = shard.ask_controller(request, newest).await;
-        let retries = match answer {
+        let cause = match shard.ask_controller(request, newest).await {
             Some(response) if response.error_code == ErrorCode::None.code() => {
-                take_up(&shard, &response)
+                process_response(&shard, wanted, &response);
+                continue;
             }
-            Some(_) | None => {
-                runtime::tasks::sleep(RETRY).await;
-                wanted
-            }
+            Some(response) => refusal(response.error_code),
+            None => "no active controller responds to AlterPartition".to_owned(),
         };
-        changes.wanted.borrow_mut().extend(retries);
+        let backoffs = wanted.iter().map(|id| report_stall(&shard, *id, &cause));
+        let backoff = backoffs.max().unwrap_or_default();
+        runtime::tasks::sleep(backoff.min(UNREACHABLE_BACKOFF_MAX)).await;
+        changes.wanted.borrow_mut().extend(wanted);
     }
     changes.is_sending.set(false);
 }
@@ -112,31 +122,87 @@ fn request(shard: &Shard, wanted: &BTreeSet<PartitionId>) -> AlterPartitionReque
     }
 }
 
-/// Takes up what was decided; returns the partitions that must ask again.
-fn take_up(shard: &Rc<Shard>, response: &AlterPartitionResponse) -> BTreeSet<PartitionId> {
-    let mut retries = BTreeSet::new();
+fn is_pending(shard: &Shard, id: PartitionId) -> bool {
+    shard.partitions.get(id).is_some_and(|partition| {
+        partition.with_followers(|followers, _| followers.asked().is_some()) == Some(true)
+    })
+}
+
+/// Applies what the controller decided. A partition without a decision asks again after a backoff of its own, so that it does
+/// not delay the others.
+fn process_response(
+    shard: &Rc<Shard>,
+    mut missing: BTreeSet<PartitionId>,
+    response: &AlterPartitionResponse,
+) {
+    let mut retries: BTreeMap<Duration, Vec<PartitionId>> = BTreeMap::new();
+    let mut retry = |id: PartitionId, cause: &str| {
+        let backoff = report_stall(shard, id, cause);
+        retries.entry(backoff).or_default().push(id);
+    };
     for topic in &response.topics {
-        for answered in &topic.partitions {
-            let id = (topic.topic_id, answered.partition_index);
+        for decided in &topic.partitions {
+            let id = (topic.topic_id, decided.partition_index);
+            missing.remove(&id);
             let Some(partition) = shard.partitions.get(id) else {
                 continue;
             };
-            let error = ErrorCode::from_code(answered.error_code);
-            partition.with_followers(|followers, _| match error {
-                Some(ErrorCode::None) => followers.committed(InSync {
-                    members: answered.isr.clone(),
-                    partition_epoch: answered.partition_epoch,
+            match ErrorCode::from_code(decided.error_code) {
+                Some(ErrorCode::None) => partition.isr_committed(InSync {
+                    members: decided.isr.clone(),
+                    partition_epoch: decided.partition_epoch,
                 }),
                 // the follower may join later
-                Some(ErrorCode::IneligibleReplica) => followers.refused(),
+                Some(ErrorCode::IneligibleReplica) => {
+                    partition.with_followers(|followers, _| followers.refused());
+                }
                 // the metadata that this broker has is older than the controller's: what comes settles it
                 Some(error) if is_settled_by_metadata(error) => {}
-                Some(_) | None => drop(retries.insert(id)),
-            });
+                Some(_) | None => {
+                    retry(id, &refusal(decided.error_code));
+                    continue;
+                }
+            }
+            shard.stalls.clear(Activity::IsrChange, id);
             leader::commit(shard, id, &partition);
         }
     }
-    retries
+    for id in missing {
+        retry(
+            id,
+            "the controller's AlterPartition response omits the partition",
+        );
+    }
+    for (backoff, ids) in retries {
+        let shard = Rc::clone(shard);
+        runtime::tasks::spawn(async move {
+            runtime::tasks::sleep(backoff).await;
+            for id in ids {
+                shard.replication.changes.note(&shard, id);
+            }
+        })
+        .detach();
+    }
+}
+
+fn refusal(code: i16) -> String {
+    format!(
+        "the controller responds {} to AlterPartition",
+        error_name(code)
+    )
+}
+
+/// Returns the backoff.
+fn report_stall(shard: &Shard, id: PartitionId, cause: &str) -> Duration {
+    let Some(partition) = shard.partitions.get(id) else {
+        return Duration::ZERO; // it is gone, and drops out of the next request
+    };
+    let detail = StallDetail {
+        partition: partition.log().id(),
+        peer: None,
+        cause: &cause,
+    };
+    shard.stalls.report(Activity::IsrChange, id, detail)
 }
 
 fn is_settled_by_metadata(error: ErrorCode) -> bool {
@@ -146,7 +212,6 @@ fn is_settled_by_metadata(error: ErrorCode) -> bool {
             | ErrorCode::InvalidUpdateVersion
             | ErrorCode::UnknownTopicId
             | ErrorCode::UnknownTopicOrPartition
-            | ErrorCode::InvalidRequest
             | ErrorCode::NewLeaderElected
     )
 }

@@ -3,12 +3,13 @@
 use std::rc::Rc;
 
 use protocol::error_code::ErrorCode;
-use runtime::clock;
+use protocol::records::BATCH_HEADER_BYTES;
+use storage::log::{LogPart, LogSlice, gap};
 
 use crate::metadata::image::{ClusterImage, PartitionImage};
 use crate::partition::table::PartitionId;
 use crate::partition::{CommitRules, Partition};
-use crate::replication::throttle::UNLIMITED;
+use crate::replication::throttle::{self, Traffic};
 use crate::shard::Shard;
 
 /// A follower as its fetch names it.
@@ -84,29 +85,48 @@ pub(crate) fn replica_in_rack(
     furthest.flatten()
 }
 
-/// Whether a follower gets nothing now because its replica is throttled. One that is in sync never is: it would leave.
-pub(crate) fn is_held_back(shard: &Shard, id: PartitionId, follower: Follower) -> bool {
-    shard.replication.sent.borrow().rests_until() > clock::monotonic()
-        && is_throttled(shard, id, follower)
+/// Whether a follower gets no records now because of `leader.replication.throttled.rate`.
+pub(crate) fn is_throttled(shard: &Shard, id: PartitionId, follower: Follower) -> bool {
+    throttle::of(shard, Traffic::Leader).is_some_and(|throttle| throttle.delay().is_some())
+        && throttle::covers(shard, Traffic::Leader, id)
+        && !throttle::is_in_isr(shard, id, follower.id)
 }
 
 /// A follower was sent records.
 pub(crate) fn sent(shard: &Shard, id: PartitionId, follower: Follower, bytes: usize) {
-    let rate = shard.settings_now.borrow().replication.leader_rate;
-    if bytes > 0 && rate < UNLIMITED && is_throttled(shard, id, follower) {
-        let mut throttle = shard.replication.sent.borrow_mut();
-        throttle.took(bytes, shard.share_of(rate), clock::monotonic());
+    if bytes > 0
+        && let Some(throttle) = throttle::of(shard, Traffic::Leader)
+        && throttle::covers(shard, Traffic::Leader, id)
+    {
+        throttle.record(bytes, throttle::is_in_isr(shard, id, follower.id));
     }
 }
 
-fn is_throttled(shard: &Shard, id: PartitionId, follower: Follower) -> bool {
-    let image = shard.image();
-    let topic = image.topic_by_id(id.0);
-    topic.is_some_and(|topic| {
-        let is_in_sync = |placed: &PartitionImage| placed.isr.contains(&follower.id);
-        let throttled = &shard.topic_config(&image, topic).throttled_at_leader;
-        throttled.contains(id.1, follower.id) && !topic.partition(id.1).is_some_and(is_in_sync)
-    })
+/// What a follower gets instead of the log's own batch when its log ends inside a gap batch: the rest of the gap. Apache
+/// Kafka's followers reject a batch that begins before their log end offset.
+pub(crate) async fn rest_of_gap(
+    shard: &Shard,
+    partition: &Partition,
+    offset: i64,
+    last_epoch: i32,
+) -> Option<LogSlice> {
+    // only a follower writes gap batches, so all of them are older than this leader's epoch
+    if offset >= partition.with_followers(|followers, _| followers.epoch_start())? {
+        return None;
+    }
+    let read = async {
+        // no batch with records is this small
+        let empty = partition.read_to_end(offset, BATCH_HEADER_BYTES, false);
+        let empty = empty.await.ok()?;
+        let batch = empty.to_vec(&shard.ring, &shard.pool).await.ok()?;
+        let rest = gap::remainder(&batch, offset, last_epoch)?;
+        Some(LogSlice {
+            bytes: rest.len(),
+            end_offset: empty.end_offset,
+            parts: vec![LogPart::Remote(rest)],
+        })
+    };
+    Box::pin(read).await
 }
 
 /// Raises the high watermark of a partition as far as its replicas and its settings allow.

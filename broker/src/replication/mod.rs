@@ -7,11 +7,14 @@ pub(crate) mod fetcher;
 pub(crate) mod in_sync;
 pub(crate) mod leader;
 mod leaving;
+mod out_of_range;
 pub(crate) mod peers;
 mod plan;
+mod progress;
+mod response;
 pub(crate) mod throttle;
+mod update;
 
-use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -23,7 +26,7 @@ use crate::replication::fetcher::Fetchers;
 use crate::replication::in_sync::InSyncChanges;
 use crate::replication::leaving::Leaving;
 use crate::replication::peers::Peers;
-use crate::replication::throttle::Throttle;
+use crate::replication::throttle::Throttles;
 use crate::shard::{OPEN_AGAIN_AFTER, Shard};
 
 /// What one shard keeps for it.
@@ -33,9 +36,7 @@ pub(crate) struct Replication {
     pub(crate) changes: InSyncChanges,
     pub(crate) leaving: Leaving,
     pub(crate) peers: Peers,
-    /// For throttled replicas, as leader and as follower.
-    pub(crate) sent: RefCell<Throttle>,
-    pub(crate) fetched: RefCell<Throttle>,
+    throttles: Throttles,
 }
 
 /// Takes up a new image, for the partitions that this shard owns and that have several replicas or had.

@@ -1,22 +1,23 @@
-//! What a follower asks its leader for next, and what the leader's answer about one partition means. Pure.
+//! What a follower asks its leader for next. Pure.
 //!
-//! In a fetch session (KIP-227) a request names only what has changed since the one before, so many partitions that rest cost
-//! nothing. A leader may refuse a session; then every request names all.
+//! In a fetch session (KIP-227) a request names only what has changed since the one before, so idle partitions cost
+//! nothing. A leader may refuse a session. Then every request names all, those that have waited longest first: the leader fills
+//! its response in the order of the request.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::{
     FetchPartition, FetchRequest, FetchTopic, ForgottenTopic, ReplicaState,
 };
-use protocol::messages::fetch_response::PartitionData;
 
 use crate::config::replication::ReplicationSettings;
 use crate::partition::table::PartitionId;
 
 /// The session epoch of a request for a new session.
 const NEW_SESSION: i32 = 0;
+/// How long a request waits at the leader while a partition is suspended, which cannot join a request in flight.
+const WAIT_WHILE_SUSPENDED: Duration = Duration::from_millis(20);
 
 /// How far a replica is, as its leader is to know it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,41 +30,60 @@ pub(super) struct Position {
     pub(super) start_offset: i64,
 }
 
+/// Why a partition is left out of the requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Status {
-    Fetched,
-    /// An error may have passed by then.
-    RestsUntil(Duration),
-    /// Until the metadata says something new.
-    Stopped,
+enum Pause {
+    /// For a backoff or a throttle.
+    Until(Duration),
+    /// Until the job with this ticket has updated its replica.
+    Suspended(u64),
+}
+
+#[derive(Debug, Default)]
+struct Progress {
+    /// The value of `Plan::sequence` when it last moved.
+    moved_at: u64,
+    /// It had reached the leader's high watermark in the last response.
+    is_caught_up: bool,
 }
 
 /// The partitions that are fetched from one leader.
 #[derive(Debug, Default)]
 pub(super) struct Plan {
-    partitions: BTreeMap<PartitionId, Status>,
-    /// Those whose position the leader's session does not know.
+    partitions: BTreeMap<PartitionId, Progress>,
+    /// A subset of `partitions`.
+    paused: BTreeMap<PartitionId, Pause>,
+    /// Those whose position the leader's session does not know. None of them is paused.
     to_tell: BTreeSet<PartitionId>,
     /// Those that the leader's session knows.
     told: BTreeSet<PartitionId>,
+    /// Counts up for every move and every ticket.
+    sequence: u64,
     session_id: i32,
     session_epoch: i32,
 }
 
 impl Plan {
-    /// Fetches a partition from now on, whatever happened to it before.
+    /// Fetches a partition from now on. That ends its backoff, but not a suspension.
     pub(super) fn add(&mut self, id: PartitionId) {
-        self.partitions.insert(id, Status::Fetched);
-        self.to_tell.insert(id);
+        self.partitions.entry(id).or_default();
+        if !matches!(self.paused.get(&id), Some(Pause::Suspended(_))) {
+            self.resume(id);
+        }
     }
 
     pub(super) fn remove(&mut self, id: PartitionId) {
         self.partitions.remove(&id);
+        self.paused.remove(&id);
         self.to_tell.remove(&id);
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.partitions.is_empty()
+    }
+
+    pub(super) fn has_fetchable(&self) -> bool {
+        self.partitions.len() > self.paused.len()
     }
 
     /// Those whose position the next request tells.
@@ -73,60 +93,98 @@ impl Plan {
 
     /// The replica has more than the leader knows, or less.
     pub(super) fn moved(&mut self, id: PartitionId) {
-        if self.partitions.get(&id) == Some(&Status::Fetched) {
+        let Some(progress) = self.partitions.get_mut(&id) else {
+            return;
+        };
+        self.sequence += 1;
+        progress.moved_at = self.sequence;
+        if !self.paused.contains_key(&id) {
             self.to_tell.insert(id);
         }
     }
 
-    /// Leaves a partition out of the requests for a while.
-    pub(super) fn rest(&mut self, id: PartitionId, until: Duration) {
-        self.set_aside(id, Status::RestsUntil(until));
+    /// Puts those first that have not moved for the longest time.
+    pub(super) fn sort_by_turn(&self, ids: &mut [PartitionId]) {
+        ids.sort_by_cached_key(|id| self.partitions.get(id).map(|progress| progress.moved_at));
     }
 
-    /// Leaves a partition out until it is added again. If that has happened since the request, the answer was about what was
-    /// before.
-    pub(super) fn stop(&mut self, id: PartitionId) {
-        if !self.to_tell.contains(&id) {
-            self.set_aside(id, Status::Stopped);
+    pub(super) fn set_caught_up(&mut self, id: PartitionId, is_caught_up: bool) {
+        if let Some(progress) = self.partitions.get_mut(&id) {
+            progress.is_caught_up = is_caught_up;
         }
     }
 
-    fn set_aside(&mut self, id: PartitionId, status: Status) {
-        if let Some(before) = self.partitions.get_mut(&id) {
-            *before = status;
+    pub(super) fn is_caught_up(&self, id: PartitionId) -> bool {
+        let progress = self.partitions.get(&id);
+        progress.is_some_and(|progress| progress.is_caught_up)
+    }
+
+    /// Leaves a partition out of the requests for a while.
+    pub(super) fn pause(&mut self, id: PartitionId, until: Duration) {
+        self.leave_out(id, Pause::Until(until));
+    }
+
+    /// Leaves partitions out until they are resumed. Returns the ticket for [`Self::is_suspended`].
+    pub(super) fn suspend(&mut self, ids: &[PartitionId]) -> u64 {
+        self.sequence += 1;
+        for id in ids {
+            self.leave_out(*id, Pause::Suspended(self.sequence));
+        }
+        self.sequence
+    }
+
+    /// False also when the partition was removed since it got this ticket.
+    pub(super) fn is_suspended(&self, id: PartitionId, ticket: u64) -> bool {
+        self.paused.get(&id) == Some(&Pause::Suspended(ticket))
+    }
+
+    fn leave_out(&mut self, id: PartitionId, pause: Pause) {
+        if self.partitions.contains_key(&id) {
+            self.paused.insert(id, pause);
             self.to_tell.remove(&id);
         }
     }
 
-    /// When the next partition has rested.
-    pub(super) fn next_rested(&self) -> Option<Duration> {
-        let rests = self.partitions.values().filter_map(|status| match status {
-            Status::RestsUntil(until) => Some(*until),
-            Status::Fetched | Status::Stopped => None,
-        });
-        rests.min()
+    pub(super) fn resume(&mut self, id: PartitionId) {
+        assert!(
+            self.partitions.contains_key(&id),
+            "resumed a removed partition"
+        );
+        self.paused.remove(&id);
+        self.to_tell.insert(id);
     }
 
-    /// Whether there is anything to fetch now.
-    pub(super) fn wake_rested(&mut self, now: Duration) -> bool {
-        let mut any = false;
-        for (id, status) in &mut self.partitions {
-            if matches!(status, Status::RestsUntil(until) if *until <= now) {
-                *status = Status::Fetched;
-                self.to_tell.insert(*id);
-            }
-            any |= *status == Status::Fetched;
-        }
-        any
+    /// When the next pause ends.
+    pub(super) fn next_due(&self) -> Option<Duration> {
+        let ends = self.paused.values().filter_map(|pause| match pause {
+            Pause::Until(until) => Some(*until),
+            Pause::Suspended(_) => None,
+        });
+        ends.min()
+    }
+
+    pub(super) fn resume_due(&mut self, now: Duration) {
+        let is_due = |pause: &Pause| matches!(pause, Pause::Until(until) if *until <= now);
+        let due = self.paused.extract_if(.., |_, pause| is_due(pause));
+        self.to_tell.extend(due.map(|(id, _)| id));
+    }
+
+    /// How long the next request may wait at the leader: not beyond the time when a paused partition is due.
+    fn wait_max(&self, configured: Duration, now: Duration) -> Duration {
+        let waits = self.paused.values().map(|pause| match pause {
+            // rounded up to what a request can say
+            Pause::Until(until) => until.saturating_sub(now) + Duration::from_millis(1),
+            Pause::Suspended(_) => WAIT_WHILE_SUSPENDED,
+        });
+        waits.fold(configured, Duration::min)
     }
 
     /// The connection is a new one, or the leader does not know the session: everything is told again.
     pub(super) fn begin_session(&mut self) {
         (self.session_id, self.session_epoch) = (0, NEW_SESSION);
         self.told.clear();
-        let fetched = self.partitions.iter();
-        let fetched = fetched.filter(|(_, status)| **status == Status::Fetched);
-        self.to_tell = fetched.map(|(id, _)| *id).collect();
+        let ids = self.partitions.keys().copied();
+        self.to_tell = ids.filter(|id| !self.paused.contains_key(id)).collect();
     }
 
     /// The next request. `position_of` says how far a replica is; one that is gone is left out.
@@ -134,10 +192,16 @@ impl Plan {
         &mut self,
         replica: ReplicaState,
         settings: &ReplicationSettings,
+        now: Duration,
         position_of: impl Fn(PartitionId) -> Option<Position>,
     ) -> FetchRequest {
+        let mut ids: Vec<PartitionId> = std::mem::take(&mut self.to_tell).into_iter().collect();
+        if self.session_epoch == NEW_SESSION {
+            self.sort_by_turn(&mut ids);
+        }
+        let wait_max = self.wait_max(settings.fetch_wait_max, now);
         let mut topics: Vec<FetchTopic> = Vec::new();
-        for id in std::mem::take(&mut self.to_tell) {
+        for id in ids {
             let Some(position) = position_of(id) else {
                 continue;
             };
@@ -162,7 +226,7 @@ impl Plan {
         }
         FetchRequest {
             replica_state: replica,
-            max_wait_ms: i32::try_from(settings.fetch_wait_max.as_millis()).unwrap_or(i32::MAX),
+            max_wait_ms: i32::try_from(wait_max.as_millis()).unwrap_or(i32::MAX),
             min_bytes: settings.fetch_bytes_min,
             max_bytes: settings.response_bytes_max,
             session_id: self.session_id,
@@ -175,8 +239,8 @@ impl Plan {
 
     /// What the leader's session knows and is not to be fetched any more.
     fn forgotten(&mut self) -> Vec<ForgottenTopic> {
-        let partitions = &self.partitions;
-        let is_fetched = |id: &PartitionId| partitions.get(id) == Some(&Status::Fetched);
+        let (partitions, paused) = (&self.partitions, &self.paused);
+        let is_fetched = |id: &PartitionId| partitions.contains_key(id) && !paused.contains_key(id);
         let gone = self.told.extract_if(.., |id| !is_fetched(id));
         let mut topics: Vec<ForgottenTopic> = Vec::new();
         for (topic_id, partition) in gone {
@@ -203,60 +267,8 @@ impl Plan {
     }
 }
 
-/// What an answer about one partition asks the follower to do.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
-    /// Append the records, if there are any.
-    Append,
-    /// The logs differ: the leader's epoch ended there.
-    Truncate { epoch: i32, end_offset: i64 },
-    /// The leader has nothing at this offset.
-    OutOfRange,
-    /// The leader has the next records in the remote tier only.
-    Tiered,
-    /// Fetch again soon: the leader does not know yet that it leads, or this broker that another does.
-    Soon,
-    /// Fetch again after a while.
-    Rest,
-    /// Another leader is in office: the metadata will say which.
-    Stop,
-}
-
-pub(super) fn judge(data: &PartitionData) -> Verdict {
-    match ErrorCode::from_code(data.error_code) {
-        Some(ErrorCode::None) if data.diverging_epoch.end_offset >= 0 => Verdict::Truncate {
-            epoch: data.diverging_epoch.epoch,
-            end_offset: data.diverging_epoch.end_offset,
-        },
-        Some(ErrorCode::None) => Verdict::Append,
-        Some(ErrorCode::OffsetOutOfRange) => Verdict::OutOfRange,
-        Some(ErrorCode::OffsetMovedToTieredStorage) => Verdict::Tiered,
-        Some(ErrorCode::FencedLeaderEpoch) => Verdict::Stop,
-        Some(
-            ErrorCode::NotLeaderOrFollower
-            | ErrorCode::UnknownLeaderEpoch
-            | ErrorCode::UnknownTopicId
-            | ErrorCode::UnknownTopicOrPartition,
-        ) => Verdict::Soon,
-        Some(_) | None => Verdict::Rest,
-    }
-}
-
-/// Where a follower cuts its log when the leader's `epoch` ended at `end_offset`. `own` is the largest epoch here that is not
-/// above it, and where that ended.
-pub(super) fn cut_at(own: Option<(i32, i64)>, epoch: i32, end_offset: i64, log_end: i64) -> i64 {
-    let cut = match own {
-        // the leader is asked again from there: its epochs may have ended earlier still
-        Some((own_epoch, own_end)) if own_epoch != epoch => own_end,
-        Some((_, own_end)) => own_end.min(end_offset),
-        None => end_offset,
-    };
-    cut.min(log_end)
-}
-
 #[cfg(test)]
 mod tests {
-    use protocol::messages::fetch_response::EpochEndOffset;
     use protocol::types::Uuid;
 
     use super::*;
@@ -272,10 +284,14 @@ mod tests {
             fetch_bytes_max: 1 << 20,
             response_bytes_max: 10 << 20,
             backoff: Duration::from_secs(1),
+            checkpoint_interval: Duration::from_secs(5),
             finds_replica_in_rack: false,
             move_rate: 0,
             leader_rate: 0,
             follower_rate: 0,
+            quota_window: Duration::ZERO,
+            quota_span: Duration::ZERO,
+            move_quota_window: Duration::ZERO,
         }
     }
 
@@ -288,7 +304,12 @@ mod tests {
                 start_offset: 0,
             })
         };
-        let request = plan.request(ReplicaState::default(), &settings(), position);
+        let request = plan.request(
+            ReplicaState::default(),
+            &settings(),
+            Duration::ZERO,
+            position,
+        );
         let topics = request.topics.iter().flat_map(|topic| &topic.partitions);
         let forgotten = request.forgotten_topics_data;
         let forgotten = forgotten.into_iter().flat_map(|topic| topic.partitions);
@@ -319,69 +340,62 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_rests_after_an_error_and_one_that_has_stopped_waits_for_the_metadata() {
+    fn a_paused_partition_is_left_out_until_it_is_due_or_added_again() {
         let mut plan = Plan::default();
         (0..3).for_each(|index| plan.add((TOPIC, index)));
         asked(&mut plan);
         plan.answered(9);
         let second = Duration::from_secs(1);
-        plan.rest((TOPIC, 0), second);
-        plan.stop((TOPIC, 1));
+        plan.pause((TOPIC, 0), second);
+        plan.pause((TOPIC, 1), 2 * second);
         plan.moved((TOPIC, 0));
         assert_eq!(asked(&mut plan), (vec![], vec![0, 1]));
-        assert_eq!(plan.next_rested(), Some(second));
-        assert!(plan.wake_rested(second));
+        assert_eq!(plan.next_due(), Some(second));
+        plan.resume_due(second);
         assert_eq!(asked(&mut plan), (vec![0], vec![]));
         plan.add((TOPIC, 1));
         assert_eq!(asked(&mut plan), (vec![1], vec![]));
     }
 
     #[test]
-    fn an_answer_from_before_the_metadata_came_stops_nothing() {
-        let mut plan = Plan::default();
-        plan.add((TOPIC, 0));
-        asked(&mut plan);
-        plan.add((TOPIC, 0)); // another leader epoch, while the request is under way
-        plan.stop((TOPIC, 0));
-        plan.answered(9);
+    fn a_suspension_outlasts_new_metadata_and_sessions_but_not_a_removal() {
+        let (mut plan, id) = (Plan::default(), (TOPIC, 0));
+        plan.add(id);
+        let ticket = plan.suspend(&[id]);
+        plan.add(id);
+        plan.begin_session();
+        plan.resume_due(Duration::MAX);
+        assert!(plan.is_suspended(id, ticket) && !plan.has_fetchable());
+        plan.remove(id);
+        plan.add(id);
         assert_eq!(asked(&mut plan), (vec![0], vec![]));
+        plan.suspend(&[id]);
+        assert!(!plan.is_suspended(id, ticket));
     }
 
     #[test]
-    fn an_answer_says_what_to_do() {
-        let data = |error: ErrorCode, end_offset| PartitionData {
-            error_code: error.code(),
-            diverging_epoch: EpochEndOffset {
-                epoch: 4,
-                end_offset,
-            },
-            ..Default::default()
-        };
-        assert_eq!(judge(&data(ErrorCode::None, -1)), Verdict::Append);
-        let cut = Verdict::Truncate {
-            epoch: 4,
-            end_offset: 0,
-        };
-        assert_eq!(judge(&data(ErrorCode::None, 0)), cut);
-        for (error, verdict) in [
-            (ErrorCode::OffsetOutOfRange, Verdict::OutOfRange),
-            (ErrorCode::FencedLeaderEpoch, Verdict::Stop),
-            (ErrorCode::UnknownLeaderEpoch, Verdict::Soon),
-            (ErrorCode::NotLeaderOrFollower, Verdict::Soon),
-            (ErrorCode::KafkaStorageError, Verdict::Rest),
-        ] {
-            assert_eq!(judge(&data(error, -1)), verdict);
-        }
+    fn a_request_does_not_wait_at_the_leader_beyond_a_pause() {
+        let (mut plan, millis) = (Plan::default(), Duration::from_millis);
+        plan.add((TOPIC, 0));
+        assert_eq!(plan.wait_max(millis(500), millis(0)), millis(500));
+        plan.pause((TOPIC, 0), millis(1000));
+        assert_eq!(plan.wait_max(millis(500), millis(0)), millis(500));
+        assert_eq!(plan.wait_max(millis(500), millis(900)), millis(101));
+        plan.suspend(&[(TOPIC, 0)]);
+        assert_eq!(plan.wait_max(millis(500), millis(0)), WAIT_WHILE_SUSPENDED);
     }
 
     #[test]
-    fn a_log_is_cut_where_both_still_agree() {
-        // the leader's epoch 4 ended at 20, ours at 25 or at 15
-        assert_eq!(cut_at(Some((4, 25)), 4, 20, 30), 20);
-        assert_eq!(cut_at(Some((4, 15)), 4, 20, 30), 15);
-        // no epoch 4 here: back to the end of the one before
-        assert_eq!(cut_at(Some((2, 12)), 4, 20, 30), 12);
-        assert_eq!(cut_at(None, 4, 20, 30), 20);
-        assert_eq!(cut_at(None, 4, 20, 10), 10);
+    fn without_a_session_partitions_that_got_records_go_to_the_end() {
+        let mut plan = Plan::default();
+        (0..3).for_each(|index| plan.add((TOPIC, index)));
+        assert_eq!(asked(&mut plan).0, [0, 1, 2]);
+        plan.moved((TOPIC, 0));
+        plan.moved((TOPIC, 2));
+        plan.answered(0);
+        assert_eq!(asked(&mut plan).0, [1, 0, 2]);
+        plan.moved((TOPIC, 1));
+        plan.answered(0);
+        assert_eq!(asked(&mut plan).0, [0, 2, 1]);
     }
 }

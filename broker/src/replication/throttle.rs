@@ -1,45 +1,130 @@
-//! How fast replicas are copied that are out of sync and to be held back (`leader.` and `follower.replication.throttled.rate`).
-//! Owns the time until which nothing more goes. Pure: times are parameters.
+//! Replication throttles: the rates of a leader, of a follower and of moves between log directories. Each is one budget for the
+//! whole broker, shared by its shards. Shell.
 
+use std::cell::RefCell;
 use std::time::Duration;
 
-/// The rate that stands for none.
-pub(crate) const UNLIMITED: u64 = i64::MAX as u64;
+use runtime::clock;
 
-/// What goes is paid for afterwards, by a rest.
+use crate::partition::table::PartitionId;
+use crate::quota;
+use crate::quota::rate::Rate;
+use crate::shard::Shard;
+
+/// The rate that stands for none.
+const UNLIMITED: u64 = i64::MAX as u64;
+/// A waiting replica notices a changed rate after this time at the latest.
+const DELAY_MAX: Duration = Duration::from_millis(100);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Traffic {
+    /// What a leader sends for the replicas of `leader.replication.throttled.replicas`.
+    Leader,
+    /// What a follower fetches for the replicas of `follower.replication.throttled.replicas`.
+    Follower,
+    /// Copies between log directories.
+    Move,
+}
+
+/// A shard's handles on the broker's budgets, by [`Traffic`], each with the rate that it was made for.
 #[derive(Debug, Default)]
+pub(crate) struct Throttles([RefCell<Option<(u64, Throttle)>>; 3]);
+
+#[derive(Debug, Clone)]
 pub(crate) struct Throttle {
-    rests_until: Duration,
+    rate: Rate,
+    /// How long the traffic of in-sync replicas counts against the rate.
+    span: Duration,
+}
+
+/// Bytes that count against a throttle until this is dropped.
+#[derive(Debug)]
+pub(super) struct Reservation {
+    rate: Rate,
+    bytes: f64,
+}
+
+/// The throttle at its current rate; `None` without a limit.
+pub(crate) fn of(shard: &Shard, traffic: Traffic) -> Option<Throttle> {
+    let settings = &shard.settings_now.borrow().replication;
+    let (limit, window) = match traffic {
+        Traffic::Leader => (settings.leader_rate, settings.quota_window),
+        Traffic::Follower => (settings.follower_rate, settings.quota_window),
+        Traffic::Move => (settings.move_rate, settings.move_quota_window),
+    };
+    let mut cached = shard.replication.throttles.0[traffic as usize].borrow_mut();
+    // also when the limit is removed: that cancels the debt
+    if cached.as_ref().map_or(UNLIMITED, |(made_for, _)| *made_for) != limit {
+        #[expect(clippy::cast_precision_loss, reason = "a rate is no exact figure")]
+        let budget = (limit.max(1) as f64, (traffic, shard.settings.node_id));
+        let throttle = Throttle {
+            rate: quota::shared().rate(budget, window, clock::monotonic()),
+            span: settings.quota_span,
+        };
+        *cached = Some((limit, throttle));
+    }
+    let (_, throttle) = cached.as_ref().filter(|_| limit < UNLIMITED)?;
+    Some(throttle.clone())
+}
+
+/// Whether a throttle applies to this broker's replica of a partition. The topic's lists name the broker that throttles, never
+/// its peer.
+pub(super) fn covers(shard: &Shard, traffic: Traffic, (topic, index): PartitionId) -> bool {
+    let (image, own) = (shard.image(), shard.settings.node_id);
+    let Some(topic) = image.topic_by_id(topic) else {
+        return false;
+    };
+    let config = shard.topic_config(&image, topic);
+    match traffic {
+        Traffic::Leader => config.throttled_at_leader.contains(index, own),
+        Traffic::Follower => config.throttled_at_follower.contains(index, own),
+        Traffic::Move => true,
+    }
+}
+
+/// A member of the ISR is never delayed, or it would drop out. Its traffic still counts.
+pub(super) fn is_in_isr(shard: &Shard, (topic, index): PartitionId, broker: i32) -> bool {
+    let image = shard.image();
+    let topic = image.topic_by_id(topic);
+    let partition = topic.and_then(|topic| topic.partition(index));
+    partition.is_some_and(|partition| partition.isr.contains(&broker))
 }
 
 impl Throttle {
-    /// So many bytes went.
-    pub(crate) fn took(&mut self, bytes: usize, bytes_per_second: u64, now: Duration) {
-        #[expect(clippy::cast_precision_loss, reason = "a rate is no exact figure")]
-        let seconds = bytes as f64 / bytes_per_second.max(1) as f64;
-        let takes = Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX);
-        self.rests_until = self.rests_until.max(now).saturating_add(takes);
+    /// How long to wait before asking again; `None` when the rate is not exceeded.
+    pub(crate) fn delay(&self) -> Option<Duration> {
+        let debt = self.rate.debt(clock::monotonic());
+        (!debt.is_zero()).then_some(debt.min(DELAY_MAX))
     }
 
-    pub(crate) fn rests_until(&self) -> Duration {
-        self.rests_until
+    /// Counts bytes that were transferred. In-sync replicas may exceed the rate for hours, so their debt is bounded.
+    pub(crate) fn record(&self, bytes: usize, is_in_sync: bool) {
+        let (mut bytes, now) = (amount(bytes), clock::monotonic());
+        if is_in_sync {
+            let room = self.span.saturating_sub(self.rate.debt(now));
+            bytes = bytes.min(room.as_secs_f64() * self.rate.limit);
+        }
+        self.rate.take(bytes, now);
+    }
+
+    /// Counts bytes that are about to be requested, a second's worth at most.
+    pub(super) fn reserve(&self, bytes: usize) -> Reservation {
+        let bytes = amount(bytes).min(self.rate.limit);
+        self.rate.take(bytes, clock::monotonic());
+        Reservation {
+            rate: self.rate.clone(),
+            bytes,
+        }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_went_is_paid_for_at_the_rate() {
-        let mut throttle = Throttle::default();
-        let at = Duration::from_secs;
-        assert_eq!(throttle.rests_until(), at(0));
-        throttle.took(3000, 1000, at(10));
-        throttle.took(1000, 1000, at(11));
-        assert_eq!(throttle.rests_until(), at(14));
-        throttle.took(1000, 1000, at(100));
-        assert_eq!(throttle.rests_until(), at(101));
-        throttle.took(usize::MAX, 0, at(100)); // no rate that anybody would set ends in a panic
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.rate.take(-self.bytes, clock::monotonic());
     }
+}
+
+#[expect(clippy::cast_precision_loss, reason = "a rate is no exact figure")]
+fn amount(bytes: usize) -> f64 {
+    bytes as f64
 }

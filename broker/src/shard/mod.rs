@@ -215,11 +215,6 @@ impl Shard {
         placement::owner_of(topic, partition, self.mailbox.lanes().shards())
     }
 
-    /// This shard's part of what the broker may do in a second.
-    pub(crate) fn share_of(&self, rate: u64) -> u64 {
-        rate / self.mailbox.lanes().shards() as u64
-    }
-
     /// The partitions of a topic that this shard owns.
     pub(crate) fn owned_of(&self, topic: &TopicImage) -> impl Iterator<Item = PartitionId> {
         let topic_id = topic.id;

@@ -2,13 +2,16 @@
 //! them. Shell.
 
 use std::rc::Rc;
+use std::sync::Arc;
 
-use anyhow::Context as _;
-use runtime::tasks;
+use anyhow::{Context as _, ensure};
 use storage::log::TierEnd;
+use tier::catalog::Link;
+use tier::segment::Segment;
 
 use super::records;
 use crate::partition::Partition;
+use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
 /// What the leader has said of its log.
@@ -21,62 +24,89 @@ pub(crate) struct LeadersTier {
     pub(crate) latest_tiered: (i64, i32),
 }
 
-/// In a task of its own: the fetcher has other partitions. It asks again as long as this has not succeeded.
-pub(crate) fn begin(shard: &Rc<Shard>, partition: Rc<Partition>, tier: LeadersTier) {
-    let (shard, id) = (Rc::clone(shard), partition.log().id().partition_id());
-    if !shard.tiering.busy.borrow_mut().insert(id) {
-        return;
-    }
-    tasks::spawn(async move {
-        if let Err(error) = Box::pin(restart(&shard, &partition, tier)).await {
-            tracing::warn!(
-                "{}: does not begin from the remote tier yet: {error:#}",
-                partition.log().id()
-            );
-        }
-        shard.tiering.busy.borrow_mut().remove(&id);
-    })
-    .detach();
-}
-
-async fn restart(
+/// Empties the log and continues it after a remote segment that ends within the leader's local log.
+///
+/// # Errors
+/// There is no such segment yet, or the store or the log fails. The fetcher tries again.
+pub(crate) async fn restart(
     shard: &Rc<Shard>,
     partition: &Partition,
     tier: LeadersTier,
 ) -> anyhow::Result<()> {
-    let (log, remote, (offset, epoch)) =
-        (partition.log(), shard.tiering.remote()?, tier.latest_tiered);
-    let id = log.id().partition_id();
-    records::catch_up_on(shard, id).await?;
-    let mut segment = shard
-        .tiering
-        .with_catalog(id, |it| it.ending_with(offset, epoch))
-        .with_context(|| format!("no copy ends with offset {offset}"))?;
-    if !shard.settings_now.borrow().tiering.follows_last_tiered {
-        let (epochs, _) = remote.state_at_end(&segment).await?;
-        let earlier = shard.tiering.with_catalog(id, |it| {
-            it.at(tier.earliest_local - 1, &|epoch| {
-                epochs.end_offset_for(epoch, offset + 1)
-            })
-        });
-        segment = earlier
-            .filter(|it| it.is_whole())
-            .map_or(segment, |it| it.segment);
-    }
-    let ((epochs, producers), end_offset) =
-        (remote.state_at_end(&segment).await?, segment.offsets.end);
-    let is_as_it_was = !partition.is_led_here()
-        && partition.leader_epoch() == tier.leader_epoch
-        && !log.is_truncating();
-    if is_as_it_was && log.end_offset().max(tier.earliest) < end_offset.min(tier.earliest_local) {
-        log.restart_behind(TierEnd {
-            earliest_offset: tier.earliest,
-            end_offset,
-            epochs,
-            producers,
-        })
-        .await?;
-        tracing::info!(partition = %log.id(), end_offset, "goes on behind what the remote tier has");
-    }
+    let id = partition.log().id().partition_id();
+    let is_idle = shard.tiering.busy.borrow_mut().insert(id);
+    ensure!(is_idle, "local retention is running for the partition");
+    let restarted = restart_exclusively(shard, partition, tier).await;
+    shard.tiering.busy.borrow_mut().remove(&id);
+    restarted
+}
+
+async fn restart_exclusively(
+    shard: &Rc<Shard>,
+    partition: &Partition,
+    tier: LeadersTier,
+) -> anyhow::Result<()> {
+    let (log, remote) = (partition.log(), shard.tiering.remote()?);
+    let segment = starting_point(shard, log.id().partition_id(), tier).await?;
+    let (epochs, producers) = remote.state_at_end(&segment).await?;
+    let end_offset = segment.offsets.end;
+    assert!(
+        end_offset >= tier.earliest_local,
+        "the next fetch is served locally"
+    );
+    ensure!(
+        !partition.is_led_here()
+            && partition.leader_epoch() == tier.leader_epoch
+            && !log.is_truncating(),
+        "the leader has changed"
+    );
+    ensure!(
+        log.end_offset().max(tier.earliest) < tier.earliest_local,
+        "the leader's local log starts at offset {}, which this replica has reached",
+        tier.earliest_local
+    );
+    log.restart_behind(TierEnd {
+        earliest_offset: tier.earliest,
+        end_offset,
+        epochs,
+        producers,
+    })
+    .await?;
+    tracing::info!(partition = %log.id(), end_offset, "restarted log after a remote segment");
     Ok(())
+}
+
+/// The segment after which the replica continues. It must be part of the leader's log up to its end, because the producer state
+/// is stored for that offset. After an unclean election the last copy is not: the leader has only its front.
+async fn starting_point(
+    shard: &Rc<Shard>,
+    id: PartitionId,
+    tier: LeadersTier,
+) -> anyhow::Result<Arc<Segment>> {
+    let (tiering, (offset, epoch)) = (&shard.tiering, tier.latest_tiered);
+    records::catch_up_on(shard, id).await?;
+    let last = tiering
+        .with_catalog(id, |catalog| catalog.holding(offset, epoch))
+        .with_context(|| format!("no remote segment has offset {offset} of epoch {epoch}"))?;
+    // two logs that have an offset in the same epoch are equal up to there
+    let (mut leader_epochs, _) = tiering.remote()?.state_at_end(&last).await?;
+    leader_epochs.truncate_from_end(offset + 1);
+    let lineage = |epoch| leader_epochs.end_offset_for(epoch, offset + 1);
+    let follows_last_tiered = shard.settings_now.borrow().tiering.follows_last_tiered;
+    let link = tiering.with_catalog(id, |catalog| {
+        let chain = catalog.chain(tier.earliest_local - 1, &lineage);
+        let mut complete = chain.filter(Link::is_whole);
+        if follows_last_tiered {
+            complete.last()
+        } else {
+            complete.next()
+        }
+    });
+    let is_last_complete = last.offsets.end == offset + 1 && offset + 1 >= tier.earliest_local;
+    link.map(|link| link.segment)
+        .or_else(|| is_last_complete.then_some(last))
+        .with_context(|| {
+            let start = tier.earliest_local;
+            format!("no complete remote segment reaches the leader's local start offset {start}")
+        })
 }

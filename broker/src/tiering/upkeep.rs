@@ -72,6 +72,10 @@ pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Res
             now_ms,
         )
     });
+    assert!(
+        start >= log.earliest_offset(),
+        "retention never lowers the log start offset"
+    );
     let start = log
         .advance_start_offset(start.min(partition.high_watermark().get()))
         .await?;
@@ -115,7 +119,8 @@ async fn delete_objects(shard: &Rc<Shard>, id: PartitionId) -> Result<bool> {
     Ok(doomed.len() == SEGMENTS_MAX)
 }
 
-/// Local retention. A segment goes only when the store says, now, that it has the copy.
+/// Local retention. A segment goes only when the store says, now, that it has the copy. The local log keeps reaching back to the
+/// end of a complete copy, where a new replica can start.
 async fn free_disk(
     shard: &Rc<Shard>,
     log: &Rc<Log>,
@@ -130,11 +135,16 @@ async fn free_disk(
     };
     let (tiering, mut proved) = (&shard.tiering, log.start_offset());
     let due = log.segment_base(due.min(tiering.uncopied(log)));
-    while proved < due
+    let mut complete_until = proved;
+    while complete_until < due
         && let Some(link) = tiering.look(log, |it, lineage| it.at(proved, lineage))
     {
         if tiering.remote()?.has(&link.segment).await? {
+            assert!(link.offsets.end > proved, "a link has offsets");
             proved = link.offsets.end;
+            if link.is_whole() {
+                complete_until = proved;
+            }
             continue;
         }
         // its leader may just have deleted it
@@ -152,7 +162,7 @@ async fn free_disk(
         }
     }
     // the log may have been truncated meanwhile
-    let before = log.segment_base(proved.min(due).min(tiering.uncopied(log)));
+    let before = log.segment_base(complete_until.min(due).min(tiering.uncopied(log)));
     Ok(!log.is_truncating() && log.delete_copied(before).await? > 0)
 }
 

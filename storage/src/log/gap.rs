@@ -4,7 +4,7 @@
 //! round removes it. So every offset follows the one before, and a start tells a batch that is missing from one that never was.
 
 use bytes::Bytes;
-use protocol::records::{BatchBuilder, BatchHeader, BatchOptions};
+use protocol::records::{BatchBuilder, BatchHeader, BatchOptions, check_crc};
 
 /// One batch has no more offsets.
 const OFFSETS_MAX: i64 = 1 << 31;
@@ -32,10 +32,24 @@ pub(super) fn filler(end_offset: i64, next: i64, leader_epoch: i32) -> Option<By
     Some(BatchBuilder::new(options).build())
 }
 
+/// The part of a gap batch from `offset` on, for a follower whose log ends there with `last_epoch`: it was away while the
+/// leader, then a follower itself, filled the gap. `None` unless `batch` is an intact gap batch that begins before the offset
+/// and holds it.
+#[must_use]
+pub fn remainder(batch: &[u8], offset: i64, last_epoch: i32) -> Option<Bytes> {
+    let header = BatchHeader::parse(batch).ok()?;
+    let is_gap = header.records_count == 0 && !header.has_producer_id() && !header.is_control();
+    let is_inside = header.base_offset < offset && offset < header.next_offset();
+    if !is_gap || !is_inside || check_crc(batch, &header).is_err() {
+        return None;
+    }
+    // epochs never fall within a log
+    let epoch = header.partition_leader_epoch.max(last_epoch);
+    filler(offset, header.next_offset(), epoch)
+}
+
 #[cfg(test)]
 mod tests {
-    use protocol::records::check_crc;
-
     use super::*;
 
     #[test]
@@ -52,6 +66,22 @@ mod tests {
             }
             assert_eq!((reached, fillers), (next, count));
         }
+    }
+
+    #[test]
+    fn only_an_intact_gap_batch_has_a_remainder() {
+        let gap = filler(100, 2000, 3).unwrap();
+        assert_eq!(remainder(&gap, 200, -1), filler(200, 2000, 3));
+        assert_eq!(remainder(&gap, 1999, 5), filler(1999, 2000, 5));
+        assert_eq!(remainder(&gap, 100, 3), None);
+        assert_eq!(remainder(&gap, 2000, 3), None);
+        let mut corrupt = gap.to_vec();
+        corrupt[30] ^= 1;
+        assert_eq!(remainder(&corrupt, 200, 3), None);
+        let mut records = BatchBuilder::new(BatchOptions::default());
+        records.append(0, None, Some(b"a"), &[]);
+        records.append(0, None, Some(b"b"), &[]);
+        assert_eq!(remainder(&records.build(), 1, 3), None);
     }
 
     #[test]

@@ -15,7 +15,7 @@ mod delete;
 pub(crate) mod directory;
 pub(crate) mod disk;
 mod expire;
-mod gap;
+pub mod gap;
 mod high_watermark;
 mod id;
 pub mod incomplete;

@@ -123,10 +123,18 @@ impl Catalog {
         links.into_iter().find(|it| !it.offsets.is_empty())
     }
 
-    /// The segment whose last record has this offset and epoch.
-    pub fn ending_with(&self, offset: i64, epoch: i32) -> Option<Arc<Segment>> {
+    /// Of the segments that have this offset in this epoch, the one that ends first.
+    pub fn holding(&self, offset: i64, epoch: i32) -> Option<Arc<Segment>> {
+        let has_epoch = |segment: &&Arc<Segment>| {
+            let run = segment
+                .epochs
+                .iter()
+                .rfind(|run| run.start_offset <= offset);
+            run.is_some_and(|run| run.epoch == epoch)
+        };
         self.finished_with(offset)
-            .find(|it| it.offsets.end - 1 == offset && it.last_epoch() == epoch)
+            .filter(has_epoch)
+            .min_by_key(|segment| segment.offsets.end)
             .cloned()
     }
 

@@ -219,15 +219,28 @@ async fn read_for(
         return read_partition(shard, partition, read.wanted, limit, reader.isolation).await;
     };
     leader::check(shard, read.id, follower)?;
-    if leader::is_held_back(shard, read.id, follower) {
-        return Ok(Records::Slice(LogSlice::default()));
-    }
-    let found = read_partition(shard, partition, read.wanted, limit, reader.isolation).await?;
-    if let Records::Slice(slice) = &found {
+    // a throttled fetch gets no records, but is validated and counts for the ISR
+    let is_throttled = leader::is_throttled(shard, read.id, follower);
+    let limit = if is_throttled {
+        Limit {
+            room: 0,
+            first: false,
+        }
+    } else {
+        limit
+    };
+    let mut found = read_partition(shard, partition, read.wanted, limit, reader.isolation).await?;
+    if let Records::Slice(slice) = &mut found {
         if let Some(start) =
             tombstones::check_follower(shard, read.id, partition, follower.id, read.wanted)
         {
             return Ok(Records::Diverging(start));
+        }
+        let last_epoch = read.wanted.last_fetched_epoch;
+        if !slice.is_empty()
+            && let Some(rest) = leader::rest_of_gap(shard, partition, offset, last_epoch).await
+        {
+            *slice = rest;
         }
         leader::sent(shard, read.id, follower, slice.bytes);
     }

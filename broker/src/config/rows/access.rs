@@ -4,8 +4,7 @@
 use super::{ANY, HONOURED, JVM_PLUGIN, ONE, settings};
 use crate::config::setting::Treatment;
 
-const THROTTLES: Treatment =
-    Treatment::Later("replication is throttled without windows in this version");
+const PACED: Treatment = Treatment::Ignored("moves between directories are paced evenly");
 const REMOVED: Treatment = Treatment::Ignored("removed in Kafka 4.0");
 const ONLY_LISTENERS: Treatment =
     Treatment::Ignored("removed in Kafka 3.0: write listeners and advertised.listeners");
@@ -31,13 +30,13 @@ Int "quota.window.num" = "11", ONE, ReadOnly, HONOURED,
     "Time windows over which client quotas are measured.";
 Int "quota.window.size.seconds" = "1", ONE, ReadOnly, HONOURED,
     "Length of such a window.";
-Int "replication.quota.window.num" = "11", ONE, ReadOnly, THROTTLES,
+Int "replication.quota.window.num" = "11", ONE, ReadOnly, HONOURED,
     "Time windows over which replication quotas are measured.";
-Int "replication.quota.window.size.seconds" = "1", ONE, ReadOnly, THROTTLES,
+Int "replication.quota.window.size.seconds" = "1", ONE, ReadOnly, HONOURED,
     "Length of such a window.";
-Int "alter.log.dirs.replication.quota.window.num" = "11", ONE, ReadOnly, THROTTLES,
+Int "alter.log.dirs.replication.quota.window.num" = "11", ONE, ReadOnly, PACED,
     "Time windows over which moves between directories are measured.";
-Int "alter.log.dirs.replication.quota.window.size.seconds" = "1", ONE, ReadOnly, THROTTLES,
+Int "alter.log.dirs.replication.quota.window.size.seconds" = "1", ONE, ReadOnly, HONOURED,
     "Length of such a window.";
 Int "controller.quota.window.num" = "11", ONE, ReadOnly, HONOURED,
     "Time windows over which changes of metadata are measured.";

@@ -1,0 +1,83 @@
+//! Where a follower continues when its log end offset is not in the leader's local log. Asks the leader with `ListOffsets`.
+//! Shell.
+
+use client::{Connection, ConnectionError};
+use protocol::error_code::ErrorCode;
+use protocol::messages::list_offsets_request::{
+    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+};
+use storage::log::LogId;
+
+use crate::replication::plan::Position;
+use crate::replication::update::Change;
+use crate::tiering::replica::LeadersTier;
+
+/// The special timestamps of `ListOffsets`.
+const LATEST: i64 = -1;
+const EARLIEST: i64 = -2;
+const EARLIEST_LOCAL: i64 = -4;
+const LATEST_TIERED: i64 = -5;
+
+/// The lookups for one replica. They yield `None` when the leader does not give the offsets, or these explain nothing.
+pub(super) struct OffsetLookup<'a> {
+    pub(super) connection: &'a mut Connection,
+    pub(super) replica_id: i32,
+    pub(super) log: &'a LogId,
+    pub(super) position: Position,
+}
+
+impl OffsetLookup<'_> {
+    /// After `OFFSET_OUT_OF_RANGE`: the replica is beyond the leader's log end offset, or before its log start offset.
+    pub(super) async fn out_of_range(mut self) -> Result<Option<Change>, ConnectionError> {
+        let Some((leader_end, _)) = self.offset(LATEST).await? else {
+            return Ok(None);
+        };
+        if leader_end < self.position.end_offset {
+            return Ok(Some(Change::Truncate(leader_end)));
+        }
+        let Some((leader_start, _)) = self.offset(EARLIEST).await? else {
+            return Ok(None);
+        };
+        let is_behind = leader_start > self.position.end_offset;
+        Ok(is_behind.then_some(Change::Restart(leader_start)))
+    }
+
+    /// After `OFFSET_MOVED_TO_TIERED_STORAGE`.
+    pub(super) async fn tiered(mut self) -> Result<Option<Change>, ConnectionError> {
+        let mut offsets = Vec::new();
+        for timestamp in [EARLIEST, EARLIEST_LOCAL, LATEST_TIERED] {
+            offsets.extend(self.offset(timestamp).await?);
+        }
+        let [(earliest, _), (earliest_local, _), latest_tiered] = offsets[..] else {
+            return Ok(None);
+        };
+        Ok(Some(Change::RestartFromTier(LeadersTier {
+            leader_epoch: self.position.leader_epoch,
+            earliest,
+            earliest_local,
+            latest_tiered,
+        })))
+    }
+
+    /// With its leader epoch.
+    async fn offset(&mut self, timestamp: i64) -> Result<Option<(i64, i32)>, ConnectionError> {
+        let request = ListOffsetsRequest {
+            replica_id: self.replica_id,
+            topics: vec![ListOffsetsTopic {
+                name: self.log.topic.to_string(),
+                partitions: vec![ListOffsetsPartition {
+                    partition_index: self.log.partition,
+                    current_leader_epoch: self.position.leader_epoch,
+                    timestamp,
+                }],
+            }],
+            ..Default::default()
+        };
+        let response = self.connection.call(&request).await?;
+        let topic = response.topics.first();
+        let found = topic.and_then(|topic| topic.partitions.first());
+        Ok(found
+            .filter(|found| found.error_code == ErrorCode::None.code() && found.offset >= 0)
+            .map(|found| (found.offset, found.leader_epoch)))
+    }
+}

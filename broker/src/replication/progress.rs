@@ -1,0 +1,181 @@
+//! A fetcher waits for the updates of its replicas, and decides when each is fetched again. Shell.
+//!
+//! Updates run in one job for each log directory. A job that takes long continues as a task of its own, and its partitions are
+//! left out of the requests until it ends. So a slow or hung disk, or the remote tier, holds up no other partition.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::task::Poll;
+use std::time::Duration;
+
+use runtime::tasks::Elapsed;
+use runtime::{clock, tasks};
+
+use crate::partition::table::PartitionId;
+use crate::replication::fetcher::Fetcher;
+use crate::replication::update::{Change, Outcome, Outcomes, Update, apply_all};
+use crate::shard::Shard;
+use crate::shard::stalls::{Activity, StallDetail};
+
+/// How long the next request waits for one of several log directories.
+const WAIT_FOR_ONE_OF_MANY: Duration = Duration::from_millis(50);
+/// The same for the only one: no other partition could make progress.
+const WAIT_FOR_THE_ONLY: Duration = Duration::from_secs(1);
+const STALL_REPORT_INTERVAL: Duration = Duration::from_secs(1);
+/// A new leader's metadata reaches the brokers at different times, and no record is committed meanwhile.
+const SOON: Duration = Duration::from_millis(20);
+
+/// When a partition is fetched again after an error.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Retry {
+    /// After a few milliseconds, and less often if the error lasts.
+    Soon,
+    /// After `replica.fetch.backoff.ms`.
+    AfterBackoff,
+}
+
+struct Job {
+    ids: Vec<PartitionId>,
+    /// The index of the log directory that it waits for; `None` for the remote tier.
+    directory: Option<usize>,
+    work: Pin<Box<dyn Future<Output = Outcomes>>>,
+}
+
+impl Job {
+    fn new(shard: &Rc<Shard>, directory: Option<usize>, updates: Vec<Update>) -> Self {
+        Self {
+            ids: updates.iter().map(|update| update.id).collect(),
+            directory,
+            work: Box::pin(apply_all(Rc::clone(shard), updates)),
+        }
+    }
+}
+
+impl Fetcher {
+    /// Returns when each update has ended, or its partition is left out of the requests.
+    pub(super) async fn apply(self: &Rc<Self>, shard: &Rc<Shard>, updates: Vec<Update>) {
+        let mut by_directory: BTreeMap<usize, Vec<Update>> = BTreeMap::new();
+        for update in updates {
+            if matches!(update.change, Change::RestartFromTier(_)) {
+                self.detach(shard, Job::new(shard, None, vec![update]));
+            } else {
+                let directory = shard.disks.of(update.partition.log());
+                by_directory.entry(directory).or_default().push(update);
+            }
+        }
+        let job = |(directory, updates)| Job::new(shard, Some(directory), updates);
+        let mut jobs: Vec<Job> = by_directory.into_iter().map(job).collect();
+        let all_ended = poll_fn(|context| {
+            jobs.retain_mut(|job| {
+                let Poll::Ready(outcomes) = job.work.as_mut().poll(context) else {
+                    return true;
+                };
+                for (id, outcome) in outcomes {
+                    self.conclude(shard, id, outcome);
+                }
+                false
+            });
+            if jobs.is_empty() {
+                Poll::Ready(())
+            } else {
+                Poll::Pending
+            }
+        });
+        let limit = if shard.disks.all.len() > 1 {
+            WAIT_FOR_ONE_OF_MANY
+        } else {
+            WAIT_FOR_THE_ONLY
+        };
+        let (Ok(()) | Err(Elapsed)) = tasks::timeout(limit, all_ended).await;
+        for job in jobs {
+            self.detach(shard, job);
+        }
+    }
+
+    fn detach(self: &Rc<Self>, shard: &Rc<Shard>, job: Job) {
+        let ticket = self.plan.borrow_mut().suspend(&job.ids);
+        tasks::spawn(Rc::clone(self).finish_detached(Rc::clone(shard), job, ticket)).detach();
+    }
+
+    async fn finish_detached(self: Rc<Self>, shard: Rc<Shard>, mut job: Job, ticket: u64) {
+        let cause = match job.directory {
+            Some(index) => {
+                let path = shard.disks.all[index].dir.path.display();
+                format!("waiting for a write to the log directory {path}")
+            }
+            None => "waiting for the remote tier".to_owned(),
+        };
+        let outcomes = loop {
+            if let Ok(outcomes) = tasks::timeout(STALL_REPORT_INTERVAL, &mut job.work).await {
+                break outcomes;
+            }
+            for id in &job.ids {
+                if self.plan.borrow().is_suspended(*id, ticket) {
+                    self.report_stall(&shard, *id, &cause);
+                }
+            }
+        };
+        for (id, outcome) in outcomes {
+            if self.plan.borrow().is_suspended(id, ticket) {
+                self.plan.borrow_mut().resume(id);
+                self.conclude(&shard, id, outcome);
+            }
+        }
+        self.changed.notify();
+    }
+
+    fn conclude(&self, shard: &Shard, id: PartitionId, outcome: anyhow::Result<Outcome>) {
+        match outcome {
+            Ok(Outcome::Applied { has_moved, lag }) => {
+                shard.stalls.clear(Activity::Replication, id);
+                if has_moved {
+                    self.plan.borrow_mut().moved(id);
+                }
+                if let Some(lag) = lag {
+                    self.plan.borrow_mut().set_caught_up(id, lag <= 0);
+                    let lags = &mut shard.meters.borrow_mut().replica_lags;
+                    if lag > 0 {
+                        lags.insert(id, lag);
+                    } else {
+                        lags.remove(&id);
+                    }
+                }
+            }
+            Ok(Outcome::Obsolete) => self.needs_full_fetch.set(true),
+            Err(error) => self.retry(shard, id, Retry::AfterBackoff, &format!("{error:#}")),
+        }
+    }
+
+    /// Leaves a partition that made no progress out of the requests for a while.
+    pub(super) fn retry(&self, shard: &Shard, id: PartitionId, retry: Retry, cause: &dyn Display) {
+        let Some(growing_backoff) = self.report_stall(shard, id, cause) else {
+            return;
+        };
+        let delay = match retry {
+            Retry::Soon => SOON.max(growing_backoff / 4),
+            Retry::AfterBackoff => shard.settings.replication.backoff,
+        };
+        self.plan.borrow_mut().pause(id, clock::monotonic() + delay);
+    }
+
+    /// Returns a backoff that grows while the stall lasts; `None` if the partition is no longer followed.
+    pub(super) fn report_stall(
+        &self,
+        shard: &Shard,
+        id: PartitionId,
+        cause: &dyn Display,
+    ) -> Option<Duration> {
+        let (partition, leader) = (self.followed(id)?, self.leader);
+        let name = partition.log().id();
+        tracing::debug!(partition = %name, leader, "follower made no progress: {cause}");
+        let detail = StallDetail {
+            partition: name,
+            peer: Some(leader),
+            cause,
+        };
+        Some(shard.stalls.report(Activity::Replication, id, detail))
+    }
+}

@@ -1,0 +1,128 @@
+//! What a leader's fetch response for one partition requires of the follower. Pure.
+
+use protocol::error_code::ErrorCode;
+use protocol::messages::fetch_response::PartitionData;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum FetchAction {
+    /// Append the records, if there are any.
+    Append,
+    /// The logs diverge: the leader's `epoch` ended at `end_offset`.
+    Truncate {
+        epoch: i32,
+        end_offset: i64,
+    },
+    /// The fetch offset is outside the leader's log.
+    OutOfRange,
+    /// The leader has the next records in the remote tier only.
+    Tiered,
+    /// One of the two brokers has not seen the latest metadata yet.
+    RetrySoon,
+    BackOff,
+}
+
+pub(super) fn classify(data: &PartitionData) -> FetchAction {
+    match ErrorCode::from_code(data.error_code) {
+        Some(ErrorCode::None) if data.diverging_epoch.end_offset >= 0 => FetchAction::Truncate {
+            epoch: data.diverging_epoch.epoch,
+            end_offset: data.diverging_epoch.end_offset,
+        },
+        Some(ErrorCode::None) => FetchAction::Append,
+        Some(ErrorCode::OffsetOutOfRange) => FetchAction::OutOfRange,
+        Some(ErrorCode::OffsetMovedToTieredStorage) => FetchAction::Tiered,
+        Some(
+            ErrorCode::NotLeaderOrFollower
+            | ErrorCode::FencedLeaderEpoch
+            | ErrorCode::UnknownLeaderEpoch
+            | ErrorCode::UnknownTopicId
+            | ErrorCode::UnknownTopicOrPartition,
+        ) => FetchAction::RetrySoon,
+        Some(_) | None => FetchAction::BackOff,
+    }
+}
+
+/// Where a follower truncates its log when the leader's `epoch` ended at `end_offset`. `own` is the follower's largest epoch
+/// that is not above it, and where that ended.
+pub(super) fn truncation_offset(
+    own: Option<(i32, i64)>,
+    epoch: i32,
+    end_offset: i64,
+    log_end: i64,
+) -> i64 {
+    let common_end = match own {
+        // the next fetch checks that epoch: it may have ended earlier on the leader
+        Some((own_epoch, own_end)) if own_epoch != epoch => own_end,
+        Some((_, own_end)) => own_end.min(end_offset),
+        None => end_offset,
+    };
+    common_end.min(log_end)
+}
+
+/// The offset before which a follower deletes its records because the leader has. A leader deletes only committed records, so
+/// a log start offset above its own high watermark is wrong, and nothing is deleted for it.
+pub(super) fn deleted_before(
+    leader_start: i64,
+    leader_high_watermark: i64,
+    own_high_watermark: i64,
+) -> Option<i64> {
+    (leader_start <= leader_high_watermark).then_some(leader_start.min(own_high_watermark))
+}
+
+/// The name of an error code from another node, for the log.
+pub(super) fn error_name(code: i16) -> String {
+    ErrorCode::from_code(code)
+        .map_or_else(|| format!("error code {code}"), |known| known.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::messages::fetch_response::EpochEndOffset;
+
+    use super::*;
+
+    #[test]
+    fn a_response_says_what_to_do() {
+        let data = |error: ErrorCode, end_offset| PartitionData {
+            error_code: error.code(),
+            diverging_epoch: EpochEndOffset {
+                epoch: 4,
+                end_offset,
+            },
+            ..Default::default()
+        };
+        assert_eq!(classify(&data(ErrorCode::None, -1)), FetchAction::Append);
+        let truncate = FetchAction::Truncate {
+            epoch: 4,
+            end_offset: 0,
+        };
+        assert_eq!(classify(&data(ErrorCode::None, 0)), truncate);
+        for (error, action) in [
+            (ErrorCode::OffsetOutOfRange, FetchAction::OutOfRange),
+            (ErrorCode::FencedLeaderEpoch, FetchAction::RetrySoon),
+            (ErrorCode::UnknownLeaderEpoch, FetchAction::RetrySoon),
+            (ErrorCode::NotLeaderOrFollower, FetchAction::RetrySoon),
+            (ErrorCode::KafkaStorageError, FetchAction::BackOff),
+        ] {
+            assert_eq!(classify(&data(error, -1)), action);
+        }
+    }
+
+    #[test]
+    fn a_log_is_truncated_where_both_still_agree() {
+        // the leader's epoch 4 ended at 20, ours at 25 or at 15
+        assert_eq!(truncation_offset(Some((4, 25)), 4, 20, 30), 20);
+        assert_eq!(truncation_offset(Some((4, 15)), 4, 20, 30), 15);
+        // no epoch 4 here: back to the end of the one before
+        assert_eq!(truncation_offset(Some((2, 12)), 4, 20, 30), 12);
+        assert_eq!(truncation_offset(None, 4, 20, 30), 20);
+        assert_eq!(truncation_offset(None, 4, 20, 10), 10);
+    }
+
+    #[test]
+    fn only_records_that_are_committed_on_both_sides_are_deleted() {
+        assert_eq!(deleted_before(17, 100, 100), Some(17));
+        assert_eq!(deleted_before(100, 100, 60), Some(60));
+        assert_eq!(deleted_before(101, 100, 100), None);
+        assert_eq!(deleted_before(17, -1, 100), None);
+    }
+}

@@ -1,0 +1,241 @@
+//! Changes that a follower makes to its replica for a fetch response: append, truncate, restart. Shell; `response` has the
+//! rules.
+
+use std::rc::Rc;
+
+use anyhow::{Context as _, ensure};
+use bytes::Bytes;
+use protocol::records::{BatchHeader, BatchIter};
+use runtime::clock;
+use storage::log::{AppendError, Log, Origin, gap};
+
+use crate::partition::Partition;
+use crate::partition::table::PartitionId;
+use crate::replication::plan::Position;
+use crate::replication::response::deleted_before;
+use crate::shard::Shard;
+use crate::tiering::replica::{self, LeadersTier};
+
+/// A successful fetch of one partition.
+pub(super) struct Fetched {
+    pub(super) records: Bytes,
+    pub(super) high_watermark: i64,
+    pub(super) log_start_offset: i64,
+}
+
+pub(super) enum Change {
+    Append(Fetched),
+    /// Remove the batches that reach this offset.
+    Truncate(i64),
+    /// Remove everything and continue at the leader's log start offset.
+    Restart(i64),
+    /// Remove everything and continue after a segment of the remote tier.
+    RestartFromTier(LeadersTier),
+    /// Nothing changes: wait for what the replica did as leader, or for another leader.
+    Settle,
+}
+
+/// How an update ended. All of the replica is durable then.
+pub(super) enum Outcome {
+    Applied {
+        /// The leader has to be sent the replica's new position.
+        has_moved: bool,
+        /// Offsets between the log end and the leader's high watermark, if the response had one.
+        lag: Option<i64>,
+    },
+    /// Another leader epoch began first, so the response was dropped.
+    Obsolete,
+}
+
+pub(super) type Outcomes = Vec<(PartitionId, anyhow::Result<Outcome>)>;
+
+pub(super) struct Update {
+    pub(super) id: PartitionId,
+    pub(super) partition: Rc<Partition>,
+    /// When the response arrived.
+    pub(super) before: Position,
+    pub(super) change: Change,
+}
+
+pub(super) fn position(partition: &Partition) -> Position {
+    let log = partition.log();
+    Position {
+        leader_epoch: partition.leader_epoch(),
+        end_offset: log.end_offset(),
+        last_epoch: log.latest_epoch().unwrap_or(-1),
+        start_offset: log.earliest_offset(),
+    }
+}
+
+/// Whether the log end offset may be reported to a leader, who counts everything before it as replicated.
+pub(super) fn is_settled(log: &Log) -> bool {
+    let is_writing = log.durable().get() < log.end_offset();
+    !is_writing && !log.is_truncating()
+}
+
+/// Applies updates of replicas in one log directory. All appends come first, so that they share one commit.
+pub(super) async fn apply_all(shard: Rc<Shard>, updates: Vec<Update>) -> Outcomes {
+    let mut appended = Vec::with_capacity(updates.len());
+    for update in &updates {
+        appended.push(update.append().await);
+    }
+    let mut outcomes = Vec::with_capacity(updates.len());
+    for (update, appended) in updates.iter().zip(appended) {
+        let outcome = match appended {
+            Ok(()) => update.complete(&shard).await,
+            Err(error) => Err(error),
+        };
+        outcomes.push((update.id, outcome));
+    }
+    outcomes
+}
+
+impl Update {
+    /// Checked after every wait: the records of a former leader must not enter the log.
+    fn is_current(&self) -> bool {
+        self.partition.leader_epoch() == self.before.leader_epoch && !self.partition.is_led_here()
+    }
+
+    async fn append(&self) -> anyhow::Result<()> {
+        let Change::Append(fetched) = &self.change else {
+            return Ok(());
+        };
+        let (log, now_ms) = (self.partition.log(), clock::now_ms());
+        for (_, header, batch) in BatchIter::new(&fetched.records) {
+            if !self.is_current() {
+                break;
+            }
+            let end_offset = log.end_offset();
+            if header.base_offset >= end_offset {
+                self.append_batch(batch, now_ms).await?;
+            } else if header.next_offset() > end_offset {
+                Box::pin(self.append_overlapping(&header, batch, now_ms)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// A batch that begins before the log end offset and ends after it.
+    async fn append_overlapping(
+        &self,
+        header: &BatchHeader,
+        batch: &[u8],
+        now_ms: i64,
+    ) -> anyhow::Result<()> {
+        let log = self.partition.log();
+        if let Some(rest) = gap::remainder(batch, log.end_offset(), self.before.last_epoch) {
+            return self.append_batch(&rest, now_ms).await;
+        }
+        if log.earliest_offset() == log.end_offset() {
+            // The leader's log starts inside this batch. The log start offset is restored after the append.
+            log.restart_at(header.base_offset).await?;
+        }
+        self.append_batch(batch, now_ms).await
+    }
+
+    /// Waits only for the replica's own log directory, and never behind the appends of clients.
+    async fn append_batch(&self, batch: &[u8], now_ms: i64) -> anyhow::Result<()> {
+        let log = self.partition.log();
+        let append = || {
+            if self.is_current() {
+                log.append(Origin::Leader { batch }, now_ms)?;
+            }
+            Ok::<(), AppendError>(())
+        };
+        let mut appended = append();
+        if let Err(AppendError::JournalFull | AppendError::Truncating) = appended {
+            log.until_truncated().await; // the last step of a move between directories
+            log.store().admit(batch.len()).await?;
+            appended = append();
+        }
+        appended.context("cannot append the leader's records")
+    }
+
+    async fn complete(&self, shard: &Rc<Shard>) -> anyhow::Result<Outcome> {
+        let log = self.partition.log();
+        log.until_truncated().await;
+        let durable = log.durable().wait_for(log.end_offset()).await;
+        durable.map_err(|_| AppendError::StorageFailed)?;
+        if !self.is_current() {
+            return Ok(Outcome::Obsolete);
+        }
+        let mut lag = None;
+        match &self.change {
+            Change::Append(fetched) => {
+                self.follow_offsets(fetched).await?;
+                ensure!(
+                    fetched.records.is_empty() || log.end_offset() != self.before.end_offset,
+                    "the leader's records have no valid batch at offset {}",
+                    self.before.end_offset
+                );
+                lag = Some(fetched.high_watermark.saturating_sub(log.end_offset()));
+            }
+            Change::Truncate(offset) => Box::pin(self.truncate(*offset)).await?,
+            Change::Restart(start_offset) => {
+                let restarted = Box::pin(log.restart_at(*start_offset)).await;
+                restarted.context("cannot restart the log")?;
+                tracing::info!(
+                    partition = %log.id(),
+                    from = self.before.end_offset,
+                    to = start_offset,
+                    "restarted log at the leader's log start offset"
+                );
+            }
+            Change::RestartFromTier(tier) => {
+                let restarted = Box::pin(replica::restart(shard, &self.partition, *tier)).await;
+                restarted.context("cannot restart the log from the remote tier")?;
+            }
+            Change::Settle => {}
+        }
+        let has_moved = position(&self.partition) != self.before;
+        Ok(Outcome::Applied { has_moved, lag })
+    }
+
+    /// Adopts the leader's high watermark and log start offset.
+    async fn follow_offsets(&self, data: &Fetched) -> anyhow::Result<()> {
+        let log = self.partition.log();
+        if data.high_watermark >= 0 {
+            log.set_replicated(data.high_watermark);
+        }
+        let committed = log.high_watermark().get();
+        assert!(
+            committed <= log.end_offset(),
+            "high watermark above the log end"
+        );
+        let start_offset = deleted_before(data.log_start_offset, data.high_watermark, committed);
+        let Some(start_offset) = start_offset.filter(|offset| *offset > log.earliest_offset())
+        else {
+            return Ok(());
+        };
+        // on a full disk this fails until there is space, and must not hold up the records meanwhile
+        if let Err(error) = Box::pin(log.advance_start_offset(start_offset)).await {
+            ensure!(
+                !log.has_failed(),
+                "cannot advance the log start offset: {error}"
+            );
+            tracing::warn!(partition = %log.id(), start_offset, %error, "cannot advance the log start offset to the leader's");
+        }
+        Ok(())
+    }
+
+    async fn truncate(&self, offset: i64) -> anyhow::Result<()> {
+        let log = self.partition.log();
+        let (from, high_watermark) = (log.end_offset(), log.high_watermark().get());
+        let truncated = log.truncate(offset).await;
+        let to = truncated.context("cannot truncate the diverging log")?;
+        // A former leader may lose only an epoch without records. That is progress too.
+        ensure!(
+            position(&self.partition) != self.before,
+            "the leader reports a divergence at offset {offset}, but there is nothing to truncate"
+        );
+        if offset < high_watermark {
+            tracing::warn!(
+                partition = %log.id(), from, to, high_watermark,
+                "truncated committed records at the leader's request; expected after an unclean leader election, or when a compacted partition is replicated again"
+            );
+        } else if to < from {
+            tracing::info!(partition = %log.id(), from, to, "truncated diverging log");
+        }
+        Ok(())
+    }
+}
