@@ -9,9 +9,6 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::assign_replicas_to_dirs_request::{
-    AssignReplicasToDirsRequest, DirectoryData,
-};
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_registration_request::{
     BrokerRegistrationRequest, Feature, Listener,
@@ -38,7 +35,6 @@ use crate::metadata::delta::{ImageChange, MetadataDelta};
 use crate::metadata::difference::change_between;
 use crate::metadata::image::ClusterImage;
 use crate::net::connection;
-use crate::quorum::observer::moved_replicas::{LOOK_AGAIN, Misplaced, misplaced};
 use crate::quorum::{
     self, AskedOfController, ControlHandle, ControlQueue, ControlRequest, ControlResponse, Envelope,
 };
@@ -183,7 +179,6 @@ impl Broker {
         self.changed.until(is_registered).await;
         let (handle, queue) = quorum::channel();
         tasks::spawn(Rc::clone(&self).beat(epoch)).detach();
-        tasks::spawn(Rc::clone(&self).tell_of_new_disk(epoch)).detach();
         tasks::spawn(Rc::clone(&self).forward(queue)).detach();
         let shard = self.open(ring, handle, &scheduler).await;
         *self.shard.borrow_mut() = Some(Rc::clone(&shard));
@@ -258,10 +253,12 @@ impl Broker {
         let store = Store::open(ring.clone(), pool.clone(), options, recovered.listed);
         let store = store.await.unwrap();
         let mailbox = Mailbox::new(0, Lanes::new(vec![ring.notifier()], 64), ring.clone());
+        let dir = LogDir::new(&self.settings.data_dir);
+        dir.id.get_or_init(|| self.identity.get().directory);
         let parts = Parts {
             ring,
             pool,
-            stores: vec![(LogDir::new(&self.settings.data_dir), Some(store))],
+            stores: vec![(dir, Some(store))],
             mailbox: Rc::clone(&mailbox),
             control,
             own_controller: None,
@@ -364,26 +361,6 @@ impl Broker {
         self.changed.notify();
         if let Some(shard) = self.shard() {
             shard.stop.request();
-        }
-    }
-
-    /// Tells the controllers of the replicas that they have on a disk that was lost.
-    async fn tell_of_new_disk(self: Rc<Self>, broker_epoch: i64) {
-        let (broker_id, id) = (self.id.into(), self.identity.get().directory);
-        loop {
-            let Misplaced { there, is_last } = misplaced(&self.image.borrow(), broker_id, &[id]);
-            if !there.is_empty() {
-                let directories = vec![DirectoryData { id, topics: there }];
-                let request = AssignReplicasToDirsRequest {
-                    broker_id,
-                    broker_epoch,
-                    directories,
-                };
-                self.ask(request, 0).await;
-            } else if is_last {
-                return;
-            }
-            tasks::sleep(LOOK_AGAIN).await;
         }
     }
 

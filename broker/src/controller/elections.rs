@@ -26,7 +26,7 @@ pub(crate) fn elect_leaders(
 ) -> Outcome<ElectLeadersResponse> {
     let election = match request.election_type {
         PREFERRED => Election::Preferred,
-        UNCLEAN => Election::Unclean,
+        UNCLEAN => Election::Forced,
         other => {
             let text = format!("Unknown election type {other}");
             return refuse_all(request, &Refusal::new(ErrorCode::InvalidRequest, text));
@@ -127,7 +127,7 @@ fn elect_leader(
             !has_preferred_leader(partition),
             ErrorCode::PreferredLeaderNotAvailable,
         ),
-        Election::Unclean => (
+        Election::Unclean | Election::Forced => (
             partition.leader == NO_LEADER,
             ErrorCode::EligibleLeadersNotAvailable,
         ),

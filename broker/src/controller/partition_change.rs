@@ -22,6 +22,8 @@ pub(super) enum Election {
     Clean,
     /// The same, and rather one that lost records than none.
     Unclean,
+    /// An operator's unclean election: as a last resort also a replica whose directory is lost or offline.
+    Forced,
 }
 
 /// A partition as it is to become. Everything starts as it is; what is set here is wanted, the rest follows.
@@ -185,7 +187,13 @@ impl<'a> PartitionChange<'a> {
             return (last_leader, true);
         }
         let any = self.replicas.iter().find(|replica| can_lead(replica));
-        match any.filter(|_| self.election == Election::Unclean) {
+        let is_active = |replica: &&i32| self.rules.image.is_active(**replica);
+        let unclean = match self.election {
+            Election::Preferred | Election::Clean => None,
+            Election::Unclean => any,
+            Election::Forced => any.or_else(|| self.replicas.iter().find(is_active)),
+        };
+        match unclean {
             Some(leader) => (*leader, true),
             None => (NO_LEADER, false),
         }

@@ -13,7 +13,7 @@ use protocol::types::Uuid;
 use crate::controller::partition_change::without;
 use crate::controller::replication_rules::ReplicationRules;
 use crate::controller::{ControllerSettings, Outcome};
-use crate::metadata::image::ClusterImage;
+use crate::metadata::image::{ClusterImage, NO_LEADER, directories};
 use crate::metadata::records::MetadataRecord;
 
 pub(crate) fn assign_replicas_to_dirs(
@@ -92,6 +92,13 @@ fn assign(
     let registration = rules.image.brokers.get(&broker);
     if !registration.is_some_and(|broker| broker.has_online(directory)) {
         change.isr = without(&partition.isr, &[broker]);
+    }
+    if directory == directories::LOST {
+        // Beyond Kafka: the replica is no eligible leader either, and fetches that its former log has sent are fenced.
+        change.unclean_shutdown = Some(broker);
+        let is_news =
+            partition.directory(broker) != Some(directory) || partition.isr.contains(&broker);
+        change.new_epoch = is_news && partition.leader != NO_LEADER;
     }
     Ok(change.record(topic_id, index).map(MetadataRecord::from))
 }

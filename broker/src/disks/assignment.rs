@@ -28,40 +28,45 @@ pub(crate) async fn run(shard: Rc<Shard>) {
     while disks.all.len() > 1 && !shard.stop.is_requested() {
         disks.changed.until(|| disks.is_stale.get()).await;
         disks.is_stale.set(false);
-        let (image, broker_id) = (shard.image(), shard.settings.node_id);
-        let mut by_directory: BTreeMap<Uuid, Vec<TopicData>> = BTreeMap::new();
-        for ((topic_id, partition_index), at) in untold(&shard, &image).await {
-            if let Some(id) = disks.all[at].dir.id.get() {
-                by_directory.entry(*id).or_default().push(TopicData {
-                    topic_id,
-                    partitions: vec![PartitionData { partition_index }],
-                });
-            }
-        }
-        if !by_directory.is_empty() && image.metadata_version() >= DIRECTORIES {
-            let directories = by_directory
-                .into_iter()
-                .map(|(id, topics)| DirectoryData { id, topics })
-                .collect();
-            let broker_epoch = shard.broker_epoch;
-            // the next look shows what has come of it
-            shard
-                .ask_controller(
-                    AssignReplicasToDirsRequest {
-                        broker_id,
-                        broker_epoch,
-                        directories,
-                    },
-                    0,
-                )
-                .await;
+        let untold = untold(&shard, &shard.image()).await.into_iter();
+        let assignments: Vec<_> = untold
+            .filter_map(|(id, at)| Some((id, *disks.all[at].dir.id.get()?)))
+            .collect();
+        if send(&shard, &assignments).await {
             disks.is_stale.set(true);
         }
         tasks::sleep(PAUSE).await;
     }
 }
 
-/// A replica that the metadata has in a lost directory is left out: `moved_replicas` knows when it may count again.
+/// Asks the controller to record these directory ids, and says whether anything was sent. The next image shows the result.
+pub(super) async fn send(shard: &Shard, assignments: &[(PartitionId, Uuid)]) -> bool {
+    if assignments.is_empty() || shard.image().metadata_version() < DIRECTORIES {
+        return false;
+    }
+    for chunk in assignments.chunks(REPLICAS_MAX) {
+        let mut by_directory: BTreeMap<Uuid, Vec<TopicData>> = BTreeMap::new();
+        for &((topic_id, partition_index), directory) in chunk {
+            by_directory.entry(directory).or_default().push(TopicData {
+                topic_id,
+                partitions: vec![PartitionData { partition_index }],
+            });
+        }
+        let directories = by_directory.into_iter();
+        let broker_id = shard.settings.node_id;
+        let request = AssignReplicasToDirsRequest {
+            broker_id,
+            broker_epoch: shard.broker_epoch,
+            directories: directories
+                .map(|(id, topics)| DirectoryData { id, topics })
+                .collect(),
+        };
+        shard.ask_controller(request, 0).await;
+    }
+    true
+}
+
+/// A replica that the metadata has in a lost directory is left out: `healing` knows when it may count again.
 async fn untold(shard: &Shard, image: &ClusterImage) -> Vec<(PartitionId, usize)> {
     let (disks, mut pieces) = (&shard.disks, shard.long_work.pieces());
     let (mut counts, mut untold, mut new) = (vec![0; disks.all.len()], Vec::new(), Vec::new());

@@ -13,8 +13,9 @@ use storage::store::Store;
 
 use super::Disks;
 use super::assignment::emptiest;
+use super::healing::{self, Fault};
 use crate::metadata::image::ClusterImage;
-use crate::metadata::image::directories::{MIGRATING, UNASSIGNED};
+use crate::metadata::image::directories::{LOST, MIGRATING, UNASSIGNED};
 use crate::metadata::records::DIRECTORIES;
 use crate::partition::table::{PartitionId, Unopened};
 use crate::shard::Shard;
@@ -66,13 +67,18 @@ async fn among_several(shard: &Shard, id: &LogId) -> Result<usize, Unopened> {
         tracing::error!("{id} stays out of service: {why}");
         Err(Unopened::UntilRestart)
     };
+    let unusable = |why: &str| {
+        healing::report(shard, id, Fault::Unusable);
+        refuse(why)
+    };
     let Some(told) = told() else {
         // it is opened to be deleted
         return Ok(found.first().copied().unwrap_or(0));
     };
+    let is_lost = told == LOST;
     let told = disks.with_id(told);
     let is_away = told.map_or_else(
-        || disks.all.iter().any(|it| it.dir.is_offline()),
+        || !is_lost && disks.all.iter().any(|it| it.dir.is_offline()),
         |at| disks.all[at].dir.is_offline(),
     );
     match (told, &found[..]) {
@@ -87,13 +93,13 @@ async fn among_several(shard: &Shard, id: &LogId) -> Result<usize, Unopened> {
             Ok(at)
         }
         (_, [only]) => Ok(*only),
-        (_, [_, _, ..]) => refuse("it is in several data directories; remove the older ones"),
+        (_, [_, _, ..]) => unusable("it is in several data directories; remove the older ones"),
         (Some(at), [])
             if disks.all[at]
                 .store()
                 .is_some_and(|it| Move::was_begun(it, id)) =>
         {
-            refuse(
+            unusable(
                 "only the unfinished copy of a move is left; bring its disk back, or move the replica to another broker and remove the -future directory",
             )
         }

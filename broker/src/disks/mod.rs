@@ -1,9 +1,11 @@
 //! The data directories as one shard has them: a store with its own journal in each, so that one can fail alone. Shell.
 //!
 //! With several, `assignment` gives each partition one and tells the controller, `locate` finds its log, and `moves` takes it to
-//! another. `start` makes them ready.
+//! another. `start` makes them ready. `healing` replaces replicas that are missing or corrupt.
 
 pub(crate) mod assignment;
+mod hang;
+pub(crate) mod healing;
 pub(crate) mod locate;
 pub(crate) mod moves;
 pub(crate) mod start;
@@ -19,21 +21,27 @@ use runtime::tasks;
 use storage::log::Log;
 use storage::store::Store;
 
+use self::hang::HangDetector;
 use self::moves::Moving;
 use crate::config::Settings;
 use crate::host::directory::volume;
-use crate::host::log_dir::LogDir;
+use crate::host::log_dir::{LogDir, withdrawn_id};
 use crate::metadata::image::PartitionImage;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
 use crate::shard::disk_space::{DiskSpace, SpaceChange};
 
+const HUNG: &str = "a write has not completed within log.dir.failure.timeout.ms";
+
 pub(crate) struct Disk {
     pub(crate) dir: Arc<LogDir>,
     /// None when the start could not use it.
     store: Option<Rc<Store>>,
     space: DiskSpace,
+    hang: HangDetector,
+    /// This shard's journal has failed or hangs.
+    is_failing: Cell<bool>,
 }
 
 /// A directory is named by its place in `all`.
@@ -51,6 +59,31 @@ impl Disk {
     /// Unless it is offline.
     fn store(&self) -> Option<&Rc<Store>> {
         self.store.as_ref().filter(|_| !self.dir.is_offline())
+    }
+
+    /// Whether it takes no writes now, and may again later.
+    fn is_degraded(&self) -> bool {
+        let is_full = self.store().is_some_and(|store| store.is_disk_full());
+        is_full || self.space.is_short() || self.hang.is_hung()
+    }
+
+    /// Why this shard cannot write to it, if so. Called each second.
+    fn check_writes(&self, store: &Store) -> Option<&'static str> {
+        self.hang.second_passed(store.commit_in_flight());
+        let is_failing = store.is_failed() || self.hang.is_hung();
+        if self.is_failing.replace(is_failing) != is_failing {
+            self.dir.note_failing(is_failing);
+            let directory = self.dir.path.display();
+            if self.hang.is_hung() {
+                tracing::error!(%directory, "log directory hangs: {HUNG}");
+            } else if !is_failing {
+                tracing::info!(%directory, "log directory completes writes again");
+            }
+        }
+        if self.hang.is_hung() {
+            return Some(HUNG);
+        }
+        store.has_failed_write().then_some("a write has failed")
     }
 
     /// Takes up how much is free: with less than is to be kept, produce requests are refused.
@@ -78,10 +111,15 @@ impl Disk {
 
 impl Disks {
     pub(crate) fn new(settings: &Settings, stores: Vec<(Arc<LogDir>, Option<Rc<Store>>)>) -> Self {
+        let timeout = settings.value_of("log.dir.failure.timeout.ms");
+        let timeout_ms = timeout.and_then(|value| value.text.trim().parse().ok());
+        let timeout_ms = timeout_ms.unwrap_or(u64::MAX);
         let disk = |(dir, store)| Disk {
             dir,
             store,
             space: DiskSpace::new(settings.limits.disk_reserve_bytes, settings.shards),
+            hang: HangDetector::new(timeout_ms),
+            is_failing: Cell::default(),
         };
         Self {
             all: stores.into_iter().map(disk).collect(),
@@ -104,8 +142,11 @@ impl Disks {
             .filter_map(|(at, it)| Some((at, it.store()?)))
     }
 
+    /// The directory that the metadata means by this id.
     fn with_id(&self, id: Uuid) -> Option<usize> {
-        self.all.iter().position(|it| it.dir.id.get() == Some(&id))
+        let is_meant = |own: &Uuid| *own == id || withdrawn_id(*own) == id;
+        let mut all = self.all.iter();
+        all.position(|disk| disk.dir.id.get().is_some_and(is_meant))
     }
 
     pub(crate) fn of(&self, log: &Log) -> usize {
@@ -155,13 +196,15 @@ pub(crate) fn has_space_for(shard: &Shard, placed: &PartitionImage, bytes: usize
     !disk.space.is_short()
 }
 
-/// Each second. A directory in which a write has failed goes offline, unless it is the last.
+/// Each second. A directory in which a write has failed or hangs goes offline, unless it is the last.
 pub(crate) fn look(shard: &Shard) {
     let disks = &shard.disks;
     for disk in &disks.all {
         let Some(store) = &disk.store else { continue };
-        if store.has_failed_write() && disks.stores().count() > 1 {
-            disk.dir.take_offline("a write has failed");
+        if let Some(cause) = disk.check_writes(store)
+            && disks.stores().count() > 1
+        {
+            disk.dir.take_offline(cause);
         }
         if !disk.dir.is_offline() {
             disk.look_at_space(shard);

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use protocol::types::Uuid;
@@ -15,18 +15,21 @@ pub(crate) type LogDirs = Arc<[Arc<LogDir>]>;
 
 #[derive(Debug, Default)]
 pub(crate) struct LogDir {
-    /// Absolute, as Kafka names it.
+    /// Absolute and without a trailing slash, as Kafka names it.
     pub(crate) path: PathBuf,
     /// Known when the broker registers, unless it has failed before.
     pub(crate) id: OnceLock<Uuid>,
     is_offline: AtomicBool,
+    /// Shards whose journal here has failed or hangs. The last online directory does not go offline for that.
+    failing_shards: AtomicUsize,
     is_cordoned: AtomicBool,
 }
 
 impl LogDir {
     pub(crate) fn new(path: &Path) -> Arc<Self> {
+        let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
         Arc::new(Self {
-            path: std::path::absolute(path).unwrap_or_else(|_| path.to_owned()),
+            path: absolute.components().collect(),
             ..Self::default()
         })
     }
@@ -46,6 +49,20 @@ impl LogDir {
         }
     }
 
+    /// Whether it is offline, or some shard cannot write to it.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.is_offline() || self.failing_shards.load(Ordering::Relaxed) > 0
+    }
+
+    /// A shard calls this when its journal starts or stops failing.
+    pub(crate) fn note_failing(&self, is_failing: bool) {
+        if is_failing {
+            self.failing_shards.fetch_add(1, Ordering::Relaxed);
+        } else {
+            self.failing_shards.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+
     pub(crate) fn is_cordoned(&self) -> bool {
         self.is_cordoned.load(Ordering::Relaxed)
     }
@@ -53,6 +70,12 @@ impl LogDir {
     pub(crate) fn set_cordoned(&self, is_cordoned: bool) {
         self.is_cordoned.store(is_cordoned, Ordering::Relaxed);
     }
+}
+
+/// The directory id under which the metadata has a replica that is in `directory` but must not lead for now. No broker
+/// registers this id, so every controller takes it for an offline directory.
+pub(crate) fn withdrawn_id(directory: Uuid) -> Uuid {
+    Uuid::from_u128(directory.to_u128() ^ u128::from(u64::MAX))
 }
 
 /// The ids of some of them.

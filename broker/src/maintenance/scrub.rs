@@ -2,8 +2,8 @@
 //! is done about what it finds. Shell.
 //!
 //! What is damaged is named in the log, with file, position and offsets, and not sent to a reader any
-//! more: a fetch of it is answered with `CORRUPT_MESSAGE`. Nothing else happens by itself:
-//! `millrace log repair` is the operator's word.
+//! more: a fetch of it is answered with `CORRUPT_MESSAGE`. A replica of a partition that has
+//! others is replicated again (`disks::healing`); the only replica waits for `millrace log repair`.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -85,7 +85,18 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, sum: &
         sum.segments += 1;
         sum.bytes += job.bytes();
         match found {
-            Scrubbed::Gone => {}
+            Scrubbed::Gone => {
+                let jobs = partition.log().scrub_jobs();
+                let is_in_log = jobs.iter().any(|other| other.path == job.path);
+                if is_in_log
+                    && !partition.log().has_failed()
+                    && partition.log().note_damage(&job, &[])
+                {
+                    let (segment, log) = (job.path.display(), partition.log());
+                    tracing::error!(partition = %log.id(), %segment, "segment file is missing");
+                    log.report_corruption();
+                }
+            }
             // a disk may have read again what it could not read before
             Scrubbed::Sound => {
                 let _counts = partition.log().note_damage(&job, &[]);
@@ -93,10 +104,14 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, sum: &
             Scrubbed::Damaged(holes) if partition.log().note_damage(&job, &holes) => {
                 sum.damaged_places += holes.len();
                 name_damage(partition, &job, &holes);
+                if !holes.is_empty() {
+                    partition.log().report_corruption();
+                }
             }
             Scrubbed::Damaged(_) => {}
             Scrubbed::Unreadable { position, error } => {
                 sum.unreadable_segments += 1;
+                partition.log().report_corruption();
                 let (path, partition) = (job.path.display(), partition.log().id());
                 tracing::error!(%partition, position, "{path} cannot be read: {error}");
             }

@@ -172,7 +172,7 @@ impl Node for Monitor {
                 .map(|it| {
                     (
                         it.path.as_path(),
-                        (!it.is_offline() && it.path.is_dir())
+                        (!it.has_failed() && it.path.is_dir())
                             .then(|| volume(&it.path).unwrap_or_default()),
                     )
                 })
@@ -194,6 +194,9 @@ impl Node for Monitor {
         match self.stage() {
             Stage::Starting => Some("it is starting"),
             Stage::Stopping => Some("it is stopping"),
+            Stage::Running if self.dirs.iter().all(|dir| dir.has_failed()) => {
+                Some("its log directories have failed")
+            }
             Stage::Running => self.present().map_or(Some(HANGS), |(image, it)| {
                 (it.cluster.has_broker && !image.is_active(it.node_id)).then_some("it is fenced")
             }),

@@ -170,6 +170,13 @@ impl Followers {
             .map(|(id, _)| *id)
     }
 
+    /// The log end offsets of the followers that have fetched.
+    pub(crate) fn end_offsets(&self) -> impl Iterator<Item = i64> {
+        self.followers
+            .values()
+            .filter_map(|follower| follower.end_offset)
+    }
+
     /// The broker epoch of a follower, as far as it has said; -1 otherwise.
     pub(crate) fn broker_epoch(&self, id: i32) -> i64 {
         self.followers.get(&id).map_or(-1, |one| one.broker_epoch)

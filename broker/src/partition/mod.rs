@@ -398,8 +398,13 @@ impl Partition {
     }
 
     fn read_error(&self, error: &ReadError) -> ErrorCode {
+        if error.is_corruption() {
+            self.log.report_corruption();
+        }
         match error {
             ReadError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
+            // retriable: another replica takes over
+            ReadError::Damaged { .. } if self.has_other_in_sync() => ErrorCode::KafkaStorageError,
             ReadError::Io(_) => {
                 tracing::error!(partition = %self.log.id(), "read failed: {error}");
                 ErrorCode::KafkaStorageError
@@ -413,6 +418,11 @@ impl Partition {
                 ErrorCode::CorruptMessage
             }
         }
+    }
+
+    fn has_other_in_sync(&self) -> bool {
+        let isr = self.with_followers(|followers, _| followers.in_sync().members.len());
+        !self.is_led_here() || isr > Some(1)
     }
 
     /// Kafka's code for what the log refused.

@@ -28,7 +28,7 @@ enum Entry {
 /// Why a partition is not open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unopened {
-    /// Its files are damaged or cannot be read: a restart may open it.
+    /// Its files are damaged or cannot be read: a restart may open it, or healing replaces them.
     UntilRestart,
     /// There was no space, no descriptor or no memory: the next request for it tries again.
     ForNow,
@@ -147,6 +147,35 @@ impl PartitionTable {
                 Removed::Opening
             }
             Some(Entry::Failed(_)) | None => Removed::Closed,
+        }
+    }
+
+    /// Whether a partition is not open and no request will open it.
+    pub(crate) fn is_offline(&self, id: PartitionId) -> bool {
+        let entries = self.entries.borrow();
+        matches!(
+            entries.get(&id),
+            Some(Entry::Failed(Unopened::UntilRestart))
+        )
+    }
+
+    /// Whether nothing has tried to open a partition.
+    pub(crate) fn is_untouched(&self, id: PartitionId) -> bool {
+        !self.entries.borrow().contains_key(&id)
+    }
+
+    /// Takes an open partition offline, and returns it.
+    pub(crate) fn take_offline(&self, id: PartitionId) -> Option<Rc<Partition>> {
+        let partition = self.get(id)?;
+        let offline = Entry::Failed(Unopened::UntilRestart);
+        self.entries.borrow_mut().insert(id, offline);
+        Some(partition)
+    }
+
+    /// Lets the next request open a partition that is offline.
+    pub(crate) fn allow_opening(&self, id: PartitionId) {
+        if self.is_offline(id) {
+            self.entries.borrow_mut().remove(&id);
         }
     }
 

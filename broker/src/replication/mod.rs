@@ -18,6 +18,7 @@ mod update;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use crate::disks::healing;
 use crate::metadata::delta::ImageChange;
 use crate::metadata::image::{ClusterImage, PartitionImage, TopicImage};
 use crate::partition::Partition;
@@ -67,6 +68,9 @@ fn place(shard: &Rc<Shard>, topic: &Arc<TopicImage>, index: i32, before: Option<
         return;
     };
     let own = shard.settings.node_id;
+    if shard.owner_of(id) == shard.index {
+        healing::assignment_changed(shard, topic, index, before.is_none());
+    }
     let has_replica = placed.replicas.contains(&own);
     let was_alone = before.is_none_or(|before| before.replicas.len() <= 1);
     if shard.owner_of(id) != shard.index || (has_replica && was_alone && placed.replicas.len() <= 1)
@@ -91,7 +95,7 @@ fn place(shard: &Rc<Shard>, topic: &Arc<TopicImage>, index: i32, before: Option<
 }
 
 /// Opens a replica. One that follows is asked for by nobody else, so this waits until there is space for it.
-async fn open(shard: Rc<Shard>, id: PartitionId) {
+pub(crate) async fn open(shard: Rc<Shard>, id: PartitionId) {
     while !shard.stop.is_requested() {
         shard.replication.leaving.until_gone(id).await;
         match shard.replica(id).await {
@@ -124,7 +128,7 @@ pub(crate) fn take_up(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partiti
     if placed.leader == own {
         shard.replication.fetchers.forget(id);
         leader::commit(shard, id, partition);
-    } else if shard.disks.is_offline(partition.log()) {
+    } else if shard.disks.is_offline(partition.log()) || !healing::may_follow(shard, id, placed) {
         shard.replication.fetchers.forget(id);
     } else {
         shard

@@ -12,6 +12,7 @@ pub(crate) mod fetch_sessions;
 pub(crate) mod fetches;
 pub(crate) mod long_work;
 pub(crate) mod mailbox;
+pub(crate) mod opening;
 pub(crate) mod owners;
 pub(crate) mod placement;
 pub(crate) mod request_memory;
@@ -24,24 +25,23 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
 
-use protocol::error_code::ErrorCode;
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
-use storage::log::{Log, LogId};
 use storage::store::Store;
 
+pub(crate) use self::opening::{OPEN_AGAIN_AFTER, delete_log};
 use crate::client_metrics::Telemetry;
 use crate::config::Settings;
 use crate::config::topic::TopicConfig;
 use crate::coordinator;
-use crate::disks::{Disks, locate, moves};
+use crate::disks::Disks;
+use crate::disks::healing::Healing;
 use crate::group::coordinator::GroupCoordination;
 use crate::group::{self, Groups};
 use crate::host::log_dir::LogDir;
 use crate::logging::loggers::Loggers;
-use crate::maintenance::high_watermarks::{self, HighWatermarks};
+use crate::maintenance::high_watermarks::HighWatermarks;
 use crate::maintenance::tombstones::Tombstones;
 use crate::metadata::config_catalog::ConfigCatalog;
 use crate::metadata::delta::ImageChange;
@@ -49,9 +49,8 @@ use crate::metadata::image::{ClusterImage, ConfigResource, ResourceType, TopicIm
 use crate::metrics::meters::Meters;
 use crate::metrics::tally;
 use crate::net::clients::Clients;
-use crate::partition::Partition;
 use crate::partition::config::log_config;
-use crate::partition::table::{PartitionId, PartitionTable, Removed, Unopened};
+use crate::partition::table::{PartitionId, PartitionTable};
 use crate::quorum::{AskedOfController, ControlHandle, ControlRequest, ControlResponse, Envelope};
 use crate::random::random_source;
 use crate::replication::{self, Replication};
@@ -74,16 +73,11 @@ use crate::txn::transactions::Transactions;
 
 /// The shard that accepts connections, for all.
 pub(crate) const ACCEPTOR: usize = 0;
-/// A partition that cannot be opened for want of space, descriptors or memory rests this long, if nobody asks for it.
-pub(crate) const OPEN_AGAIN_AFTER: Duration = Duration::from_millis(500);
 /// The shard that changes the levels of loggers, for all.
 pub(crate) const LOGGERS_OWNER: usize = 0;
 
 /// What a log's new configuration costs, in entries of long work.
 const RECONFIGURED_ENTRIES: usize = 5;
-
-/// The deletion of a log takes as long as this many entries of a long request.
-const DELETION_ENTRIES: usize = 50;
 
 /// What one core owns.
 pub(crate) struct Shard {
@@ -105,8 +99,7 @@ pub(crate) struct Shard {
     pub(crate) replication: Replication,
     pub(crate) high_watermarks: HighWatermarks,
     pub(crate) tombstones: Tombstones,
-    /// Recovery could not bring them up to date: they stay closed until the next start.
-    pub(crate) fenced: Arc<[PartitionId]>,
+    pub(crate) healing: Healing,
     pub(crate) topic_configs: TopicConfigs,
     pub(crate) computing: Computing,
     pub(crate) telemetry: Telemetry,
@@ -180,7 +173,7 @@ impl Shard {
             replication: Default::default(),
             high_watermarks: Default::default(),
             tombstones: Default::default(),
-            fenced: parts.fenced,
+            healing: Healing::new(&parts.fenced),
             topic_configs: Default::default(),
             computing: Default::default(),
             telemetry: Default::default(),
@@ -313,131 +306,6 @@ impl Shard {
         answer.await
     }
 
-    /// A partition that this shard owns and this broker leads, opened if need be.
-    ///
-    /// # Errors
-    /// As [`Shard::replica`], or led by another broker.
-    pub(crate) async fn partition(
-        self: &Rc<Self>,
-        id: PartitionId,
-    ) -> Result<Rc<Partition>, ErrorCode> {
-        let partition = self.replica(id).await?;
-        match partition.is_led_here() {
-            true => Ok(partition),
-            false => Err(ErrorCode::NotLeaderOrFollower),
-        }
-    }
-
-    /// A partition that this shard owns, whoever leads it, opened if need be.
-    ///
-    /// # Errors
-    /// Unknown to the image, on other brokers only, or not to be opened.
-    pub(crate) async fn replica(
-        self: &Rc<Self>,
-        id: PartitionId,
-    ) -> Result<Rc<Partition>, ErrorCode> {
-        if let Some(partition) = self.partitions.get(id) {
-            return Ok(partition);
-        }
-        let (topic_id, index) = id;
-        let image = self.image();
-        let topic = image
-            .topic_by_id(topic_id)
-            .ok_or(ErrorCode::UnknownTopicOrPartition)?; // deleted since the request was resolved
-        let placed = topic
-            .partition(index)
-            .ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        let is_leaving = self.replication.leaving.contains(id);
-        if is_leaving || !placed.replicas.contains(&self.settings.node_id) {
-            return Err(ErrorCode::NotLeaderOrFollower);
-        }
-        if self.partitions.begin_opening(id) {
-            let (leader_epoch, is_alone) = (placed.leader_epoch, placed.replicas.len() <= 1);
-            let (shard, topic) = (Rc::clone(self), Arc::clone(topic));
-            // a task of its own: whoever asked first may be gone before it is open
-            runtime::tasks::spawn(async move {
-                let log = shard.open_log(&topic, index).await;
-                let partition = log.map(|log| {
-                    if !is_alone {
-                        high_watermarks::restore(&shard, id, &log);
-                    }
-                    Rc::new(Partition::new(log, leader_epoch))
-                });
-                if let Ok(partition) = &partition {
-                    // the metadata may have moved on meanwhile
-                    replication::take_up(&shard, id, partition);
-                    moves::resume(&shard, partition.log());
-                }
-                let log = match shard.partitions.settle(id, partition) {
-                    Some(Ok(deleted)) => Some(Rc::clone(deleted.log())),
-                    Some(Err(Unopened::ForNow)) => shard.open_deleted(&topic, index).await,
-                    Some(Err(Unopened::UntilRestart)) | None => None,
-                };
-                if let Some(log) = log {
-                    remove_log(log).await;
-                }
-            })
-            .detach();
-        }
-        self.partitions.opened(id).await
-    }
-
-    async fn open_log(&self, topic: &TopicImage, partition: i32) -> Result<Rc<Log>, Unopened> {
-        if self.fenced.contains(&(topic.id, partition)) {
-            return Err(Unopened::UntilRestart);
-        }
-        let id = LogId {
-            topic_id: topic.id,
-            topic: Arc::clone(&topic.name),
-            partition,
-        };
-        let config = self.topic_config(&self.image(), topic);
-        let config = {
-            let id = (topic.id, partition);
-            log_config(&config, &self.settings_now.borrow(), id, topic.internal)
-        };
-        let store = locate::store_of(self, &id).await?;
-        Log::open(&store, id, config).await.map_err(|error| {
-            let topic = &topic.name;
-            if error.is_shortage() {
-                tracing::debug!(%topic, partition, "partition cannot be opened now: {error}");
-                return Unopened::ForNow;
-            }
-            tracing::error!(%topic, partition, "partition stays out of service: {error}");
-            Unopened::UntilRestart
-        })
-    }
-
-    /// The log of a deleted topic, opened to be deleted; `None` when nothing can open it, or the shard stops.
-    async fn open_deleted(&self, topic: &TopicImage, partition: i32) -> Option<Rc<Log>> {
-        while !self.stop.is_requested() {
-            match self.open_log(topic, partition).await {
-                Ok(log) => return Some(log),
-                Err(Unopened::ForNow) => runtime::tasks::sleep(OPEN_AGAIN_AFTER).await,
-                Err(Unopened::UntilRestart) => break,
-            }
-        }
-        None
-    }
-
-    /// Makes sure that the owner has a partition open, so that an append sent to it runs at once.
-    ///
-    /// # Errors
-    /// As [`Shard::partition`].
-    pub(crate) async fn ensure_open(self: &Rc<Self>, id: PartitionId) -> Result<(), ErrorCode> {
-        let owner = self.owner_of(id);
-        if owner == self.index {
-            return self.partition(id).await.map(|_| ());
-        }
-        if self.partitions.is_known_open(id) {
-            return Ok(());
-        }
-        let open = move |shard: Rc<Self>| async move { shard.partition(id).await.map(|_| ()) };
-        self.ask(owner, open).await?;
-        self.partitions.note_open(id);
-        Ok(())
-    }
-
     /// A connection that this shard served is gone.
     pub(crate) fn release_connection(self: &Rc<Self>, address: IpAddr, listener: usize) {
         let (shard, served_by) = (Rc::clone(self), self.index);
@@ -457,6 +325,7 @@ impl Shard {
         let before = self.image.replace(image);
         self.telemetry.forget();
         self.disks.look_again();
+        self.healing.wake();
         if self.index == ACCEPTOR {
             let own = self.settings.node_id;
             let is_active =
@@ -479,46 +348,6 @@ impl Shard {
         } else {
             self.reconfigure_topics(&change.configs_changed);
         }
-    }
-
-    /// Deletes the logs of deleted topics that this shard owns, also those never opened here: all go out of service at
-    /// once, and their files in pieces.
-    fn delete_logs(self: &Rc<Self>, topics: &[Arc<TopicImage>]) {
-        let mut logs = Vec::new();
-        for topic in topics {
-            for store in self.disks.stores() {
-                store.note_deleted_topic(topic.id);
-            }
-            self.tiering.topic_deleted(topic.id);
-            self.meters.borrow_mut().forget_topic(topic.id);
-            for index in 0..topic.partition_count() {
-                self.replication.fetchers.forget((topic.id, index));
-                if self.replication.leaving.contains((topic.id, index)) {
-                    continue;
-                }
-                let removed = self.partitions.remove((topic.id, index));
-                if self.owner_of((topic.id, index)) != self.index {
-                    continue;
-                }
-                if let Removed::Open(partition) = &removed {
-                    partition.log().begin_deletion();
-                }
-                logs.push((Arc::clone(topic), index, removed));
-            }
-        }
-        if logs.is_empty() {
-            return;
-        }
-        let shard = Rc::clone(self);
-        runtime::tasks::spawn(async move {
-            let mut pieces = shard.long_work.pieces();
-            for (topic, index, removed) in logs {
-                pieces.spend(DELETION_ENTRIES).await;
-                runtime::tasks::spawn(delete_log(Rc::clone(&shard), topic, index, removed))
-                    .detach();
-            }
-        })
-        .detach();
     }
 
     /// The effective settings of a topic of this image.
@@ -600,29 +429,5 @@ impl Shard {
             let config = log_config(&config, &settings, id, topic.internal);
             partition.log().set_config(config);
         }
-    }
-}
-
-/// Deletes the log of a partition that this shard had until now.
-pub(crate) async fn delete_log(
-    shard: Rc<Shard>,
-    topic: Arc<TopicImage>,
-    index: i32,
-    removed: Removed,
-) {
-    let log = match removed {
-        Removed::Open(partition) => Some(Rc::clone(partition.log())),
-        Removed::Opening => None,
-        Removed::Closed => shard.open_deleted(&topic, index).await,
-    };
-    if let Some(log) = log {
-        remove_log(log).await;
-    }
-}
-
-async fn remove_log(log: Rc<Log>) {
-    let id = log.id().clone();
-    if let Err(error) = log.delete().await {
-        tracing::error!("{id}: cannot be deleted: {error}");
     }
 }

@@ -220,6 +220,7 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
     runtime::tasks::spawn(watch_space(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(retention::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(high_watermarks::run(Rc::clone(&shard))).detach();
+    runtime::tasks::spawn(disks::healing::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(in_sync::run(Rc::clone(&shard))).detach();
     // the main thread stops listening only when it gives the start up
     drop(reports.send(StartReport::Serving));

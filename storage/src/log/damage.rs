@@ -1,12 +1,31 @@
 //! Places of sealed segments that the scrub found damaged: a read ends before such a place, and fails
 //! when it would begin in it, so that its bytes are not sent to anybody. Shell only in that it is the
-//! log's.
+//! log's. Also the other checks of a log's files, whose findings make the broker replace the replica.
 
+use std::io;
 use std::ops::Range;
+
+use protocol::records::{BatchIter, check_crc};
+use runtime::ring::is_shortage;
 
 use crate::log::{Log, ReadError, directory};
 use crate::offline::Hole;
 use crate::scrub::ScrubJob;
+
+/// As much as a follower fetches of one partition by default.
+const VERIFIED_BYTES: usize = 1 << 20;
+
+impl ReadError {
+    /// Whether the log's files do not give back what was written to them.
+    #[must_use]
+    pub fn is_corruption(&self) -> bool {
+        match self {
+            Self::OutOfRange { .. } => false,
+            Self::Io(error) => !is_shortage(error),
+            Self::Damaged { .. } => true,
+        }
+    }
+}
 
 /// Bytes that are not what was written.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,6 +36,46 @@ pub(crate) struct DamagedPlace {
 }
 
 impl Log {
+    /// Records that some of the log cannot be read, for [`crate::store::Store::take_corrupt`].
+    pub fn report_corruption(&self) {
+        if !self.has_failed() {
+            let mut corrupt = self.store.corrupt.borrow_mut();
+            corrupt.insert(self.id.partition_id());
+        }
+    }
+
+    /// Whether the log's directory was deleted or renamed from outside, while the data directory is still there.
+    pub fn is_directory_missing(&self) -> bool {
+        let metadata = self.dir.path.join(directory::METADATA_FILE);
+        let is_gone = |error: io::Error| error.kind() == io::ErrorKind::NotFound;
+        self.dir.exists()
+            && !self.deleted.get()
+            && self.store.ring.file_info(&metadata).is_err_and(is_gone)
+            && self.store.is_in_place()
+    }
+
+    /// Whether a read from this offset returns a corrupt batch. Reads of sealed segments do not verify checksums themselves.
+    pub async fn is_corrupt_at(&self, offset: i64) -> bool {
+        let truncations = self.truncations.get();
+        let read = async {
+            let slice = self.read(offset, VERIFIED_BYTES, self.end_offset(), true);
+            let bytes = slice
+                .await?
+                .to_vec(&self.store.ring, &self.store.pool)
+                .await?;
+            Ok::<_, ReadError>(bytes)
+        };
+        let is_corrupt = match read.await {
+            Ok(bytes) => {
+                let valid = BatchIter::new(&bytes)
+                    .take_while(|(_, header, batch)| check_crc(batch, header).is_ok());
+                valid.map(|(.., batch)| batch.len()).sum::<usize>() < bytes.len()
+            }
+            Err(error) => error.is_corruption(),
+        };
+        is_corrupt && self.truncations.get() == truncations
+    }
+
     /// Its sealed segments, oldest first.
     #[must_use]
     pub fn scrub_jobs(&self) -> Vec<ScrubJob> {

@@ -50,6 +50,15 @@ impl Log {
         Ok(())
     }
 
+    /// Takes the log out of service for good and leaves its files. Nothing is written to them after this returns.
+    pub async fn shut_down(&self) {
+        self.begin_deletion();
+        self.store.note_deleted();
+        self.dir.wait_until_unused().await;
+        let _maintenance = self.maintenance.acquire().await;
+        self.state.borrow_mut().close_files();
+    }
+
     /// The journal goes on holding entries of this log; says whether that is news.
     pub(crate) fn set_dirty(&self) -> bool {
         !std::mem::replace(&mut self.state.borrow_mut().listed.dirty, true)

@@ -17,6 +17,8 @@ pub(crate) const DELETED_SUFFIX: &str = "-delete";
 /// What ends the name of a directory that was in the place of a partition and belongs to a topic that is not
 /// known to be deleted: Kafka's word. Nothing removes it.
 pub(crate) const STRAY_SUFFIX: &str = "-stray";
+/// What ends the name of a replica's directory that the broker no longer uses: it was corrupt, incomplete or reassigned.
+pub(crate) const ASIDE_SUFFIX: &str = "-aside";
 /// What ends the name of a copy that is being made in another data directory: Kafka's word.
 pub(crate) const FUTURE_SUFFIX: &str = "-future";
 /// What ends the name of a directory whose log is in another data directory now.

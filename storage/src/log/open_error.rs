@@ -40,6 +40,18 @@ pub enum OpenError {
 }
 
 impl OpenError {
+    /// Whether the partition's files are missing or corrupt, as opposed to a disk that fails or denies access.
+    #[must_use]
+    pub fn is_data_loss(&self) -> bool {
+        use io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};
+        match self {
+            Self::Io { source, .. } => {
+                matches!(source.kind(), InvalidData | NotFound | UnexpectedEof)
+            }
+            Self::Damaged { .. } | Self::Missing { .. } | Self::Refused { .. } => true,
+        }
+    }
+
     /// Whether only space, descriptors or memory were missing, so that another try may succeed.
     #[must_use]
     pub fn is_shortage(&self) -> bool {

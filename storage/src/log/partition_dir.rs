@@ -138,7 +138,7 @@ pub(crate) async fn set_aside(ring: &Ring, dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-pub(super) async fn displace(ring: &Ring, dir: &Path, suffix: &str) -> io::Result<PathBuf> {
+pub(crate) async fn displace(ring: &Ring, dir: &Path, suffix: &str) -> io::Result<PathBuf> {
     let mut now_ms = runtime::clock::now_ms();
     while ring.exists(&directory::displaced_path(dir, now_ms, suffix)) {
         now_ms += 1;

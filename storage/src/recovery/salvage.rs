@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use super::RecoveryError;
 use super::journal_scan::JournalScan;
+use crate::inventory::PartitionId;
 use crate::journal::format::{EntryHeader, PAGE_BYTES, SUPERBLOCKS_BYTES, Superblock};
 use crate::journal::staging::Staging;
 use crate::journal::{new_incarnation, put_superblock};
@@ -95,6 +96,40 @@ pub(crate) async fn copy(
         copy.commit(entries).await.map_err(io)?;
     }
     copy.finish(to, scan.is_relaxed()).await.map_err(io)
+}
+
+/// Rewrites the copies of a data directory without the entries of these partitions, durably.
+pub(crate) async fn drop_entries(
+    ring: &Ring,
+    pool: &ExtentPool,
+    data_dir: &Path,
+    partitions: &[PartitionId],
+) -> Result<(), RecoveryError> {
+    let io = |source| RecoveryError::Io {
+        path: data_dir.to_owned(),
+        source,
+    };
+    let is_kept = |entry: &EntryHeader| !partitions.contains(&(entry.topic_id, entry.partition));
+    let files = ring.list_dir(data_dir).map_err(io)?;
+    for file in files.iter().filter(|file| is_copy(file.name())) {
+        let path = data_dir.join(&file.name);
+        let mut scan = JournalScan::open(ring, pool, &path).await?;
+        let mut copy = Copy::create(ring, pool, &path).await.map_err(io)?;
+        while let Some(commit) = scan.next().await? {
+            let entries = commit.entries().map_err(|source| RecoveryError::Format {
+                path: path.clone(),
+                source,
+            })?;
+            let kept = entries.filter(|(header, _)| is_kept(header));
+            copy.commit(kept).await.map_err(io)?;
+        }
+        scan.check_end().await?;
+        if copy.finish(&path, scan.is_relaxed()).await.map_err(io)? == 0 {
+            ring.unlink(&path).await.map_err(io)?;
+            ring.sync_dir(data_dir).await.map_err(io)?;
+        }
+    }
+    Ok(())
 }
 
 /// Writes down what the journals note of partitions whose files do not say it yet, durably, in the place

@@ -6,17 +6,19 @@ mod checkpoint;
 mod commit;
 mod deleted;
 mod flush;
+mod health;
 mod inventory;
 mod memory;
 mod notes;
 mod open_files;
 mod pace;
 mod removal;
+mod set_aside;
 mod space;
 mod tail_limit;
 
 use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
 use std::io;
 use std::path::PathBuf;
@@ -28,6 +30,7 @@ use protocol::types::Uuid;
 use thiserror::Error;
 
 pub(crate) use self::open_files::OpenFile;
+pub use self::set_aside::SetAside;
 
 use self::allowance::Allowance;
 use self::inventory::ShardInventory;
@@ -36,7 +39,7 @@ use self::notes::Notes;
 use self::open_files::OpenFiles;
 use self::pace::Pace;
 use self::space::DiskSpace;
-use crate::inventory::ListedPartition;
+use crate::inventory::{ListedPartition, PartitionId};
 use crate::journal::space::{NOTE_BYTES, append_bytes, entry_bytes};
 use crate::journal::{self, Journal, JournalError, JournalOptions};
 use crate::log::Log;
@@ -115,6 +118,9 @@ pub struct Store {
     checkpoint_asked: Cell<bool>,
     /// Copies made of what the journal had of fenced logs.
     salvaged: Cell<u64>,
+    rewriting_salvage: Semaphore,
+    /// Partitions with corruption that the broker has not been told about.
+    pub(crate) corrupt: RefCell<BTreeSet<PartitionId>>,
     failed: Cell<bool>,
     pub(crate) has_fenced_log: Cell<bool>,
     /// Nothing is appended any more, what is left is written out.
@@ -206,6 +212,8 @@ impl Store {
             deleted_topics: RefCell::default(),
             checkpoint_asked: Cell::default(),
             salvaged: Cell::new(salvaged),
+            rewriting_salvage: Semaphore::new(1),
+            corrupt: RefCell::default(),
             failed: Cell::default(),
             has_fenced_log: Cell::default(),
             closing: Cell::default(),
@@ -272,11 +280,6 @@ impl Store {
     #[must_use]
     pub fn is_failed(&self) -> bool {
         self.failed.get()
-    }
-
-    /// Whether a write has failed, of the journal or of any log.
-    pub fn has_failed_write(&self) -> bool {
-        self.failed.get() || self.has_fenced_log.get()
     }
 
     pub(crate) fn is_closing(&self) -> bool {

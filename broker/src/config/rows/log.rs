@@ -71,8 +71,8 @@ Long "log.message.timestamp.before.max.ms" = "9223372036854775807", ZERO, Cluste
     "How far a record's timestamp may lie in the past.";
 Long "log.message.timestamp.after.max.ms" = "3600000", ZERO, ClusterWide, HONOURED,
     "How far a record's timestamp may lie in the future.";
-Long "log.dir.failure.timeout.ms" = "30000", ONE, ReadOnly, Treatment::Ignored("a failed directory is told with every heartbeat, and the others go on"),
-    "How long a failed directory may stay unreported.";
+Long "log.dir.failure.timeout.ms" = "30000", ONE, ReadOnly, HONOURED,
+    "A log directory has failed when a write to its journal takes this long.";
 String "compression.type" = "producer", Range::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]), ClusterWide, HONOURED,
     "How batches are compressed in the log; producer keeps them as they came.";
 Int "compression.gzip.level" = "-1", Range::BetweenOr(1, 9, -1), ClusterWide, HONOURED,

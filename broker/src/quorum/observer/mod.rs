@@ -14,7 +14,7 @@ mod forward;
 mod identity;
 pub(crate) mod incarnation;
 mod lifecycle;
-pub(crate) mod moved_replicas;
+mod moved_replicas;
 mod own;
 mod publisher;
 mod requirements;
@@ -261,21 +261,10 @@ async fn run(
             let of_view = Rc::clone(&view);
             following.push(match joined.epoch {
                 Some(epoch) => tasks::spawn(lifecycle::keep_alive(
-                    of_view,
-                    Arc::clone(&dirs),
-                    epoch,
-                    interval,
-                    wishes,
+                    of_view, dirs, epoch, interval, wishes,
                 )),
                 None => tasks::spawn(lifecycle::grant(of_view, wishes)),
             });
-            if let Some(epoch) = joined.epoch {
-                following.push(tasks::spawn(moved_replicas::tell(
-                    Rc::clone(&view),
-                    dirs,
-                    epoch,
-                )));
-            }
             drop(started.send(Ok(joined))); // whoever started it may have given up
             (view, following)
         }

@@ -1,0 +1,63 @@
+//! Detects a write that never completes. Pure.
+//!
+//! It counts checks, not time: a process that was paused must not take its disk for hung.
+
+use std::cell::Cell;
+
+#[derive(Debug)]
+pub(super) struct HangDetector {
+    timeout_seconds: u64,
+    /// The write that was in flight at the last check.
+    write: Cell<Option<u64>>,
+    /// How many later checks have seen the same write.
+    seconds: Cell<u64>,
+}
+
+impl HangDetector {
+    pub(super) fn new(timeout_ms: u64) -> Self {
+        Self {
+            timeout_seconds: timeout_ms.div_ceil(1_000).max(1),
+            write: Cell::default(),
+            seconds: Cell::default(),
+        }
+    }
+
+    /// `write` identifies the write that is in flight now.
+    pub(super) fn second_passed(&self, write: Option<u64>) {
+        let is_same = self.write.replace(write) == write && write.is_some();
+        let seconds = if is_same { self.seconds.get() + 1 } else { 0 };
+        self.seconds.set(seconds);
+    }
+
+    pub(super) fn is_hung(&self) -> bool {
+        self.seconds.get() >= self.timeout_seconds
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_one_write_that_outlasts_the_timeout_is_a_hang() {
+        let detector = HangDetector::new(2_000);
+        let idle_then_busy = [
+            None,
+            None,
+            None,
+            Some(1),
+            Some(2),
+            Some(2),
+            Some(3),
+            Some(3),
+        ];
+        for write in idle_then_busy {
+            detector.second_passed(write);
+            assert!(!detector.is_hung());
+        }
+        detector.second_passed(Some(3));
+        assert!(detector.is_hung());
+        detector.second_passed(Some(4));
+        assert!(!detector.is_hung());
+    }
+}

@@ -1,0 +1,100 @@
+//! Finds the faults of open logs, once a second and away from the request path. Shell.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use runtime::tasks;
+use storage::log::Log;
+
+use super::{Fault, INTERVAL, is_replicated, report};
+use crate::partition::Partition;
+use crate::partition::table::PartitionId;
+use crate::shard::Shard;
+
+/// About so many partition directories are checked for their presence in one round.
+const DIRECTORIES_PER_ROUND: usize = 128;
+/// A follower that stays at one offset for so many rounds may be rejecting what it is sent.
+const STUCK_ROUNDS: u32 = 2;
+
+/// For how many rounds some follower of a partition has been at an offset that is read from the disk.
+type FollowerPositions = BTreeMap<(PartitionId, i64), u32>;
+
+pub(super) async fn run(shard: Rc<Shard>) {
+    let mut positions = FollowerPositions::new();
+    let mut round: u128 = 0;
+    while !shard.stop.is_requested() {
+        for id in shard.disks.stores().flat_map(|store| store.take_corrupt()) {
+            if let Some(partition) = shard.partitions.get(id) {
+                report(&shard, partition.log().id(), Fault::Corrupt);
+            }
+        }
+        if shard.image().brokers.len() > 1 {
+            positions = check_all(&shard, round, &positions).await;
+        }
+        round += 1;
+        tasks::sleep(INTERVAL).await;
+    }
+}
+
+async fn check_all(shard: &Shard, round: u128, before: &FollowerPositions) -> FollowerPositions {
+    let open = shard.partitions.all_open();
+    let rounds = (open.len() / DIRECTORIES_PER_ROUND + 1) as u128;
+    let mut pieces = shard.long_work.pieces();
+    let mut positions = FollowerPositions::new();
+    for (id, partition) in open {
+        pieces.spend(1).await;
+        let (topic, index) = id;
+        let turn = topic.to_u128().wrapping_add(index.unsigned_abs().into());
+        check_log(shard, partition.log(), turn % rounds == round % rounds);
+        for offset in lagging_followers(&partition) {
+            let seen = before.get(&(id, offset));
+            let rounds = seen.map_or(0, |rounds| rounds.saturating_add(1));
+            if positions.insert((id, offset), rounds).is_none() && rounds == STUCK_ROUNDS {
+                tasks::spawn(verify(Rc::clone(partition.log()), offset)).detach();
+            }
+        }
+    }
+    positions
+}
+
+fn check_log(shard: &Shard, log: &Log, is_directory_due: bool) {
+    let id = log.id().partition_id();
+    let disk = &shard.disks.all[shard.disks.of(log)];
+    if log.is_deleted() || disk.dir.is_offline() {
+        return;
+    }
+    let known = shard.healing.fault(id);
+    let has_just_failed = log.has_failed() && known < Some(Fault::Failed);
+    let is_missing = (is_directory_due || has_just_failed)
+        && !disk.hang.is_hung()
+        && !shard.disks.moves.borrow().contains_key(&id)
+        && is_replicated(shard, id)
+        && log.is_directory_missing();
+    if is_missing {
+        report(shard, log.id(), Fault::Unusable);
+    } else if has_just_failed {
+        report(shard, log.id(), Fault::Failed);
+    } else if disk.is_degraded() {
+        report(shard, log.id(), Fault::Degraded);
+    } else if known == Some(Fault::Degraded) {
+        shard
+            .healing
+            .update(log.id(), |replica| replica.fault = None);
+        shard.healing.wake();
+    }
+}
+
+fn lagging_followers(partition: &Partition) -> Vec<i64> {
+    let is_on_disk = |offset: &i64| partition.log().is_on_disk(*offset);
+    let offsets = partition
+        .with_followers(|followers, _| followers.end_offsets().filter(is_on_disk).collect());
+    offsets.unwrap_or_default()
+}
+
+/// A follower verifies checksums and a leader does not, and the protocol has no way to tell the leader.
+async fn verify(log: Rc<Log>, offset: i64) {
+    if log.is_corrupt_at(offset).await && !log.has_failed() {
+        tracing::error!(partition = %log.id(), offset, "a follower cannot fetch past a corrupt batch");
+        log.report_corruption();
+    }
+}

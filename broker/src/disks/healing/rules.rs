@@ -1,0 +1,279 @@
+//! The next step for a replica that has a fault, or that the metadata does not count on. Pure.
+//!
+//! The directory id of the replica in the metadata is the durable state. Controllers, Apache Kafka's too, remove a replica
+//! from the ISR when it is assigned to a directory that its broker has not registered, and do not elect it while it is there.
+//!
+//! ```text
+//! Online --any fault--> Withdrawn --another replica leads--> Lost --set aside, log opened empty--> Online
+//!    ^                      |
+//!    +--the fault is gone---+
+//! ```
+//!
+//! Files are set aside only in `Lost`. So a `Withdrawn` replica whose log opens is as complete as it was, also after a restart.
+
+/// What is wrong with a replica. A later variant overrides an earlier one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Fault {
+    /// Its disk is full or hangs. It goes on following, because retention on the leader is what frees its space.
+    Degraded,
+    /// Some of its records cannot be read. It serves the others while no replica can take over.
+    Corrupt,
+    /// An offline repair has dropped records.
+    Incomplete,
+    /// Its disk has failed. Its files may be complete.
+    Failed,
+    /// Its files are missing or cannot be opened.
+    Unusable,
+}
+
+impl Fault {
+    pub(super) fn description(self) -> &'static str {
+        match self {
+            Self::Degraded => "its disk is full or hangs",
+            Self::Corrupt => "it is corrupt",
+            Self::Incomplete => "an offline repair has left it incomplete",
+            Self::Failed => "its disk has failed",
+            Self::Unusable => "its files are missing or corrupt",
+        }
+    }
+}
+
+/// Where the metadata has the replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Directory {
+    Online,
+    Withdrawn,
+    /// Kafka's id for a lost directory, or the id of a disk that was replaced.
+    Lost,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Leader {
+    None {
+        allows_unclean_election: bool,
+    },
+    /// `has_successor`: the controller can elect another replica cleanly.
+    Here {
+        has_successor: bool,
+    },
+    /// `is_settled`: it has led for long enough to have reported a fault of its own.
+    Elsewhere {
+        is_settled: bool,
+    },
+}
+
+/// What the controller believes of the replica's log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Membership {
+    InSync,
+    /// An eligible leader replica, or the last known leader: it is elected without an operator once its directory is online.
+    Eligible,
+    Excluded,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Facts {
+    pub(super) fault: Option<Fault>,
+    pub(super) directory: Directory,
+    pub(super) leader: Leader,
+    pub(super) membership: Membership,
+    /// See [`Step::Volunteer`].
+    pub(super) has_volunteered: bool,
+    /// No delayed fetch of the former log can put the replica back into the ISR.
+    pub(super) is_former_log_fenced: bool,
+    /// The log has reached the high watermark of the former one.
+    pub(super) has_passed_former_log: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    Wait,
+    /// Give up leadership and leave the ISR.
+    Withdraw,
+    DeclareLost,
+    SetAside,
+    /// Assign the replica to the directory that it is in.
+    Restore,
+    /// The same for an incomplete replica, which only an unclean election can make the leader then.
+    Volunteer,
+    /// An unclean election has chosen the incomplete replica: serve it as it is.
+    Accept,
+    Done,
+}
+
+pub(super) fn next_step(facts: &Facts) -> Step {
+    let is_online = facts.directory == Directory::Online;
+    let withdraw = if is_online {
+        Step::Withdraw
+    } else {
+        Step::Wait
+    };
+    let Some(fault) = facts.fault else {
+        return if is_online { Step::Done } else { rejoin(facts) };
+    };
+    match (fault, facts.leader) {
+        (Fault::Degraded | Fault::Corrupt, Leader::Here { has_successor }) if has_successor => {
+            Step::Withdraw
+        }
+        (Fault::Degraded | Fault::Corrupt, Leader::Here { .. } | Leader::None { .. }) => {
+            rejoin(facts)
+        }
+        (Fault::Degraded, Leader::Elsewhere { .. }) => Step::Wait,
+        (Fault::Incomplete, Leader::Here { .. }) if facts.has_volunteered || !is_online => {
+            Step::Accept
+        }
+        (
+            Fault::Incomplete,
+            Leader::None {
+                allows_unclean_election,
+            },
+        ) if allows_unclean_election || facts.membership == Membership::Excluded => Step::Volunteer,
+        (Fault::Incomplete | Fault::Failed | Fault::Unusable, Leader::Here { .. }) => {
+            Step::Withdraw
+        }
+        (Fault::Incomplete | Fault::Failed | Fault::Unusable, Leader::None { .. }) => withdraw,
+        (_, Leader::Elsewhere { .. }) if is_online || facts.membership == Membership::InSync => {
+            Step::Withdraw
+        }
+        (Fault::Failed, Leader::Elsewhere { .. })
+        | (_, Leader::Elsewhere { is_settled: false }) => Step::Wait,
+        (_, Leader::Elsewhere { .. }) if facts.directory == Directory::Lost => Step::SetAside,
+        (_, Leader::Elsewhere { .. }) => Step::DeclareLost,
+    }
+}
+
+/// For a replica whose log is open. One that was lost may lack committed records, so its directory stays offline for as long
+/// as the controller would elect it for what the former log had.
+fn rejoin(facts: &Facts) -> Step {
+    let is_unclean_leader_wanted = match facts.leader {
+        Leader::Here { .. } => true,
+        Leader::None {
+            allows_unclean_election,
+        } => allows_unclean_election,
+        Leader::Elsewhere { .. } => false,
+    };
+    let is_judged_by_new_log = match facts.membership {
+        Membership::InSync => facts.has_passed_former_log,
+        Membership::Eligible => false,
+        Membership::Excluded => facts.is_former_log_fenced,
+    };
+    match facts.directory {
+        Directory::Withdrawn => Step::Restore,
+        Directory::Lost if is_unclean_leader_wanted || is_judged_by_new_log => Step::Restore,
+        Directory::Lost | Directory::Online => Step::Wait,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SETTLED: Leader = Leader::Elsewhere { is_settled: true };
+    const NO_LEADER: Leader = Leader::None {
+        allows_unclean_election: false,
+    };
+
+    fn facts(
+        fault: Option<Fault>,
+        directory: Directory,
+        leader: Leader,
+        membership: Membership,
+    ) -> Facts {
+        Facts {
+            fault,
+            directory,
+            leader,
+            membership,
+            has_volunteered: false,
+            is_former_log_fenced: true,
+            has_passed_former_log: true,
+        }
+    }
+
+    fn all_facts() -> Vec<Facts> {
+        use Fault::{Corrupt, Degraded, Failed, Incomplete, Unusable};
+        let faults = [Degraded, Corrupt, Incomplete, Failed, Unusable].map(Some);
+        let leaders = [false, true].map(|flag| {
+            [
+                Leader::None {
+                    allows_unclean_election: flag,
+                },
+                Leader::Here {
+                    has_successor: flag,
+                },
+                Leader::Elsewhere { is_settled: flag },
+            ]
+        });
+        let mut all = Vec::new();
+        for fault in faults.into_iter().chain([None]) {
+            for directory in [Directory::Online, Directory::Withdrawn, Directory::Lost] {
+                for membership in [
+                    Membership::InSync,
+                    Membership::Eligible,
+                    Membership::Excluded,
+                ] {
+                    let leaders = leaders.as_flattened().iter();
+                    all.extend(leaders.map(|leader| facts(fault, directory, *leader, membership)));
+                }
+            }
+        }
+        all
+    }
+
+    #[test]
+    fn files_are_set_aside_only_when_lost_is_committed_and_another_replica_leads() {
+        let mut count = 0;
+        for facts in all_facts()
+            .iter()
+            .filter(|facts| next_step(facts) == Step::SetAside)
+        {
+            assert_eq!((facts.directory, facts.leader), (Directory::Lost, SETTLED));
+            assert_ne!(facts.membership, Membership::InSync);
+            assert!(![None, Some(Fault::Degraded), Some(Fault::Failed)].contains(&facts.fault));
+            count += 1;
+        }
+        assert_eq!(count, 6);
+    }
+
+    #[test]
+    fn an_eligible_replica_that_lacks_records_never_gets_its_directory_back() {
+        for facts in all_facts() {
+            let lacks_records = facts.directory == Directory::Lost
+                || matches!(facts.fault, Some(Fault::Incomplete | Fault::Unusable));
+            if lacks_records
+                && facts.membership == Membership::Eligible
+                && [SETTLED, NO_LEADER].contains(&facts.leader)
+            {
+                let step = next_step(&facts);
+                assert!(
+                    ![Step::Restore, Step::Volunteer, Step::Accept].contains(&step),
+                    "{facts:?}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn the_last_replica_that_can_serve_goes_on_leading() {
+        for fault in [Fault::Degraded, Fault::Corrupt].map(Some) {
+            let alone = Leader::Here {
+                has_successor: false,
+            };
+            let leading = facts(fault, Directory::Online, alone, Membership::InSync);
+            assert_eq!(next_step(&leading), Step::Wait);
+            let all_withdrew = facts(fault, Directory::Withdrawn, NO_LEADER, Membership::Eligible);
+            assert_eq!(next_step(&all_withdrew), Step::Restore);
+        }
+    }
+
+    #[test]
+    fn a_delayed_fetch_of_the_former_log_does_not_make_the_new_one_electable() {
+        for membership in [Membership::InSync, Membership::Excluded] {
+            let mut facts = facts(None, Directory::Lost, SETTLED, membership);
+            assert_eq!(next_step(&facts), Step::Restore);
+            facts.is_former_log_fenced = false;
+            facts.has_passed_former_log = false;
+            assert_eq!(next_step(&facts), Step::Wait);
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! Opens the partitions of a shard at their first use, and deletes the logs of deleted topics. Shell.
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use protocol::error_code::ErrorCode;
+use storage::log::{Log, LogId, OpenError};
+
+use crate::disks::healing::{self, Fault};
+use crate::disks::{locate, moves};
+use crate::maintenance::high_watermarks;
+use crate::metadata::image::TopicImage;
+use crate::partition::Partition;
+use crate::partition::config::log_config;
+use crate::partition::table::{PartitionId, Removed, Unopened};
+use crate::replication;
+use crate::shard::Shard;
+
+/// The backoff for a partition that cannot be opened for lack of space, descriptors or memory.
+pub(crate) const OPEN_AGAIN_AFTER: Duration = Duration::from_millis(500);
+
+/// The deletion of a log takes as long as this many entries of a long request.
+const DELETION_ENTRIES: usize = 50;
+
+pub(crate) fn log_id(topic: &TopicImage, partition: i32) -> LogId {
+    LogId {
+        topic_id: topic.id,
+        topic: Arc::clone(&topic.name),
+        partition,
+    }
+}
+
+impl Shard {
+    /// A partition that this shard owns and this broker leads, opened if need be.
+    ///
+    /// # Errors
+    /// As [`Shard::replica`], or led by another broker.
+    pub(crate) async fn partition(
+        self: &Rc<Self>,
+        id: PartitionId,
+    ) -> Result<Rc<Partition>, ErrorCode> {
+        let partition = self.replica(id).await?;
+        match partition.is_led_here() {
+            true => Ok(partition),
+            false => Err(ErrorCode::NotLeaderOrFollower),
+        }
+    }
+
+    /// A partition that this shard owns, whoever leads it, opened if need be.
+    ///
+    /// # Errors
+    /// Unknown to the image, on other brokers only, or not to be opened.
+    pub(crate) async fn replica(
+        self: &Rc<Self>,
+        id: PartitionId,
+    ) -> Result<Rc<Partition>, ErrorCode> {
+        if let Some(partition) = self.partitions.get(id) {
+            return Ok(partition);
+        }
+        let (topic_id, index) = id;
+        let image = self.image();
+        let topic = image
+            .topic_by_id(topic_id)
+            .ok_or(ErrorCode::UnknownTopicOrPartition)?; // deleted since the request was resolved
+        let placed = topic
+            .partition(index)
+            .ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        let is_leaving = self.replication.leaving.contains(id);
+        if is_leaving || !placed.replicas.contains(&self.settings.node_id) {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
+        if self.partitions.begin_opening(id) {
+            let (leader_epoch, is_alone) = (placed.leader_epoch, placed.replicas.len() <= 1);
+            let (shard, topic) = (Rc::clone(self), Arc::clone(topic));
+            // a task of its own: whoever asked first may be gone before it is open
+            runtime::tasks::spawn(async move {
+                let log = shard.open_log(&topic, index).await;
+                let partition = log.map(|log| {
+                    if !is_alone {
+                        high_watermarks::restore(&shard, id, &log);
+                    }
+                    Rc::new(Partition::new(log, leader_epoch))
+                });
+                if let Ok(partition) = &partition {
+                    // the metadata may have moved on meanwhile
+                    replication::take_up(&shard, id, partition);
+                    moves::resume(&shard, partition.log());
+                }
+                let log = match shard.partitions.settle(id, partition) {
+                    Some(Ok(deleted)) => Some(Rc::clone(deleted.log())),
+                    Some(Err(Unopened::ForNow)) => shard.open_deleted(&topic, index).await,
+                    Some(Err(Unopened::UntilRestart)) | None => None,
+                };
+                shard.healing.wake();
+                if let Some(log) = log {
+                    remove_log(log).await;
+                }
+            })
+            .detach();
+        }
+        self.partitions.opened(id).await
+    }
+
+    /// A replica that cannot be opened is reported for healing.
+    async fn open_log(&self, topic: &TopicImage, partition: i32) -> Result<Rc<Log>, Unopened> {
+        let id = log_id(topic, partition);
+        if self.healing.is_closed(id.partition_id()) {
+            healing::report(self, &id, Fault::Unusable);
+            return Err(Unopened::UntilRestart);
+        }
+        let config = self.topic_config(&self.image(), topic);
+        let config = {
+            let settings = self.settings_now.borrow();
+            log_config(&config, &settings, id.partition_id(), topic.internal)
+        };
+        let store = locate::store_of(self, &id).await?;
+        let opened = match healing::check_marker(self, &store, &id).await {
+            Ok(true) => Log::open(&store, id.clone(), config).await,
+            Ok(false) => return Err(Unopened::UntilRestart),
+            Err(source) => Err(OpenError::Io {
+                path: id.to_string().into(),
+                source,
+            }),
+        };
+        opened.map_err(|error| {
+            let topic = &topic.name;
+            if error.is_shortage() {
+                tracing::debug!(%topic, partition, "partition cannot be opened now: {error}");
+                return Unopened::ForNow;
+            }
+            tracing::error!(%topic, partition, "partition stays out of service: {error}");
+            let fault = if error.is_data_loss() {
+                Fault::Unusable
+            } else {
+                Fault::Failed
+            };
+            healing::report(self, &id, fault);
+            Unopened::UntilRestart
+        })
+    }
+
+    /// The log of a deleted topic, opened to be deleted; `None` when nothing can open it, or the shard stops.
+    async fn open_deleted(&self, topic: &TopicImage, partition: i32) -> Option<Rc<Log>> {
+        while !self.stop.is_requested() {
+            match self.open_log(topic, partition).await {
+                Ok(log) => return Some(log),
+                Err(Unopened::ForNow) => runtime::tasks::sleep(OPEN_AGAIN_AFTER).await,
+                Err(Unopened::UntilRestart) => break,
+            }
+        }
+        None
+    }
+
+    /// Makes sure that the owner has a partition open, so that an append sent to it runs at once.
+    ///
+    /// # Errors
+    /// As [`Shard::partition`].
+    pub(crate) async fn ensure_open(self: &Rc<Self>, id: PartitionId) -> Result<(), ErrorCode> {
+        let owner = self.owner_of(id);
+        if owner == self.index {
+            return self.partition(id).await.map(|_| ());
+        }
+        if self.partitions.is_known_open(id) {
+            return Ok(());
+        }
+        let open = move |shard: Rc<Self>| async move { shard.partition(id).await.map(|_| ()) };
+        self.ask(owner, open).await?;
+        self.partitions.note_open(id);
+        Ok(())
+    }
+
+    /// Deletes the logs of deleted topics that this shard owns, also those never opened here: all go out of service at
+    /// once, and their files in pieces.
+    pub(super) fn delete_logs(self: &Rc<Self>, topics: &[Arc<TopicImage>]) {
+        let mut logs = Vec::new();
+        for topic in topics {
+            for store in self.disks.stores() {
+                store.note_deleted_topic(topic.id);
+            }
+            self.tiering.topic_deleted(topic.id);
+            self.meters.borrow_mut().forget_topic(topic.id);
+            for index in 0..topic.partition_count() {
+                self.replication.fetchers.forget((topic.id, index));
+                if self.replication.leaving.contains((topic.id, index)) {
+                    continue;
+                }
+                let removed = self.partitions.remove((topic.id, index));
+                if self.owner_of((topic.id, index)) != self.index {
+                    continue;
+                }
+                if let Removed::Open(partition) = &removed {
+                    partition.log().begin_deletion();
+                }
+                logs.push((Arc::clone(topic), index, removed));
+            }
+        }
+        if logs.is_empty() {
+            return;
+        }
+        let shard = Rc::clone(self);
+        runtime::tasks::spawn(async move {
+            let mut pieces = shard.long_work.pieces();
+            for (topic, index, removed) in logs {
+                pieces.spend(DELETION_ENTRIES).await;
+                runtime::tasks::spawn(delete_log(Rc::clone(&shard), topic, index, removed))
+                    .detach();
+            }
+        })
+        .detach();
+    }
+}
+
+/// Deletes the log of a partition that this shard had until now.
+pub(crate) async fn delete_log(
+    shard: Rc<Shard>,
+    topic: Arc<TopicImage>,
+    index: i32,
+    removed: Removed,
+) {
+    let log = match removed {
+        Removed::Open(partition) => Some(Rc::clone(partition.log())),
+        Removed::Opening => None,
+        Removed::Closed => shard.open_deleted(&topic, index).await,
+    };
+    if let Some(log) = log {
+        remove_log(log).await;
+    }
+}
+
+async fn remove_log(log: Rc<Log>) {
+    let id = log.id().clone();
+    if let Err(error) = log.delete().await {
+        tracing::error!("{id}: cannot be deleted: {error}");
+    }
+}

@@ -1,0 +1,259 @@
+"""Replicas that are missing, corrupt, incomplete or on a failed disk give up their role and are replicated again."""
+import concurrent.futures
+import contextlib
+import pathlib
+import resource
+import shutil
+import threading
+from collections.abc import Iterator
+
+from cluster import Node
+from harness import Lab, case, consume, partition_state, produce, request, stop_and_compare, wait_for, wait_for_isr
+
+SET_ASIDE = "set replica directory aside"
+SEGMENT_BYTES = 1 << 20
+# Three segments' worth.
+LARGE = [f"{number:01000}" for number in range(3000)]
+SMALL = [str(number) for number in range(100)]
+SMALL_BATCHES = ("-X", "batch.size=50000")
+SCRUB_OFTEN: dict[str, object] = {"log.initial.task.delay.ms": 0, "millrace.scrub.interval.ms": 500, "millrace.scrub.bytes.per.second": 1 << 30}
+
+
+@contextlib.contextmanager
+def load(node: Node, written: list[str]) -> Iterator[None]:
+    """An idempotent producer writes to `t-0` during the block and adds to `written`. An error that is not retriable fails."""
+    stop = threading.Event()
+
+    def write() -> None:
+        while not stop.wait(0.1):
+            values = [f"load-{len(written) + number}" for number in range(10)]
+            produce(node, "t", values, "-X", "enable.idempotence=true")
+            written.extend(values)
+
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(write)
+        try:
+            yield
+        finally:
+            stop.set()
+        writer.result()
+
+
+def start_with_records(lab: Lab, brokers: int, values: list[str], **settings: object) -> list[Node]:
+    """Broker 1 leads `t-0`, which has a replica with these records on every broker."""
+    nodes = lab.start_cluster(brokers, **settings)
+    assignment = ":".join(str(node.node_id) for node in nodes)
+    lab.create_topic(nodes[0], "t", assignment, min_insync_replicas=2, segment_bytes=SEGMENT_BYTES)
+    produce(nodes[0], "t", values, *SMALL_BATCHES)
+    return nodes
+
+
+def corrupt_first_segment(node: Node, position: int = SEGMENT_BYTES // 2) -> None:
+    """Changes a byte of a record, so that only the checksum shows it."""
+    segment = node.data / "t-0" / f"{0:020}.log"
+    wait_for("the first segment is sealed", lambda: len(list(segment.parent.glob("*.log"))) > 2, node)
+    position = segment.read_bytes().index(b"0" * 500, position) + 250
+    with segment.open("r+b") as file:
+        file.seek(position)
+        file.write(b"x")
+
+
+def set_aside(node: Node) -> list[pathlib.Path]:
+    return list(node.data.glob("t-0.*-aside"))
+
+
+def wait_until_healed(node: Node, brokers: list[Node]) -> None:
+    wait_for(f"broker {node.node_id} sets its replica aside", lambda: node.said(SET_ASIDE), node)
+    wait_for_isr(node, "t", {broker.node_id for broker in brokers})
+    wait_for("the old directory is deleted", lambda: not set_aside(node), node)
+
+
+def lead(node: Node, election_type: int = 0) -> None:
+    """Repeats an election, the preferred one by default, until this broker leads `t-0`."""
+    def is_elected() -> bool:
+        request(node, "ElectLeaders", 2, {"election_type": election_type, "topic_partitions": [{"topic": "t", "partitions": [0]}]})
+        return partition_state(node, "t").leader == node.node_id
+    wait_for(f"broker {node.node_id} is elected", is_elected, node)
+
+
+@case
+def lost_directory(lab: Lab) -> None:
+    """The journal of a killed broker still has entries of the lost log; they must not come back at a later restart."""
+    one, two = brokers = start_with_records(lab, 2, LARGE)
+    one.kill()
+    shutil.rmtree(one.data / "t-0")
+    lab.start(one)
+    wait_for_isr(two, "t", {1, 2}, leader=2)
+    wait_for("the salvaged entries are dropped", lambda: not list(one.data.glob("salvage-*")), one)
+    one.kill()
+    lab.start(one)
+    lead(one)
+    assert consume(one, "t") == LARGE
+    stop_and_compare(brokers, "t-0")
+
+
+@case
+def directory_deleted_under_load(lab: Lab) -> None:
+    written = list(LARGE)
+    one, _, three = brokers = start_with_records(lab, 3, written)
+    with load(one, written):
+        (three.data / "t-0").rename(lab.directory / "deleted")
+        wait_for("the follower has a new log", lambda: (three.data / "t-0" / f"{0:020}.log").exists(), three)
+        wait_for_isr(one, "t", {1, 2, 3})
+    assert consume(one, "t") == written
+    stop_and_compare(brokers, "t-0")
+
+
+@case
+def leader_without_its_log(lab: Lab) -> None:
+    """The broker that has lost the log starts first and is elected. The complete replica takes over when it is back."""
+    one, two = brokers = start_with_records(lab, 2, SMALL)
+    two.stop()
+    one.stop()
+    shutil.rmtree(one.data / "t-0")
+    lab.start(one)
+    wait_for("the broker reports the replica", lambda: one.said("replica cannot serve"), one)
+    wait_for("the partition has no leader", lambda: partition_state(one, "t").leader == -1, one)
+    lab.start(two)
+    wait_for_isr(two, "t", {1, 2}, leader=2)
+    assert consume(two, "t") == SMALL
+    stop_and_compare(brokers, "t-0")
+
+
+@case
+def scrubber_finds_corrupt_leader(lab: Lab) -> None:
+    written = list(LARGE)
+    one, two, _ = brokers = start_with_records(lab, 3, written, **SCRUB_OFTEN)
+    with load(two, written):
+        corrupt_first_segment(one)
+        wait_until_healed(one, brokers)
+    lead(one)
+    assert consume(one, "t", "-X", "check.crcs=true") == written
+    stop_and_compare(brokers, "t-0")
+
+
+@case
+def follower_finds_corrupt_leader(lab: Lab) -> None:
+    """Without the scrubber, only the checksums of a new follower show the corruption."""
+    one, two, _ = brokers = lab.start_cluster(3, millrace_scrub_bytes_per_second=0)
+    lab.create_topic(one, "t", "1:2", segment_bytes=SEGMENT_BYTES)
+    produce(one, "t", LARGE, *SMALL_BATCHES)
+    one.stop()
+    corrupt_first_segment(one)
+    lab.start(one)
+    lead(one)
+    lab.reassign(two, "t", [1, 2, 3])
+    wait_until_healed(one, brokers)
+    stop_and_compare(brokers, "t-0")
+
+
+@case
+def every_replica_corrupt(lab: Lab) -> None:
+    """One replica stays in place and leads. The other keeps its files, because it cannot copy the leader's whole log."""
+    brokers = start_with_records(lab, 2, LARGE, **SCRUB_OFTEN)
+    corrupt_first_segment(brokers[0], SEGMENT_BYTES // 4)
+    corrupt_first_segment(brokers[1], SEGMENT_BYTES // 2)
+    wait_for("the last replica says that it is alone", lambda: any(node.said("no other replica is in sync") for node in brokers), *brokers)
+    leader = lab.node(partition_state(brokers[0], "t").leader)
+    other = next(node for node in brokers if node is not leader)
+    assert not leader.said(SET_ASIDE)
+    assert len(set_aside(other)) == 1
+    assert consume(leader, "t", "-o", "2000") == LARGE[2000:]
+
+
+@case
+def incomplete_replicas(lab: Lab) -> None:
+    """A marked replica is replicated again. When all are marked, it takes an unclean election for one to lead."""
+    one, two = brokers = start_with_records(lab, 2, SMALL)
+    one.stop()
+    (one.data / "t-0" / "incomplete-replica").touch()
+    lab.start(one)
+    wait_until_healed(one, brokers)
+    for node in brokers:
+        node.stop()
+        (node.data / "t-0" / "incomplete-replica").touch()
+    lab.start(one)
+    wait_for("the broker reports the replica", lambda: one.said("replica cannot serve") == 2, one)
+    wait_for("the partition has no leader", lambda: partition_state(one, "t").leader == -1, one)
+    lead(one, election_type=1)
+    lab.start(two)
+    wait_until_healed(two, brokers)
+    assert consume(one, "t") == SMALL
+    stop_and_compare(brokers, "t-0")
+
+
+@case
+def failed_only_disk(lab: Lab) -> None:
+    lab.separate_controller().spawn()
+    one, two, _ = brokers = [lab.broker("millrace", node_id) for node_id in (1, 2, 3)]
+    # writes beyond the file size limit fail instead of killing the process, and its log is exempt
+    one.launcher = ["bash", "-c", "trap '' XFSZ; exec \"$@\" > >(cat) 2>&1", "bash"]
+    lab.start(*brokers)
+    lab.create_topic(two, "t", "1:2:3", min_insync_replicas=2)
+    written = list(SMALL)
+    produce(two, "t", written)
+    with load(two, written):
+        resource.prlimit(one.pid, resource.RLIMIT_FSIZE, (0, 0))
+        wait_for_isr(two, "t", {2, 3})
+    wait_for("the broker is not ready", lambda: lab.http(one, "/readyz")[0] == 503, one)
+    assert lab.metric(one, "kafka_log_logmanager_offlinelogdirectorycount") == 1
+    one.kill()
+    lab.start(one)
+    lead(one)
+    assert not one.said(SET_ASIDE)
+    assert consume(one, "t") == written
+    wait_for_isr(one, "t", {1, 2, 3})
+    stop_and_compare(brokers, "t-0")
+
+
+@case
+def full_disk(lab: Lab) -> None:
+    """The broker hands over leadership, and stays in the ISR."""
+    lab.separate_controller().spawn()
+    full, other = lab.broker("millrace", 1, millrace_disk_reserve_bytes=1 << 60), lab.broker("millrace", 2)
+    lab.start(full, other)
+    lab.create_topic(other, "t", "1:2", min_insync_replicas=2)
+    wait_for_isr(other, "t", {1, 2}, leader=2)
+    produce(other, "t", SMALL)
+    stop_and_compare([full, other], "t-0")
+
+
+@case
+def moved_while_down(lab: Lab) -> None:
+    one, two = start_with_records(lab, 2, SMALL)
+    two.stop()
+    lab.reassign(one, "t", [1])
+    lab.start(two)
+    wait_for("the stale directory is set aside", lambda: set_aside(two) and not (two.data / "t-0").exists(), two)
+    lab.reassign(one, "t", [1, 2])
+    wait_until_healed(two, [one, two])
+    stop_and_compare([one, two], "t-0")
+
+
+@case
+def only_replica_on_empty_disk(lab: Lab) -> None:
+    """The disk may only be unmounted, so the partition starts empty at the operator's word alone."""
+    node, = lab.start_cluster(1)
+    lab.create_topic(node, "t", "1")
+    produce(node, "t", SMALL)
+    node.stop()
+    shutil.rmtree(node.data)
+    lab.start(node)
+    assert partition_state(node, "t").leader == -1
+    lab.elect(node, "t", election="unclean")
+    produce(node, "t", ["new"])
+    node.stop()
+    lab.start(node)
+    wait_for_isr(node, "t", {1})
+    assert consume(node, "t") == ["new"]
+
+
+@case
+def log_dirs_with_slashes(lab: Lab) -> None:
+    """Tools compare the paths of `DescribeLogDirs` with those of a reassignment as text."""
+    directories = [str(lab.directory / name) for name in ("a", "b")]
+    lab.separate_controller().spawn()
+    node = lab.broker("millrace", 1, log_dirs=",".join(f"{directory}/" for directory in directories))
+    lab.start(node)
+    results = request(node, "DescribeLogDirs", 4, {"topics": None})["results"]
+    assert [result["log_dir"] for result in results] == directories

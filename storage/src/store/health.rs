@@ -1,0 +1,38 @@
+//! What a store reports about its disk and its logs, for the broker to act on. Shell.
+
+use std::collections::BTreeSet;
+
+use super::Store;
+use crate::inventory::PartitionId;
+use crate::journal;
+
+impl Store {
+    /// Whether a write has failed, of the journal or of any log. A log whose directory was deleted says nothing about the disk.
+    pub fn has_failed_write(&self) -> bool {
+        if self.failed.get() || !self.has_fenced_log.get() {
+            return self.failed.get();
+        }
+        let mut fenced = self.open_logs();
+        fenced.retain(|log| log.is_fenced());
+        self.has_fenced_log.set(!fenced.is_empty());
+        fenced.iter().any(|log| !log.is_directory_missing())
+    }
+
+    /// The sequence of the commit that is being written, if any. One that waits for free space does not count.
+    pub fn commit_in_flight(&self) -> Option<u64> {
+        let written = self.journal.written_sequence();
+        let is_in_flight = written < self.journal.mark().sequence;
+        (is_in_flight && !self.failed.get() && !self.is_disk_full()).then_some(written)
+    }
+
+    /// The partitions for which [`crate::log::Log::report_corruption`] was called since the last call.
+    pub fn take_corrupt(&self) -> BTreeSet<PartitionId> {
+        self.corrupt.take()
+    }
+
+    /// Whether the data directory still is where it was.
+    pub(crate) fn is_in_place(&self) -> bool {
+        let journal = journal::file_name(self.options.shard);
+        self.ring.exists(&self.options.data_dir.join(journal))
+    }
+}

@@ -1,0 +1,124 @@
+//! Takes a partition's files out of use without deleting them, so that its log can start again from another replica. Shell.
+//!
+//! A restart must not replay entries of the old log into the new one, so the order is fixed: [`Log::shut_down`],
+//! [`Store::release_entries`], [`Store::drop_salvaged_entries`], [`Store::set_aside`]. A crash in between leaves the old
+//! directory, or none.
+
+use std::io;
+use std::path::PathBuf;
+
+use super::Store;
+use crate::inventory::PartitionId;
+use crate::log::directory::{self, ASIDE_SUFFIX};
+use crate::log::partition_dir::{displace, topic_of};
+use crate::log::{DirectoryTopic, Log, LogId, incomplete};
+use crate::recovery::salvage;
+
+/// A partition's former directory.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SetAside {
+    pub path: PathBuf,
+    pub topic: String,
+    pub partition: i32,
+    /// When it was renamed, in milliseconds since the epoch.
+    pub since_ms: i64,
+}
+
+impl SetAside {
+    fn parse(path: PathBuf) -> Option<Self> {
+        let name = path.file_name()?.to_str()?;
+        let before = directory::name_before(name, ASIDE_SUFFIX)?;
+        let (_, time) = name.strip_suffix(ASIDE_SUFFIX)?.rsplit_once('.')?;
+        let (topic, _) = before.rsplit_once('-')?;
+        Some(Self {
+            topic: topic.trim_end_matches('%').to_owned(),
+            partition: directory::partition_in(&before)?,
+            since_ms: i64::from_str_radix(time, 16).ok()?,
+            path,
+        })
+    }
+}
+
+impl Store {
+    fn path_of(&self, id: &LogId) -> PathBuf {
+        directory::partition_path(&self.options.data_dir, &id.topic, id.partition)
+    }
+
+    /// Whether a partition has files here that carry the marker of an incomplete replica.
+    ///
+    /// # Errors
+    /// Its directory cannot be read.
+    pub fn is_incomplete(&self, id: &LogId) -> io::Result<bool> {
+        Ok(incomplete::is_marked(&self.ring, &self.path_of(id))? && Log::exists(self, id))
+    }
+
+    /// Removes that marker durably.
+    ///
+    /// # Errors
+    /// As [`incomplete::unmark`].
+    pub async fn accept_incomplete(&self, id: &LogId) -> io::Result<()> {
+        incomplete::unmark(&self.ring, &self.path_of(id)).await
+    }
+
+    /// Returns when the journal has no entry of the logs that were shut down before the call.
+    ///
+    /// # Errors
+    /// As [`Self::checkpoint`].
+    pub async fn release_entries(&self) -> io::Result<()> {
+        // the second checkpoint drops the notes that one in progress has written
+        self.checkpoint().await?;
+        self.checkpoint().await
+    }
+
+    /// Removes the entries of these partitions from the salvage files. All shards share those files, so callers must use
+    /// the same shard's store.
+    ///
+    /// # Errors
+    /// A file cannot be read or replaced.
+    pub async fn drop_salvaged_entries(&self, partitions: &[PartitionId]) -> io::Result<()> {
+        let _turn = self.rewriting_salvage.acquire().await;
+        let data_dir = &self.options.data_dir;
+        let dropped = salvage::drop_entries(&self.ring, &self.pool, data_dir, partitions).await;
+        dropped.map_err(io::Error::other)
+    }
+
+    /// Renames a partition's directory durably, if there is one, and removes the partition from the inventory. Its log opens
+    /// empty afterwards.
+    ///
+    /// # Errors
+    /// The directory cannot be renamed.
+    pub async fn set_aside(&self, id: &LogId) -> io::Result<Option<SetAside>> {
+        let path = self.path_of(id);
+        let is_of_other_topic = self.is_deleted_topic(id.topic_id)
+            || matches!(topic_of(&self.ring, &path), Ok(DirectoryTopic::Is(other)) if other != id.topic_id);
+        let mut renamed = None;
+        if self.ring.exists(&path) && !is_of_other_topic {
+            renamed = SetAside::parse(displace(&self.ring, &path, ASIDE_SUFFIX).await?);
+        }
+        self.unlist(id).await;
+        Ok(renamed)
+    }
+
+    /// The directories that any shard has set aside here, sorted by name.
+    ///
+    /// # Errors
+    /// The data directory cannot be listed.
+    pub fn list_set_aside(&self) -> io::Result<Vec<SetAside>> {
+        let data_dir = &self.options.data_dir;
+        let entries = self.ring.list_dir(data_dir)?.into_iter();
+        let named = entries.filter(|entry| entry.is_dir && entry.name().ends_with(ASIDE_SUFFIX));
+        let mut found: Vec<_> = named
+            .filter_map(|entry| SetAside::parse(data_dir.join(entry.name)))
+            .collect();
+        found.sort_unstable_by(|left, right| left.path.cmp(&right.path));
+        Ok(found)
+    }
+
+    /// Deletes such a directory. Files that no log has made stay.
+    ///
+    /// # Errors
+    /// As unlink(2) and rmdir(2).
+    pub async fn remove_set_aside(&self, directory: &SetAside) -> io::Result<()> {
+        self.remove_dir(&directory.path).await
+    }
+}
