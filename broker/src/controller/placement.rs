@@ -1,16 +1,12 @@
 //! Which brokers hold a new partition: chosen by us, or named by the request and checked.
-//! Owns the assignment rules. Pure.
-//! Replicas go round the racks, and round the brokers in each: every partition begins one rack and one broker further.
-//! Racks go before balance: a broker that is alone in its rack gets a replica of everything.
-
-use std::collections::BTreeMap;
+//! Pure; the crate `placement` has the algorithm.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::metadata::partition_record::PartitionRecord;
 use protocol::types::Uuid;
 
 use crate::controller::Random;
-use crate::metadata::image::{ClusterImage, directories};
+use crate::metadata::image::{BrokerImage, ClusterImage, directories};
 use crate::metadata::refusal::Refusal;
 
 /// Chooses the replicas of `count` new partitions.
@@ -23,7 +19,8 @@ pub(crate) fn place(
     replication_factor: i16,
     random: Random<'_>,
 ) -> Result<Vec<Vec<i32>>, Refusal> {
-    let mut racks = Racks::new(image, random);
+    let registered = image.brokers.values();
+    let brokers: Vec<_> = registered.filter_map(|broker| candidate(broker)).collect();
     let replicas = usize::try_from(replication_factor).unwrap_or(0);
     let refuse = |text: String| Err(Refusal::new(ErrorCode::InvalidReplicationFactor, text));
     if replicas == 0 {
@@ -32,152 +29,31 @@ pub(crate) fn place(
              positive."
         ));
     }
-    if racks.unfenced == 0 {
+    if brokers.iter().all(|broker| broker.is_fenced) {
         return refuse(String::from(
             "All brokers are currently fenced, or have all their log directories cordoned.",
         ));
     }
-    if replicas > racks.brokers {
-        let brokers = racks.brokers;
-        return refuse(format!(
-            "The target replication factor of {replication_factor} cannot be reached because only \
-             {brokers} broker(s) are registered or some brokers have all their log directories \
-             cordoned."
-        ));
+    if let Some(assignment) = placement::assign(&brokers, &vec![replicas; count], random()) {
+        return Ok(assignment);
     }
-    Ok((0..count).map(|_| racks.next(replicas, random)).collect())
+    let brokers = brokers.len();
+    refuse(format!(
+        "The target replication factor of {replication_factor} cannot be reached because only \
+         {brokers} broker(s) are registered or some brokers have all their log directories \
+         cordoned."
+    ))
 }
 
-/// Brokers in turn, from another start for each partition.
-#[derive(Debug, Default)]
-struct Turn {
-    brokers: Vec<i32>,
-    start: usize,
-    taken: usize,
-}
-
-impl Turn {
-    fn next(&mut self) -> Option<i32> {
-        let place = (self.start + self.taken) % self.brokers.len().max(1);
-        let broker = *self
-            .brokers
-            .get(place)
-            .filter(|_| self.taken < self.brokers.len())?;
-        self.taken += 1;
-        Some(broker)
-    }
-
-    fn begin_partition(&mut self) {
-        self.start = (self.start + 1) % self.brokers.len().max(1);
-        self.taken = 0;
-    }
-}
-
-#[derive(Debug, Default)]
-struct Rack {
-    unfenced: Turn,
-    /// Take part only when the others of the rack are used up; never as leaders.
-    fenced: Turn,
-}
-
-#[derive(Debug)]
-struct Racks {
-    racks: Vec<Rack>,
-    start: usize,
-    brokers: usize,
-    unfenced: usize,
-    /// Partitions since the order was last shuffled.
-    placed: usize,
-}
-
-impl Racks {
-    fn new(image: &ClusterImage, random: Random<'_>) -> Self {
-        let mut racks: BTreeMap<Option<&str>, Rack> = BTreeMap::new();
-        let (mut brokers, mut unfenced) = (0, 0);
-        for broker in image.brokers.values() {
-            let is_stopping = broker.in_controlled_shutdown && !broker.fenced;
-            if is_stopping || !broker.has_uncordoned_directory() {
-                continue;
-            }
-            let rack = racks.entry(broker.rack.as_deref()).or_default();
-            brokers += 1;
-            if broker.fenced {
-                rack.fenced.brokers.push(broker.id);
-            } else {
-                unfenced += 1;
-                rack.unfenced.brokers.push(broker.id);
-            }
-        }
-        let mut racks: Vec<Rack> = racks.into_values().collect();
-        for rack in &mut racks {
-            rack.unfenced.start = below(rack.unfenced.brokers.len(), random);
-            rack.fenced.start = below(rack.fenced.brokers.len(), random);
-        }
-        Self {
-            start: below(racks.len(), random),
-            racks,
-            brokers,
-            unfenced,
-            placed: 0,
-        }
-    }
-
-    /// The replicas of the next partition, of which the first leads. There are enough brokers.
-    fn next(&mut self, count: usize, random: Random<'_>) -> Vec<i32> {
-        // each broker has led once: another order, or the same brokers would follow each other for ever
-        if self.placed == self.unfenced && self.unfenced > 1 {
-            self.shuffle(random);
-            self.placed = 0;
-        }
-        let racks = self.racks.len();
-        let in_turn = |step: usize| (self.start + step) % racks;
-        let mut replicas = Vec::with_capacity(count);
-        let mut of_leader = None;
-        for rack in (0..racks).map(in_turn) {
-            if let Some(leader) = self.racks[rack].unfenced.next() {
-                replicas.push(leader);
-                of_leader = Some(rack);
-                break;
-            }
-        }
-        let mut step = 0;
-        while replicas.len() < count {
-            let rack = (self.start + step) % racks;
-            step += 1;
-            if of_leader.take_if(|leaders| *leaders == rack).is_some() {
-                continue; // it had its turn
-            }
-            let Rack { unfenced, fenced } = &mut self.racks[rack];
-            replicas.extend(unfenced.next().or_else(|| fenced.next()));
-        }
-        for rack in &mut self.racks {
-            rack.unfenced.begin_partition();
-            rack.fenced.begin_partition();
-        }
-        self.start = (self.start + 1) % racks;
-        self.placed += 1;
-        replicas
-    }
-
-    fn shuffle(&mut self, random: Random<'_>) {
-        shuffle(&mut self.racks, random);
-        for rack in &mut self.racks {
-            shuffle(&mut rack.unfenced.brokers, random);
-            shuffle(&mut rack.fenced.brokers, random);
-        }
-    }
-}
-
-/// A random number below `bound`, or 0.
-fn below(bound: usize, random: Random<'_>) -> usize {
-    let remainder = random() % (bound.max(1) as u64);
-    usize::try_from(remainder).unwrap_or(0)
-}
-
-fn shuffle<T>(items: &mut [T], random: Random<'_>) {
-    for last in (1..items.len()).rev() {
-        items.swap(last, below(last + 1, random));
-    }
+/// A broker that may get new replicas.
+fn candidate(broker: &BrokerImage) -> Option<placement::Broker<'_>> {
+    let is_stopping = broker.in_controlled_shutdown && !broker.fenced;
+    let is_usable = !is_stopping && broker.has_uncordoned_directory();
+    is_usable.then_some(placement::Broker {
+        id: broker.id,
+        rack: broker.rack.as_deref(),
+        is_fenced: broker.fenced,
+    })
 }
 
 /// Checks the replicas that a request names for one partition; `replication_factor` is that of the

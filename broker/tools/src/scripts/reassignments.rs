@@ -1,7 +1,6 @@
 //! `kafka-reassign-partitions`. Shell.
 
 use std::collections::BTreeSet;
-use std::mem;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -219,33 +218,28 @@ impl Reassign {
                 .collect::<Vec<_>>(),
         )?;
         let (mut plan, known) = (print_present(cluster, places, "\n")?, cluster.brokers()?);
-        let rack = |id: i32| {
-            known
-                .get(&id)?
-                .rack
-                .as_ref()
-                .filter(|_| !self.disable_rack_aware)
-        };
-        let mut brokers = Vec::from_iter(BTreeSet::from_iter(self.broker_list.iter().copied()));
-        for placed in &mut plan.partitions {
-            // the next broker of a rack that has the fewest replicas
-            for _ in mem::take(&mut placed.replicas) {
-                let free = brokers
-                    .iter()
-                    .copied()
-                    .filter(|it| !placed.replicas.contains(it));
-                let next = free.min_by_key(|id| {
-                    placed
-                        .replicas
-                        .iter()
-                        .filter(|it| rack(**it) == rack(*id))
-                        .count()
-                });
-                placed
-                    .replicas
-                    .push(next.context("there are fewer brokers than replicas")?);
+        let broker = |id: i32| {
+            let rack = known.get(&id).and_then(|broker| broker.rack.as_deref());
+            placement::Broker {
+                id,
+                rack: rack.filter(|_| !self.disable_rack_aware),
+                is_fenced: false,
             }
-            brokers.rotate_left(1);
+        };
+        let ids = BTreeSet::from_iter(self.broker_list.iter().copied());
+        let brokers: Vec<_> = ids.into_iter().map(broker).collect();
+        // Each topic is even by itself, since topics differ in load.
+        for partitions in plan
+            .partitions
+            .chunk_by_mut(|one, other| one.topic == other.topic)
+        {
+            let factors = partitions.iter().map(|partition| partition.replicas.len());
+            let assignment =
+                placement::assign(&brokers, &Vec::from_iter(factors), fastrand::u64(..));
+            let assignment = assignment.context("there are fewer brokers than replicas")?;
+            for (partition, replicas) in partitions.iter_mut().zip(assignment) {
+                partition.replicas = replicas;
+            }
         }
         say!(
             "Proposed partition reassignment configuration\n{}",
