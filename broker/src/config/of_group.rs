@@ -49,9 +49,25 @@ impl Bounded {
     }
 
     pub(super) fn of(&self, group: OfGroup<'_>) -> i32 {
-        group
+        self.bound(group.number(&self.group_key))
+    }
+
+    fn bound(&self, value: Option<i32>) -> i32 {
+        value.map_or(self.default, |value| value.min(self.most).max(self.least))
+    }
+
+    /// The same for a setting whose default can be changed at run time, for one broker or for all.
+    fn of_dynamic(&self, group: OfGroup<'_>, node_id: i32, image: &ClusterImage) -> i32 {
+        let dynamic_default = |resource: ConfigResource| {
+            let values = image.configs.of(&resource)?;
+            let text = values.get(format!("group.{}", self.group_key).as_str())?;
+            text.trim().parse().ok()
+        };
+        let value = group
             .number(&self.group_key)
-            .map_or(self.default, |own| own.min(self.most).max(self.least))
+            .or_else(|| dynamic_default(ConfigResource::broker(node_id)))
+            .or_else(|| dynamic_default(ConfigResource::default_broker()));
+        self.bound(value)
     }
 }
 
@@ -61,6 +77,7 @@ pub(crate) struct MembershipSettings {
     session_timeout: Bounded,
     heartbeat_interval: Bounded,
     assignment_interval: Bounded,
+    node_id: i32,
     members_max: usize,
 }
 
@@ -79,6 +96,7 @@ impl MembershipSettings {
             session_timeout: Bounded::read(read, kind, "session.timeout.ms"),
             heartbeat_interval: Bounded::read(read, kind, "heartbeat.interval.ms"),
             assignment_interval: Bounded::read(read, kind, "assignment.interval.ms"),
+            node_id: read.node_id(),
             members_max: count(read, &format!("group.{kind}.max.size")),
         }
     }
@@ -88,7 +106,9 @@ impl MembershipSettings {
         Membership {
             session_timeout_ms: self.session_timeout.of(group),
             heartbeat_interval_ms: self.heartbeat_interval.of(group),
-            assignment_interval_ms: self.assignment_interval.of(group),
+            assignment_interval_ms: self
+                .assignment_interval
+                .of_dynamic(group, self.node_id, image),
             members_max: self.members_max,
         }
     }

@@ -409,8 +409,9 @@ fn check_broker_changes(
 
 /// Keys and certificates change for one listener at a time.
 fn is_of_one_listener(name: &str) -> bool {
-    let setting = ConfigCatalog::setting(ResourceType::Broker, name);
-    name.starts_with("ssl.") && setting.is_some_and(|it| it.update == Update::PerBroker)
+    let prefixes = ["ssl.keystore.", "ssl.truststore.", "ssl.key."];
+    let is_known = ConfigCatalog::setting(ResourceType::Broker, name).is_some();
+    is_known && prefixes.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// With eligible leader replicas the minimum of in-sync replicas is the cluster's, and must exist.

@@ -99,10 +99,10 @@ Long "unclean.leader.election.interval.ms" = "300000", ONE, ReadOnly, HONOURED,
     "How often partitions without a leader are looked at for unclean election.";
 String "replica.selector.class" = null, ANY, ReadOnly, HONOURED,
     "Java class that picks the replica a consumer reads from.";
-Long "leader.replication.throttled.rate" = "9223372036854775807", ZERO, PerBroker, HONOURED,
+Long "leader.replication.throttled.rate" = "9223372036854775807", ZERO, ClusterWide, HONOURED,
     "Bytes a second that a leader sends to throttled replicas.";
-Long "follower.replication.throttled.rate" = "9223372036854775807", ZERO, PerBroker, HONOURED,
+Long "follower.replication.throttled.rate" = "9223372036854775807", ZERO, ClusterWide, HONOURED,
     "Bytes a second that throttled replicas of this broker fetch.";
-Long "replica.alter.log.dirs.io.max.bytes.per.second" = "9223372036854775807", ZERO, PerBroker, HONOURED,
+Long "replica.alter.log.dirs.io.max.bytes.per.second" = "9223372036854775807", ZERO, ClusterWide, HONOURED,
     "Bytes a second for moves between directories.";
 }

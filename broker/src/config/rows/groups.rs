@@ -59,7 +59,7 @@ Int "group.consumer.max.heartbeat.interval.ms" = "15000", ONE, ReadOnly, HONOURE
     "Upper bound of a consumer group's heartbeat interval.";
 Int "group.consumer.max.size" = "2147483647", ONE, ReadOnly, HONOURED,
     "Most members of a consumer group.";
-Int "group.consumer.assignment.interval.ms" = "1000", ZERO, ReadOnly, HONOURED,
+Int "group.consumer.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
     "How long an assignment of a consumer group stands at least.";
 Int "group.consumer.min.assignment.interval.ms" = "0", ZERO, ReadOnly, HONOURED,
     "Lower bound of a consumer group's assignment interval.";

@@ -73,7 +73,7 @@ Long "socket.connection.setup.timeout.ms" = "10000", ANY, ReadOnly, CONNECTIONS,
     "How long this broker waits for a connection to another one.";
 Long "socket.connection.setup.timeout.max.ms" = "30000", ANY, ReadOnly, CONNECTIONS,
     "Upper bound of the growing connection timeout.";
-List "config.providers" = "", ANY, ReadOnly, HONOURED,
+List "config.providers" = "", ANY, ClusterWide, HONOURED,
     "Names for the places that values such as ${env:NAME} come from: variables, files, directories.";
 Bool "controlled.shutdown.enable" = "true", ANY, ReadOnly, Treatment::Mapped("what is under way is always finished, within millrace.shutdown.timeout.ms"),
     "Finish what is under way when told to stop.";

@@ -9,13 +9,13 @@ const LOGIN: Treatment = Treatment::Ignored(
 );
 
 settings! { ENCRYPTION_AND_LOGIN:
-String "ssl.protocol" = "TLSv1.3", ANY, ReadOnly, HONOURED,
+String "ssl.protocol" = "TLSv1.3", ANY, PerBroker, HONOURED,
     "Preferred version of TLS.";
-String "ssl.provider" = null, ANY, ReadOnly, Treatment::Ignored("names a Java security provider"),
+String "ssl.provider" = null, ANY, PerBroker, Treatment::Ignored("names a Java security provider"),
     "Java security provider.";
-List "ssl.cipher.suites" = "", ANY, ReadOnly, HONOURED,
+List "ssl.cipher.suites" = "", ANY, PerBroker, HONOURED,
     "Cipher suites that are offered; all that are safe when empty.";
-List "ssl.enabled.protocols" = "TLSv1.2,TLSv1.3", Range::ListOf(&["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"]), ReadOnly, HONOURED,
+List "ssl.enabled.protocols" = "TLSv1.2,TLSv1.3", Range::ListOf(&["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"]), PerBroker, HONOURED,
     "Versions of TLS that are offered.";
 String "ssl.keystore.type" = "JKS", ANY, PerBroker, HONOURED,
     "Format of the key store: PEM, PKCS12 or JKS.";
@@ -37,17 +37,17 @@ String "ssl.truststore.location" = null, ANY, PerBroker, HONOURED,
     "File with the certificates to trust.";
 Password "ssl.truststore.password" = null, ANY, PerBroker, HONOURED,
     "Password of the trust store.";
-String "ssl.keymanager.algorithm" = "SunX509", ANY, ReadOnly, Treatment::Ignored("names a Java algorithm"),
+String "ssl.keymanager.algorithm" = "SunX509", ANY, PerBroker, Treatment::Ignored("names a Java algorithm"),
     "Java key manager.";
-String "ssl.trustmanager.algorithm" = "PKIX", ANY, ReadOnly, Treatment::Ignored("names a Java algorithm"),
+String "ssl.trustmanager.algorithm" = "PKIX", ANY, PerBroker, Treatment::Ignored("names a Java algorithm"),
     "Java trust manager.";
-String "ssl.endpoint.identification.algorithm" = "https", ANY, ReadOnly, HONOURED,
+String "ssl.endpoint.identification.algorithm" = "https", ANY, PerBroker, HONOURED,
     "Whether names in certificates are checked; empty for no.";
-String "ssl.secure.random.implementation" = null, ANY, ReadOnly, Treatment::Ignored("names a Java random source"),
+String "ssl.secure.random.implementation" = null, ANY, PerBroker, Treatment::Ignored("names a Java random source"),
     "Java random source.";
-Class "ssl.engine.factory.class" = null, ANY, ReadOnly, JVM_PLUGIN,
+Class "ssl.engine.factory.class" = null, ANY, PerBroker, JVM_PLUGIN,
     "Java class that makes TLS engines.";
-String "ssl.client.auth" = "none", Range::OneOf(&["required", "requested", "none", "REQUIRED", "REQUESTED", "NONE"]), ReadOnly, HONOURED,
+String "ssl.client.auth" = "none", Range::OneOf(&["required", "requested", "none", "REQUIRED", "REQUESTED", "NONE"]), PerBroker, HONOURED,
     "Whether clients must show a certificate.";
 String "ssl.principal.mapping.rules" = "DEFAULT", ANY, ReadOnly, HONOURED,
     "How a certificate's name becomes a user's.";
@@ -63,7 +63,7 @@ Int "sasl.server.max.receive.size" = "524288", ANY, ReadOnly, HONOURED,
     "Largest message during a login.";
 List "sasl.enabled.mechanisms" = "GSSAPI", ANY, PerBroker, HONOURED,
     "Login mechanisms that are offered.";
-String "sasl.mechanism.inter.broker.protocol" = "GSSAPI", ANY, ReadOnly, HONOURED,
+String "sasl.mechanism.inter.broker.protocol" = "GSSAPI", ANY, PerBroker, HONOURED,
     "Login mechanism between brokers.";
 String "sasl.mechanism.controller.protocol" = "GSSAPI", ANY, ReadOnly, HONOURED,
     "Login mechanism towards controllers.";
@@ -77,25 +77,25 @@ Class "sasl.login.callback.handler.class" = null, ANY, ReadOnly, HONOURED,
     "Java class that answers login questions.";
 Class "sasl.login.class" = null, ANY, ReadOnly, HONOURED,
     "Java class that logs in.";
-String "sasl.kerberos.service.name" = null, ANY, ReadOnly, KERBEROS,
+String "sasl.kerberos.service.name" = null, ANY, PerBroker, KERBEROS,
     "Kerberos name of the service.";
-String "sasl.kerberos.kinit.cmd" = "/usr/bin/kinit", ANY, ReadOnly, KERBEROS,
+String "sasl.kerberos.kinit.cmd" = "/usr/bin/kinit", ANY, PerBroker, KERBEROS,
     "Program that gets Kerberos tickets.";
-Double "sasl.kerberos.ticket.renew.window.factor" = "0.8", ANY, ReadOnly, KERBEROS,
+Double "sasl.kerberos.ticket.renew.window.factor" = "0.8", ANY, PerBroker, KERBEROS,
     "When a Kerberos ticket is renewed.";
-Double "sasl.kerberos.ticket.renew.jitter" = "0.05", ANY, ReadOnly, KERBEROS,
+Double "sasl.kerberos.ticket.renew.jitter" = "0.05", ANY, PerBroker, KERBEROS,
     "Randomness of that time.";
-Long "sasl.kerberos.min.time.before.relogin" = "60000", ANY, ReadOnly, KERBEROS,
+Long "sasl.kerberos.min.time.before.relogin" = "60000", ANY, PerBroker, KERBEROS,
     "Least time between two Kerberos logins.";
 List "sasl.kerberos.principal.to.local.rules" = "DEFAULT", ANY, PerBroker, KERBEROS,
     "How a Kerberos principal becomes a user.";
-Double "sasl.login.refresh.window.factor" = "0.8", Range::Ratio(0.5, 1.0), ReadOnly, LOGIN,
+Double "sasl.login.refresh.window.factor" = "0.8", Range::Ratio(0.5, 1.0), PerBroker, LOGIN,
     "When a login is refreshed.";
-Double "sasl.login.refresh.window.jitter" = "0.05", Range::Ratio(0.0, 0.25), ReadOnly, LOGIN,
+Double "sasl.login.refresh.window.jitter" = "0.05", Range::Ratio(0.0, 0.25), PerBroker, LOGIN,
     "Randomness of that time.";
-Short "sasl.login.refresh.min.period.seconds" = "60", Range::Between(0, 900), ReadOnly, LOGIN,
+Short "sasl.login.refresh.min.period.seconds" = "60", Range::Between(0, 900), PerBroker, LOGIN,
     "Least time between two refreshes.";
-Short "sasl.login.refresh.buffer.seconds" = "300", Range::Between(0, 3600), ReadOnly, LOGIN,
+Short "sasl.login.refresh.buffer.seconds" = "300", Range::Between(0, 3600), PerBroker, LOGIN,
     "Time kept before a login expires.";
 Int "sasl.login.connect.timeout.ms" = null, ANY, ReadOnly, LOGIN,
     "How long a connection to an identity provider may take.";
