@@ -17,6 +17,7 @@ use crate::api::member::random_uuid;
 use crate::api::rights::Rights;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator;
+use crate::coordinator::running::Running;
 use crate::group::Groups;
 use crate::group::consumer::requests::{Heard, Sender};
 use crate::group::consumer::step::Refusal;
@@ -86,8 +87,7 @@ async fn ask(
         });
         let heard = heard.await?.map(|Heard { response, resolve }| {
             if !resolve.is_empty() {
-                let resolution =
-                    resolve_patterns(shard, place.index, request.group_id, resolve, caller);
+                let resolution = resolve_patterns(shard, groups, request.group_id, resolve, caller);
                 runtime::tasks::spawn(resolution).detach();
             }
             response
@@ -100,7 +100,7 @@ async fn ask(
 /// Matches the patterns of a group, and has the group take up what they match.
 async fn resolve_patterns(
     shard: Rc<Shard>,
-    index: i32,
+    groups: Rc<Running<Groups>>,
     group_id: String,
     patterns: BTreeSet<String>,
     caller: Caller,
@@ -124,7 +124,7 @@ async fn resolve_patterns(
         if matches >= MATCHES_AT_ONCE {
             apply_resolution(
                 &shard,
-                index,
+                &groups,
                 &group_id,
                 std::mem::take(&mut topics),
                 &image,
@@ -134,26 +134,24 @@ async fn resolve_patterns(
         }
     }
     if !topics.is_empty() {
-        apply_resolution(&shard, index, &group_id, topics, &image).await;
+        apply_resolution(&shard, &groups, &group_id, topics, &image).await;
     }
 }
 
 async fn apply_resolution(
     shard: &Rc<Shard>,
-    index: i32,
+    groups: &Rc<Running<Groups>>,
     group_id: &str,
     topics: BTreeMap<String, Vec<String>>,
     image: &ClusterImage,
 ) {
-    if let Ok(groups) = coordinator::active::<Groups>(shard, index).await {
-        let matches = topics.values().map(Vec::len).sum();
-        shard.long_work.pieces().spend(matches).await;
-        let resolved = groups.write(shard, |groups, now| {
-            groups.patterns_resolved(group_id, topics, (now, image))
-        });
-        // what could not be written is resolved again with a later heartbeat
-        let (Ok(()) | Err(_)) = resolved.await;
-    }
+    let matches = topics.values().map(Vec::len).sum();
+    shard.long_work.pieces().spend(matches).await;
+    let resolved = groups.write(shard, |groups, now| {
+        groups.patterns_resolved(group_id, topics, (now, image))
+    });
+    // what could not be written is resolved again with a later heartbeat
+    let (Ok(()) | Err(_)) = resolved.await;
 }
 
 /// The names that a pattern matches and the member may describe, in order.

@@ -14,6 +14,7 @@ use protocol::records::{
 use thiserror::Error;
 
 use super::Coordinated;
+use super::commit_wait::wait_for_commit;
 use super::machine::{Replay, Transaction};
 use super::running::end_of_log;
 use crate::partition::Partition;
@@ -47,7 +48,7 @@ pub(super) async fn load<M: Coordinated>(
     // what an earlier coordinator of this partition has appended is to be read as well
     let epoch = partition.leader_epoch();
     let end = end_of_log(shard, partition).await;
-    let committed = partition.passes(partition.high_watermark(), end, epoch);
+    let committed = wait_for_commit(shard, partition, end, epoch, |_| false);
     committed.await.map_err(LoadError::Read)?;
     let mut offset = partition.bounds().log_start_offset;
     let mut pieces = shard.long_work.pieces();

@@ -6,6 +6,7 @@
 //! A coordinator is loaded when the broker starts, or when it is first asked for.
 
 pub(crate) mod batches;
+mod commit_wait;
 pub(crate) mod internal_topic;
 pub(crate) mod key;
 mod load;
@@ -24,10 +25,11 @@ use std::time::Duration;
 use foldhash::HashMap;
 use protocol::error_code::ErrorCode;
 use runtime::clock;
-use runtime::tasks::Elapsed;
+use runtime::tasks::{Elapsed, Task};
 use storage::log::Appended;
 use storage::log::transactions::Marker;
 
+use self::load::LoadError;
 use self::machine::Machine;
 use self::running::Running;
 use crate::metadata::delta::ImageChange;
@@ -37,12 +39,16 @@ use crate::metrics::tally::Tally;
 use crate::partition::Partition;
 use crate::shard::Shard;
 use crate::shard::owners::by_owner;
+use crate::shard::stalls::{Activity, StallDetail};
 
 /// How long a request waits for a coordinator that is being loaded before it is sent away.
 const LOAD_WAIT: Duration = Duration::from_millis(500);
 
 /// Before a coordinator is loaded again that nobody asks for.
 const LOAD_AGAIN_AFTER: Duration = Duration::from_secs(1);
+
+/// Before a failed load is retried; each attempt may read the whole log.
+const FAILED_LOAD_BACKOFF: Duration = Duration::from_secs(10);
 
 /// Between two looks for an image that other shards have already.
 const IMAGE_WAIT: Duration = Duration::from_millis(1);
@@ -54,14 +60,17 @@ pub(crate) trait Coordinated: Machine {
 
     fn coordinators(shard: &Shard) -> &Coordinators<Self>;
 
-    fn carry_out(shard: &Rc<Shard>, effect: Self::Effect);
+    /// A task that this starts must stop when `running` is unloaded.
+    fn carry_out(shard: &Rc<Shard>, running: &Rc<Running<Self>>, effect: Self::Effect);
 }
 
 enum Entry<M: Machine> {
     Loading(Vec<Waker>),
     Active(Rc<Running<M>>),
-    /// Its log cannot be read; it stays out of service until a restart.
-    Failed,
+    /// Its log cannot be read. Dropping the entry cancels the retry.
+    Failed {
+        _retry: Task<()>,
+    },
 }
 
 /// The coordinators of one kind on one shard, by partition.
@@ -165,7 +174,10 @@ fn start<M: Coordinated>(shard: &Rc<Shard>, index: i32) {
         let coordinators = M::coordinators(&shard);
         match loaded {
             Loaded::Active(running) => coordinators.settle(index, Entry::Active(running)),
-            Loaded::Failed => coordinators.settle(index, Entry::Failed),
+            Loaded::Failed => {
+                let _retry = runtime::tasks::spawn(retry_load::<M>(Rc::clone(&shard), index));
+                coordinators.settle(index, Entry::Failed { _retry });
+            }
             Loaded::LedElsewhere => {
                 coordinators.end(&shard, index);
                 start_later::<M>(&shard, index);
@@ -188,10 +200,23 @@ fn start_later<M: Coordinated>(shard: &Rc<Shard>, index: i32) {
     .detach();
 }
 
+async fn retry_load<M: Coordinated>(shard: Rc<Shard>, index: i32) {
+    runtime::tasks::sleep(FAILED_LOAD_BACKOFF).await;
+    if !shard.stop.is_requested() {
+        M::coordinators(&shard).end(&shard, index);
+        start::<M>(&shard, index);
+    }
+}
+
 fn is_led_here<M: Coordinated>(shard: &Shard, index: i32) -> bool {
+    epoch_led_here::<M>(shard, index).is_some()
+}
+
+/// The partition's leader epoch in the metadata, if this broker is its leader.
+fn epoch_led_here<M: Coordinated>(shard: &Shard, index: i32) -> Option<i32> {
     let image = shard.image();
-    let topic = image.topic(M::TOPIC);
-    topic.is_some_and(|topic| place_at(shard, topic, index).is_some())
+    let partition = image.topic(M::TOPIC)?.partition(index)?;
+    (partition.leader == shard.settings.node_id).then_some(partition.leader_epoch)
 }
 
 /// What became of an attempt to load.
@@ -206,37 +231,54 @@ async fn load_partition<M: Coordinated>(shard: &Rc<Shard>, index: i32) -> Loaded
     let Some(topic_id) = shard.image().topic(M::TOPIC).map(|topic| topic.id) else {
         return Loaded::LedElsewhere;
     };
-    let partition = match shard.partition((topic_id, index)).await {
-        Ok(partition) => partition,
-        Err(ErrorCode::NotLeaderOrFollower) => return Loaded::LedElsewhere,
-        Err(_) => return Loaded::Failed,
+    let id = (topic_id, index);
+    let loaded = match shard.partition(id).await {
+        Ok(partition) => load_log::<M>(shard, index, partition).await,
+        Err(ErrorCode::NotLeaderOrFollower) => Ok(None),
+        Err(error) => Err(LoadError::Read(error)),
     };
+    match loaded {
+        Err(error) if is_led_here::<M>(shard, index) => {
+            let detail = StallDetail {
+                partition: &format!("{}-{index}", M::TOPIC),
+                peer: None,
+                cause: &format!("the coordinator cannot be loaded: {error}"),
+            };
+            shard.stalls.report(Activity::Coordinator, id, detail);
+            Loaded::Failed
+        }
+        loaded => {
+            shard.stalls.clear(Activity::Coordinator, id);
+            let running = loaded.ok().flatten();
+            running.map_or(Loaded::LedElsewhere, Loaded::Active)
+        }
+    }
+}
+
+/// `None` if the leader epoch ended during the load.
+async fn load_log<M: Coordinated>(
+    shard: &Rc<Shard>,
+    index: i32,
+    partition: Rc<Partition>,
+) -> Result<Option<Rc<Running<M>>>, LoadError> {
     let epoch = partition.leader_epoch();
     let begun = clock::monotonic();
     let loaded = load::load::<M>(shard, &partition).await;
     let is_in_office = partition.is_led_here() && partition.leader_epoch() == epoch;
-    if !is_in_office || !is_led_here::<M>(shard, index) {
-        return Loaded::LedElsewhere;
+    if !is_in_office || epoch_led_here::<M>(shard, index) != Some(epoch) {
+        return Ok(None);
     }
-    match loaded {
-        Ok(machine) => {
-            let records = partition.high_watermark().get() - partition.bounds().log_start_offset;
-            let millis = (clock::monotonic().saturating_sub(begun)).as_millis();
-            let topic = M::TOPIC;
-            if topic == TRANSACTION_STATE_TOPIC {
-                Tally::TransactionLoads.add(1);
-                Tally::TransactionLoadMicros.add(millis * 1000);
-                Tally::TransactionLoadMicrosMax.raise(millis * 1000);
-            }
-            tracing::debug!(topic, index, records, millis, "coordinator loaded");
-            Loaded::Active(Running::start(shard, index, partition, machine))
-        }
-        Err(error) => {
-            let topic = M::TOPIC;
-            tracing::error!(topic, index, "a coordinator stays out of service: {error}");
-            Loaded::Failed
-        }
+    let machine = loaded?;
+    let records = partition.high_watermark().get() - partition.bounds().log_start_offset;
+    let millis = (clock::monotonic().saturating_sub(begun)).as_millis();
+    let topic = M::TOPIC;
+    if topic == TRANSACTION_STATE_TOPIC {
+        Tally::TransactionLoads.add(1);
+        Tally::TransactionLoadMicros.add(millis * 1000);
+        Tally::TransactionLoadMicrosMax.raise(millis * 1000);
     }
+    tracing::debug!(topic, index, records, millis, "coordinator loaded");
+    Ok(Some(Running::start(shard, index, partition, machine)))
 }
 
 /// Takes up a new image: loads what this broker leads of the internal topic, and ends what it does not lead any more.
@@ -299,7 +341,7 @@ pub(crate) fn append_marker<M: Coordinated>(
         Some(Entry::Active(running)) => running.append_marker(partition, marker, now_ms),
         Some(Entry::Loading(_)) => Err(ErrorCode::NotLeaderOrFollower),
         // a later load finds the marker in the log
-        Some(Entry::Failed) | None => partition.append_marker(marker, now_ms),
+        Some(Entry::Failed { .. }) | None => partition.append_marker(marker, now_ms),
     }
 }
 
@@ -316,7 +358,7 @@ impl<M: Coordinated> Coordinators<M> {
         let entries = self.entries.borrow();
         let active = entries.values().filter_map(|entry| match entry {
             Entry::Active(running) => Some(Rc::clone(running)),
-            Entry::Loading(_) | Entry::Failed => None,
+            Entry::Loading(_) | Entry::Failed { .. } => None,
         });
         active.collect()
     }
@@ -334,7 +376,7 @@ impl<M: Coordinated> Coordinators<M> {
                 waiters.push(context.waker().clone());
                 Poll::Pending
             }
-            Some(Entry::Failed) | None => Poll::Ready(Err(ErrorCode::NotCoordinator)),
+            Some(Entry::Failed { .. }) | None => Poll::Ready(Err(ErrorCode::NotCoordinator)),
         })
         .await
     }
@@ -363,16 +405,22 @@ impl<M: Coordinated> Coordinators<M> {
         match ended {
             Some(Entry::Active(running)) => running.end(shard),
             Some(Entry::Loading(waiters)) => waiters.into_iter().for_each(Waker::wake),
-            Some(Entry::Failed) | None => {}
+            Some(Entry::Failed { .. }) | None => {}
         }
     }
 
-    /// The metadata says something new of a partition: if another broker leads it, its coordinator ends here. One that
-    /// failed is tried again.
+    /// A partition's metadata has changed. Its coordinator ends with the leader epoch, even if this broker leads the new one
+    /// too: another broker may have led it in between. A failed load is retried at once.
     fn leader_changed(&self, shard: &Rc<Shard>, index: i32) {
+        let epoch = epoch_led_here::<M>(shard, index);
         let ends = match self.entries.borrow().get(&index) {
-            Some(Entry::Active(_)) => !is_led_here::<M>(shard, index),
-            Some(Entry::Failed) => true,
+            Some(Entry::Active(running)) => epoch != Some(running.epoch),
+            Some(Entry::Failed { .. }) => {
+                if let Some(topic) = shard.image().topic(M::TOPIC) {
+                    shard.stalls.clear(Activity::Coordinator, (topic.id, index));
+                }
+                true
+            }
             // a load ends by itself: taken out here, a second one could run beside it
             Some(Entry::Loading(_)) | None => false,
         };

@@ -2,6 +2,9 @@
 //!
 //! The step of every coordinator request: decide, replay, append, wait, answer. All but the wait
 //! happens at once, so decisions are in the log in the order in which they were made.
+//!
+//! A write that the replicas do not commit in time fails for its request only. Its records stay in the log and in the state,
+//! and its effects follow when they are committed. A coordinator is unloaded when its leader epoch ends or an append fails.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -22,21 +25,30 @@ use storage::log::transactions::Marker;
 
 use super::Coordinated;
 use super::batches::batches;
+use super::commit_wait::{id_of, wait_for_commit};
 use super::machine::{Decision, EncodedRecord, Machine, Now, Replay, Transaction};
 use crate::partition::Partition;
+use crate::shard::stalls::{Activity, StallDetail};
 use crate::shard::{Shard, append_order};
 
 /// What clients are told when the log of a coordinator is out of service: Kafka's answer to a
 /// storage error, which has them look for the coordinator again.
 const OUT_OF_SERVICE: ErrorCode = ErrorCode::NotCoordinator;
 
+/// Kafka's error for a write that is not replicated in time; clients retry.
+const TIMED_OUT: ErrorCode = ErrorCode::CoordinatorNotAvailable;
+
 /// See the module.
 pub(crate) struct Running<M: Machine> {
     index: i32,
     pub(crate) partition: Rc<Partition>,
+    /// The coordinator epoch: the partition's leader epoch when the log was loaded. Nothing is appended in another.
+    pub(crate) epoch: i32,
     machine: RefCell<M>,
-    /// It was given up: after a failed append, or because its topic is gone.
+    /// It was unloaded.
     has_ended: Cell<bool>,
+    /// Writes whose requests have timed out and whose records still wait for the replicas.
+    overdue_writes: Cell<usize>,
     /// The transactions of records that are replayed and wait for room in the journal, oldest first.
     parked: RefCell<VecDeque<Transaction>>,
     alarm: Alarm,
@@ -50,8 +62,8 @@ impl<M: Machine> std::fmt::Debug for Running<M> {
     }
 }
 
-/// Records that are in the log, not durable yet.
-type Written = Detached<Result<(), ErrorCode>>;
+/// Resolves to the offset after a decision's records once they are in the log.
+type Appending = Pin<Box<dyn Future<Output = Result<i64, ErrorCode>>>>;
 
 impl<M: Coordinated> Running<M> {
     pub(super) fn start(
@@ -63,9 +75,11 @@ impl<M: Coordinated> Running<M> {
         machine.loaded(now(), &shard.image());
         let running = Rc::new(Self {
             index,
+            epoch: partition.leader_epoch(),
             partition,
             machine: RefCell::new(machine),
             has_ended: Cell::new(false),
+            overdue_writes: Cell::new(0),
             parked: RefCell::default(),
             alarm: Alarm::default(),
         });
@@ -73,52 +87,153 @@ impl<M: Coordinated> Running<M> {
         running
     }
 
-    /// Decides, and returns the response once all that was decided is durable. A decision without
-    /// records is answered at once. What was decided happens even if nobody waits for it.
+    /// False once it is unloaded; its tasks check this before every attempt.
+    pub(crate) fn is_loaded(&self) -> bool {
+        !self.has_ended.get()
+    }
+
+    /// Decides, and returns the response once all that was decided is durable. A decision without records is answered at
+    /// once, unless earlier writes are overdue. What was decided happens even if nobody waits for it.
     ///
     /// # Errors
-    /// The log is out of service, or the records are too large for it.
+    /// The coordinator is unloaded, its log takes no writes, the records are too large for it, or the replicas are late.
     pub(crate) async fn write<R>(
         self: &Rc<Self>,
         shard: &Rc<Shard>,
         decide: impl FnOnce(&mut M, Now) -> Decision<M, R>,
     ) -> Result<R, ErrorCode> {
-        if self.has_ended.get()
-            || self.partition.log().store().is_failed()
-            || !self.partition.log().store().has_reserve(RECORDS_BYTES)
-        {
-            return Err(OUT_OF_SERVICE);
-        }
+        self.check_writable(shard)?;
         let now = now();
         let decision = decide(&mut self.machine.borrow_mut(), now);
-        let written = self.replay_and_append(shard, decision.records, decision.transaction, {
+        let appending = self.replay_and_append(shard, decision.records, decision.transaction, {
             (now.wall_ms, decision.is_divisible)
         });
         let deadline = self.machine.borrow_mut().next_deadline();
         self.alarm.set(deadline);
-        let Some(written) = written else {
-            carry_out::<M>(shard, decision.effects);
-            return Ok(decision.response);
-        };
-        if decision.effects.is_empty() {
-            written?.await?;
-            return Ok(decision.response);
+        match appending {
+            None => {
+                self.carry_out(shard, decision.effects);
+                // this may be the retry of a request whose records are not committed yet
+                if self.overdue_writes.get() > 0 {
+                    Box::pin(self.read(shard, |_| ())).await?;
+                }
+            }
+            Some(Ok(appending)) => {
+                let commit = Rc::clone(self).commit(Rc::clone(shard), appending, decision.effects);
+                Detached::run(commit).await?;
+            }
+            Some(Err(error)) => {
+                self.undo(shard, decision.effects);
+                return Err(error);
+            }
         }
-        let (shard, effects) = (Rc::clone(shard), decision.effects);
-        let done = Detached::run(async move {
-            let durable = match written {
-                Ok(written) => written.await,
-                Err(error) => Err(error),
-            };
-            let effects = match durable {
-                Ok(()) => effects,
-                Err(_) => effects.into_iter().filter_map(M::undone).collect(),
-            };
-            carry_out::<M>(&shard, effects);
-            durable
-        });
-        done.await?;
         Ok(decision.response)
+    }
+
+    fn check_writable(&self, shard: &Shard) -> Result<(), ErrorCode> {
+        if self.has_ended.get() {
+            return Err(OUT_OF_SERVICE);
+        }
+        if self.overdue_writes.get() >= OVERDUE_WRITES_MAX {
+            return Err(TIMED_OUT);
+        }
+        let store = self.partition.log().store();
+        let cause = if store.is_failed() {
+            "the log directory has failed"
+        } else if !store.has_reserve(RECORDS_BYTES) {
+            "the disk is full"
+        } else {
+            return Ok(());
+        };
+        self.report_stall(shard, &cause);
+        Err(OUT_OF_SERVICE)
+    }
+
+    fn report_stall(&self, shard: &Shard, cause: &dyn std::fmt::Display) {
+        let detail = StallDetail {
+            partition: self.partition.log().id(),
+            peer: None,
+            cause,
+        };
+        let id = id_of(&self.partition);
+        shard.stalls.report(Activity::Coordinator, id, detail);
+    }
+
+    /// Waits for a decision's records and carries out its effects. After a timeout, another task continues to wait.
+    async fn commit(
+        self: Rc<Self>,
+        shard: Rc<Shard>,
+        appending: Appending,
+        effects: Vec<M::Effect>,
+    ) -> Result<(), ErrorCode> {
+        let end = match appending.await {
+            Ok(end) => end,
+            Err(error) => return self.finish_write(&shard, Err(error), effects),
+        };
+        let outcome = self.wait_for_commit(&shard, end, REPLICATION_TIME).await;
+        if outcome != Err(ErrorCode::RequestTimedOut) {
+            return self.finish_write(&shard, outcome, effects);
+        }
+        self.overdue_writes.update(|count| count + 1);
+        runtime::tasks::spawn(async move {
+            let outcome = self.wait_for_commit(&shard, end, Duration::MAX).await;
+            self.overdue_writes.update(|count| count - 1);
+            let (Ok(()) | Err(_)) = self.finish_write(&shard, outcome, effects);
+        })
+        .detach();
+        Err(TIMED_OUT)
+    }
+
+    /// Gives up after the timeout, or when the coordinator is unloaded.
+    async fn wait_for_commit(
+        &self,
+        shard: &Shard,
+        end: i64,
+        timeout: Duration,
+    ) -> Result<(), ErrorCode> {
+        let gives_up = |waited| waited >= timeout || self.has_ended.get();
+        wait_for_commit(shard, &self.partition, end, self.epoch, gives_up).await
+    }
+
+    fn finish_write(
+        self: &Rc<Self>,
+        shard: &Rc<Shard>,
+        outcome: Result<(), ErrorCode>,
+        effects: Vec<M::Effect>,
+    ) -> Result<(), ErrorCode> {
+        if let Err(error) = outcome {
+            self.unload(shard, error);
+        }
+        if self.has_ended.get() {
+            self.undo(shard, effects);
+            return Err(OUT_OF_SERVICE);
+        }
+        let id = id_of(&self.partition);
+        shard.stalls.clear(Activity::Coordinator, id);
+        self.carry_out(shard, effects);
+        Ok(())
+    }
+
+    /// The state is ahead of the log, so the log is loaded again if this broker still leads it.
+    fn unload(self: &Rc<Self>, shard: &Rc<Shard>, error: ErrorCode) {
+        if self.has_ended.get() {
+            return;
+        }
+        let partition = self.partition.log().id();
+        tracing::error!(%partition, ?error, "unloaded coordinator after a failed write");
+        M::coordinators(shard).forget(self.index, self);
+        self.end(shard);
+        super::start_later::<M>(shard, self.index);
+    }
+
+    fn carry_out(self: &Rc<Self>, shard: &Rc<Shard>, effects: Vec<M::Effect>) {
+        for effect in effects {
+            M::carry_out(shard, self, effect);
+        }
+    }
+
+    fn undo(self: &Rc<Self>, shard: &Rc<Shard>, effects: Vec<M::Effect>) {
+        self.carry_out(shard, effects.into_iter().filter_map(M::undone).collect());
     }
 
     /// Looks at the state as it is, durable or not: for what is not answered to a client.
@@ -129,7 +244,7 @@ impl<M: Coordinated> Running<M> {
     /// Looks at the state, and returns what it saw once all of that is durable.
     ///
     /// # Errors
-    /// The log is out of service.
+    /// The coordinator is unloaded, its log is offline, or the replicas are late.
     pub(crate) async fn read<R>(
         &self,
         shard: &Rc<Shard>,
@@ -139,10 +254,18 @@ impl<M: Coordinated> Running<M> {
             return Err(OUT_OF_SERVICE);
         }
         let seen = look(&self.machine.borrow());
-        let epoch = self.partition.leader_epoch();
         let end = end_of_log(shard, &self.partition).await;
-        let committed = self.partition.committed(end, epoch, REPLICATION_TIME).await;
-        committed.map(|()| seen).map_err(|_| OUT_OF_SERVICE)
+        match self.wait_for_commit(shard, end, REPLICATION_TIME).await {
+            // the state may have had records whose append failed
+            _ if self.has_ended.get() => Err(OUT_OF_SERVICE),
+            Ok(()) => {
+                let id = id_of(&self.partition);
+                shard.stalls.clear(Activity::Coordinator, id);
+                Ok(seen)
+            }
+            Err(ErrorCode::RequestTimedOut) => Err(TIMED_OUT),
+            Err(_) => Err(OUT_OF_SERVICE),
+        }
     }
 
     /// Appends a marker, and ends its transaction in the state; refused while the state has records of its producer that the
@@ -168,13 +291,15 @@ impl<M: Coordinated> Running<M> {
     }
 
     /// Serves no more; whoever waits is told.
-    pub(super) fn end(&self, shard: &Rc<Shard>) {
+    pub(super) fn end(self: &Rc<Self>, shard: &Rc<Shard>) {
         if self.has_ended.replace(true) {
             return;
         }
         let effects = self.machine.borrow_mut().abandon();
-        carry_out::<M>(shard, effects);
+        self.carry_out(shard, effects);
         self.alarm.ring();
+        let id = id_of(&self.partition);
+        shard.stalls.clear(Activity::Coordinator, id);
     }
 
     /// Replays records and appends them; `None` when there are none.
@@ -184,7 +309,7 @@ impl<M: Coordinated> Running<M> {
         records: Vec<M::Record>,
         transaction: Option<Transaction>,
         (wall_ms, is_divisible): (i64, bool),
-    ) -> Option<Result<Written, ErrorCode>> {
+    ) -> Option<Result<Appending, ErrorCode>> {
         if records.is_empty() {
             return None;
         }
@@ -213,37 +338,32 @@ impl<M: Coordinated> Running<M> {
         batches: Vec<Bytes>,
         transaction: Option<Transaction>,
         wall_ms: i64,
-    ) -> Written {
+    ) -> Appending {
         let room_of = |batch: &Bytes| append_bytes(batch.len() as u64);
         let room = batches.iter().map(room_of).sum();
         let running = Rc::clone(self);
         self.parked.borrow_mut().extend(transaction);
-        let entered = append_order::enter(shard, room, move |_| {
+        append_order::enter(shard, room, move |shard| {
             if transaction.is_some() {
-                running.parked.borrow_mut().pop_front();
+                let oldest = running.parked.borrow_mut().pop_front();
+                assert_eq!(oldest, transaction, "decisions enter the log in order");
             }
-            let partition = Rc::clone(&running.partition);
-            let last = append_all(&partition, &batches, wall_ms);
-            let epoch = partition.leader_epoch();
-            async move {
-                let end = last? + 1;
-                partition.committed(end, epoch, REPLICATION_TIME).await
+            let end = running.append_now(&batches, wall_ms);
+            // at once, so that no later decision follows the missing records into the log
+            if let Err(error) = end {
+                running.unload(shard, error);
             }
-        });
-        let (running, shard) = (Rc::clone(self), Rc::clone(shard));
-        Detached::run(async move {
-            let durable = entered.await;
-            if let Err(error) = durable {
-                // the state is ahead of the log: it is read again, or stays out of service
-                let partition = running.partition.log().id();
-                tracing::error!(%partition, ?error, "a coordinator could not write and is unloaded");
-                M::coordinators(&shard).forget(running.index, &running);
-                running.end(&shard);
-                super::start_later::<M>(&shard, running.index);
-                return Err(OUT_OF_SERVICE);
-            }
-            Ok(())
+            std::future::ready(end)
         })
+    }
+
+    /// Returns the offset after the batches.
+    fn append_now(&self, batches: &[Bytes], wall_ms: i64) -> Result<i64, ErrorCode> {
+        if self.has_ended.get() || self.partition.leader_epoch() != self.epoch {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
+        let last = append_all(&self.partition, batches, wall_ms);
+        Ok(last? + 1)
     }
 }
 
@@ -285,12 +405,6 @@ fn batch_options(transaction: Option<Transaction>) -> BatchOptions {
     }
 }
 
-fn carry_out<M: Coordinated>(shard: &Rc<Shard>, effects: Vec<M::Effect>) {
-    for effect in effects {
-        M::carry_out(shard, effect);
-    }
-}
-
 pub(super) fn now() -> Now {
     Now {
         wall_ms: clock::now_ms(),
@@ -317,7 +431,10 @@ async fn keep_time<M: Coordinated>(shard: Rc<Shard>, running: Rc<Running<M>>) {
 /// Room that the records of any decision but the largest find.
 const RECORDS_BYTES: usize = 64 * 1024;
 
-/// How long the other replicas of its partition may take for what a coordinator writes.
+/// Bounds the records and tasks that retrying clients add while nothing is committed.
+const OVERDUE_WRITES_MAX: usize = 1024;
+
+/// How long a request waits for the other replicas of the coordinator's partition.
 const REPLICATION_TIME: Duration = Duration::from_secs(5);
 
 /// How long a machine whose log takes nothing waits before it tries again.

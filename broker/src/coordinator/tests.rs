@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_topics_request::CreateTopicsRequest;
+use protocol::messages::metadata::partition_change_record::PartitionChangeRecord;
 use protocol::types::Uuid;
 use runtime::extent::{ExtentPool, PoolOptions};
 use runtime::ring::{Ring, RingOptions};
@@ -30,6 +31,7 @@ use crate::group::offset_commit::{Committer, OffsetToCommit};
 use crate::host::log_dir::LogDir;
 use crate::metadata::delta::ImageChange;
 use crate::metadata::image::{ClusterImage, PartitionImage};
+use crate::metadata::records::MetadataRecord;
 use crate::partition::Partition;
 use crate::partition::config::log_config;
 use crate::quorum;
@@ -204,7 +206,7 @@ fn a_load_that_waits_for_other_replicas_ends_with_its_epoch() {
             replicas: vec![1, 2],
             isr: vec![1, 2],
             leader: 1,
-            leader_epoch: 1,
+            leader_epoch: running.epoch,
             ..Default::default()
         };
         partition.take_up(&placed, 1, A_MINUTE);
@@ -290,6 +292,40 @@ fn a_coordinator_that_could_not_write_is_loaded_again_unasked() {
 }
 
 #[test]
+fn a_coordinator_is_loaded_again_when_its_leader_epoch_changes() {
+    let image = cluster_with(Transactions::TOPIC, 1, 1);
+    with_coordinator::<Transactions, _>(async |shard, _| {
+        shard.apply_image(Arc::clone(&image), &ImageChange::default());
+        let first = loaded::<Transactions>(&shard).await;
+        // two elections in one image: another broker may have written in between
+        let elected = MetadataRecord::PartitionChange(PartitionChangeRecord {
+            topic_id: image.topic(Transactions::TOPIC).unwrap().id,
+            partition_id: 0,
+            leader: 1,
+            ..Default::default()
+        });
+        let image = Arc::new(controller::apply(&image, &[elected.clone(), elected]));
+        let change = ImageChange {
+            partitions_changed: vec![(Arc::clone(image.topic(Transactions::TOPIC).unwrap()), 0)],
+            ..Default::default()
+        };
+        shard.apply_image(image, &change);
+        assert!(!first.is_loaded());
+        assert_eq!(loaded::<Transactions>(&shard).await.epoch, first.epoch + 2);
+        Transactions::coordinators(&shard).end_all(&shard);
+    });
+}
+
+async fn loaded<M: Coordinated>(shard: &Rc<Shard>) -> Rc<Running<M>> {
+    loop {
+        match super::active::<M>(shard, 0).await {
+            Err(ErrorCode::CoordinatorLoadInProgress) => {}
+            loaded => return loaded.unwrap(),
+        }
+    }
+}
+
+#[test]
 fn a_marker_counts_when_the_followers_have_it() {
     let image = cluster_with("t", 2, 2);
     with_coordinator::<Transactions, _>(async |shard, _| {
@@ -326,12 +362,7 @@ fn a_marker_ends_no_offsets_that_come_behind_it_in_the_log() {
             let topic = image.topic(Groups::TOPIC).unwrap();
             let id = (topic.id, 0);
             shard.apply_image(Arc::clone(&image), &ImageChange::default());
-            let running = loop {
-                match super::active::<Groups>(&shard, 0).await {
-                    Err(ErrorCode::CoordinatorLoadInProgress) => {}
-                    loaded => break loaded.unwrap(),
-                }
-            };
+            let running = loaded::<Groups>(&shard).await;
             running.partition.log().set_replicated(0);
             let full = Some(append_order::hold(&shard).await).filter(|_| is_journal_full);
             let late = markers::write(&shard, vec![(id, COMMIT)]);

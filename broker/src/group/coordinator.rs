@@ -9,6 +9,7 @@ use protocol::codec::DecodeError;
 
 use crate::config::Settings;
 use crate::coordinator::machine::{Decision, EncodedRecord, Machine, Now, Replay, Transaction};
+use crate::coordinator::running::Running;
 use crate::coordinator::{Coordinated, Coordinators};
 use crate::group::Groups;
 use crate::group::answer::Reply;
@@ -95,7 +96,7 @@ impl Coordinated for Groups {
         &shard.groups.coordinators
     }
 
-    fn carry_out(shard: &Rc<Shard>, reply: Reply) {
+    fn carry_out(shard: &Rc<Shard>, _: &Rc<Running<Self>>, reply: Reply) {
         parked::deliver(shard, reply.token, reply.answer);
     }
 }

@@ -4,6 +4,7 @@
 //! before are deleted.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use protocol::error_code::ErrorCode;
 
@@ -15,6 +16,7 @@ use crate::metadata::image::SHARE_STATE_TOPIC;
 use crate::shard::Shard;
 
 const WRITTEN_AT_ONCE: usize = 200;
+const PRUNE_BACKOFF: Duration = Duration::from_secs(1);
 
 impl Coordinated for States {
     const TOPIC: &'static str = SHARE_STATE_TOPIC;
@@ -23,13 +25,16 @@ impl Coordinated for States {
         &shard.shares.coordinators
     }
 
-    fn carry_out(shard: &Rc<Shard>, Prune: Prune) {
-        let shard = Rc::clone(shard);
+    fn carry_out(shard: &Rc<Shard>, running: &Rc<Running<Self>>, Prune: Prune) {
+        let (shard, running) = (Rc::clone(shard), Rc::clone(running));
         runtime::tasks::spawn(async move {
-            for states in shard.shares.coordinators.all_active() {
-                if let Err(error) = prune(&shard, &states).await {
-                    tracing::debug!(?error, "the states of share groups are not pruned now");
+            // the next pruning is scheduled only when this one begins
+            while let Err(error) = prune(&shard, &running).await {
+                tracing::debug!(?error, "failed to prune share group state");
+                if !running.is_loaded() {
+                    return;
                 }
+                runtime::tasks::sleep(PRUNE_BACKOFF).await;
             }
         })
         .detach();

@@ -1,36 +1,32 @@
-//! The transaction coordinator's requests, each on the shard that owns its transactional id, and
-//! what follows from decisions: markers, then the completion. Shell.
+//! The transaction coordinator's requests, each on the shard that owns its transactional id, and the effects of its
+//! decisions. Shell.
 
 use std::rc::Rc;
-use std::time::Duration;
 
 use protocol::error_code::ErrorCode;
 use runtime::clock;
 use runtime::tasks::Elapsed;
-use storage::log::transactions::{Marker, TransactionEnd};
 
 use super::completions::Completions;
-use super::elsewhere;
 use super::end::{EndOutcome, EndRequest};
 use super::init::{InitOutcome, InitRequest};
 use super::partitions::{Added, PartitionsRequest};
+use super::pending_markers::{self, PendingMarkers};
 use super::producer_ids::ProducerIds;
-use super::transaction::{ProducerIdentity, Topics, TransactionVersion};
-use super::transactions::{Effect, Prepared, Transactions};
+use super::transaction::{ProducerIdentity, Topics};
+use super::transactions::{Effect, Transactions};
 use crate::coordinator::machine::{Decision, Now};
+use crate::coordinator::running::Running;
 use crate::coordinator::{Coordinated, Coordinators, Place, active, place_of};
-use crate::metadata::image::{ClusterImage, TRANSACTION_STATE_TOPIC};
-use crate::partition::table::PartitionId;
+use crate::metadata::image::TRANSACTION_STATE_TOPIC;
 use crate::shard::Shard;
-
-/// How long a marker waits that a partition could not take.
-const MARKER_RETRY: Duration = Duration::from_millis(100);
 
 /// The transactions of one shard.
 #[derive(Default)]
 pub(crate) struct TransactionCoordination {
     pub(crate) coordinators: Coordinators<Transactions>,
     pub(crate) completions: Completions,
+    pub(super) pending_markers: PendingMarkers,
     pub(crate) producer_ids: ProducerIds,
 }
 
@@ -41,11 +37,12 @@ impl Coordinated for Transactions {
         &shard.transactions.coordinators
     }
 
-    fn carry_out(shard: &Rc<Shard>, effect: Effect) {
+    fn carry_out(shard: &Rc<Shard>, running: &Rc<Running<Self>>, effect: Effect) {
         match effect {
             Effect::WriteMarkers(prepared) => {
-                let shard = Rc::clone(shard);
-                runtime::tasks::spawn(async move { complete(&shard, &prepared).await }).detach();
+                let task =
+                    pending_markers::complete(Rc::clone(shard), Rc::clone(running), prepared);
+                runtime::tasks::spawn(task).detach();
             }
             Effect::Completed { transactional_id } => {
                 shard.transactions.completions.note(&transactional_id)
@@ -182,122 +179,4 @@ async fn decide<R: Send + 'static>(
         Ok(response)
     };
     shard.ask(place.owner, decide).await
-}
-
-/// Writes the markers of a decided transaction, then completes it. If the coordinator is unloaded
-/// meanwhile, it begins again when it is loaded.
-async fn complete(shard: &Rc<Shard>, prepared: &Prepared) {
-    let Ok(place) = place_of::<Transactions>(shard, &prepared.transactional_id) else {
-        return;
-    };
-    write_markers(
-        shard,
-        prepared,
-        coordinator_epoch(&shard.image(), place.index),
-    )
-    .await;
-    let Ok(running) = active::<Transactions>(shard, place.index).await else {
-        return;
-    };
-    let completed = running.write(shard, |transactions, now| {
-        transactions.complete(prepared, now)
-    });
-    // a failure unloads the coordinator
-    let (Ok(()) | Err(_)) = completed.await;
-}
-
-fn coordinator_epoch(image: &ClusterImage, index: i32) -> i32 {
-    let topic = image.topic(TRANSACTION_STATE_TOPIC);
-    let partition = topic.and_then(|topic| topic.partition(index));
-    partition.map_or(0, |partition| partition.leader_epoch)
-}
-
-/// Returns when every partition has its marker, or is gone.
-async fn write_markers(shard: &Rc<Shard>, prepared: &Prepared, coordinator_epoch: i32) {
-    let marker = Marker {
-        producer_id: prepared.producer.id,
-        producer_epoch: prepared.producer.epoch,
-        end: TransactionEnd {
-            committed: prepared.committed,
-            coordinator_epoch,
-        },
-        bumps_epoch: prepared.version == TransactionVersion::EpochBump,
-    };
-    let mut missing = partitions_of(&shard.image(), &prepared.topics);
-    while !missing.is_empty() {
-        let wanted = missing.iter().map(|id| (*id, marker)).collect();
-        let written = elsewhere::write_markers(shard, wanted).await;
-        let mut written = written.into_iter();
-        let image = shard.image();
-        missing.retain(|id| match written.next() {
-            Some(Err(error)) => {
-                if is_stale(error) {
-                    let transactional_id = &prepared.transactional_id;
-                    tracing::warn!(?id, %transactional_id, ?error, "a marker is stale and is left out");
-                }
-                must_try_again(error, exists(&image, *id))
-            }
-            Some(Ok(())) | None => false,
-        });
-        if !missing.is_empty() {
-            runtime::tasks::sleep(MARKER_RETRY).await;
-        }
-    }
-}
-
-/// The partitions that still exist.
-fn partitions_of(image: &ClusterImage, topics: &Topics) -> Vec<PartitionId> {
-    let mut ids = Vec::new();
-    for (name, partitions) in topics {
-        let Some(topic) = image.topic(name) else {
-            continue;
-        };
-        let existing = partitions
-            .iter()
-            .filter(|index| topic.partition(**index).is_some());
-        ids.extend(existing.map(|index| (topic.id, *index)));
-    }
-    ids
-}
-
-fn exists(image: &ClusterImage, (topic, index): PartitionId) -> bool {
-    let topic = image.topic_by_id(topic);
-    topic.is_some_and(|topic| topic.partition(index).is_some())
-}
-
-/// Whether a refused marker may be taken later. The owner of a partition may hear of it after the
-/// coordinator has, as when the broker starts: without its marker the partition would count the
-/// transaction's records to the next one.
-fn must_try_again(error: ErrorCode, exists: bool) -> bool {
-    let is_unknown = matches!(
-        error,
-        ErrorCode::UnknownTopicId | ErrorCode::UnknownTopicOrPartition
-    );
-    !is_stale(error) && (exists || !is_unknown)
-}
-
-/// Whether a marker was overtaken by an operator.
-fn is_stale(error: ErrorCode) -> bool {
-    matches!(
-        error,
-        ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced
-    )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_marker_is_left_out_only_where_it_can_end_nothing() {
-        for unknown in [
-            ErrorCode::UnknownTopicId,
-            ErrorCode::UnknownTopicOrPartition,
-        ] {
-            assert!(must_try_again(unknown, true), "its owner will hear of it");
-            assert!(!must_try_again(unknown, false), "it was deleted");
-        }
-        assert!(must_try_again(ErrorCode::KafkaStorageError, true));
-        assert!(!must_try_again(ErrorCode::InvalidProducerEpoch, true));
-    }
 }

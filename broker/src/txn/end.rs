@@ -83,13 +83,26 @@ impl Transactions {
         Self::record(id, next, EndOutcome::Decided(identity))
     }
 
+    /// Whether this transaction still waits for its markers.
+    pub(super) fn is_prepared(&self, prepared: &Prepared) -> bool {
+        self.prepared_metadata(prepared).is_some()
+    }
+
+    fn prepared_metadata(&self, prepared: &Prepared) -> Option<&TransactionMetadata> {
+        self.by_id
+            .get(&prepared.transactional_id)
+            .filter(|metadata| {
+                metadata.state.prepared() == Some(prepared.committed)
+                    && metadata.producer == prepared.producer
+                    && metadata.version == prepared.version
+                    && metadata.topics == prepared.topics
+            })
+    }
+
     /// The markers of a decided transaction are written.
     pub(crate) fn complete(&mut self, prepared: &Prepared, now: Now) -> Decision<Self, ()> {
         let id = &prepared.transactional_id;
-        let metadata = self.by_id.get(id);
-        let decided =
-            metadata.filter(|metadata| Prepared::of(id, metadata).as_ref() == Some(prepared));
-        let Some(metadata) = decided else {
+        let Some(metadata) = self.prepared_metadata(prepared) else {
             return Decision::only(());
         };
         let mut decision =

@@ -2,8 +2,9 @@
 //!
 //! The rules are pure: `transaction` (one id), `record` (Kafka's format), `transactions` (one
 //! partition of `__transaction_state`) with `init`, `partitions`, `end`, `sweep` and `describe`.
-//! Shell: `coordinator` (requests and effects), `markers`, `admission` (a producer's first write to
-//! a partition), `completions` (whoever waits for a transaction to be over), `elsewhere` (what brokers ask each other).
+//! Shell: `coordinator` (requests and effects), `pending_markers` (completes a prepared transaction), `marker_requests` (one
+//! attempt to reach its leaders), `markers` (the append at a leader), `admission` (a producer's first write to a partition),
+//! `completions` (requests that wait for a completion), `elsewhere` (a coordinator on another broker).
 
 pub(crate) mod admission;
 pub(crate) mod completions;
@@ -12,8 +13,10 @@ pub(crate) mod describe;
 mod elsewhere;
 pub(crate) mod end;
 pub(crate) mod init;
+mod marker_requests;
 pub(crate) mod markers;
 pub(crate) mod partitions;
+mod pending_markers;
 pub(crate) mod producer_ids;
 pub(crate) mod record;
 mod sweep;

@@ -75,6 +75,23 @@ impl TransactionState {
         }
     }
 
+    /// Whether a record may change the state so; `None` is an unknown transactional id.
+    pub(super) fn may_follow(from: Option<Self>, to: Option<Self>) -> bool {
+        match from {
+            None => to == Some(Self::Empty),
+            Some(Self::Empty | Self::CompleteCommit | Self::CompleteAbort) => matches!(
+                to,
+                None | Some(Self::Empty | Self::Ongoing | Self::PrepareAbort)
+            ),
+            Some(Self::Ongoing) => matches!(
+                to,
+                Some(Self::Ongoing | Self::PrepareCommit | Self::PrepareAbort)
+            ),
+            Some(Self::PrepareCommit) => to == Some(Self::CompleteCommit),
+            Some(Self::PrepareAbort) => to == Some(Self::CompleteAbort),
+        }
+    }
+
     /// For a prepared state: whether it is a commit.
     pub(crate) fn prepared(self) -> Option<bool> {
         match self {

@@ -135,6 +135,27 @@ fn is_ongoing(metadata: Option<&TransactionMetadata>) -> bool {
     metadata.is_some_and(|metadata| metadata.state == TransactionState::Ongoing)
 }
 
+/// Checks a decision of this coordinator. The rules keep these invariants for any state that was loaded and any request.
+fn assert_transition(before: Option<&TransactionMetadata>, after: Option<&TransactionMetadata>) {
+    let from = before.map(|metadata| metadata.state);
+    let to = after.map(|metadata| metadata.state);
+    assert!(
+        TransactionState::may_follow(from, to),
+        "a transaction cannot go from {from:?} to {to:?}"
+    );
+    if let (Some(before), Some(after)) = (before, after) {
+        // a new producer id starts at epoch 0
+        assert!(
+            after.producer.epoch == 0 || after.producer.epoch >= before.producer.epoch,
+            "the epoch of a producer never falls"
+        );
+        assert!(
+            to != Some(TransactionState::Ongoing) || after.contains_all(&before.topics),
+            "an ongoing transaction keeps its partitions"
+        );
+    }
+}
+
 impl Machine for Transactions {
     type Record = TransactionRecord;
     type Effect = Effect;
@@ -165,8 +186,12 @@ impl Machine for Transactions {
         &mut self,
         record: TransactionRecord,
         _transaction: Option<Transaction>,
-        _when: Replay,
+        when: Replay,
     ) {
+        if when == Replay::Live {
+            let before = self.by_id.get(&record.transactional_id);
+            assert_transition(before, record.metadata.as_ref());
+        }
         let begins = is_ongoing(record.metadata.as_ref());
         let before = match record.metadata {
             Some(metadata) => self.by_id.insert(record.transactional_id, metadata),
