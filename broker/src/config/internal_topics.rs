@@ -9,20 +9,22 @@ use crate::metadata::image::{GROUP_OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION
 pub(crate) struct InternalTopic {
     pub(crate) name: &'static str,
     pub(crate) partitions: i32,
+    /// The setting that gives the replication factor.
+    pub(crate) replicas_setting: &'static str,
     replicas: i16,
-    /// The number of replicas was asked for; the default may be less where there are less brokers.
+    /// The replication factor is configured, and so applies on a standalone node too.
     replicas_given: bool,
     /// The settings that differ from a topic's defaults.
     pub(crate) configs: Vec<(&'static str, String)>,
 }
 
 impl InternalTopic {
-    /// Replicas in a cluster with so many usable brokers.
-    pub(crate) fn replication_factor(&self, brokers: i16) -> i16 {
-        if self.replicas_given {
-            self.replicas
+    /// A standalone node lowers the default to 1. A cluster never does: the topic would keep the lower factor for good.
+    pub(crate) fn replication_factor(&self, is_standalone: bool) -> i16 {
+        if is_standalone && !self.replicas_given {
+            1
         } else {
-            self.replicas.min(brokers).max(1)
+            self.replicas
         }
     }
 
@@ -30,6 +32,7 @@ impl InternalTopic {
         Self {
             name: GROUP_OFFSETS_TOPIC,
             partitions: read.i32("offsets.topic.num.partitions"),
+            replicas_setting: "offsets.topic.replication.factor",
             replicas: replicas(read, "offsets.topic.replication.factor"),
             replicas_given: read.layers.is_given("offsets.topic.replication.factor"),
             configs: vec![
@@ -58,6 +61,7 @@ impl InternalTopic {
         Self {
             name: tier::segment::METADATA_TOPIC,
             partitions: given("num.partitions").unwrap_or(50).into(),
+            replicas_setting: "rlmm.config.remote.log.metadata.topic.replication.factor",
             replicas: given("replication.factor").unwrap_or(3),
             replicas_given: given("replication.factor").is_some(),
             configs: configs.map(|(name, value)| (name, value.to_owned())).into(),
@@ -69,6 +73,7 @@ impl InternalTopic {
         Self {
             name: SHARE_STATE_TOPIC,
             partitions: read.i32(&name("num.partitions")),
+            replicas_setting: "share.coordinator.state.topic.replication.factor",
             replicas: replicas(read, &name("replication.factor")),
             replicas_given: read.layers.is_given(&name("replication.factor")),
             configs: vec![
@@ -87,6 +92,7 @@ impl InternalTopic {
         Self {
             name: TRANSACTION_STATE_TOPIC,
             partitions: read.i32("transaction.state.log.num.partitions"),
+            replicas_setting: "transaction.state.log.replication.factor",
             replicas: replicas(read, "transaction.state.log.replication.factor"),
             replicas_given: read
                 .layers

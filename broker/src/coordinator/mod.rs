@@ -37,6 +37,7 @@ use crate::metadata::image::TRANSACTION_STATE_TOPIC;
 use crate::metadata::image::{ClusterImage, TopicImage};
 use crate::metrics::tally::Tally;
 use crate::partition::Partition;
+use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::owners::by_owner;
 use crate::shard::stalls::{Activity, StallDetail};
@@ -118,6 +119,14 @@ pub(crate) async fn image_since(shard: &Shard, offset: i64) -> Arc<ClusterImage>
             return image;
         }
         runtime::tasks::sleep(IMAGE_WAIT).await;
+    }
+}
+
+/// A partition as log lines name it, such as `orders-3`; with the topic id if the topic is deleted.
+pub(crate) fn partition_name(image: &ClusterImage, (topic_id, index): PartitionId) -> String {
+    match image.topic_by_id(topic_id) {
+        Some(topic) => format!("{}-{index}", topic.name),
+        None => format!("{topic_id}-{index}"),
     }
 }
 
@@ -300,6 +309,9 @@ pub(crate) fn image_changed<M: Coordinated>(shard: &Rc<Shard>, change: &ImageCha
         M::coordinators(shard).leader_changed(shard, *index);
     }
     let created = change.topics_created.iter().any(|topic| is_new(topic));
+    if created {
+        internal_topic::clear_stall(shard, M::TOPIC);
+    }
     if created
         || !changed.is_empty()
         || change

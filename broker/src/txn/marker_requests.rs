@@ -15,6 +15,7 @@ use storage::log::transactions::Marker;
 
 use super::elsewhere::check;
 use super::markers;
+use crate::coordinator::partition_name;
 use crate::metadata::image::ClusterImage;
 use crate::partition::table::PartitionId;
 use crate::replication::peers;
@@ -94,19 +95,11 @@ async fn watch(shard: &Shard, leader: i32, ids: &[PartitionId]) -> Results {
 pub(super) fn report_stall(shard: &Shard, id: PartitionId, error: &MarkerError) -> Duration {
     let image = shard.image();
     let detail = StallDetail {
-        partition: &name_of(&image, id),
+        partition: &partition_name(&image, id),
         peer: leader_of(&image, id),
         cause: error,
     };
     shard.stalls.report(Activity::Marker, id, detail)
-}
-
-/// As in `orders-3`; with the topic id if the topic is deleted.
-pub(super) fn name_of(image: &ClusterImage, (topic_id, index): PartitionId) -> String {
-    match image.topic_by_id(topic_id) {
-        Some(topic) => format!("{}-{index}", topic.name),
-        None => format!("{topic_id}-{index}"),
-    }
 }
 
 fn leader_of(image: &ClusterImage, (topic, index): PartitionId) -> Option<i32> {

@@ -20,6 +20,7 @@ use storage::log::transactions::{Marker, TransactionEnd};
 use super::marker_requests::{self, MarkerError};
 use super::transaction::{Topics, TransactionVersion};
 use super::transactions::{Prepared, Transactions};
+use crate::coordinator::partition_name;
 use crate::coordinator::running::Running;
 use crate::metadata::image::ClusterImage;
 use crate::partition::table::PartitionId;
@@ -103,7 +104,7 @@ async fn write_markers(shard: &Rc<Shard>, running: &Running<Transactions>, prepa
                     continue;
                 }
                 Err(error) if is_fenced(&error) => tracing::warn!(
-                    partition = %marker_requests::name_of(&image, id),
+                    partition = %partition_name(&image, id),
                     transactional_id = %prepared.transactional_id,
                     %error,
                     "skipped a fenced transaction marker"

@@ -65,6 +65,11 @@ impl LocalNode {
                 replicas.to_string(),
             ),
             ("transaction.state.log.min.isr", in_sync.to_string()),
+            (
+                "share.coordinator.state.topic.replication.factor",
+                replicas.to_string(),
+            ),
+            ("share.coordinator.state.topic.min.isr", in_sync.to_string()),
             ("millrace.shards", shards.to_string()),
             ("millrace.pin.cores", (all.len() == 1).to_string()),
         ] {
