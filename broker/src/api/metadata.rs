@@ -5,7 +5,9 @@
 
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use protocol::messages::metadata_request::MetadataRequest;
-use protocol::messages::metadata_response::{MetadataResponse, MetadataResponseTopic};
+use protocol::messages::metadata_response::{
+    MetadataResponse, MetadataResponseBroker, MetadataResponseTopic,
+};
 use protocol::types::Uuid;
 
 use crate::api::admin::ask;
@@ -18,7 +20,7 @@ use crate::metadata::describe_topics::{describe_topics, missing_topics};
 
 /// Topics that one request may create; what is beyond is answered as unknown, and asked again.
 const TOPICS_CREATED_MAX: usize = 100;
-/// Stands for the broker's default.
+/// Stands for the controller's default.
 const DEFAULT: i8 = -1;
 
 pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
@@ -36,8 +38,23 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let mut response = describe_topics(&shard.image(), &request, version, call.describe_context());
     if response.error_code == 0 {
         apply_rights(&call, &request, &mut response);
+        if response.brokers.is_empty() {
+            response.brokers.push(this_broker(&call));
+        }
     }
     Ok(call.respond(&response))
+}
+
+/// Listed when all brokers are fenced, as while the last one shuts down: a client that is told of no broker forgets the cluster.
+fn this_broker(call: &Call) -> MetadataResponseBroker {
+    let settings = &call.connection.shard.settings;
+    let listener = &settings.listeners[call.connection.listener];
+    MetadataResponseBroker {
+        node_id: settings.node_id,
+        host: listener.advertised_host.clone(),
+        port: i32::from(listener.advertised_port),
+        rack: settings.rack.clone(),
+    }
 }
 
 /// Of a topic that the client may not describe it hears only what it has said itself.
@@ -90,10 +107,20 @@ async fn create_missing(call: &Call, request: &MetadataRequest) {
     if missing.is_empty() {
         return;
     }
+    // as in Kafka, the controller's defaults apply only where this broker's configuration has none
+    let settings = &call.connection.shard.settings;
+    let mut num_partitions = i32::from(DEFAULT);
+    if settings.layers().is_given("num.partitions") {
+        num_partitions = settings.topics.partitions_default;
+    }
+    let mut replication_factor = i16::from(DEFAULT);
+    if settings.layers().is_given("default.replication.factor") {
+        replication_factor = settings.topics.replication_factor_default;
+    }
     let topics = missing.iter().map(|name| CreatableTopic {
         name: (*name).to_owned(),
-        num_partitions: i32::from(DEFAULT),
-        replication_factor: i16::from(DEFAULT),
+        num_partitions,
+        replication_factor,
         ..Default::default()
     });
     let create = CreateTopicsRequest {
