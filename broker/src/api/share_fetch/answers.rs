@@ -9,24 +9,40 @@ use protocol::messages::{
 
 use crate::api::Call;
 use crate::config::share_groups::DeliveryRules;
+use crate::metadata::image::ClusterImage;
 use crate::partition::table::PartitionId;
 use crate::share::leader::{Deliveries, Delivery};
 
-/// Both answers have the same fields around their partitions, which come in the order of their ids.
+/// The `CurrentLeader` of a partition without a hint. The schema's default, 0, is a valid broker id and epoch.
+const NO_HINT: (i32, i32) = (-1, -1);
+
+/// The id and epoch of the leader, if one of the errors sends the client there and the client can reach it.
+fn leader_hint(
+    image: &ClusterImage,
+    listener: &str,
+    (topic_id, index): PartitionId,
+    errors: &[ErrorCode],
+) -> Option<(i32, i32)> {
+    let redirects = [ErrorCode::NotLeaderOrFollower, ErrorCode::FencedLeaderEpoch];
+    errors.iter().find(|error| redirects.contains(error))?;
+    let partition = image.topic_by_id(topic_id)?.partition(index)?;
+    let leader = image.brokers.get(&partition.leader)?;
+    let is_reachable = !leader.fenced && leader.endpoint(listener).is_some();
+    is_reachable.then_some((partition.leader, partition.leader_epoch))
+}
+
+/// Both answers have the same fields around their partitions, which come in the order of their ids, each with its errors.
 macro_rules! answer {
     ($api:ident::{$response:ident, $topic:ident}, $call:expr, $rules:expr, $partitions:expr) => {{
         let image = $call.connection.shard.image();
+        let listener = $call.describe_context().listener;
         let (mut responses, mut nodes) = (Vec::<$api::$topic>::new(), BTreeMap::new());
-        for ((topic_id, index), mut partition) in $partitions {
-            if partition.error_code == ErrorCode::NotLeaderOrFollower.code()
-                && let Some(placed) = image
-                    .topic_by_id(topic_id)
-                    .and_then(|it| it.partition(index))
-            {
-                partition.current_leader.leader_id = placed.leader;
-                partition.current_leader.leader_epoch = placed.leader_epoch;
-                nodes.extend(image.brokers.get_key_value(&placed.leader));
-            }
+        for ((topic_id, index), errors, mut partition) in $partitions {
+            let hint = leader_hint(&image, listener, (topic_id, index), &errors);
+            let (leader_id, leader_epoch) = hint.unwrap_or(NO_HINT);
+            partition.current_leader.leader_id = leader_id;
+            partition.current_leader.leader_epoch = leader_epoch;
+            nodes.extend(image.brokers.get_key_value(&leader_id));
             match responses.last_mut() {
                 Some(topic) if topic.topic_id == topic_id => topic.partitions.push(partition),
                 _ => responses.push($api::$topic {
@@ -36,7 +52,7 @@ macro_rules! answer {
             }
         }
         let node_endpoints = nodes.into_values().filter_map(|broker| {
-            let endpoint = broker.endpoint($call.describe_context().listener)?;
+            let endpoint = broker.endpoint(listener)?;
             let (host, port) = (endpoint.host.clone(), endpoint.port.into());
             Some($api::NodeEndpoint {
                 node_id: broker.id,
@@ -66,6 +82,7 @@ pub(super) fn of_acknowledge(
     let partitions = acknowledged.iter().map(|(id, error)| {
         (
             *id,
+            [*error],
             acknowledge::PartitionData {
                 partition_index: id.1,
                 error_code: error.code(),
@@ -108,7 +125,7 @@ pub(super) fn of_fetch(
             acquired_records: acquired,
             ..Default::default()
         };
-        (id, partition)
+        (id, [error, acknowledged], partition)
     });
     answer!(fetch::{ShareFetchResponse, ShareFetchableTopicResponse}, call, rules, partitions)
 }
