@@ -36,19 +36,20 @@ use crate::replication::peers::IDLE_MAX;
 use crate::shard::budget::Budget;
 
 /// What one shard has of share groups.
+#[derive(Default)]
 pub(crate) struct Shares {
     partitions: RefCell<HashMap<ShareKey, Rc<SharePartition>>>,
     coordinators: Coordinators<States>,
-    /// Requests to the coordinators of other brokers; each has a connection.
-    remote_requests: Budget,
+    /// Requests to the coordinators of each other broker; each has a connection. A broker that hangs uses up only its own.
+    remote_requests: RefCell<HashMap<i32, Budget>>,
 }
 
-impl Default for Shares {
-    fn default() -> Self {
-        Self {
-            partitions: RefCell::default(),
-            coordinators: Coordinators::default(),
-            remote_requests: Budget::new(IDLE_MAX),
-        }
+impl Shares {
+    fn requests_to(&self, broker: i32) -> Budget {
+        let mut budgets = self.remote_requests.borrow_mut();
+        let budget = budgets
+            .entry(broker)
+            .or_insert_with(|| Budget::new(IDLE_MAX));
+        budget.clone()
     }
 }

@@ -250,7 +250,11 @@ impl SharePartition {
     fn end(&self, shard: &Shard, error: ErrorCode) {
         if self.ended.get().is_none() {
             self.ended.set(Some(error));
-            shard.shares.partitions.borrow_mut().remove(&self.key);
+            let removed = shard.shares.partitions.borrow_mut().remove(&self.key);
+            assert!(
+                removed.is_some_and(|removed| std::ptr::eq(&*removed, self)),
+                "one share partition serves a key at a time"
+            );
             tell(self.waiting_fetches.take(), ());
             tell(self.unwritten.take(), error);
             self.settled.notify();

@@ -10,12 +10,13 @@ use super::state::{Operation, ShareKey, State};
 use super::states::States;
 use super::wire;
 use crate::coordinator::machine::Decision;
-use crate::coordinator::{self, internal_topic, key};
+use crate::coordinator::{self, internal_topic, key, partition_name};
+use crate::metadata::image::{SHARE_STATE_TOPIC, TopicImage};
 use crate::shard::Shard;
+use crate::shard::stalls::{Activity, StallDetail};
 
 /// For one answer of another broker, and for all attempts together.
 const PATIENCE: Duration = Duration::from_secs(6);
-const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const ASKED_AT_ONCE: usize = 64;
 
 /// The state after a `Read` or a `Summarize`, else an empty one.
@@ -58,38 +59,60 @@ async fn ask_until(
         CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator, UnknownTopicOrPartition,
     };
     loop {
-        match ask_once(shard, key, operation).await {
-            Err(CoordinatorLoadInProgress | CoordinatorNotAvailable | NotCoordinator) => {}
+        let error = match ask_once(shard, key, operation).await {
+            Err(error @ (CoordinatorLoadInProgress | CoordinatorNotAvailable | NotCoordinator)) => {
+                error
+            }
             // the coordinator's metadata may be behind
-            Err(UnknownTopicOrPartition) if exists(shard, key) => {}
-            answer => return answer,
-        }
+            Err(error @ UnknownTopicOrPartition) if exists(shard, key) => error,
+            answer => {
+                shard.stalls.clear(Activity::Coordinator, key.id);
+                return answer;
+            }
+        };
+        let backoff = report_stall(shard, key, error);
         if clock::monotonic() > deadline || shard.stop.is_requested() {
             return Err(CoordinatorNotAvailable);
         }
-        tasks::sleep(RETRY_PAUSE).await;
+        tasks::sleep(backoff).await;
     }
+}
+
+/// Returns the backoff before the next attempt.
+fn report_stall(shard: &Shard, key: &ShareKey, error: ErrorCode) -> Duration {
+    let image = shard.image();
+    let group = &key.group;
+    let detail = StallDetail {
+        partition: &partition_name(&image, key.id),
+        peer: image
+            .topic(SHARE_STATE_TOPIC)
+            .and_then(|topic| coordinator_of(topic, key)),
+        cause: &format!("the state of share group {group:?} is unavailable: {error:?}"),
+    };
+    shard.stalls.report(Activity::Coordinator, key.id, detail)
+}
+
+fn coordinator_of(state_topic: &TopicImage, key: &ShareKey) -> Option<i32> {
+    let index = key::partition_of(&key.to_string(), state_topic.partition_count())?;
+    let leader = state_topic.partition(index)?.leader;
+    (leader >= 0).then_some(leader)
 }
 
 async fn ask_once(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> Answer {
     let topic = internal_topic::ensure(shard, &shard.settings.share_state_topic).await;
-    let leader = topic.and_then(|it| {
-        Some(
-            it.partition(key::partition_of(&key.to_string(), it.partition_count())?)?
-                .leader,
-        )
-    });
-    match leader {
+    match topic.and_then(|topic| coordinator_of(&topic, key)) {
         Some(leader) if leader == shard.settings.node_id => {
             ask_here(shard, key.clone(), operation.clone()).await
         }
-        Some(leader @ 0..) => {
-            let _connection = shard.shares.remote_requests.acquire(1).await;
-            let answered =
-                tasks::timeout(PATIENCE, Box::pin(wire::ask(shard, leader, key, operation))).await;
+        Some(leader) => {
+            let request = async {
+                let _connection = shard.shares.requests_to(leader).acquire(1).await;
+                wire::ask(shard, leader, key, operation).await
+            };
+            let answered = tasks::timeout(PATIENCE, Box::pin(request)).await;
             answered.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))
         }
-        _ => Err(ErrorCode::CoordinatorNotAvailable),
+        None => Err(ErrorCode::CoordinatorNotAvailable),
     }
 }
 

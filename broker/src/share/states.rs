@@ -253,7 +253,15 @@ impl Machine for States {
         )))
     }
 
-    fn replay(&mut self, (key, change): Self::Record, _: Option<Transaction>, _: Replay) {
+    fn replay(&mut self, (key, change): Self::Record, _: Option<Transaction>, when: Replay) {
+        if let (Replay::Live, Change::Update(update)) = (when, &change) {
+            let state = self.states.get(&key).map(|(state, _)| state);
+            assert!(
+                state.is_some_and(|state| update.start_offset >= state.start_offset
+                    && update.leader_epoch >= state.leader_epoch),
+                "an update has a state, and lowers neither its start offset nor its leader epoch"
+            );
+        }
         self.records += 1;
         match change {
             Change::Snapshot(state) => drop(self.states.insert(key, (state, 0))),

@@ -358,5 +358,11 @@ impl Window {
         {
             self.start = first.remove().end;
         }
+        let first = self.spans.first_key_value().map(|(first, _)| *first);
+        assert_eq!(
+            first.unwrap_or(self.end),
+            self.start,
+            "the spans begin at the start offset"
+        );
     }
 }

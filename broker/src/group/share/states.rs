@@ -2,6 +2,10 @@
 //!
 //! A change is recorded, then made by the states' coordinators, then recorded as done: whatever is interrupted, the group
 //! knows every state that it may have. Only partitions whose state is known to exist are assigned.
+//!
+//! All partitions that a topic has when the group first uses it are recorded as initializing, and start where
+//! `share.auto.offset.reset` says. Any other partition was added later and starts at offset 0, so that no record is skipped. It
+//! is recorded only once its state exists, so a retry still recognizes it; a deletion covers it with its topic.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -28,6 +32,23 @@ struct Known {
     initializing: Partitions,
     initialized: Partitions,
     deleting: BTreeSet<Uuid>,
+}
+
+impl Known {
+    fn has_topic(&self, topic_id: Uuid) -> bool {
+        let of_topic = |set: &Partitions| {
+            set.range((topic_id, 0)..=(topic_id, i32::MAX))
+                .next()
+                .is_some()
+        };
+        of_topic(&self.initialized) || of_topic(&self.initializing)
+    }
+
+    /// For a partition without a state.
+    fn start_offset(&self, id: PartitionId) -> i64 {
+        let was_added = self.has_topic(id.0) && !self.initializing.contains(&id);
+        if was_added { 0 } else { NO_OFFSET }
+    }
 }
 
 impl ShareGroup {
@@ -113,12 +134,13 @@ impl ShareGroup {
         starts: Vec<(PartitionId, i64)>,
     ) -> Result<Change, Refusal> {
         let (mut known, state_epoch) = (self.known(turn.image), self.stored.group_epoch() + 1);
-        for (id, _) in starts
-            .iter()
-            .filter(|(id, _)| !known.initialized.contains(id))
-        {
-            known.deleting.remove(&id.0);
-            known.initializing.insert(*id);
+        for ((topic_id, _), _) in &starts {
+            if !known.has_topic(*topic_id)
+                && let Some(topic) = turn.image.topic_by_id(*topic_id)
+            {
+                known.deleting.remove(topic_id);
+                known.initializing.extend(all_of(topic));
+            }
         }
         let change = starts.into_iter().map(|(id, start_offset)| {
             (
@@ -139,15 +161,15 @@ impl ShareGroup {
         {
             return Ok(Change::new());
         }
-        let initialized = self.initialized(turn.image);
+        let known = self.known(turn.image);
         let subscribed = self
             .topic_names()
             .into_iter()
             .filter_map(|name| turn.image.topic(name))
             .flat_map(|it| all_of(it));
         let missing: Vec<_> = subscribed
-            .filter(|id| !initialized.contains(id))
-            .map(|id| (id, NO_OFFSET))
+            .filter(|id| !known.initialized.contains(id))
+            .map(|id| (id, known.start_offset(id)))
             .collect();
         if !missing.is_empty() {
             return self.initialize(turn, missing);
@@ -227,7 +249,11 @@ impl ShareGroup {
             .collect();
         for (id, operation) in change.iter().filter(|(id, _)| !has_failed(id)) {
             if *operation != Operation::Delete {
-                known.initialized.extend(known.initializing.take(id));
+                // the topic's states may have been deleted meanwhile
+                if known.has_topic(id.0) {
+                    known.initializing.remove(id);
+                    known.initialized.insert(*id);
+                }
             } else if !unfinished.contains(&id.0) {
                 known.deleting.remove(&id.0);
             }

@@ -1,15 +1,20 @@
 //! Share groups, from their heartbeats to their records and back.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::error_code::ErrorCode;
 
 use super::assignor::{Subscriber, assign};
 use super::{Partitions, ShareGroup};
+use crate::controller::tests as controller;
 use crate::group::consumer::requests::Sender;
+use crate::metadata::records::MetadataRecord;
+use crate::share::state::{NO_OFFSET, Operation};
 
 use crate::group::test_bed::{Bed, GROUP};
 
+use protocol::messages::metadata::partition_record::PartitionRecord;
 use protocol::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
 use protocol::types::Uuid;
 
@@ -57,6 +62,58 @@ fn a_partition_is_assigned_once_its_state_exists() {
         Err(ErrorCode::FencedMemberEpoch)
     );
     assert_eq!(beat(&mut bed, "a", epoch, false).unwrap().1, 4);
+}
+
+/// The partitions and start offsets of the states that a joining member has initialized; `fails` says which fail.
+fn initialized_by_join(bed: &mut Bed, fails: impl Fn(i32) -> bool) -> Vec<(i32, i64)> {
+    let request = ShareGroupHeartbeatRequest {
+        group_id: GROUP.into(),
+        member_id: "a".into(),
+        subscribed_topic_names: Some(vec!["t".into()]),
+        ..Default::default()
+    };
+    let change = bed.turn(|group: &mut ShareGroup, turn| {
+        let change = group.hear(turn, &request, &Sender::default())?;
+        group.end_change(turn, &change, |id| fails(id.1))?;
+        Ok(change)
+    });
+    let start_of = |((_, index), operation)| {
+        let Operation::Initialize { start_offset, .. } = operation else {
+            panic!("{operation:?}");
+        };
+        (index, start_offset)
+    };
+    change.unwrap().into_iter().map(start_of).collect()
+}
+
+#[test]
+fn only_added_partitions_start_at_offset_zero() {
+    let mut bed = Bed::new();
+    let topic_id = bed.image.topic("t").unwrap().id;
+    // neither a reset of one partition nor a failed attempt makes the others count as added
+    let reset = bed.turn(|group: &mut ShareGroup, turn| {
+        let change = group.begin_reset(turn, vec![((topic_id, 0), 7)])?;
+        group.end_change(turn, &change, |_| false)
+    });
+    reset.unwrap();
+    let first = initialized_by_join(&mut bed, |index| index == 3);
+    assert_eq!(first, [(1, NO_OFFSET), (2, NO_OFFSET), (3, NO_OFFSET)]);
+
+    let added = MetadataRecord::Partition(PartitionRecord {
+        topic_id,
+        partition_id: 4,
+        replicas: vec![1],
+        isr: vec![1],
+        leader: 1,
+        ..Default::default()
+    });
+    bed.image = Arc::new(controller::apply(&bed.image, &[added]));
+    for fails in [true, false] {
+        bed.restart();
+        let starts = initialized_by_join(&mut bed, |_| fails);
+        assert_eq!(starts, [(3, NO_OFFSET), (4, 0)]);
+    }
+    assert_eq!(initialized_by_join(&mut bed, |_| false), []);
 }
 
 #[test]
