@@ -1,7 +1,7 @@
 //! Answers that come when others have done something: the joins and syncs of a rebalance. Shell.
 //!
-//! Waiting at the coordinator's shard would hold a lane's credit for minutes. So the shard of the
-//! connection keeps a slot, the coordinator keeps its [`Token`], and the answer is a call back.
+//! The wait may take minutes and ends with the connection. So the shard of the connection keeps a
+//! slot, the coordinator keeps its [`Token`], and the answer is a call back.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;

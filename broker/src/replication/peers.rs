@@ -68,9 +68,21 @@ pub(crate) async fn ask<R: Request>(
     }
     // an old connection may have been closed meanwhile: that says nothing of the broker
     let mut connection = connect(shard, id, "peer").await?;
+    discard_unsent_on_close(&connection)?;
     let response = connection.call(request).await?;
     peers.keep(id, connection);
     Ok(response)
+}
+
+/// The kernel otherwise retransmits an abandoned request for minutes, so that it may arrive after its retry. A transaction
+/// marker would then end the producer's next transaction.
+fn discard_unsent_on_close(connection: &Connection) -> Result<(), ConnectionError> {
+    let Some(stream) = connection.socket().stream() else {
+        return Ok(());
+    };
+    let address = connection.address();
+    let set = socket2::SockRef::from(stream).set_linger(Some(std::time::Duration::ZERO));
+    set.map_err(|source| ConnectionError::Io { address, source })
 }
 
 impl Peers {

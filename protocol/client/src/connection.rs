@@ -14,7 +14,7 @@ use protocol::api_key::ApiKey;
 use protocol::codec::{DecodeError, Message, Reader, Request, Writer};
 use protocol::frame::{RequestHeader, ResponseHeader};
 use runtime::clock;
-use runtime::ring::{Ring, SendPart};
+use runtime::ring::{Ring, SendPart, Socket};
 use runtime::tasks::{self, Elapsed};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
@@ -239,6 +239,11 @@ impl Connection {
     /// The name that [`Self::open_secured`] was given.
     pub fn host(&self) -> &str {
         &self.host
+    }
+
+    /// For setting options.
+    pub fn socket(&self) -> &Socket {
+        &self.outlet.outgoing.socket
     }
 
     pub fn address(&self) -> SocketAddr {

@@ -23,7 +23,7 @@ pub struct Wire {
 
 pub struct Outgoing {
     ring: Ring,
-    socket: Socket,
+    pub(crate) socket: Socket,
     sealer: Option<Box<Sealer>>,
 }
 
