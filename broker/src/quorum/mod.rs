@@ -197,7 +197,7 @@ fn run(options: ControlOptions, queue: ControlQueue, handle: ControlHandle, star
                 if let Err(error) = serve(&mut driver, &queue).await {
                     tracing::error!(%error, "metadata can no longer be changed");
                     Tally::MetadataErrors.add(1);
-                    driver.refuse_all();
+                    driver.fail(&error);
                     refuse_all(&queue).await;
                 } else if let Err(error) = driver.close().await {
                     tracing::error!(%error, "metadata log was not closed");
@@ -232,6 +232,7 @@ async fn serve(driver: &mut RaftDriver, queue: &ControlQueue) -> Result<(), Driv
             driver.tick().await?;
         }
         let status = driver.status();
+        queue.note_round();
         queue.tell_leader(status.standing.leader);
         figures.note(&status, begun);
     }

@@ -4,7 +4,7 @@
 
 use std::future::poll_fn;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
 use std::sync::mpsc::SyncSender;
 use std::task::Poll;
 use std::time::Duration;
@@ -81,6 +81,8 @@ struct Shared {
     stopped: AtomicBool,
     /// Who leads the quorum, or -1.
     leader: AtomicI32,
+    /// When the control thread last finished a round, in seconds of the monotonic clock.
+    last_round: AtomicU64,
 }
 
 impl Shared {
@@ -109,6 +111,7 @@ pub(crate) fn channel() -> (ControlHandle, ControlQueue) {
         waker: AtomicWaker::new(),
         stopped: AtomicBool::new(false),
         leader: AtomicI32::new(-1),
+        last_round: AtomicU64::new(0),
     });
     (
         ControlHandle {
@@ -159,6 +162,12 @@ impl ControlHandle {
         Some(self.shared.leader.load(Ordering::Relaxed)).filter(|leader| *leader >= 0)
     }
 
+    /// An idle control thread finishes a round every second; one that waits for a full or hung disk does not.
+    pub(super) fn since_last_round(&self) -> Duration {
+        let last_round = Duration::from_secs(self.shared.last_round.load(Ordering::Relaxed));
+        clock::monotonic().saturating_sub(last_round)
+    }
+
     pub(super) fn is_stopped(&self) -> bool {
         self.shared.stopped.load(Ordering::Acquire)
     }
@@ -170,6 +179,11 @@ impl ControlHandle {
 }
 
 impl ControlQueue {
+    pub(super) fn note_round(&self) {
+        let now = clock::monotonic().as_secs();
+        self.shared.last_round.store(now, Ordering::Relaxed);
+    }
+
     pub(super) fn tell_leader(&self, leader: Option<i32>) {
         let leader = leader.unwrap_or(-1);
         self.shared.leader.store(leader, Ordering::Relaxed);

@@ -180,6 +180,14 @@ impl Controllers {
         }
     }
 
+    /// For how long the controller of this process has applied no metadata because it is blocked, while another one is
+    /// active.
+    pub(super) fn own_stall(&self) -> Option<Duration> {
+        let is_active_here = *self.active.borrow() == Some(Place::Here);
+        let own = self.own.as_ref().filter(|_| !is_active_here)?;
+        Some(own.since_last_round())
+    }
+
     /// Connects to one of those that are configured; each time to the next.
     pub(super) async fn any(&self) -> Result<Connection, CallError> {
         let number = self.next.get();

@@ -107,6 +107,7 @@ pub(super) async fn keep_alive(
     let mut waiting: Option<SyncSender<()>> = None;
     let mut heard_at = clock::monotonic();
     loop {
+        view.log_own_controller_stall();
         let request = heartbeat(&view, &dirs, epoch, phase);
         let silence_max = match phase == Phase::Leaving && is_last(&view) {
             true => SILENCE_OF_LAST,

@@ -52,6 +52,10 @@ pub(super) async fn follow(
                 news,
                 deleted_topics,
             } => view.note_applied(offset, news, deleted_topics),
+            Told::CaughtUp => view.note_caught_up(),
+            Told::Failed(error) => view.publisher.fatal.raise(format_args!(
+                "the metadata log of this node has failed: {error}; repair the disk and restart"
+            )),
             Told::Active { at, epoch } => {
                 let place = at.map(|at| match at {
                     ActiveAt::Here => Place::Here,

@@ -21,6 +21,9 @@ use crate::quorum::meta_properties::MetaProperties;
 /// A broker that cannot read the metadata for longer lets others lead its partitions.
 const TROUBLE_LIMIT: Duration = Duration::from_secs(5);
 
+/// The same for a broker whose own controller is blocked.
+const STALL_LIMIT: Duration = Duration::from_secs(10);
+
 /// Between two lines of the log that say what keeps a task from going on.
 const TELL_AGAIN: Duration = Duration::from_secs(10);
 
@@ -30,6 +33,7 @@ pub(super) enum Errand {
     Follow,
     Register,
     Heartbeat,
+    OwnController,
 }
 
 /// What comes again and again, in words that may change with each controller that is asked.
@@ -97,9 +101,13 @@ impl View {
         self.applied_offset.set(offset);
         if let Some(news) = news {
             self.image.replace(Arc::clone(&news.image));
-            self.is_caught_up.set(!news.image.features.is_empty());
             self.publisher.take(news);
         }
+        self.changed.notify();
+    }
+
+    pub(super) fn note_caught_up(&self) {
+        self.is_caught_up.set(true);
         self.changed.notify();
     }
 
@@ -139,7 +147,21 @@ impl View {
     /// The metadata has been unreadable for so long that this broker should not lead.
     pub(super) fn is_lost(&self) -> bool {
         let is_long = |since| clock::monotonic().saturating_sub(since) > TROUBLE_LIMIT;
-        self.trouble_since.get().is_some_and(is_long)
+        self.trouble_since.get().is_some_and(is_long) || self.is_own_controller_stalled()
+    }
+
+    fn is_own_controller_stalled(&self) -> bool {
+        let stall = self.controllers.own_stall();
+        stall.is_some_and(|stall| stall > STALL_LIMIT)
+    }
+
+    pub(super) fn log_own_controller_stall(&self) {
+        if self.is_own_controller_stalled() {
+            let text = "the metadata log of this node is blocked, so its broker asks to be fenced; check the disk";
+            self.tell_obstacle(Errand::OwnController, text.to_owned());
+        } else if self.clear_obstacle(Errand::OwnController) {
+            tracing::info!("the metadata log of this node is no longer blocked");
+        }
     }
 
     pub(super) fn image(&self) -> Arc<ClusterImage> {

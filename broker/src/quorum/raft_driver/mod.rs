@@ -76,6 +76,10 @@ pub(crate) enum Told {
         news: Option<News>,
         deleted_topics: BTreeSet<Uuid>,
     },
+    /// Everything is applied that was committed when this process started. Told once.
+    CaughtUp,
+    /// The metadata no longer changes here, while it may elsewhere.
+    Failed(String),
     /// Another controller is active, or none.
     Active { at: Option<ActiveAt>, epoch: i32 },
     /// The voters, and whether this node is one.
@@ -128,6 +132,9 @@ pub(crate) struct RaftDriver {
     is_short: bool,
     /// Dropped, it says that this node does not lead.
     leaving: Option<SyncSender<()>>,
+    /// The first high watermark that a leader has sent to this process.
+    leader_watermark: Option<i64>,
+    is_caught_up: bool,
     told_active: (Option<ActiveAt>, i32),
     tell: Sender<Told>,
 }
@@ -180,6 +187,8 @@ impl RaftDriver {
             bootstrap,
             is_short: false,
             leaving: None,
+            leader_watermark: None,
+            is_caught_up: false,
             told_active: (None, 0),
             tell,
         };
@@ -272,6 +281,11 @@ impl RaftDriver {
 
     fn note_answer(&mut self, call: u64, answered: outgoing::Answered) -> Input {
         let outgoing::Answered { mut answer, leader } = answered;
+        if let raft::Outcome::Records { high_watermark, .. } = &answer.outcome
+            && *high_watermark > 0
+        {
+            self.leader_watermark.get_or_insert(*high_watermark);
+        }
         if let Some(id) = answer.leader {
             if let Some(address) = leader {
                 self.peers.note(id, address);
@@ -462,9 +476,19 @@ impl RaftDriver {
                 return Box::pin(self.append(batches)).await;
             }
         }
+        self.tell_caught_up();
         self.tell_active(status.standing);
         self.tell_left();
         Ok(())
+    }
+
+    fn tell_caught_up(&mut self) {
+        let is_applied = |watermark| self.applied.offset >= watermark;
+        let has_all = self.active.is_some() || self.leader_watermark.is_some_and(is_applied);
+        if !self.is_caught_up && has_all && !self.loader.image().features.is_empty() {
+            self.is_caught_up = true;
+            self.tell(Told::CaughtUp);
+        }
     }
 
     fn tell_active(&mut self, standing: Standing) {
@@ -562,7 +586,20 @@ impl RaftDriver {
         Ok(self.log.close().await?)
     }
 
-    pub(crate) fn refuse_all(&mut self) {
+    /// After an error the metadata of this node is frozen. Only a standalone node can serve with that: in a cluster it
+    /// would be elected for partitions that it never learns of.
+    pub(crate) fn fail(&mut self, error: &DriverError) {
+        self.refuse_all();
+        let mut brokers = self.loader.image().brokers.keys();
+        let is_standalone = self.is_caught_up
+            && self.quorum.voters.is_only(self.own.key)
+            && brokers.all(|id| *id == self.own.key.id);
+        if !is_standalone {
+            self.tell(Told::Failed(error.to_string()));
+        }
+    }
+
+    fn refuse_all(&mut self) {
         self.questions.refuse_all();
         if let Some(mut active) = self.active.take() {
             active.give_up();
