@@ -17,6 +17,7 @@ pub(crate) mod first_features;
 mod group_configs;
 pub(crate) mod heartbeats;
 pub(crate) mod legacy_configs;
+pub(crate) mod lost_metadata;
 pub(crate) mod mutation_quotas;
 mod partition_change;
 pub(crate) mod placement;

@@ -109,7 +109,11 @@ fn broker_record(broker: &BrokerImage) -> RegisterBrokerRecord {
     }
 }
 
-fn partition_record(topic_id: Uuid, index: i32, partition: &PartitionImage) -> PartitionRecord {
+pub(crate) fn partition_record(
+    topic_id: Uuid,
+    index: i32,
+    partition: &PartitionImage,
+) -> PartitionRecord {
     let given = |replicas: &Vec<i32>| (!replicas.is_empty()).then(|| replicas.clone());
     PartitionRecord {
         partition_id: index,

@@ -14,9 +14,11 @@ use raft::{Batch, Persist, Position, ReplicaKey, Snapshot, Vote};
 use storage::durable_file;
 use storage::log::is_full;
 
+use crate::controller::lost_metadata::LOST_RECORDS_MAX;
 use crate::host;
 use crate::quorum::log_batches::{self, DecodedLog, LogError};
 use crate::quorum::log_index::LogIndex;
+use crate::quorum::log_markers::{self, RECORDS_LOST};
 use crate::quorum::quorum_state::{self, QuorumStateError};
 use crate::quorum::when_full::WhenFull;
 use crate::quorum::{blocking, checkpoint, log_reader};
@@ -29,6 +31,8 @@ pub(crate) const FORMATTED: Position = Position {
 };
 /// Reserved behind what is written.
 const ROOM_BYTES: u64 = 1 << 20;
+/// No record in a batch is smaller.
+const RECORD_BYTES_MIN: usize = 7;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum MetadataLogError {
@@ -38,6 +42,12 @@ pub(crate) enum MetadataLogError {
     Damaged { file: String, source: LogError },
     #[error("metadata log {DIRECTORY} ends at offset {end}, but the next segment is {file}")]
     MissingSegment { end: i64, file: String },
+    #[error(
+        "metadata log {DIRECTORY} is corrupt: it is readable up to offset {end}, but ended at offset {closed_at} after a \
+         clean shutdown. To start without those records, create the empty file {DIRECTORY}/{RECORDS_LOST}: they are \
+         fetched from the other controllers, or lost if there are none"
+    )]
+    CorruptTail { end: i64, closed_at: i64 },
     #[error(transparent)]
     QuorumState(#[from] QuorumStateError),
 }
@@ -52,6 +62,8 @@ pub(crate) struct RecoveredLog {
     pub(crate) batches: Vec<Batch>,
     /// Bytes of a write that a crash cut.
     pub(crate) cut_bytes: usize,
+    /// How many committed records may be missing at the end. After a crash, corruption looks like a torn write.
+    pub(crate) lost_records: usize,
     segments: Vec<Segment>,
     index: LogIndex,
 }
@@ -139,6 +151,7 @@ pub(crate) fn read(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog, Me
         start: start_of(log_first, &snapshots),
         batches: Vec::new(),
         cut_bytes: 0,
+        lost_records: 0,
         segments: Vec::new(),
         index: LogIndex::default(),
     };
@@ -150,9 +163,25 @@ pub(crate) fn read(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog, Me
         }
         found.add_segment(directory, first)?;
     }
+    let end = found
+        .batches
+        .last()
+        .map_or(log_first, |batch| batch.next_offset);
+    found.lost_records = lost_records(directory, end, found.cut_bytes)?;
     let start = found.start.offset;
     found.batches.retain(|batch| batch.base_offset >= start);
     Ok(found)
+}
+
+/// See [`RecoveredLog::lost_records`]. Refuses a loss that is certain, unless it was accepted.
+fn lost_records(directory: &Path, end: i64, cut_bytes: usize) -> Result<usize, MetadataLogError> {
+    if log_markers::has_loss(directory)? {
+        return Ok(LOST_RECORDS_MAX);
+    }
+    match log_markers::closed_at(directory)? {
+        Some(closed_at) if end < closed_at => Err(MetadataLogError::CorruptTail { end, closed_at }),
+        Some(_) | None => Ok(cut_bytes.div_ceil(RECORD_BYTES_MIN)),
+    }
 }
 
 /// From where on the log is known whole: its epochs are told by the snapshot that it lies behind.
@@ -239,6 +268,7 @@ impl MetadataLog {
         recovered: RecoveredLog,
         when_full: WhenFull,
     ) -> Result<Self, MetadataLogError> {
+        log_markers::mark_open(directory)?;
         let segments = recovered.segments;
         let last = last_of(&segments);
         let end = recovered.batches.last();
@@ -436,12 +466,23 @@ impl MetadataLog {
         .await?)
     }
 
-    /// Leaves the segment as long as its batches are, as other tools expect it.
+    /// The quorum has made up for the records that were lost here.
+    pub(super) async fn clear_loss(&self) -> Result<(), MetadataLogError> {
+        let directory = self.directory.clone();
+        Ok(blocking::run(move || log_markers::clear_loss(&directory)).await?)
+    }
+
+    /// Leaves the segment as long as its batches are, as other tools expect it, and marks the shutdown as clean.
     pub(crate) async fn close(self) -> Result<(), MetadataLogError> {
         let Segment { first, length } = last_of(&self.segments);
         let path = segment_path(&self.directory, first);
         drop(self.file);
-        Ok(blocking::run(move || cut(&path, length)).await?)
+        let (directory, end) = (self.directory, self.end);
+        let close = move || {
+            cut(&path, length)?;
+            log_markers::mark_closed(&directory, end)
+        };
+        Ok(blocking::run(close).await?)
     }
 }
 

@@ -18,6 +18,7 @@ pub(crate) mod formatted;
 mod loader;
 pub(crate) mod log_batches;
 mod log_index;
+mod log_markers;
 mod log_reader;
 pub(crate) mod membarrier;
 pub(crate) mod meta_properties;

@@ -251,6 +251,7 @@ pub(crate) fn start(
     let node = node.map_err(DriverError::from)?;
     let beginning = Beginning {
         node,
+        lost_records: recovered.lost_records,
         log: MetadataLog::open(&directory, recovered, when_full)?,
         cluster_id: Arc::from(identity.cluster_id.as_str()),
         own,

@@ -4,6 +4,7 @@
 //! Its log goes on as if the node had been elected by itself: with a control batch of a later epoch that names it as leader and
 //! only voter. Kafka's nodes read that as any other election. Behind it the brokers of the other voters are out of service:
 //! nobody could decide that any more, and to the first controller that can, the replicas of this node would look outdated.
+//! The log is marked as having lost records, so that producer ids and epochs jump ahead at the next startup.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -23,7 +24,7 @@ use crate::quorum::raft_driver::DriverError;
 use crate::quorum::startup::{ControlError, quorums};
 use crate::quorum::voters::{ControlBatches, voter};
 use crate::quorum::when_full::WhenFull;
-use crate::quorum::{ControlOptions, batches, executor, quorum_state};
+use crate::quorum::{ControlOptions, batches, executor, log_markers, quorum_state};
 
 /// The others may have held elections that this node has not heard of, and their epochs must not come again.
 const EPOCHS_AHEAD: i32 = 1_000;
@@ -102,6 +103,7 @@ impl Survivor {
     /// # Errors
     /// The log cannot be written.
     pub(crate) fn lead_alone(self) -> Result<(), ControlError> {
+        log_markers::mark_loss(&self.directory).map_err(MetadataLogError::Io)?;
         let recovered = metadata_log::recover(&self.directory, self.own.key)?;
         let epoch = recovered.vote.epoch.saturating_add(EPOCHS_AHEAD);
         let election = self.election(epoch);

@@ -13,6 +13,7 @@ use protocol::messages::delete_topics_request::DeleteTopicsRequest;
 use crate::config::cluster::QuorumTimeouts;
 use crate::controller::tests::{settings, topic};
 use crate::metadata::image::{BrokerEndpoint, ClusterImage};
+use crate::quorum::log_markers;
 use crate::quorum::own_registration::{broker_registration, controller_registration};
 use crate::quorum::queue::Reply;
 use crate::quorum::raft_driver::Told;
@@ -342,7 +343,7 @@ fn a_log_that_is_damaged_in_its_middle_is_refused() {
 }
 
 #[test]
-fn a_torn_last_write_is_cut_and_the_log_goes_on() {
+fn a_bad_tail_is_refused_after_a_clean_shutdown_and_truncated_after_a_crash() {
     let directory = tempfile::tempdir().unwrap();
     let (control, _published) = start(directory.path());
     create(&control, vec![topic("a", 3, 1)]);
@@ -354,7 +355,14 @@ fn a_torn_last_write_is_cut_and_the_log_goes_on() {
     bytes.truncate(bytes.len() - 3);
     bytes.resize(bytes.len().next_multiple_of(4096), 0);
     fs::write(&path, bytes).unwrap();
+    let refusal = start_with(options(directory.path())).err().unwrap();
+    assert!(refusal.to_string().contains("is corrupt"), "{refusal}");
+    // as after a crash
+    log_markers::mark_open(path.parent().unwrap()).unwrap();
     let (control, _published) = start(directory.path());
+    let image = control.first_image();
+    assert!(image.next_producer_id > 0);
+    assert!(image.topics.by_name("a").unwrap().partitions[0].leader_epoch > 0);
     let names: Vec<_> = control.first_image().topics.sorted();
     assert_eq!(
         names.iter().map(|topic| &*topic.name).collect::<Vec<_>>(),

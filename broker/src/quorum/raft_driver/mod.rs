@@ -1,7 +1,9 @@
 //! Drives the node of the quorum: what it asks for is written, then its receipt goes back; what is committed is applied and
 //! told; answers go out. Shell around `raft::Node`.
-//! Owns the committed image, and the active controller while this node is it. `voters` has what changes the quorum.
+//! Owns the committed image, and the active controller while this node is it. `voters` has what changes the quorum,
+//! `loss` what follows a loss of records.
 
+mod loss;
 mod voters;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -98,6 +100,7 @@ pub(crate) enum Told {
 pub(super) struct Beginning {
     pub(crate) node: Node,
     pub(crate) log: MetadataLog,
+    pub(crate) lost_records: usize,
     pub(crate) cluster_id: Arc<str>,
     pub(crate) own: Voter,
     /// As of the snapshot.
@@ -111,6 +114,8 @@ pub(super) struct Beginning {
 pub(crate) struct RaftDriver {
     node: Node,
     log: MetadataLog,
+    /// How many records the log may have lost, until that is made up for.
+    lost_records: usize,
     cluster_id: Arc<str>,
     own: Voter,
     listener: String,
@@ -160,6 +165,7 @@ impl RaftDriver {
         let Beginning {
             node,
             log,
+            lost_records,
             cluster_id,
             own,
             quorum,
@@ -172,6 +178,7 @@ impl RaftDriver {
             questions: Questions::new(snapshot.clone()),
             node,
             log,
+            lost_records,
             cluster_id,
             own,
             listener,
@@ -466,25 +473,31 @@ impl RaftDriver {
             }
             let image = self.loader.image();
             let mut active = ActiveController::new(&self.settings, image, status.log_end);
-            let first = match image.features.is_empty() {
+            let mut first = match image.features.is_empty() {
                 true => first_records(image, &self.settings, std::mem::take(&mut self.bootstrap)),
                 false => Vec::new(),
             };
+            first.extend(self.records_after_loss());
             let batches = active.propose(&first)?;
             self.active = Some(active);
             if !batches.is_empty() {
                 return Box::pin(self.append(batches)).await;
             }
         }
+        self.settle_loss().await?;
         self.tell_caught_up();
         self.tell_active(status.standing);
         self.tell_left();
         Ok(())
     }
 
-    fn tell_caught_up(&mut self) {
+    fn has_reached_leader(&self) -> bool {
         let is_applied = |watermark| self.applied.offset >= watermark;
-        let has_all = self.active.is_some() || self.leader_watermark.is_some_and(is_applied);
+        self.leader_watermark.is_some_and(is_applied)
+    }
+
+    fn tell_caught_up(&mut self) {
+        let has_all = self.active.is_some() || self.has_reached_leader();
         if !self.is_caught_up && has_all && !self.loader.image().features.is_empty() {
             self.is_caught_up = true;
             self.tell(Told::CaughtUp);

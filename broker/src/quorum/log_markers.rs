@@ -1,0 +1,50 @@
+//! Two files beside the metadata log that say whether it is complete. Shell.
+//!
+//! `clean-shutdown` has the end offset of a log that was closed: a shorter log is corrupt, and not torn by a crash.
+//! `records-lost` is empty. `cluster recover-quorum` or an operator creates it to accept that committed records are gone.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+
+use storage::durable_file;
+
+const CLEAN_SHUTDOWN: &str = "clean-shutdown";
+pub(super) const RECORDS_LOST: &str = "records-lost";
+
+/// The end offset at the last shutdown, if that was clean.
+pub(super) fn closed_at(directory: &Path) -> io::Result<Option<i64>> {
+    match fs::read(directory.join(CLEAN_SHUTDOWN)) {
+        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).trim().parse().ok()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+pub(super) fn mark_closed(directory: &Path, end: i64) -> io::Result<()> {
+    durable_file::replace(directory, CLEAN_SHUTDOWN, format!("{end}\n").as_bytes())
+}
+
+pub(super) fn mark_open(directory: &Path) -> io::Result<()> {
+    remove(directory, CLEAN_SHUTDOWN)
+}
+
+pub(super) fn has_loss(directory: &Path) -> io::Result<bool> {
+    directory.join(RECORDS_LOST).try_exists()
+}
+
+pub(super) fn mark_loss(directory: &Path) -> io::Result<()> {
+    durable_file::replace(directory, RECORDS_LOST, b"")
+}
+
+pub(super) fn clear_loss(directory: &Path) -> io::Result<()> {
+    remove(directory, RECORDS_LOST)
+}
+
+fn remove(directory: &Path, name: &str) -> io::Result<()> {
+    match fs::remove_file(directory.join(name)) {
+        Ok(()) => durable_file::sync_directory(directory),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error),
+    }
+}

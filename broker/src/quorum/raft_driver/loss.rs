@@ -1,0 +1,35 @@
+//! Makes up for records that the metadata log of this node may have lost: a follower fetches them again, and a leader moves
+//! producer ids and epochs beyond them. Shell.
+
+use runtime::clock;
+
+use super::{DriverError, RaftDriver};
+use crate::controller::lost_metadata::jump_ahead;
+use crate::metadata::records::MetadataRecord;
+
+impl RaftDriver {
+    /// What a new active controller writes before it decides anything.
+    pub(super) fn records_after_loss(&self) -> Vec<MetadataRecord> {
+        if self.lost_records == 0 {
+            return Vec::new();
+        }
+        tracing::warn!("metadata records may have been lost; advancing producer ids and epochs");
+        jump_ahead(self.loader.image(), self.lost_records, clock::now_ms())
+    }
+
+    /// Forgets the loss once those records are committed, or this node has caught up with another leader.
+    pub(super) async fn settle_loss(&mut self) -> Result<(), DriverError> {
+        if self.lost_records == 0 {
+            return Ok(());
+        }
+        let is_settled = match &self.active {
+            Some(active) => self.applied.offset >= active.end().offset,
+            None => self.has_reached_leader(),
+        };
+        if is_settled {
+            self.log.clear_loss().await?;
+            self.lost_records = 0;
+        }
+        Ok(())
+    }
+}
