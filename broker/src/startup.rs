@@ -41,6 +41,7 @@ use crate::metrics::monitor::{Monitor, Stage};
 use crate::net::listener;
 use crate::partition::table::PartitionId;
 use crate::quorum::cluster_link::ClusterLink;
+use crate::quorum::dead_broker::Detection;
 use crate::quorum::observer::{Observer, ObserverOptions};
 use crate::quorum::{Control, ControlOptions, data_dirs};
 use crate::security::{self, SharedSecurity};
@@ -488,6 +489,7 @@ fn observer_options(
         ring: small_ring(settings),
         security: Arc::clone(security),
         access: settings.access.clone(),
+        detection: Detection::of(settings),
         fatal: fatal.clone(),
     }
 }

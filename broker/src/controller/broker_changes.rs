@@ -25,6 +25,26 @@ pub(crate) fn fence_broker(
     change_broker(image, id, settings, |broker| broker.fenced = true)
 }
 
+/// A broker seems dead before its session has expired, which may be a mistake. It leaves the partitions that others can
+/// lead, and is fenced only if that takes no partition offline.
+pub(crate) fn fail_over(
+    image: &ClusterImage,
+    id: i32,
+    settings: &ControllerSettings,
+) -> Vec<MetadataRecord> {
+    let gone = image.with_broker(id, |broker| broker.fenced = true);
+    let has_successor = |partition: &PartitionImage| {
+        let mut in_sync = partition.isr.iter();
+        in_sync.any(|replica| gone.is_active(*replica))
+    };
+    let mut partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
+    if partitions.any(|partition| partition.leader == id && !has_successor(partition)) {
+        let rules = ReplicationRules::new(&gone, settings);
+        return partition_changes(&rules, id, false, has_successor);
+    }
+    fence_broker(image, id, settings)
+}
+
 /// Before the controller's own broker stops, its partitions go to others, where others can take them.
 pub(crate) fn stop_own_broker(
     image: &ClusterImage,

@@ -13,7 +13,7 @@ use raft::{Batch, Position};
 use runtime::clock;
 
 use crate::config::access::AccessSettings;
-use crate::controller::broker_changes::stop_own_broker;
+use crate::controller::broker_changes::{fail_over, stop_own_broker};
 use crate::controller::sessions::Sessions;
 use crate::controller::upkeep::{Duty, Upkeep};
 use crate::controller::{ControllerSettings, Random, Situation};
@@ -21,6 +21,7 @@ use crate::metadata::delta::{ApplyError, MetadataDelta};
 use crate::metadata::image::{ClusterImage, LogPosition};
 use crate::metadata::records::MetadataRecord;
 use crate::quorum::client_requests::ClientRequests;
+use crate::quorum::dead_broker::HeardBroker;
 use crate::quorum::log_batches;
 use crate::quorum::queue::{Envelope, Reply};
 use crate::quorum::request::{ControlRequest, ControlResponse};
@@ -142,6 +143,28 @@ impl ActiveController {
             ..Default::default()
         };
         (records, ControlResponse::BrokerHeartbeat(answer))
+    }
+
+    /// The process of a broker seems to be gone; the batches that this writes.
+    pub(super) fn fail_over(
+        &mut self,
+        HeardBroker { id, epoch }: HeardBroker,
+        settings: &ControllerSettings,
+    ) -> Result<Vec<Batch>, ApplyError> {
+        if !self.proposed.is_registered(id, epoch) {
+            return Ok(Vec::new());
+        }
+        let records = fail_over(&self.proposed, id, settings);
+        let batches = self.propose(&records)?;
+        if self
+            .proposed
+            .brokers
+            .get(&id)
+            .is_some_and(|broker| broker.fenced)
+        {
+            self.sessions.ended(id);
+        }
+        Ok(batches)
     }
 
     /// What is due without anybody asking; the batches that it writes.

@@ -14,6 +14,7 @@ use crossbeam_queue::ArrayQueue;
 use runtime::clock;
 
 use crate::metrics::tally::Tally;
+use crate::quorum::dead_broker::HeardBroker;
 use crate::quorum::request::{ControlRequest, ControlResponse};
 use crate::quorum::rpc::outgoing::Answered;
 use crate::security::principal::Requester;
@@ -61,6 +62,8 @@ pub(crate) enum Event {
         change: u64,
         kraft_versions: Option<(i16, i16)>,
     },
+    /// Nothing listens at the address of this broker.
+    BrokerGone(HeardBroker),
     /// This node is about to stop: another controller shall lead. Told when that is so.
     Leave(SyncSender<()>),
 }

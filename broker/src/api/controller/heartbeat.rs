@@ -51,10 +51,9 @@ pub(crate) fn look_for(shard: &Shard, heard: HeardBroker) {
         return;
     };
     if !shard.stop.is_requested()
-        && let Some(control) = shard.own_controller.clone()
+        && dead_broker::is_enabled(&shard.settings)
+        && let Some(control) = &shard.own_controller
     {
-        let endpoints = broker.endpoints.iter();
-        let addresses = endpoints.map(|it| (it.host.clone(), it.port)).collect();
-        dead_broker::look_for(control, heard, addresses);
+        dead_broker::look_for_broker(control, &image, shard.settings.node_id, broker);
     }
 }

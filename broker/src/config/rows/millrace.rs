@@ -62,6 +62,8 @@ Long "millrace.scrub.interval.ms" = "604800000", ONE, ReadOnly, HONOURED,
     "From the beginning of one check of all sealed segments to that of the next; a check that takes longer is followed at once.";
 Int "millrace.shutdown.timeout.ms" = "30000", ONE, ReadOnly, HONOURED,
     "How long a stop may take before what is unfinished is left to recovery.";
+Bool "millrace.fast.failure.detection.enable" = "true", ANY, ReadOnly, HONOURED,
+    "Move leadership off a broker as soon as its address refuses connections, before broker.session.timeout.ms. False on a controller: it probes no broker; on a broker: it is not probed.";
 String "millrace.io" = "auto", Range::OneOf(&["auto", "io_uring", "epoll", "linux-5.19", "linux-5.10"]), ReadOnly, HONOURED,
     "The driver: auto takes io_uring, and epoll where that is forbidden; io_uring does not start then. A kernel's name takes no more features than it has.";
 List "millrace.io.without" = "", Range::ListOf(IO_FEATURES), ReadOnly, HONOURED,

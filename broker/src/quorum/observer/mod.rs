@@ -51,6 +51,7 @@ use crate::host::fatal::Fatal;
 use crate::host::log_dir::{LogDirs, ids};
 use crate::metadata::image::{BrokerEndpoint, ClusterImage};
 use crate::quorum::OwnController;
+use crate::quorum::dead_broker::Detection;
 use crate::quorum::meta_properties::MetaPropertiesError;
 use crate::quorum::metadata_thread::{FirstState, MetadataThread};
 use crate::quorum::own_registration::{broker_registration, controller_registration};
@@ -105,6 +106,7 @@ pub(crate) struct ObserverOptions {
     pub(crate) ring: RingOptions,
     pub(crate) security: SharedSecurity,
     pub(crate) access: AccessSettings,
+    pub(crate) detection: Detection,
     pub(crate) fatal: Fatal,
 }
 
@@ -365,7 +367,7 @@ fn begin_with_own(
     });
     view.keep_stand_ins(early.collect());
     let (quorum, quorums) = async_channel::unbounded();
-    let following = own::follow(Rc::clone(&view), handle, told, quorum);
+    let following = own::follow(Rc::clone(&view), handle, told, quorum, options.detection);
     let mut tasks = vec![tasks::spawn(following)];
     if !options.controllers.is_empty() {
         let incarnation_id = random_id(&mut random_source());
@@ -403,6 +405,7 @@ async fn register(view: &View, options: &ObserverOptions) -> Result<i64, JoinErr
         former_epoch,
     );
     request.log_dirs = online;
+    request.features.extend(options.detection.feature());
     let epoch = lifecycle::register(view, &request).await?;
     clean_shutdown::remove(&options.dirs)?;
     view.publisher.note_registration(node_id, epoch);

@@ -17,7 +17,7 @@ use super::view::Errand;
 use super::view::View;
 use super::voter_upkeep::{self, Wanted};
 use crate::metadata::image::{ClusterImage, KRAFT_VERSION};
-use crate::quorum::dead_broker;
+use crate::quorum::dead_broker::{self, Detection};
 use crate::quorum::peers::Address;
 use crate::quorum::queue::{ControlHandle, Event};
 use crate::quorum::raft_driver::{ActiveAt, Told};
@@ -43,6 +43,7 @@ pub(super) async fn follow(
     controller: ControlHandle,
     told: Receiver<Told>,
     quorum: async_channel::Sender<raft::Quorum>,
+    detection: Detection,
 ) {
     let idle = Idle::default();
     while let Ok(told) = told.recv().await {
@@ -61,7 +62,7 @@ pub(super) async fn follow(
                     ActiveAt::Here => Place::Here,
                     ActiveAt::Address((host, port)) => Place::Named(host, port),
                 });
-                if place == Some(Place::Here) {
+                if place == Some(Place::Here) && detection.probes {
                     let (image, own) = (view.image(), view.identity.node_id);
                     dead_broker::look_for_controllers(&controller, &image, own);
                 }

@@ -30,6 +30,7 @@ use crate::metadata::snapshot::image_records;
 use crate::quorum::active_controller::{ActiveController, Alone};
 use crate::quorum::batches::{self, BatchFault};
 use crate::quorum::checkpoint::{CheckpointError, Contents};
+use crate::quorum::dead_broker::HeardBroker;
 use crate::quorum::describe_quorum::describe_quorum;
 use crate::quorum::loader::{LoadFault, Loader, News};
 use crate::quorum::metadata_log::{DIRECTORY, MetadataLog, MetadataLogError, Room};
@@ -257,6 +258,7 @@ impl RaftDriver {
                     inputs.push(self.note_answer(call, answered));
                 }
                 Event::Failed { call, is_gone } => inputs.push(Input::Failed { call, is_gone }),
+                Event::BrokerGone(heard) => inputs.extend(self.fail_over(heard, room)?),
                 Event::Leave(done) => {
                     inputs.push(Input::Resign);
                     self.leaving = Some(done);
@@ -340,6 +342,15 @@ impl RaftDriver {
             return Ok(None);
         }
         let batches = active.decide(envelope, &self.settings, alone, random)?;
+        let context = 0;
+        Ok((!batches.is_empty()).then_some(Input::Append { context, batches }))
+    }
+
+    fn fail_over(&mut self, heard: HeardBroker, room: Room) -> Result<Option<Input>, DriverError> {
+        let Some(active) = self.active.as_mut().filter(|_| room != Room::None) else {
+            return Ok(None);
+        };
+        let batches = active.fail_over(heard, &self.settings)?;
         let context = 0;
         Ok((!batches.is_empty()).then_some(Input::Append { context, batches }))
     }

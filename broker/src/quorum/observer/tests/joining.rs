@@ -64,6 +64,7 @@ fn options(data_dir: &Path, port: u16) -> ObserverOptions {
         controllers: Vec::new(),
         listener: String::from("PLAINTEXT"),
         rack: None,
+        detection: Default::default(),
         fatal: Default::default(),
         security: security::load(&[], &Layers::default()).unwrap(),
         access: AccessSettings::read(&Layers::default()),
