@@ -24,6 +24,7 @@ use crate::cli::banner::{self, Started};
 use crate::config::Settings;
 use crate::config::effective::{Durability, Listener};
 use crate::config::listeners::SecurityProtocol;
+use crate::controller::configs::MIN_ISR;
 use crate::controller::{ControllerSettings, TopicLimits};
 use crate::host::directory::DirectoryLock;
 use crate::host::fatal::Fatal;
@@ -35,7 +36,7 @@ use crate::maintenance::cleaner::Cleaner;
 use crate::maintenance::scrubber::Scrubber;
 use crate::metadata::config_catalog::ConfigCatalog;
 use crate::metadata::delta::ImageChange;
-use crate::metadata::image::{BrokerEndpoint, ClusterImage};
+use crate::metadata::image::{BrokerEndpoint, ClusterImage, ConfigResource};
 use crate::metrics::http;
 use crate::metrics::monitor::{Monitor, Stage};
 use crate::net::listener;
@@ -71,12 +72,8 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     leave_closed(&mut settings);
     let security = security::load(&settings.listeners, settings.layers())?;
     check_outbound(&settings, &security)?;
-    let (dirs, locks) = disks::start::take(&settings)?;
+    let (dirs, locks, listeners) = take_directories_and_ports(&mut settings)?;
     let remote = tiering::open(&settings)?;
-    let listeners = bind(&mut settings)?;
-    if settings.listeners.iter().any(|it| it.controller) {
-        storage::recovery::mark_in_cluster(&settings.data_dir)?;
-    }
     let ports = settings
         .shown_listeners()
         .map(|listener| listener.endpoint.port)
@@ -86,6 +83,9 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     let shards = Shards::spawn(&settings, cores.as_deref(), &locks[0], dirs)?;
     let monitor = shards.monitor(&settings, &security);
     let http = http::start(&settings, Arc::clone(&monitor))?;
+    if settings.listeners.iter().any(|it| it.controller) {
+        storage::recovery::mark_in_cluster(&settings.data_dir)?;
+    }
     let mut is_to_stop = || fatal.is_raised() || signals.pending().next().is_some();
     let sockets = controller_sockets(&settings, &listeners)?;
     let options = observer_options(&settings, &security, &shards.dirs, &fatal);
@@ -98,6 +98,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     if !data_dirs::is_same(&settings.data_dir, &settings.metadata_dir) {
         data_dirs::tie(&settings.data_dir, &settings.metadata_dir)?;
     }
+    warn_of_overridden_min_isr(&settings, link.metadata().first_image());
     let recovered = recover_all(&settings, &link, &shards.dirs)?;
     let (io, lanes) = (shards.io.clone(), Arc::clone(&shards.lanes));
     let background = Background::start(&settings, &locks[0], remote)?;
@@ -207,8 +208,43 @@ fn check_outbound(settings: &Settings, security: &SharedSecurity) -> anyhow::Res
     }
 }
 
-/// Binds every listener; port 0 becomes the port that was bound. Each socket comes with the index of its listener.
-fn bind(settings: &mut Settings) -> anyhow::Result<Vec<(usize, TcpListener)>> {
+/// Each with the index of its listener.
+type Sockets = Vec<(usize, TcpListener)>;
+
+/// A port in use leaves an unused directory untouched. A used one is locked first: its lock waits for a killed process,
+/// and names a running one.
+fn take_directories_and_ports(
+    settings: &mut Settings,
+) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>, Sockets)> {
+    if settings.data_dir.join(host::directory::LOCK_FILE).exists() {
+        let (dirs, locks) = disks::start::take(settings)?;
+        return Ok((dirs, locks, bind(settings)?));
+    }
+    let listeners = bind(settings)?;
+    let (dirs, locks) = disks::start::take(settings)?;
+    Ok((dirs, locks, listeners))
+}
+
+/// With eligible leader replicas the first controller stores `min.insync.replicas` for the cluster, and that overrides
+/// later changes of the configuration file.
+fn warn_of_overridden_min_isr(settings: &Settings, image: &ClusterImage) {
+    let stored = image
+        .configs
+        .value(&ConfigResource::default_broker(), MIN_ISR);
+    if settings.layers().is_given(MIN_ISR)
+        && let Some(configured) = settings.value_of(MIN_ISR).map(|value| value.text.trim())
+        && let Some(stored) = stored.map(str::trim).filter(|stored| *stored != configured)
+    {
+        tracing::warn!(
+            "{MIN_ISR}={configured} of this node's configuration is ignored: the cluster-wide value is {stored}. To change it: \
+             kafka-configs.sh --bootstrap-server HOST:PORT --alter --entity-type brokers --entity-default --add-config \
+             {MIN_ISR}={configured}"
+        );
+    }
+}
+
+/// Binds every listener; port 0 becomes the port that was bound.
+fn bind(settings: &mut Settings) -> anyhow::Result<Sockets> {
     let mut bound = Vec::new();
     let sockets = settings.sockets;
     for (index, listener) in settings.listeners.iter_mut().enumerate() {

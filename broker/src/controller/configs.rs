@@ -33,7 +33,7 @@ pub(crate) const DELETE: i8 = 1;
 pub(crate) const APPEND: i8 = 2;
 pub(crate) const SUBTRACT: i8 = 3;
 
-pub(super) const MIN_ISR: &str = "min.insync.replicas";
+pub(crate) const MIN_ISR: &str = "min.insync.replicas";
 
 /// A change of one key: its value, or `None` to delete it.
 pub(super) type Changes = Vec<(String, Option<String>)>;

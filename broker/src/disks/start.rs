@@ -11,6 +11,7 @@ use crate::config::Settings;
 use crate::host::directory::{DirectoryLock, LOCK_FILE};
 use crate::host::log_dir::{FURTHER_MARK, LogDir, LogDirs};
 use crate::quorum::data_dirs;
+use crate::quorum::startup::check_identity;
 
 /// The directories, and their locks: that of the first comes first.
 pub(crate) fn take(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>)> {
@@ -26,6 +27,7 @@ pub(crate) fn take(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<Director
     {
         data_dirs::check_known(further, metadata)?;
     }
+    check_identity(settings)?;
     let (mut dirs, mut locks) = (vec![LogDir::new(first)], vec![DirectoryLock::take(first)?]);
     if !data_dirs::is_same(first, metadata) {
         locks.push(DirectoryLock::take(metadata)?);

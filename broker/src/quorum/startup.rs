@@ -12,10 +12,11 @@ use protocol::types::Uuid;
 use raft::{Batch, Config, Node, Quorum, RandomSource, RecoveredState, Snapshot, Voter};
 use runtime::clock;
 
+use crate::config::Settings;
 use crate::config::cluster::ControllerAddress;
 use crate::config::listeners::SecurityProtocol;
 use crate::metadata::delta;
-use crate::metadata::image::ClusterImage;
+use crate::metadata::image::{ClusterImage, directories};
 use crate::metadata::records::MetadataRecord;
 use crate::quorum::ControlOptions;
 use crate::quorum::batches::{self, Entry};
@@ -118,6 +119,28 @@ impl Prepared {
             &self.options.controllers,
         )
     }
+}
+
+/// Refuses a directory of another node or cluster, and one that has to be formatted first. Only reads.
+pub(crate) fn check_identity(settings: &Settings) -> Result<(), ControlError> {
+    let cluster = &settings.cluster;
+    if !cluster.has_controller {
+        if let Some(identity) = MetaProperties::load(&settings.data_dir)? {
+            identity.check(settings.node_id, None)?;
+        }
+        return Ok(());
+    }
+    if let Some(identity) = MetaProperties::load(&settings.metadata_dir)? {
+        return Ok(identity.check(settings.node_id, settings.cluster_id.as_deref())?);
+    }
+    first_quorum(Found {
+        own: &voter(settings.node_id, directories::UNASSIGNED, &[]),
+        listener: &cluster.controller_listener,
+        configured: &cluster.controllers,
+        formatted: Formatted::read(&settings.metadata_dir)?.quorum,
+        is_alone: true,
+    })?;
+    Ok(())
 }
 
 /// Reads what is there, or makes the directory this node's own.

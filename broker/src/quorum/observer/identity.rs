@@ -49,8 +49,8 @@ async fn ask_cluster_id(
     })
 }
 
-/// The directory's identity, which an unused one gets here.
-pub(super) fn claim(
+/// The directory's identity, or a new one for an unused directory. Only reads.
+pub(super) fn identify(
     data_dir: &Path,
     node_id: i32,
     cluster_id: &str,
@@ -66,12 +66,24 @@ pub(super) fn claim(
         }
         return Ok(identity);
     }
-    let identity = MetaProperties {
+    Ok(MetaProperties {
         cluster_id: cluster_id.to_owned(),
         node_id,
         directory_id: random_id(&mut random_source()),
-    };
-    identity.store(data_dir)?;
+    })
+}
+
+/// Gives an unused directory its identity.
+pub(super) fn store_if_new(data_dir: &Path, identity: &MetaProperties) -> Result<(), JoinError> {
+    if MetaProperties::load(data_dir)?.is_none() {
+        identity.store(data_dir)?;
+    }
+    Ok(())
+}
+
+fn claim(data_dir: &Path, node_id: i32, cluster_id: &str) -> Result<MetaProperties, JoinError> {
+    let identity = identify(data_dir, node_id, cluster_id)?;
+    store_if_new(data_dir, &identity)?;
     Ok(identity)
 }
 

@@ -302,7 +302,7 @@ async fn join(
             let asking = identity::cluster_id(&controllers, |text| obstacle.tell(text));
             let cluster_id = tasks::timeout(limit, asking).await;
             let cluster_id = cluster_id.map_err(|_| late(obstacle.text))?;
-            let identity = identity::claim(&options.data_dir, options.node_id, &cluster_id)?;
+            let identity = identity::identify(&options.data_dir, options.node_id, &cluster_id)?;
             let replica = Replica {
                 cluster_id: cluster_id.into(),
                 node_id: identity.node_id,
@@ -392,6 +392,7 @@ async fn register(view: &View, options: &ObserverOptions) -> Result<i64, JoinErr
         requirements::check_acls(&view.image())?;
         check_authorizer(view).await?;
     }
+    identity::store_if_new(&options.data_dir, &view.identity)?;
     identity::claim_all(&options.dirs, &view.identity);
     let online = ids(&options.dirs, |it| !it.is_offline());
     let has_lost = online.len() == options.dirs.len()
