@@ -148,6 +148,20 @@ impl<'a> PartitionChange<'a> {
             self.elr.clear();
             self.recovery_state = RECOVERING;
         }
+        if record.leader >= 0 {
+            assert!(
+                self.isr.contains(&leader),
+                "an elected leader is in the ISR"
+            );
+            assert!(
+                self.replicas.contains(&leader),
+                "an elected leader is a replica"
+            );
+            assert!(
+                self.rules.image.is_active(leader),
+                "an elected leader is not fenced"
+            );
+        }
         let loses_replica = |before: &[i32], after: &[i32]| {
             let mut before = before.iter();
             before.any(|replica| !after.contains(replica))
@@ -214,6 +228,11 @@ impl<'a> PartitionChange<'a> {
                 self.isr.clone_from(&before.isr); // the last one stays
             }
         }
+        let is_in_sync = |replica| self.isr.contains(replica);
+        assert!(
+            !self.elr.iter().any(is_in_sync),
+            "the ELR and the ISR are disjoint"
+        );
         record.eligible_leader_replicas = changed(&before.elr, &self.elr);
         record.isr = changed(&before.isr, &self.isr);
         if self.recovery_state != before.leader_recovery_state {

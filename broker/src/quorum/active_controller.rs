@@ -216,6 +216,11 @@ impl ActiveController {
         if let Some(last) = batches.last() {
             self.end = last.end();
         }
+        assert_eq!(
+            self.proposed.applied.offset + 1,
+            self.end.offset,
+            "the proposed image ends where the log will"
+        );
         Ok(batches)
     }
 

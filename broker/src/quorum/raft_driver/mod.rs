@@ -467,7 +467,16 @@ impl RaftDriver {
     /// A leader becomes the active controller once everything in its log is committed and applied.
     async fn take_office(&mut self) -> Result<(), DriverError> {
         let status = self.node.status();
+        assert!(
+            self.applied.offset <= status.committed,
+            "only committed records are applied"
+        );
         if let Some(active) = &mut self.active {
+            assert_eq!(
+                status.standing.role,
+                RoleKind::Leader,
+                "only the leader is the active controller"
+            );
             active.skip_to(status.log_end);
             active.answer_applied(self.applied.offset);
         } else if status.high_watermark.is_some() && self.applied.offset == status.log_end.offset {
@@ -536,6 +545,10 @@ impl RaftDriver {
             for parsed in &batches::split(&batch.bytes)?.0 {
                 news = self.loader.apply(parsed)?;
             }
+            assert!(
+                batch.next_offset >= self.applied.offset,
+                "the applied offset never falls"
+            );
             self.applied = batch.end();
             if let Some(version) = batch.kraft_version {
                 self.quorum.kraft_version = version;
