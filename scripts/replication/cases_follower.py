@@ -192,6 +192,25 @@ def throttle_is_one_budget(lab: Lab) -> None:
 
 
 @case
+def rotation_without_session(lab: Lab) -> None:
+    """A follower that gets no fetch session does not let a partition wait behind the backlog of another."""
+    backlog = 3000
+    one, two = lab.start_cluster(2, millrace_shards=1, max_incremental_fetch_session_cache_slots=0, replica_fetch_response_max_bytes=1)
+    configure(lab, one, "brokers", "1", "--add-config", "leader.replication.throttled.rate=50000")
+    lab.create_topic(one, "t", "1,1", leader_replication_throttled_replicas="*")
+    for partition in 0, 1:
+        produce(one, "t", kilobytes(backlog), *SMALL_BATCHES, partition=partition)
+    partitions = [{"partition": index, "fetch_offset": 0, "partition_max_bytes": 1} for index in range(10)]
+    fetch = {"replica_id": 3, "max_bytes": 1, "session_epoch": 0, "topics": [{"topic": "t", "partitions": partitions}]}
+    sessions = [request(one, "Fetch", 12, fetch)["session_id"] for _ in range(3)]
+    assert sessions[-1] == 0, f"the session cache is not full: {sessions}"
+    lab.reassign(one, "t", [1, 2], partition=0)
+    lab.reassign(one, "t", [1, 2], partition=1)
+    wait_for("both partitions have records", lambda: sum(size > 0 for size in replica_sizes(two, "t").values()) == 2, two)
+    assert log_bytes(two, "t") < backlog * 1000, replica_sizes(two, "t")
+
+
+@case
 def former_leader_fetches_at_once(lab: Lab) -> None:
     """A leader that wrote nothing has only its epoch to truncate. That is no reason to back off."""
     one, _ = lab.start_cluster(2, replica_fetch_backoff_ms=3_600_000, replica_lag_time_max_ms=3_600_000)
