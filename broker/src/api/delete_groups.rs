@@ -88,8 +88,5 @@ async fn delete(shard: &Rc<Shard>, group_id: String) -> Result<ErrorCode, ErrorC
         let outcomes = request.written().await?;
         Ok(outcomes.last().copied().unwrap_or(ErrorCode::None))
     };
-    shard
-        .ask_at_length(place.owner, delete)
-        .await
-        .ok_or(ErrorCode::CoordinatorNotAvailable)?
+    shard.ask(place.owner, delete).await
 }

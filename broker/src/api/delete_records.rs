@@ -11,6 +11,7 @@ use protocol::messages::delete_records_request::DeleteRecordsRequest;
 use protocol::messages::delete_records_response::{
     DeleteRecordsPartitionResult, DeleteRecordsResponse, DeleteRecordsTopicResult,
 };
+use runtime::clock;
 use runtime::tasks::for_each;
 
 use crate::api::{Call, CloseReason, Outcome};
@@ -95,8 +96,9 @@ async fn delete_all(
     questions: Vec<(usize, (PartitionId, i64))>,
     time: Duration,
 ) -> Vec<(usize, Result<i64, ErrorCode>)> {
+    let deadline = clock::monotonic() + time;
     let delete = move |(place, (id, offset))| {
-        let deleted = delete(Rc::clone(&shard), id, offset, time);
+        let deleted = delete(Rc::clone(&shard), id, offset, deadline);
         async move { (place, deleted.await) }
     };
     for_each(questions, DELETED_AT_ONCE, delete).await
@@ -107,7 +109,7 @@ async fn delete(
     shard: Rc<Shard>,
     id: PartitionId,
     offset: i64,
-    time: Duration,
+    deadline: Duration,
 ) -> Result<i64, ErrorCode> {
     let partition = shard.partition(id).await?;
     let before = match offset {
@@ -117,7 +119,8 @@ async fn delete(
     let start_offset = partition.delete_records(before).await?;
     let image = shard.image();
     let is_alive = |id| image.brokers.get(&id).is_some_and(|broker| !broker.fenced);
-    partition.deleted_by_all(before, time, is_alive).await?;
+    let left = deadline.saturating_sub(clock::monotonic());
+    partition.deleted_by_all(before, left, is_alive).await?;
     Ok(start_offset)
 }
 

@@ -61,10 +61,7 @@ where
         }))
         .await
     };
-    shard
-        .ask_at_length(place.owner, on_owner)
-        .await
-        .ok_or(ErrorCode::CoordinatorNotAvailable)?
+    shard.ask(place.owner, on_owner).await
 }
 
 /// Looks at what is durable.

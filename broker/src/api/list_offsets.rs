@@ -244,15 +244,7 @@ async fn look_at_all(
                 Box::pin(look_at_tier(owner, id, asked.timestamp, isolation)),
             )
         });
-        async move {
-            (
-                place,
-                shard
-                    .ask_at_length(shard.owner_of(id), there)
-                    .await
-                    .and_then(Result::ok),
-            )
-        }
+        async move { (place, shard.ask(shard.owner_of(id), there).await.ok()) }
     };
     if all.contains(&Err(NEEDS_TIER)) {
         for (place, found) in tasks::for_each(again, TIER_LOOKS_AT_ONCE, ask).await {

@@ -215,7 +215,7 @@ impl Shard {
         all.filter(|id| self.owner_of(*id) == self.index)
     }
 
-    /// Runs `call` on the shard that owns what it is about: here at once, elsewhere by one hop.
+    /// Runs `call` on the shard that owns what it is about: here at once, elsewhere by one hop. It may wait for anything.
     pub(crate) async fn ask<R, F, Fut>(self: &Rc<Self>, owner: usize, call: F) -> R
     where
         R: Send + 'static,
@@ -226,30 +226,6 @@ impl Shard {
             return call(Rc::clone(self)).await;
         }
         self.mailbox.send(owner, call).await.await
-    }
-
-    /// The same for a call that waits long, or for other shards: it runs as a task of the owner, and holds no lane. `None`:
-    /// the owner has stopped.
-    pub(crate) async fn ask_at_length<R, F, Fut>(
-        self: &Rc<Self>,
-        owner: usize,
-        call: F,
-    ) -> Option<R>
-    where
-        R: Send + 'static,
-        F: FnOnce(Rc<Self>) -> Fut + Send + 'static,
-        Fut: Future<Output = R> + 'static,
-    {
-        if owner == self.index {
-            return Some(call(Rc::clone(self)).await);
-        }
-        let (done, result) = async_channel::bounded(1);
-        let begin = move |owner| {
-            runtime::tasks::spawn(async move { drop(done.try_send(call(owner).await)) }).detach();
-            std::future::ready(())
-        };
-        self.ask(owner, begin).await;
-        result.recv().await.ok()
     }
 
     /// Has the controller answer a request, in the version that it came in or the newest one, and waits for that. `None`: it

@@ -67,7 +67,7 @@ impl Fetch {
         let mut deliveries = Deliveries::new();
         while !connection.has_ended() {
             let (wake, woken) = async_channel::bounded(1);
-            deliveries = self.pass(shard, wake.clone()).await.unwrap_or_default();
+            deliveries = self.pass(shard, wake.clone()).await;
             let again = future::or(async { woken.recv().await.is_ok() }, async {
                 connection.ended().await;
                 false
@@ -95,7 +95,7 @@ impl Fetch {
         deliveries
     }
 
-    async fn pass(&self, shard: &Rc<Shard>, wake: Sender<()>) -> Option<Deliveries> {
+    async fn pass(&self, shard: &Rc<Shard>, wake: Sender<()>) -> Deliveries {
         let mut taking = Taking {
             rules: self.rules,
             appetite: self.appetite.clone(),
@@ -108,11 +108,11 @@ impl Fetch {
             if taking.wants_more() {
                 let group = Arc::clone(&self.group);
                 taking = shard
-                    .ask_at_length(owner, |owner| taking.take_here(owner, group, ids))
-                    .await?;
+                    .ask(owner, |owner| taking.take_here(owner, group, ids))
+                    .await;
             }
         }
-        Some(taking.deliveries)
+        taking.deliveries
     }
 }
 

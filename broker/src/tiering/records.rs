@@ -182,10 +182,7 @@ async fn fetch(
                 .map_err(refusal)?;
             Ok((slice.to_vec(&owner.ring, &owner.pool).await?.into(), end))
         };
-        return shard
-            .ask_at_length(shard.owner_of(id), here)
-            .await
-            .context("it stops")?;
+        return shard.ask(shard.owner_of(id), here).await;
     }
     let partitions = vec![FetchPartition {
         partition: id.1,
@@ -224,11 +221,7 @@ async fn produce(shard: &Rc<Shard>, Home { id, leader }: Home, batch: Bytes) -> 
             })
             .await
         };
-        return shard
-            .ask_at_length(shard.owner_of(id), here)
-            .await
-            .context("it stops")?
-            .map_err(refusal);
+        return shard.ask(shard.owner_of(id), here).await.map_err(refusal);
     }
     let partition_data = vec![PartitionProduceData {
         index: id.1,

@@ -85,8 +85,7 @@ async fn release_journals(
         }
         Ok::<(), io::Error>(())
     };
-    let dropped = shard.ask_at_length(SALVAGE_OWNER, drop_entries).await;
-    dropped.unwrap_or_else(|| Err(io::Error::other("the broker is stopping")))
+    shard.ask(SALVAGE_OWNER, drop_entries).await
 }
 
 async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<()> {

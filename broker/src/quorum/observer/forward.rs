@@ -24,7 +24,8 @@ use crate::quorum::request::for_each_controller_api;
 use crate::quorum::{ControlRequest, ControlResponse};
 use crate::security::principal::Requester;
 
-/// Requests that are under way together; each has a connection.
+/// Requests of clients that are in flight together, each on a connection; and as many of the broker's own, so that an ISR
+/// change never waits behind admin requests.
 const TOGETHER: usize = 8;
 const TIME_LIMIT: Duration = Duration::from_secs(60);
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
@@ -71,9 +72,13 @@ impl Drop for Asked {
 /// Hands requests on until the queue is stopped; those under way then are given up.
 pub(super) async fn run(view: Rc<View>, queue: ControlQueue) {
     // the shards bound how many there are
-    let (to_do, requests): (Sender<Asked>, Receiver<Asked>) = async_channel::unbounded();
-    let workers = (0..TOGETHER).map(|_| tasks::spawn(work(Rc::clone(&view), requests.clone())));
-    let workers: Vec<_> = workers.collect();
+    let (of_clients, client_requests): (Sender<Asked>, _) = async_channel::unbounded();
+    let (of_broker, broker_requests): (Sender<Asked>, _) = async_channel::unbounded();
+    let queues = [client_requests, broker_requests].into_iter();
+    let workers = queues.flat_map(|requests| std::iter::repeat_n(requests, TOGETHER));
+    let workers: Vec<_> = workers
+        .map(|requests| tasks::spawn(work(Rc::clone(&view), requests)))
+        .collect();
     while !queue.is_stopped() {
         queue.ready().await;
         while let Some(event) = queue.take() {
@@ -85,6 +90,11 @@ pub(super) async fn run(view: Rc<View>, queue: ControlQueue) {
             }) = event
             else {
                 continue; // of a controller: not for a broker
+            };
+            let to_do = if requester.is_some() {
+                &of_clients
+            } else {
+                &of_broker
             };
             let asked = Asked {
                 request,
