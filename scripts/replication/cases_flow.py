@@ -28,9 +28,11 @@ class Pipeline:
         self.caller.connection.sendall(self.caller.frame(KEYS[api], version, fields) * times)
         self.sent += [(KEYS[api], version, self.caller.correlation)] * times
 
-    def responses(self) -> list[Fields]:
+    def expect_success(self) -> None:
         with contextlib.closing(self.caller):
-            return [self.caller.answer(*sent) for sent in self.sent]
+            for sent in self.sent:
+                failures = errors(self.caller.answer(*sent))
+                assert not failures, f"API {sent[0]} failed with the error codes {failures}"
 
 
 def produce_request(partitions: list[int], value: bytes = b"x", timeout_ms: int = REQUEST_TIMEOUT_MS) -> Fields:
@@ -58,8 +60,8 @@ def paused(follower: Node, pipelines: list[Pipeline]) -> Iterator[None]:
     """What the block sends while the follower is paused must succeed once it runs again."""
     with follower.frozen():
         yield
-    failures = errors([pipeline.responses() for pipeline in pipelines])
-    assert not failures, f"error codes {failures}"
+    for pipeline in pipelines:
+        pipeline.expect_success()
 
 
 @case
