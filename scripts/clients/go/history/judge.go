@@ -64,12 +64,14 @@ type judge struct {
 	inOrder      []*transaction
 	all          map[string][]Seen // the last reading of every partition
 	committed    map[string][]Seen // the same, committed records only
+	mayStartAt   map[string]int64  // by the deletions that were attempted
+	mustStartAt  map[string]int64  // by those that were acknowledged
 }
 
 // JudgeOperations compares what the clients of a cluster were told and shown with each other, and with what all of it left in the end.
 func JudgeOperations(operations []Operation) Judgement {
 	j := &judge{operations: operations, attempts: map[identity]*attempt{}, transactions: map[[2]int64]*transaction{},
-		all: map[string][]Seen{}, committed: map[string][]Seen{}}
+		all: map[string][]Seen{}, committed: map[string][]Seen{}, mayStartAt: map[string]int64{}, mustStartAt: map[string]int64{}}
 	j.Findings, j.Operations = map[string]int64{}, map[string]int64{}
 	for i := range operations {
 		j.gather(&operations[i])
@@ -88,6 +90,7 @@ func JudgeOperations(operations []Operation) Judgement {
 		return j.Judgement
 	}
 	j.judgeLastReading()
+	j.judgeRemovals()
 	j.judgeContinuity()
 	j.judgeTransactions()
 	j.judgeCopies()
@@ -116,6 +119,8 @@ func (j *judge) gather(o *Operation) {
 		}
 	case Commit:
 		within.commit = o.Phase
+	case DeleteRecords:
+		j.gatherDeletion(o)
 	case ReadRecords:
 		if o.Last && o.Phase == OK {
 			reading := j.all

@@ -76,6 +76,9 @@ func (j *judge) expect(reading map[string][]Seen, id identity, offset int64, why
 	if at := indexOf(log, offset); at < len(log) && log[at] == (Seen{offset, id.producer, id.sequence}) {
 		return
 	}
+	if j.mayBeRemoved(reading, id, offset) {
+		return
+	}
 	behind := "records behind it are there"
 	if len(log) == 0 || log[len(log)-1][0] < offset {
 		behind = "the partition ends before it"

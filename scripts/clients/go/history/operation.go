@@ -25,24 +25,25 @@ const (
 
 // Kinds of operation.
 const (
-	SendRecords  = "send"
-	ReadRecords  = "read"
-	Assign       = "assign" // a consumer takes partitions, and reads from `Offsets` on
-	Initiate     = "init"   // a producer takes a transactional id; from then on it belongs to no other
-	Commit       = "commit" // of a transaction
-	Abort        = "abort"
-	Own          = "own"     // a member of a group is given partitions
-	Yield        = "yield"   // it gives them back; OK when it is still a member
-	Lose         = "lose"    // it is no member any more, or died
-	SaveOffsets  = "save"    // a group's offsets are committed
-	LoadOffsets  = "load"    // and asked for
-	ListOffsets  = "offsets" // where the partitions begin and end
-	Await        = "await"   // what a healthy cluster does within a limit
-	Fault        = "fault"
-	Heal         = "heal" // every fault has ended, every node runs
-	CompareLogs  = "replicas"
-	forever      = math.MaxInt64
-	ForeignBytes = -1 // the producer of a record that is not of this test
+	SendRecords   = "send"
+	ReadRecords   = "read"
+	Assign        = "assign" // a consumer takes partitions, and reads from `Offsets` on
+	Initiate      = "init"   // a producer takes a transactional id; from then on it belongs to no other
+	Commit        = "commit" // of a transaction
+	Abort         = "abort"
+	Own           = "own"     // a member of a group is given partitions
+	Yield         = "yield"   // it gives them back; OK when it is still a member
+	Lose          = "lose"    // it is no member any more, or died
+	SaveOffsets   = "save"    // a group's offsets are committed
+	LoadOffsets   = "load"    // and asked for
+	ListOffsets   = "offsets" // where the partitions begin and end
+	DeleteRecords = "delete"  // before `Offsets`
+	Await         = "await"   // what a healthy cluster does within a limit
+	Fault         = "fault"
+	Heal          = "heal" // every fault has ended, every node runs
+	CompareLogs   = "replicas"
+	forever       = math.MaxInt64
+	ForeignBytes  = -1 // the producer of a record that is not of this test
 )
 
 // Sent is one record of a send, and what became of it.

@@ -29,10 +29,23 @@ func copying(stop context.Context, random *rand.Rand) {
 	}
 }
 
+// pollBacklog polls for as long as records come at once. A fetch ends with its segment, so with one poll for each transaction the copier
+// would hardly catch up.
+func pollBacklog(stop context.Context, session *kgo.GroupTransactSession) kgo.Fetches {
+	var all kgo.Fetches
+	for polls, wait := 0, time.Second; polls < 20; polls, wait = polls+1, 30*time.Millisecond {
+		limited, cancel := context.WithTimeout(stop, wait)
+		fetches := session.PollFetches(limited)
+		cancel()
+		if all = append(all, fetches...); fetches.NumRecords() == 0 {
+			break
+		}
+	}
+	return all
+}
+
 func copySome(stop context.Context, session *kgo.GroupTransactSession) error {
-	limited, cancel := context.WithTimeout(stop, time.Second)
-	defer cancel()
-	fetches := session.PollRecords(limited, 200)
+	fetches := pollBacklog(stop, session)
 	records := fetches.Records()
 	if len(records) == 0 {
 		return misplaced(fetches)

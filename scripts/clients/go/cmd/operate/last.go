@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,15 +22,11 @@ import (
 func createTopics() {
 	client := newClient(&link.Link{})
 	defer client.Close()
-	config := map[string]string{
-		"min.insync.replicas": fmt.Sprint((*replicas + 1) / 2), "segment.bytes": "1048576", "segment.ms": "1000",
-		"message.timestamp.after.max.ms": fmt.Sprint(math.MaxInt64), // the clock of a node may be far behind
-	}
-	given := map[string]*string{}
-	for name, value := range config {
-		given[name] = &value
-	}
 	for topic, count := range partitions {
+		given := map[string]*string{}
+		for name, value := range configOf(topic) {
+			given[name] = &value
+		}
 		for end := time.Now().Add(*limit); ; time.Sleep(50 * time.Millisecond) {
 			limited, cancel := context.WithTimeout(context.Background(), *limit)
 			_, err := kadm.NewClient(client).CreateTopic(limited, count, int16(*replicas), given, topic)
@@ -41,6 +39,21 @@ func createTopics() {
 			}
 		}
 	}
+}
+
+func configOf(topic string) map[string]string {
+	config := map[string]string{
+		"min.insync.replicas": fmt.Sprint((*replicas + 1) / 2), "segment.bytes": "1048576", "segment.ms": "1000",
+		// the clock of a node may be far behind or ahead
+		"message.timestamp.after.max.ms": fmt.Sprint(math.MaxInt64), "retention.ms": "-1",
+	}
+	if topic == compacted {
+		// a tombstone expires within the time of one fault
+		maps.Copy(config, map[string]string{
+			"cleanup.policy": "compact", "segment.ms": "500", "min.cleanable.dirty.ratio": "0.01", "delete.retention.ms": "200",
+		})
+	}
+	return config
 }
 
 // readEverything has clients that knew nothing read all partitions from beginning to end, all records and the committed ones.
@@ -56,14 +69,14 @@ func readEverything() {
 
 // markEnds writes a last record to every partition and returns their offsets: whoever has read these has read all.
 func markEnds() (map[string]int64, error) {
-	client := newClient(&link.Link{})
+	client := newClient(&link.Link{}, kgo.ProducerBatchCompression(kgo.NoCompression()))
 	defer client.Close()
 	limited, cancel := context.WithTimeout(context.Background(), *limit)
 	defer cancel()
 	var records []*kgo.Record
 	for topic, count := range partitions {
 		for partition := range count {
-			records = append(records, &kgo.Record{Topic: topic, Partition: partition, Value: []byte(history.End)})
+			records = append(records, &kgo.Record{Topic: topic, Partition: partition, Key: []byte(history.End), Value: []byte(history.End)})
 		}
 	}
 	ends := map[string]int64{}
@@ -77,11 +90,7 @@ func markEnds() (map[string]int64, error) {
 }
 
 func readTo(ends map[string]int64, committed bool) error {
-	all := map[string]map[int32]kgo.Offset{}
-	for topic := range partitions {
-		all[topic] = startAt(beginning(topic))
-	}
-	client := newClient(&link.Link{}, kgo.FetchIsolationLevel(isolation(committed)), kgo.ConsumePartitions(all))
+	client := newClient(&link.Link{}, kgo.FetchIsolationLevel(isolation(committed)), kgo.ConsumeTopics(slices.Collect(maps.Keys(partitions))...))
 	defer client.Close()
 	o := recorder.Begin(history.Operation{Client: clients.Add(1), Kind: history.ReadRecords, Committed: committed, Last: true})
 	o.Seen = map[string][]history.Seen{}

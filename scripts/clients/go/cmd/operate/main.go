@@ -1,5 +1,11 @@
-// operate runs many kinds of clients against a cluster and writes down what each was told and shown, for `judge`. It takes a word a line
-// on its standard input: `heal` when every fault has ended, `stop` to let the clients finish; then it reads everything once more.
+// operate runs many kinds of clients against a cluster and writes down what each was told and shown, for `judge`. It takes a command a line
+// on its standard input and responds to each with `ok` or `failed`:
+//
+//	burst     starts a burst of produce requests
+//	probe     waits until every partition has accepted a record
+//	heal      says that every fault has ended; probes, and waits until a whole burst is acknowledged
+//
+// At the end of its input the clients finish, and it reads everything once more.
 package main
 
 import (
@@ -28,16 +34,22 @@ var (
 	acks      = flag.Int("acks", -1, "acknowledgements that the plain producers ask for")
 	replicas  = flag.Int("replicas", 3, "replicas of each partition")
 	limit     = flag.Duration("limit", 40*time.Second, "how long a healthy cluster may take for anything")
+
+	burstProducers = flag.Int("producers", 200, "connections of a burst")
+	burstDepth     = flag.Int("depth", 8, "requests that each of them has in flight")
 )
 
-// Topics. Transactions alone write to `transacted`; a copier turns `written` into `copied`.
+// Topics. Transactions alone write to `transacted`; a copier turns `written` into `copied`; bursts go to `flooded`.
 const (
 	written    = history.Source
 	copied     = history.Copy
 	transacted = "transacted"
+	flooded    = "flooded"
+	trimmed    = history.Trimmed
+	compacted  = history.Compacted
 )
 
-var partitions = map[string]int32{written: 4, copied: 4, transacted: 3}
+var partitions = map[string]int32{written: 4, copied: 4, transacted: 3, flooded: 3, trimmed: 1, compacted: 1}
 
 var (
 	recorder *history.Recorder
@@ -54,8 +66,13 @@ func main() {
 	reading, stopReading := context.WithCancel(context.Background())
 	producers, readers := start(producing, producersOfEachKind()), start(reading, readersOfEachKind())
 	fmt.Println("ready")
-	for lines := bufio.NewScanner(os.Stdin); lines.Scan() && lines.Text() != "stop"; {
-		go probe()
+	random := rand.New(rand.NewSource(*seed))
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		if execute(lines.Text(), random.Int31n(partitions[flooded]), producers) {
+			fmt.Println("ok")
+		} else {
+			fmt.Println("failed")
+		}
 	}
 	stopProducing()
 	await("every producer finishes", func() error { return ended(producers) })
@@ -65,6 +82,26 @@ func main() {
 	awaitTransactions()
 	readEverything()
 	check(recorder.Flush())
+}
+
+// execute runs one command. A burst goes to the leader of the given partition, and counts among the producers.
+func execute(command string, partition int32, producers *sync.WaitGroup) bool {
+	switch command {
+	case "burst":
+		producers.Go(func() {
+			if to, err := findTarget(partition); err == nil {
+				_ = burst(to) // faults may fail it; the history has the outcome of each record
+			}
+		})
+		return true
+	case "probe":
+		return await("every partition accepts a record while one node is faulty", probe)
+	case "heal":
+		recorder.Note(history.Operation{Kind: history.Heal})
+		return await("every partition accepts a record", probe) && await("a burst is acknowledged", func() error { return saturate(partition) })
+	}
+	check(fmt.Errorf("unknown command %q", command))
+	return false
 }
 
 // A worker is one client after another, until the context ends.
@@ -94,14 +131,15 @@ func ended(workers *sync.WaitGroup) error {
 }
 
 // await writes down whether a healthy cluster did something within the limit.
-func await(what string, check func() error) {
+func await(what string, check func() error) bool {
 	o := recorder.Begin(history.Operation{Kind: history.Await, What: what})
 	if err := check(); err != nil {
 		o.Error = err.Error()
 		recorder.Finish(o, history.Failed)
-		return
+		return false
 	}
 	recorder.Finish(o, history.OK)
+	return true
 }
 
 func newClient(cut *link.Link, more ...kgo.Opt) *kgo.Client {

@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,7 +16,7 @@ import (
 )
 
 func producersOfEachKind() []worker {
-	workers := []worker{plain, plain, idempotent, idempotent}
+	workers := []worker{plain, plain, idempotent, idempotent, trim, overwrite}
 	for number := range 2 {
 		workers = append(workers, func(stop context.Context, random *rand.Rand) { transact(stop, random, fmt.Sprintf("till-%d", number)) })
 	}
@@ -62,6 +64,9 @@ func (p *producer) send(topic string, transaction int64, places ...int32) bool {
 		o.Sent = append(o.Sent, history.Sent{Partition: place, Sequence: p.next[place], Offset: -1})
 		value := history.Value(history.Lane{Producer: int32(p.id), Partition: partition}, p.next[place])
 		records[i] = &kgo.Record{Topic: topic, Partition: partition, Value: value}
+		if topic == compacted {
+			addKey(records[i], p.id, p.next[place])
+		}
 		p.next[place]++
 	}
 	o = recorder.Begin(o)
@@ -86,14 +91,22 @@ func (p *producer) send(topic string, transaction int64, places ...int32) bool {
 	return phase == history.OK
 }
 
-// probe: in a healthy cluster every partition takes a record within the limit.
-func probe() {
-	recorder.Note(history.Operation{Kind: history.Heal})
-	await("every partition takes a record", func() error {
-		p := newProducer()
-		var all sync.WaitGroup
-		all.Go(func() { p.send(written, 0, 0, 1, 2, 3) })
-		defer p.client.Close()
-		return ended(&all)
+// probe sends a record to every partition of the topics that any producer may write to, and fails unless all are acknowledged in time.
+func probe() error {
+	p := newProducer()
+	defer p.client.Close()
+	var refused error
+	var sending sync.WaitGroup
+	sending.Go(func() {
+		for _, topic := range []string{written, flooded, trimmed} {
+			if !p.send(topic, 0, slices.Sorted(maps.Keys(beginning(topic)))...) {
+				refused = fmt.Errorf("a record for %s was not acknowledged", topic)
+				return
+			}
+		}
 	})
+	if err := ended(&sending); err != nil {
+		return err
+	}
+	return refused
 }

@@ -59,7 +59,11 @@ func misplaced(fetches kgo.Fetches) error {
 
 // seen says which record this is; one whose bytes nobody sent, or not to this partition, has no producer.
 func seen(record *kgo.Record) history.Seen {
-	lane, sequence, err := history.ParseValue(record.Value)
+	value := record.Value
+	if value == nil && len(record.Headers) == 1 {
+		value = record.Headers[0].Value // a tombstone
+	}
+	lane, sequence, err := history.ParseValue(value)
 	if err != nil || lane.Partition != record.Partition {
 		return history.Seen{record.Offset, history.ForeignBytes, 0}
 	}
@@ -160,6 +164,12 @@ func listOffsets(stop context.Context, admin *kadm.Client) (ends, stables map[st
 	all, _ := admin.ListEndOffsets(limited, topics...)
 	o.Starts, o.Stable, o.Offsets, o.Epochs = answered(starts), answered(committed), answered(all), map[string]int64{}
 	all.Each(func(one kadm.ListedOffset) { o.Epochs[name(one.Topic, one.Partition)] = int64(one.LeaderEpoch) })
+	committed.Each(func(one kadm.ListedOffset) {
+		// a deposed leader may have responded to one of the two requests; the history has one epoch for both offsets
+		if place := name(one.Topic, one.Partition); int64(one.LeaderEpoch) != o.Epochs[place] {
+			delete(o.Stable, place)
+		}
+	})
 	recorder.Finish(o, history.OK)
 	stableLock.Lock()
 	defer stableLock.Unlock()
@@ -208,10 +218,10 @@ func awaitTransactions() {
 		for end := time.Now().Add(transactionTimeout + *limit); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
 			ends, stables := listOffsets(context.Background(), admin)
 			behind = nil
-			for topic, count := range partitions {
-				for partition := range count {
+			for _, topic := range []string{written, transacted} {
+				for partition := range partitions[topic] {
 					place := name(topic, partition)
-					if at, told := stables[place]; topic != copied && (!told || at < ends[place]) {
+					if at, told := stables[place]; !told || at < ends[place] {
 						behind = append(behind, fmt.Sprintf("%s is committed up to %d of %d", place, at, ends[place]))
 					}
 				}

@@ -1,0 +1,93 @@
+package history
+
+import "strings"
+
+// Topics from which a correct cluster removes acknowledged records: the first by DeleteRecords, the second by compaction.
+const (
+	Trimmed   = "trimmed"
+	Compacted = "compacted"
+)
+
+// A producer of the compacted topic writes a set of keys three times and then takes the next set, so that no later record hides a
+// deleted key that comes back.
+const (
+	keysInSet    = 20
+	writesPerKey = 3
+)
+
+// CompactedKey is the number of the key that a producer writes at a sequence.
+func CompactedKey(sequence int64) int64 {
+	return sequence/(keysInSet*writesPerKey)*keysInSet + sequence%keysInSet
+}
+
+// DeletesKey says that the record at a sequence is a tombstone: the last write of every other key is one.
+func DeletesKey(sequence int64) bool {
+	return sequence/keysInSet%writesPerKey == writesPerKey-1 && sequence%2 == 1
+}
+
+// laterWrites are the records with the same key that follow a record of the compacted topic, whether they were sent or not.
+func laterWrites(id identity) []identity {
+	var later []identity
+	for next := id.sequence + keysInSet; CompactedKey(next) == CompactedKey(id.sequence); next += keysInSet {
+		later = append(later, identity{id.partition, id.producer, next})
+	}
+	return later
+}
+
+func isCompacted(partition string) bool { return strings.HasPrefix(partition, Compacted+"-") }
+
+// gatherDeletion notes up to where a partition may have been deleted, and up to where it must have been.
+func (j *judge) gatherDeletion(o *Operation) {
+	for partition, offset := range o.Offsets {
+		if o.Phase != Failed {
+			j.mayStartAt[partition] = max(j.mayStartAt[partition], offset)
+		}
+		if o.Phase == OK {
+			j.mustStartAt[partition] = max(j.mustStartAt[partition], offset)
+		}
+	}
+}
+
+// mayBeRemoved: a client deleted the record or its key, or the reading has a later record with its key.
+func (j *judge) mayBeRemoved(reading map[string][]Seen, id identity, offset int64) bool {
+	if !isCompacted(id.partition) {
+		return offset >= 0 && offset < j.mayStartAt[id.partition]
+	}
+	for _, later := range laterWrites(id) {
+		if sent := j.attempts[later]; sent != nil && sent.Phase != Failed && DeletesKey(later.sequence) || contains(reading, later) {
+			return true
+		}
+	}
+	return DeletesKey(id.sequence)
+}
+
+// judgeRemovals: deleted records stay deleted, and a tombstone is removed only after the records with its key. Compaction may overtake
+// one reader, which then sees a record and misses its tombstone; it cannot do that to two readers in a row.
+func (j *judge) judgeRemovals() {
+	for partition, log := range j.all {
+		if len(log) > 0 && log[0][0] < j.mustStartAt[partition] {
+			j.find(Resurrected, "%s has offset %d, and was deleted up to %d", partition, log[0][0], j.mustStartAt[partition])
+		}
+		if !isCompacted(partition) {
+			continue
+		}
+		for _, seen := range log {
+			id := identity{partition, seen[1], seen[2]}
+			for _, later := range laterWrites(id) {
+				sent := j.attempts[later]
+				if sent != nil && sent.Phase == OK && DeletesKey(later.sequence) && !contains(j.all, later) && contains(j.committed, id) {
+					j.find(Resurrected, "%s has offset %d without the tombstone of its key at %d", partition, seen[0], sent.Offset)
+				}
+			}
+		}
+	}
+}
+
+func contains(reading map[string][]Seen, id identity) bool {
+	for _, seen := range reading[id.partition] {
+		if seen[1] == id.producer && seen[2] == id.sequence {
+			return true
+		}
+	}
+	return false
+}
