@@ -2,27 +2,45 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import random
 import signal
+import time
 
 from cluster import Node
-from machines import NODES, Machines
+from history_setup import Setup
+from machines import BROKERS, Machines
 from network import CLIENTS
 from servers import until
 
 DAY = 24 * 3600
-# Seconds that a cluster without another fault has until an effect is seen.
-PATIENCE = 40
 
 
 class Fault:
     """`what` tells a reader of the history which fault this is, and of whom. A node suffers one fault of each `area` at a time."""
     area: str
+    # It begins in a healthy cluster, comes with no other fault, and the cluster has to be healthy again after it.
+    alone = False
+    # While it lasts, the other brokers have to accept writes to every partition.
+    fails_over = False
+    # It always lasts until they do; others only now and then, so that brokers also come back before a failover.
+    until_failover = False
+    # Between `begin` and `end`, unless it waits for the failover.
+    maximum_seconds = math.inf
+    # It needs a cluster with or without a separate controller; None for either.
+    separate_controller: bool | None = None
+    # Apache Kafka does not recover from it, or has no such tool.
+    millrace_only = False
+
+    @classmethod
+    def is_possible(cls, setup: Setup) -> bool:
+        return cls.separate_controller in (None, setup.separate_controller) and (setup.kind == "millrace" or not cls.millrace_only)
 
     def __init__(self, cluster: Machines, victim: Node, chance: random.Random) -> None:
         self.cluster = cluster
         self.victim = victim
+        self.chance = chance
         self.what = f"{type(self).__name__.lower()} of node {self.victim.node_id}"
 
     def begin(self) -> None:
@@ -31,10 +49,14 @@ class Fault:
     def end(self) -> int:
         raise NotImplementedError
 
+    def wait_for_recovery(self) -> None:
+        """After a fault that comes alone: waits for the repair of damage that the metadata does not show."""
+
 
 class Kill(Fault):
     """The process ends at once, and is started again."""
     area = "process"
+    fails_over = True
 
     def begin(self) -> None:
         self.lived = self.victim.alive()
@@ -48,6 +70,7 @@ class Kill(Fault):
 class Pause(Fault):
     """The process does nothing, and does not notice."""
     area = "process"
+    fails_over = True
 
     def begin(self) -> None:
         os.kill(self.victim.pid, signal.SIGSTOP)
@@ -60,6 +83,19 @@ class Pause(Fault):
         return int(idle)
 
 
+class Stall(Pause):
+    """A pause for which the writes of coordinators time out, before the broker is dropped from the ISR."""
+    alone = until_failover = True
+
+    @classmethod
+    def is_possible(cls, setup: Setup) -> bool:
+        return setup.slow_failover
+
+    def end(self) -> int:
+        time.sleep(2)  # producers begin their next transactions, before what the broker has held up goes on
+        return super().end()
+
+
 class Cut(Fault):
     """Packets between some machines are dropped; connections stay open on both sides."""
     area = "network"
@@ -69,7 +105,8 @@ class Cut(Fault):
 
     def __init__(self, cluster: Machines, victim: Node, chance: random.Random) -> None:
         super().__init__(cluster, victim, chance)
-        self.others = [number for number in NODES if number != self.victim.node_id]
+        self.machine = cluster.machine_of[victim.node_id]
+        self.others = [machine for machine in cluster.machine_of.values() if machine != self.machine]
         self.dropped = self.pairs(chance)
 
     def begin(self) -> None:
@@ -88,32 +125,34 @@ def both_ways(one: int, others: list[int]) -> list[tuple[int, int]]:
 
 class Isolation(Cut):
     """A node hears no other and is not heard; half of the time the clients lose it too."""
+    fails_over = True
 
     def pairs(self, chance: random.Random) -> list[tuple[int, int]]:
         clients = [CLIENTS] if chance.random() < 0.5 else []
         self.what += " from the others" + (" and the clients" if clients else "")
-        return both_ways(self.victim.node_id, self.others + clients)
+        return both_ways(self.machine, self.others + clients)
 
 
 class Deafness(Cut):
     """A node is heard and hears nobody, or the other way round."""
 
     def pairs(self, chance: random.Random) -> list[tuple[int, int]]:
-        victim, deaf = self.victim.node_id, chance.random() < 0.5
+        victim, deaf = self.machine, chance.random() < 0.5
         self.what += "" if deaf else " turned round"
         return [(other, victim) if deaf else (victim, other) for other in self.others]
 
 
 class Bridge(Cut):
-    """Two nodes lose each other, and both still have the third: each sees a majority, and no two see the same."""
+    """Two brokers lose each other, and both still have the third: each sees a majority, and no two see the same."""
 
     def pairs(self, chance: random.Random) -> list[tuple[int, int]]:
-        return both_ways(self.others[0], self.others[1:])
+        return both_ways(self.others[-1], [self.others[-2]])
 
 
 class Clock(Fault):
     """The wall clock of a node jumps, and back in the end."""
     area = "clock"
+    fails_over = True
 
     def __init__(self, cluster: Machines, victim: Node, chance: random.Random) -> None:
         super().__init__(cluster, victim, chance)
@@ -124,7 +163,7 @@ class Clock(Fault):
     def begin(self) -> None:
         self.file.write_text(str(self.seconds))
         os.utime(self.file, (0, 0))
-        until("the node reads its clock", self.was_read, PATIENCE, self.victim)
+        until("the node reads its clock", self.was_read, self.cluster.limit, self.victim)
 
     def was_read(self) -> bool:
         return self.file.stat().st_atime > 0
@@ -138,12 +177,13 @@ class Clock(Fault):
 class Full(Fault):
     """Others take all the space on the disk of a node."""
     area = "process"  # it could not be started again
+    fails_over = True
 
     def begin(self) -> None:
         self.victim.wait_until_ready()
         self.disk = self.cluster.disks[self.victim.node_id]
         self.filler = self.disk.mount_point / "filler"
-        self.was_full = until("the disk is full", self.fill, PATIENCE)
+        self.was_full = until("the disk is full", self.fill, self.cluster.limit)
 
     def fill(self) -> bool:
         """The node may free some space meanwhile."""
@@ -163,6 +203,7 @@ class Full(Fault):
 class Power(Fault):
     """A node loses its power, and with it whatever it has not synced."""
     area = "process"
+    fails_over = True
 
     def begin(self) -> None:
         self.disk = self.cluster.disks[self.victim.node_id]
@@ -179,37 +220,29 @@ class Power(Fault):
 class Move(Fault):
     """A node gives its replicas away, and gets them back."""
     area = "placement"
+    fails_over = True
 
     def begin(self) -> None:
-        self.cluster.place([number for number in NODES if number != self.victim.node_id])
+        self.cluster.place([number for number in BROKERS if number != self.victim.node_id])
 
     def end(self) -> int:
-        moved = until("replicas have moved", self.moved, PATIENCE)
-        self.cluster.place(NODES)
+        moved = until("replicas have moved", self.moved, self.cluster.limit)
+        self.cluster.place(BROKERS)
         return moved
 
     def moved(self) -> int:
-        return sum(self.victim.node_id not in one.replicas for one in self.cluster.placed())
+        placed = self.cluster.placed(self.cluster.others(self.victim)[0])
+        return sum(self.victim.node_id not in one.replicas for one in placed.values())
 
 
 class Dismissal(Fault):
     """A controller is removed from the voters, and added again."""
     area = "quorum"
+    fails_over = True
+    separate_controller = False
 
     def begin(self) -> None:
         self.left = self.cluster.let_vote(self.victim, votes=False)
 
     def end(self) -> int:
         return self.cluster.let_vote(self.victim, votes=True) - self.left
-
-
-# Faults at once begin in this order and end in the opposite one: the first need a node that runs and is heard.
-ALL: list[type[Fault]] = [Move, Dismissal, Clock, Full, Kill, Pause, Isolation, Deafness, Bridge, Power]
-KINDS = {kind.__name__.lower(): kind for kind in ALL}
-
-
-def draw(kinds: list[str], cluster: Machines, chance: random.Random) -> list[Fault]:
-    """One node's faults for one period: mostly one, sometimes two or three at once."""
-    victim = chance.choice(cluster.nodes)
-    drawn = {KINDS[kind].area: kind for kind in chance.choices(kinds, k=chance.choice([1, 1, 1, 2, 2, 3]))}
-    return [kind(cluster, victim, chance) for name, kind in KINDS.items() if name in drawn.values()]

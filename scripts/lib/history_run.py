@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
 import json
 import pathlib
 import random
@@ -10,16 +11,17 @@ import time
 from collections.abc import Callable
 
 import paths
-from cluster_faults import draw
-from history_record import Record
-from machines import PERIOD, Machines
+from cluster_faults import Fault, Stall
+from history_clients import start_franz, start_librdkafka
+from history_plan import draw_period, draw_setup, possible
+from history_record import Line, Record
+from machines import BROKERS, PERIOD, Machines
 
-# After the last fault, before the clients are asked to finish.
-REST = 2
 # Kinds of faults that every run has, however long they take.
 SEVERAL = 3
-# The clients wait most of the time; more threads would spend it looking for work.
-THRIFTY = ["GOMAXPROCS=1", "GOGC=400"]
+# Seconds from the start of a burst to the faults that interrupt it.
+BURST_LEAD = (0.1, 0.3)
+FAILURES = (AssertionError, OSError, RuntimeError, subprocess.SubprocessError)
 
 
 class Run:
@@ -27,81 +29,96 @@ class Run:
         self.options = options
         self.directory = directory
         self.chance = random.Random(options.seed)
-        self.histories = [directory / "operations.jsonl", directory / "faults.jsonl"]
-        self.record = Record(self.histories[1])
+        self.setup = draw_setup(options.side, options.kinds, self.chance)
+        self.histories = {name: directory / f"{name}.jsonl" for name in ("operations", "librdkafka", "faults")}
+        self.record = Record(self.histories["faults"])
         self.faults: list[str] = []
 
     def run(self) -> dict:
         """The judgement."""
-        disk = self.chance.choice(["ext4", "xfs"])
-        shards = {"millrace.shards": self.chance.choice(["1", "2"])}
-        with Machines(self.options.side, self.directory, disk, shards | dict(self.options.override)) as cluster:
+        with Machines(self.setup, self.directory, dict(self.options.override), self.options.limit) as self.cluster:
             judgement = None
             try:
-                self.trouble(cluster)
+                self.trouble()
                 judgement = self.judge()
             finally:
                 if self.options.keep or not judgement or judgement["findings"]:
-                    cluster.keep_data()
+                    self.cluster.keep_data()
         return judgement
 
-    def trouble(self, cluster: Machines) -> None:
-        cluster.start()
-        clients = self.start_clients(cluster.bootstrap)
-        self.make_faults(cluster)
-        self.expect("await", "every node answers", cluster.wait_until_ready)
-        self.tell(clients, "heal")
-        time.sleep(REST)
-        self.tell(clients, "stop")
-        status = clients.wait(600)
-        assert status == 0, f"the clients ended with status {status}"
-        self.expect("replicas", "every replica is the same", cluster.stop_and_compare)
+    def trouble(self) -> None:
+        self.cluster.start()
+        self.franz = start_franz(self.cluster, self.histories["operations"], self.options.seed, self.options.acks)
+        self.librdkafka = start_librdkafka(self.cluster, self.histories["librdkafka"], self.options.seed)
+        self.make_faults()
+        self.librdkafka.stop()
+        self.expect_health()
+        self.franz.execute("heal")
+        self.librdkafka.finish()
+        self.franz.finish()
+        self.expect("replicas", "every replica is the same", self.cluster.stop_and_compare)
 
-    def start_clients(self, bootstrap: str) -> subprocess.Popen[str]:
-        options = {"bootstrap": bootstrap, "history": self.histories[0], "seed": self.options.seed, "acks": self.options.acks}
-        command = ["env", *THRIFTY, str(paths.GO_BIN / "operate"), *(f"-{name}={value}" for name, value in options.items())]
-        clients = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        assert clients.stdout
-        assert clients.stdout.readline() == "ready\n", "the clients do not start"
-        return clients
-
-    def tell(self, clients: subprocess.Popen[str], word: str) -> None:
-        assert clients.stdin
-        clients.stdin.write(word + "\n")
-        clients.stdin.flush()
-
-    def make_faults(self, cluster: Machines) -> None:
-        """A quarter of the periods has none, so that recovery is seen."""
+    def make_faults(self) -> None:
+        """Stops when the cluster is stuck: a further fault could then destroy the last copy of a record."""
+        kinds = possible(self.options.kinds, self.setup)
+        had: set[type[Fault]] = set()
         end = time.monotonic() + self.options.seconds
-        time.sleep(1)
-        kinds: set[type] = set()
-        while time.monotonic() < end or len(kinds) < min(SEVERAL, len(set(self.options.kinds))):
-            assert all(node.alive() for node in cluster.nodes), "a node has ended by itself"
-            length = self.chance.uniform(*PERIOD[self.options.side])
-            if self.chance.random() < 0.25:
-                time.sleep(length)
-                continue
-            begun = []
-            for fault in draw(self.options.kinds, cluster, self.chance):
-                kinds.add(type(fault))
-                self.faults.append(fault.what)
-                begun.append((fault, self.record.begin("fault", what=fault.what)))
-                fault.begin()
-            time.sleep(length)
-            for fault, line in reversed(begun):
-                self.record.finish(line, effect=fault.end())
+        is_live = self.expect_health()
+        while is_live and (time.monotonic() < end or len(had) < min(SEVERAL, len(kinds))):
+            drawn = draw_period(kinds, had, self.chance)
+            had.update(drawn)
+            is_live = self.period(drawn, random.Random(self.chance.random()))
 
-    def expect(self, kind: str, what: str, check: Callable[[], object]) -> None:
+    def period(self, kinds: list[type[Fault]], chance: random.Random) -> bool:
+        """The faults of one broker from beginning to end; whether the cluster did in time all that it had to."""
+        assert all(node.alive() for node in self.cluster.nodes), "a node has ended by itself"
+        victim = chance.choice(self.cluster.brokers)
+        seconds = min(chance.uniform(*PERIOD[self.options.side]), *(kind.maximum_seconds for kind in kinds))
+        alone = kinds[0].alone
+        until_failover = all(kind.fails_over for kind in kinds) and (kinds[0].until_failover or chance.random() < 0.33)
+        if (alone or until_failover) and not self.expect_health():
+            return False
+        faults = [kind(self.cluster, victim, random.Random(chance.random())) for kind in kinds]
+        if Stall in kinds or chance.random() < 0.33:
+            self.franz.execute("burst")
+            self.librdkafka.execute("rush")
+            time.sleep(chance.uniform(*BURST_LEAD))
+        with contextlib.ExitStack() as ends:  # also after a failure: no process can be killed while it writes to a frozen disk
+            for fault in faults:
+                self.faults.append(fault.what)
+                line = self.record.begin("fault", what=fault.what)
+                fault.begin()
+                ends.callback(self.end, fault, line)
+            end = time.monotonic() + seconds
+            is_live = not until_failover or self.franz.execute("probe")
+            time.sleep(max(0, end - time.monotonic()))
+        return is_live and (not alone or self.recover(faults[0]))
+
+    def end(self, fault: Fault, line: Line) -> None:
+        self.record.finish(line, effect=fault.end())
+
+    def recover(self, fault: Fault) -> bool:
+        """The broker leads again afterwards, so that clients see what it has."""
+        if not (self.expect("await", f"recovery from {fault.what}", fault.wait_for_recovery) and self.expect_health()):
+            return False
+        self.cluster.place(BROKERS)
+        return True
+
+    def expect_health(self) -> bool:
+        return self.expect("await", "every replica catches up", self.cluster.wait_until_healthy)
+
+    def expect(self, kind: str, what: str, check: Callable[[], object]) -> bool:
         """Of a cluster that is whole again."""
         line = self.record.begin(kind, what=what)
         try:
             check()
-        except (AssertionError, OSError, RuntimeError, subprocess.SubprocessError) as failure:
+        except FAILURES as failure:
             self.record.finish(line, "fail", error=str(failure))
-        else:
-            self.record.finish(line)
+            return False
+        self.record.finish(line)
+        return True
 
     def judge(self) -> dict:
-        done = subprocess.run([str(paths.GO_BIN / "judge"), *map(str, self.histories)], capture_output=True, text=True)
+        done = subprocess.run([str(paths.GO_BIN / "judge"), *map(str, self.histories.values())], capture_output=True, text=True)
         assert done.returncode < 2, done.stderr
-        return {**json.loads(done.stdout), "faults": self.faults}
+        return {**json.loads(done.stdout), "faults": self.faults, "setup": str(self.setup)}

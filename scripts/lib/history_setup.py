@@ -1,0 +1,50 @@
+"""What the seed of a run of test-histories chooses before the cluster starts."""
+from __future__ import annotations
+
+import dataclasses
+import os
+import random
+
+# The default number of shards.
+CORES = len(os.sched_getaffinity(0))
+# Longer than the 5 s for which a coordinator waits for its followers.
+SLOW_FAILOVER_MS = 6500
+
+
+@dataclasses.dataclass(frozen=True)
+class Setup:
+    kind: str
+    file_system: str
+    shards: int
+    mailbox_messages: int
+    # A burst has so many connections, each with so many requests in flight.
+    producers: int
+    in_flight: int
+    # One node is the controller and the brokers are none; otherwise each broker is a controller too.
+    separate_controller: bool
+    # A silent broker keeps its place in the ISR for longer than a coordinator's write timeout.
+    slow_failover: bool
+
+    @classmethod
+    def draw(cls, kind: str, chance: random.Random) -> Setup:
+        mailbox_messages = chance.choice([16, 16, 64, 1024])
+        producers, in_flight = (200, 20) if mailbox_messages == 1024 else chance.choice([(200, 5), (300, 3), (100, 10)])
+        return cls(
+            kind=kind,
+            file_system=chance.choice(["ext4", "xfs"]),
+            shards=chance.choice([1, CORES, CORES, CORES + 1, CORES + 2, CORES + 6]),
+            mailbox_messages=mailbox_messages,
+            producers=producers,
+            in_flight=in_flight,
+            separate_controller=chance.random() < 0.4,
+            slow_failover=chance.random() < 0.125,
+        )
+
+    def settings(self) -> dict[str, object]:
+        sizes: dict[str, object] = {"millrace.shards": self.shards, "millrace.mailbox.messages": self.mailbox_messages}
+        timeouts = dict.fromkeys(["broker.session.timeout.ms", "replica.lag.time.max.ms"], SLOW_FAILOVER_MS)
+        return sizes | (timeouts if self.slow_failover else {})
+
+    def __str__(self) -> str:
+        parts = [self.file_system, f"{self.shards} shards", f"lanes of {self.mailbox_messages}"]
+        return ", ".join(parts + ["separate controller"] * self.separate_controller + ["slow failover"] * self.slow_failover)
