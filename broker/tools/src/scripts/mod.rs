@@ -14,6 +14,7 @@ mod performance;
 mod reassignments;
 mod topics;
 mod verifiable;
+mod voters;
 
 use std::ffi::OsString;
 use std::fs;

@@ -13,6 +13,7 @@ use protocol::messages::describe_quorum_response::{Node, PartitionData, ReplicaS
 use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
 
 use super::features::api_versions;
+use super::voters::{AddController, RemoveController};
 use crate::cluster::refused::check_told;
 use crate::cluster::{ANY, Cluster};
 use crate::scripts::Script;
@@ -55,6 +56,8 @@ enum QuorumAction {
         #[arg(long)]
         replication: bool,
     },
+    AddController(AddController),
+    RemoveController(RemoveController),
 }
 
 impl Script for ApiVersions {
@@ -140,11 +143,15 @@ impl Script for ClusterTool {
 }
 
 impl Script for MetadataQuorum {
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
-        let QuorumAction::Describe {
-            status,
-            replication,
-        } = self.action;
+    fn run(self, cluster: &mut Cluster, reader: PropertyReader) -> Result<()> {
+        let (status, replication) = match self.action {
+            QuorumAction::Describe {
+                status,
+                replication,
+            } => (status, replication),
+            QuorumAction::AddController(add) => return add.run(cluster, reader),
+            QuorumAction::RemoveController(remove) => return remove.run(cluster),
+        };
         let topics = vec![describe_quorum_request::TopicData {
             topic_name: "__cluster_metadata".into(),
             partitions: vec![Default::default()],
