@@ -2,12 +2,16 @@
 from __future__ import annotations
 
 import itertools
+import pathlib
 import shutil
+import subprocess
 from collections.abc import Callable
 
+import paths
 from cluster import Node
 from confluent_kafka import Producer
-from harness import TIMEOUT, Lab, case, consume, produce, request, wait_for, wait_for_isr
+from harness import TIMEOUT, Lab, case, consume, produce, request, stop_and_compare, wait_for, wait_for_isr
+from replicas import log_of
 
 FREQUENT_CHECKPOINTS = {"replica.high.watermark.checkpoint.interval.ms": 100}
 EAGER_CLEANER = FREQUENT_CHECKPOINTS | {"log.cleaner.backoff.ms": 50, "log.initial.task.delay.ms": 0}
@@ -156,3 +160,41 @@ def restored_replica_does_not_bring_back_deleted_keys(lab: Lab) -> None:
     lab.start(second)
     topic.lead_on_second()
     assert topic.keys() == {"filler": True}
+
+
+def corrupt_batch(partition: pathlib.Path, base_offset: int) -> None:
+    """Changes the last byte of a batch in the first segment of a stopped broker."""
+    segment = min(partition.glob("*.log"))
+    content = bytearray(segment.read_bytes())
+    batch = log_of(partition)[base_offset]
+    content[content.index(batch) + len(batch) - 1] ^= 0xFF
+    segment.write_bytes(content)
+
+
+def repair(node: Node, *options: str) -> str:
+    command = [str(paths.MILLRACE), "log", "repair", "--execute", *options, str(node.data)]
+    return subprocess.run(command, text=True, capture_output=True, timeout=TIMEOUT, check=True).stdout
+
+
+@case
+def repaired_replicas_are_replicated_again(lab: Lab) -> None:
+    """One repair drops a corrupt batch, another one begins a lost partition at its former end. Both replicas lead later."""
+    repaired, healthy = lab.start_cluster(2)
+    topics = ("corrupt", "lost")
+    for topic in topics:
+        lab.create_topic(repaired, topic, "1:2")
+        produce(repaired, topic, numbers(30), "-X", "batch.num.messages=1")
+    stop(repaired)
+    corrupt_batch(repaired.data / "corrupt-0", 10)
+    shutil.rmtree(repaired.data / "lost-0")
+    assert (repaired.data / "clean-shutdown").exists()
+    outputs = [repair(repaired, "--partition", "corrupt-0"), repair(repaired, "--partition", "lost-0", "--log-start-offset", "30")]
+    assert not (repaired.data / "clean-shutdown").exists()
+    lab.start(repaired)
+    for topic in topics:
+        wait_for_isr(repaired, topic, {1, 2})
+        lab.elect(repaired, topic)
+        wait_for_isr(repaired, topic, {1, 2}, leader=1)
+        assert consume(repaired, topic) == numbers(30), topic
+    assert all("in a cluster the broker replicates an incomplete replica again" in output for output in outputs), outputs
+    stop_and_compare([repaired, healthy], "corrupt-0", "lost-0")

@@ -55,7 +55,7 @@ pub enum RepairError {
     )]
     NeedsTopicId,
     #[error(
-        "nothing is left of this log: give its directory back, or say with --log-start-offset where it goes on without the records that it had; an offset that was given out must not be given out again"
+        "nothing is left of this log: give its directory back, or say with --log-start-offset where it goes on without the records that it had; an offset that was given out must not be given out again. If the partition has a healthy replica on another broker, only start this broker: it replicates the partition again"
     )]
     NeedsOffsetOfMissing,
     #[error(

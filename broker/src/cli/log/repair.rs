@@ -17,7 +17,8 @@ use crate::host::directory::DirectoryLock;
 
 /// What the marker means, printed once after the steps.
 const INCOMPLETE: &str = "in a cluster the broker replicates an incomplete replica again from a healthy one, and nothing is \
-                          lost; without another replica it serves what the repair has left";
+                          lost. The only replica of a partition is served as repaired; one of several leads only after an \
+                          unclean leader election";
 
 /// Plans, and repairs with `--execute`; returns the exit code.
 pub(super) fn run(arguments: &RepairArguments) -> anyhow::Result<u8> {
