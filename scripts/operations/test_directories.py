@@ -158,6 +158,32 @@ def failure(servers: Servers) -> str:
         disk.unmount()
 
 
+def hang(servers: Servers) -> str:
+    disk, cluster = disks.Disk(servers.directory), Cluster(servers.directory)
+    first, node = cluster.controller("millrace", 1), cluster.broker("millrace", 2, log_dir_failure_timeout_ms=3000)
+    node.settings["log.dirs"] = f"{node.data},{disk.directory}"
+    servers.processes += cluster.nodes
+    ledger = Ledger(first.bootstrap, "t", 4)
+    try:
+        first.start()
+        node.start()
+        assert not create(Caller(first.port), "t", {}, *[[2, 1]] * 4)
+        ledger.write(40)
+        leaders = [1 if place == disk.directory else 2 for _, place in sorted(places(node.port, "t").items())]
+        assert set(leaders) == {1, 2}
+        disks.command("fsfreeze", "--freeze", disk.mount_point)
+        try:
+            with ledger.writing(100):
+                soon("its leaders move, and no others", lambda: [placed.leader for placed in all_placed(first.bootstrap, "t")] == leaders)
+            ledger.write(40)
+        finally:
+            disks.command("fsfreeze", "--unfreeze", disk.mount_point)
+        return f"a frozen disk went offline, and the other went on: {ledger.check()} records are there once"
+    finally:
+        node.kill()
+        disk.unmount()
+
+
 def followers_disk(servers: Servers) -> str:
     cluster, settings = Cluster(servers.directory), {"log.initial.task.delay.ms": 0, "log.retention.check.interval.ms": 200}
     leader, follower = cluster.controller(servers.options.kind, 1, **settings), cluster.broker(servers.options.kind, 2, **settings)
@@ -186,5 +212,5 @@ def second_disk(servers: Servers) -> str:
 if reason := disks.missing():
     print(f"SKIP directories: loop-mounted file systems are not to be had here: {reason}")
     sys.exit(77)
-main(__doc__, {"placement": placement, "moves": moves, "kills": killed_moves, "failure": failure, "follower": followers_disk,
-               "upgrade": second_disk})
+main(__doc__, {"placement": placement, "moves": moves, "kills": killed_moves, "failure": failure, "hang": hang,
+               "follower": followers_disk, "upgrade": second_disk})

@@ -51,7 +51,7 @@ def start_with_records(lab: Lab, brokers: int, values: list[str], **settings: ob
 def corrupt_first_segment(node: Node, position: int = SEGMENT_BYTES // 2) -> None:
     """Changes a byte of a record, so that only the checksum shows it."""
     segment = node.data / "t-0" / f"{0:020}.log"
-    wait_for("the first segment is sealed", lambda: len(list(segment.parent.glob("*.log"))) > 2, node)
+    wait_for("the first segment is sealed", lambda: len(list(segment.parent.glob("*.log"))) > 2)
     position = segment.read_bytes().index(b"0" * 500, position) + 250
     with segment.open("r+b") as file:
         file.seek(position)
@@ -151,8 +151,11 @@ def follower_finds_corrupt_leader(lab: Lab) -> None:
 def every_replica_corrupt(lab: Lab) -> None:
     """One replica stays in place and leads. The other keeps its files, because it cannot copy the leader's whole log."""
     brokers = start_with_records(lab, 2, LARGE, **SCRUB_OFTEN)
-    corrupt_first_segment(brokers[0], SEGMENT_BYTES // 4)
-    corrupt_first_segment(brokers[1], SEGMENT_BYTES // 2)
+    for node in brokers:
+        node.stop()  # or the leader would serve the records from memory
+        corrupt_first_segment(node, node.node_id * SEGMENT_BYTES // 4)
+    lab.start(*brokers)
+    wait_for("a replica is set aside", lambda: any(set_aside(node) for node in brokers), *brokers)
     wait_for("the last replica says that it is alone", lambda: any(node.said("no other replica is in sync") for node in brokers), *brokers)
     leader = lab.node(partition_state(brokers[0], "t").leader)
     other = next(node for node in brokers if node is not leader)

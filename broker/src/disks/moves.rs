@@ -11,6 +11,7 @@ use storage::log::{Log, Move};
 
 use super::locate;
 use crate::replication::throttle::{self, Traffic};
+use crate::shard::stalls::{Activity, StallDetail};
 use crate::shard::{Shard, append_order};
 
 /// Between two looks at the wish and the rate.
@@ -76,6 +77,16 @@ async fn run(shard: Rc<Shard>, log: Rc<Log>, moving: Rc<Moving>) {
     disks.moves.borrow_mut().remove(&id.partition_id());
 }
 
+fn report_untold(shard: &Shard, log: &Log) {
+    let detail = StallDetail {
+        partition: log.id(),
+        peer: None,
+        cause: &"the controller has not recorded the new directory of the replica",
+    };
+    let id = log.id().partition_id();
+    shard.stalls.report(Activity::Move, id, detail);
+}
+
 async fn attempt(
     shard: &Rc<Shard>,
     log: &Rc<Log>,
@@ -124,11 +135,14 @@ async fn attempt(
                 if copy.finish().await? {
                     return Ok(());
                 }
+            } else {
+                report_untold(shard, log);
             }
             tasks::sleep(STEP).await;
         }
     }
     .await;
+    shard.stalls.clear(Activity::Move, id);
     moving.announced.set(None);
     disks.look_again();
     if moved.is_err() {

@@ -21,6 +21,9 @@ impl Log {
         self.deleted.set(true);
         self.fail("deleted");
         self.dir.note_removed();
+        // the report must not be taken for one of this partition's next log
+        let mut corrupt = self.store.corrupt.borrow_mut();
+        corrupt.remove(&self.id.partition_id());
     }
 
     /// Deletes the log. When this returns, its name is free; the files go afterwards. Reads under

@@ -2,6 +2,7 @@
 
 mod lab;
 mod lives;
+mod lost_replicas;
 mod replication;
 
 use std::sync::Arc;

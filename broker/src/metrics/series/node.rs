@@ -117,7 +117,7 @@ fn disks(scrape: &Scrape<'_>, out: &mut Exposition) {
     );
     out.one(
         "kafka_server_replicamanager_offlinereplicacount",
-        "Replicas that are out of service until a restart.",
+        "Replicas that are offline until they are replicated again or the broker restarts.",
         scrape.sum(|it| it.failed_logs as f64),
     );
 }

@@ -1,0 +1,253 @@
+//! One replica that needs attention: gathers the facts for `rules`, and carries out its step. Shell.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use protocol::types::Uuid;
+use runtime::{clock, tasks};
+use storage::log::LogId;
+
+use super::rules::{self, Directory, Facts, Fault, Leader, Membership, Step};
+use super::{classify, is_listed, partition_in, replacement};
+use crate::controller::features::ELR;
+use crate::host::log_dir::withdrawn_id;
+use crate::metadata::image::directories::LOST;
+use crate::metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
+use crate::metadata::records::DIRECTORIES;
+use crate::partition::table::PartitionId;
+use crate::replication;
+use crate::shard::Shard;
+use crate::shard::stalls::{Activity, StallDetail};
+
+/// A leader with a fault of its own reports it within this time, as a rule.
+const LEADER_SETTLES_AFTER: Duration = Duration::from_secs(2);
+
+#[derive(Debug)]
+pub(super) struct Replica {
+    id: LogId,
+    pub(super) fault: Option<Fault>,
+    has_volunteered: bool,
+    /// A task works on its files.
+    pub(super) is_busy: bool,
+    /// The other broker that leads, and since when.
+    leader_since: Option<(i32, Duration)>,
+    former_log: Option<FormerLog>,
+}
+
+/// A log that was open when its replica was declared lost.
+#[derive(Clone, Copy, Debug)]
+struct FormerLog {
+    leader_epoch: i32,
+    high_watermark: i64,
+}
+
+/// What one pass over the replicas has decided.
+#[derive(Default)]
+pub(super) struct Plan {
+    pub(super) assignments: Vec<(PartitionId, Uuid)>,
+    /// Restored replicas of partitions without a leader. Apache Kafka's controller elects by the directories from before a
+    /// request, so it needs a second one.
+    pub(super) repeated: Vec<(PartitionId, Uuid)>,
+    pub(super) to_set_aside: Vec<LogId>,
+}
+
+impl Replica {
+    pub(super) fn new(id: LogId) -> Self {
+        Self {
+            id,
+            fault: None,
+            has_volunteered: false,
+            is_busy: false,
+            leader_since: None,
+            former_log: None,
+        }
+    }
+
+    /// Adds its next step to the plan; says whether it still needs attention.
+    pub(super) fn advance(
+        &mut self,
+        shard: &Rc<Shard>,
+        image: &ClusterImage,
+        plan: &mut Plan,
+    ) -> bool {
+        let id = self.id.partition_id();
+        let Some(placed) = partition_in(image, id) else {
+            return false;
+        };
+        let Some(assigned) = placed.directory(shard.settings.node_id) else {
+            return self.advance_unassigned(shard, plan);
+        };
+        let Some(directory) = classify(&shard.disks, assigned) else {
+            return false;
+        };
+        if self.fault.is_none() && shard.partitions.get(id).is_none() {
+            if shard.partitions.is_untouched(id) {
+                tasks::spawn(replication::open(Rc::clone(shard), id)).detach();
+            }
+            return !shard.partitions.is_offline(id);
+        }
+        let facts = self.facts(shard, image, placed, directory);
+        let step = rules::next_step(&facts);
+        let actual = actual_directory(shard, id, assigned);
+        self.has_volunteered = matches!(step, Step::Volunteer | Step::Accept);
+        self.report_stall(shard, &facts, step);
+        let wanted = match step {
+            Step::Done => return false,
+            Step::Wait => None,
+            Step::Withdraw if directory == Directory::Lost => Some(LOST),
+            Step::Withdraw => actual.map(withdrawn_id),
+            Step::DeclareLost => {
+                self.former_log = shard.partitions.get(id).map(|partition| FormerLog {
+                    leader_epoch: placed.leader_epoch,
+                    high_watermark: partition.high_watermark().get(),
+                });
+                Some(LOST)
+            }
+            Step::SetAside => {
+                plan.to_set_aside.push(self.id.clone());
+                None
+            }
+            Step::Volunteer if directory == Directory::Online => None,
+            Step::Restore | Step::Volunteer => {
+                let without_leader = actual.filter(|_| placed.leader == NO_LEADER);
+                plan.repeated
+                    .extend(without_leader.map(|actual| (id, actual)));
+                actual
+            }
+            Step::Accept => {
+                self.is_busy = true;
+                tasks::spawn(replacement::accept(Rc::clone(shard), self.id.clone())).detach();
+                None
+            }
+        };
+        plan.assignments.extend(wanted.map(|wanted| (id, wanted)));
+        true
+    }
+
+    /// The partition has no replica here any more. Files that `replication::leaving` has not deleted are set aside.
+    fn advance_unassigned(&mut self, shard: &Shard, plan: &mut Plan) -> bool {
+        if shard.replication.leaving.contains(self.id.partition_id()) {
+            return true;
+        }
+        let has_files = self.fault != Some(Fault::Failed) && is_listed(shard, &self.id);
+        if has_files {
+            plan.to_set_aside.push(self.id.clone());
+        }
+        has_files
+    }
+
+    fn facts(
+        &mut self,
+        shard: &Shard,
+        image: &ClusterImage,
+        placed: &PartitionImage,
+        mut directory: Directory,
+    ) -> Facts {
+        let membership = membership(image, placed, shard.settings.node_id);
+        let has_data_fault = self.fault > Some(Fault::Degraded);
+        if image.metadata_version() < DIRECTORIES
+            && has_data_fault
+            && membership == Membership::Excluded
+        {
+            // such a controller cannot be told, but the leader has dropped the replica for its lag
+            directory = Directory::Lost;
+        }
+        let partition = shard.partitions.get(self.id.partition_id());
+        let durable = partition.map_or(0, |partition| partition.log().durable().get());
+        let former = self.former_log;
+        Facts {
+            fault: self.fault,
+            directory,
+            leader: self.leader(shard, image, placed),
+            membership,
+            has_volunteered: self.has_volunteered,
+            is_former_log_fenced: former.is_none_or(|log| log.leader_epoch < placed.leader_epoch),
+            has_passed_former_log: former.is_none_or(|log| log.high_watermark <= durable),
+        }
+    }
+
+    fn leader(&mut self, shard: &Shard, image: &ClusterImage, placed: &PartitionImage) -> Leader {
+        let own = shard.settings.node_id;
+        let may_lead = |other: &i32| {
+            let found = image.brokers.get(other).zip(placed.directory(*other));
+            *other != own
+                && found.is_some_and(|(broker, dir)| broker.is_active() && broker.has_online(dir))
+        };
+        let before = self.leader_since.take();
+        if placed.leader == own {
+            let has_successor = placed.isr.iter().any(may_lead);
+            return Leader::Here { has_successor };
+        }
+        if placed.leader == NO_LEADER {
+            let topic = image.topic_by_id(self.id.topic_id);
+            let allows_unclean_election =
+                topic.is_some_and(|topic| shard.topic_config(image, topic).unclean_leader_election);
+            return Leader::None {
+                allows_unclean_election,
+            };
+        }
+        let now = clock::monotonic();
+        let same = before.filter(|(leader, _)| *leader == placed.leader);
+        let since = same.map_or(now, |(_, since)| since);
+        self.leader_since = Some((placed.leader, since));
+        let is_settled = may_lead(&placed.leader) && now >= since + LEADER_SETTLES_AFTER;
+        Leader::Elsewhere { is_settled }
+    }
+
+    fn report_stall(&self, shard: &Shard, facts: &Facts, step: Step) {
+        let id = self.id.partition_id();
+        let obstacle = match (step, facts.leader) {
+            (Step::SetAside | Step::Accept | Step::Done, _) => return,
+            (Step::Withdraw | Step::DeclareLost | Step::Restore, _) => {
+                "the controller has not recorded the directory of the replica"
+            }
+            (Step::Wait | Step::Volunteer, Leader::None { .. }) => {
+                "no complete replica is online; start its broker, or accept the loss with an unclean leader election"
+            }
+            (Step::Wait | Step::Volunteer, Leader::Here { .. }) => {
+                "no other replica is in sync to take over"
+            }
+            // it catches up, or waits for its disk; the fetcher and the disk report that
+            (Step::Wait | Step::Volunteer, Leader::Elsewhere { .. }) => {
+                return shard.stalls.clear(Activity::Recovery, id);
+            }
+        };
+        let fault = self.fault.map_or("its log was lost", Fault::description);
+        let detail = StallDetail {
+            partition: &self.id,
+            peer: self.leader_since.map(|(leader, _)| leader),
+            cause: &format!("the replica cannot serve because {fault}, and {obstacle}"),
+        };
+        shard.stalls.report(Activity::Recovery, id, detail);
+    }
+}
+
+fn membership(image: &ClusterImage, placed: &PartitionImage, own: i32) -> Membership {
+    // without eligible leader replicas the last member stays in the ISR, whatever becomes of it
+    let is_isr_current = placed.leader != NO_LEADER || image.feature(ELR) > 0;
+    let mut eligible = placed
+        .isr
+        .iter()
+        .chain(&placed.elr)
+        .chain(&placed.last_known_elr);
+    if placed.isr.contains(&own) && is_isr_current {
+        Membership::InSync
+    } else if eligible.any(|replica| *replica == own) {
+        Membership::Eligible
+    } else {
+        Membership::Excluded
+    }
+}
+
+/// The id of the directory that a replica is in. One that is not open and not assigned to any gets the first.
+fn actual_directory(shard: &Shard, id: PartitionId, assigned: Uuid) -> Option<Uuid> {
+    let disks = &shard.disks;
+    let of_log = shard
+        .partitions
+        .get(id)
+        .map(|partition| disks.of(partition.log()));
+    let at = of_log
+        .or_else(|| disks.with_id(assigned))
+        .or_else(|| Some(disks.online().next()?.0))?;
+    disks.all[at].dir.id.get().copied()
+}
