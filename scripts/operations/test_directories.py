@@ -163,7 +163,7 @@ def hang(servers: Servers) -> str:
     first, node = cluster.controller("millrace", 1), cluster.broker("millrace", 2, log_dir_failure_timeout_ms=3000)
     node.settings["log.dirs"] = f"{node.data},{disk.directory}"
     servers.processes += cluster.nodes
-    ledger = Ledger(first.bootstrap, "t", 4)
+    ledger = Ledger(first.bootstrap, "t", 4, {"max.in.flight": 1})  # else a retried batch may be acknowledged without its offset
     try:
         first.start()
         node.start()

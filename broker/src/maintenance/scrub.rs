@@ -85,18 +85,14 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, sum: &
         sum.segments += 1;
         sum.bytes += job.bytes();
         match found {
-            Scrubbed::Gone => {
-                let jobs = partition.log().scrub_jobs();
-                let is_in_log = jobs.iter().any(|other| other.path == job.path);
-                if is_in_log
-                    && !partition.log().has_failed()
-                    && partition.log().note_damage(&job, &[])
-                {
-                    let (segment, log) = (job.path.display(), partition.log());
-                    tracing::error!(partition = %log.id(), %segment, "segment file is missing");
-                    log.report_corruption();
-                }
+            Scrubbed::Gone
+                if is_in_log(partition, &job) && partition.log().note_damage(&job, &[]) =>
+            {
+                let (segment, log) = (job.path.display(), partition.log());
+                tracing::error!(partition = %log.id(), %segment, "segment file is missing");
+                log.report_corruption();
             }
+            Scrubbed::Gone => {}
             // a disk may have read again what it could not read before
             Scrubbed::Sound => {
                 let _counts = partition.log().note_damage(&job, &[]);
@@ -111,12 +107,20 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, sum: &
             Scrubbed::Damaged(_) => {}
             Scrubbed::Unreadable { position, error } => {
                 sum.unreadable_segments += 1;
-                partition.log().report_corruption();
+                if is_in_log(partition, &job) {
+                    partition.log().report_corruption();
+                }
                 let (path, partition) = (job.path.display(), partition.log().id());
                 tracing::error!(%partition, position, "{path} cannot be read: {error}");
             }
         }
     }
+}
+
+/// Whether the segment has not been deleted, moved, truncated or compacted since the job was made.
+fn is_in_log(partition: &Partition, job: &ScrubJob) -> bool {
+    let is_same = |other: &ScrubJob| other.path == job.path && other.bytes() == job.bytes();
+    !partition.log().has_failed() && partition.log().scrub_jobs().iter().any(is_same)
 }
 
 fn name_damage(partition: &Partition, job: &ScrubJob, holes: &[Hole]) {
