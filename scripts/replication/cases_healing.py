@@ -16,7 +16,11 @@ SEGMENT_BYTES = 1 << 20
 LARGE = [f"{number:01000}" for number in range(3000)]
 SMALL = [str(number) for number in range(100)]
 SMALL_BATCHES = ("-X", "batch.size=50000")
-SCRUB_OFTEN: dict[str, object] = {"log.initial.task.delay.ms": 0, "millrace.scrub.interval.ms": 500, "millrace.scrub.bytes.per.second": 1 << 30}
+SCRUB_OFTEN: dict[str, object] = {
+    "log.initial.task.delay.ms": 0,
+    "millrace.scrub.interval.ms": 500,
+    "millrace.scrub.bytes.per.second": 1 << 30,
+}
 
 
 @contextlib.contextmanager
