@@ -80,7 +80,7 @@ pub(crate) async fn any_passes(
     }
 }
 
-/// Ready when one of these partitions of this shard has passed its offset, failed, or is gone.
+/// Ready when one of these partitions of this shard passes its offset, fails, or is gone.
 async fn passes(shard: &Rc<Shard>, awaited: Option<Vec<Awaited>>) {
     let Some(awaited) = awaited else {
         return std::future::pending().await;
@@ -98,10 +98,10 @@ async fn passes(shard: &Rc<Shard>, awaited: Option<Vec<Awaited>>) {
     }
     let mut waits: Vec<_> = partitions
         .iter()
-        .map(|(partition, awaited)| {
-            let readable_end = partition.readable_end(awaited.isolation);
-            readable_end.wait_for(awaited.offset + 1)
-        })
+        .map(|(partition, awaited)| (partition.readable_end(awaited.isolation), awaited.offset))
+        // a log that has failed before would end every wait at once, and the fetch would spin until its deadline
+        .filter(|(readable_end, _)| !readable_end.is_failed())
+        .map(|(readable_end, offset)| readable_end.wait_for(offset + 1))
         .collect();
     let local = std::future::poll_fn(|context| {
         let any = waits
