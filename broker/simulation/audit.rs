@@ -2,14 +2,21 @@
 //! high watermark there.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 
 use foldhash::HashMap;
-use protocol::records::BatchIter;
+use protocol::records::{BatchHeader, BatchIter, RecordIter, records_of};
 use runtime::tasks;
+use storage::log::Log;
 
 use super::broker::Surroundings;
+use super::clients::consumer::Positions;
+use super::clients::values::{Key, Value};
+use super::finale::Progress;
+use super::holders::Holders;
 use super::machine::Machine;
+use super::plan::TABLE;
 use super::world::MachineId;
 use crate::partition::Partition;
 use crate::partition::table::PartitionId;
@@ -19,6 +26,9 @@ const BYTES_MAX: usize = 1 << 20;
 
 /// A replica that is read along.
 struct Watched {
+    around: Surroundings,
+    broker: MachineId,
+    id: PartitionId,
     partition: Weak<Partition>,
     /// Everything before it was committed and compared.
     next: Cell<i64>,
@@ -28,6 +38,7 @@ struct Watched {
 /// A replica at one moment.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Seen {
+    start: i64,
     end: i64,
     durable: i64,
     high_watermark: i64,
@@ -35,42 +46,144 @@ struct Seen {
     leads: Option<i32>,
 }
 
-/// The replicas of one broker, as far as they are open.
-#[derive(Default)]
-pub(crate) struct Audit(RefCell<HashMap<PartitionId, Rc<Watched>>>);
+/// The replicas of one process, as far as they are open.
+pub(crate) struct Audit {
+    around: Surroundings,
+    broker: MachineId,
+    watched: RefCell<HashMap<PartitionId, Rc<Watched>>>,
+    /// Of the clean shutdown before this process, for the replicas that have not been opened yet.
+    high_watermarks: RefCell<Positions>,
+}
 
 impl Audit {
-    /// Looks at every partition that a shard has open; asked after every event on its machine.
-    pub(crate) fn look(&self, around: &Surroundings, machine: &mut Machine, shard: &Rc<Shard>) {
-        let (broker, mut all) = (machine.id, self.0.borrow_mut());
-        let mut opened = Vec::new();
-        for (id, partition) in shard.partitions.all_open() {
-            let is_same = |it: &&Rc<Watched>| std::ptr::eq(it.partition.as_ptr(), &*partition);
-            match all.get(&id).filter(is_same) {
-                Some(watched) => watched.check(around, broker, (id, &partition)),
-                None => opened.push((id, partition)),
+    pub(crate) fn new(broker: MachineId, around: &Surroundings) -> Self {
+        Self {
+            around: around.clone(),
+            broker,
+            watched: RefCell::default(),
+            high_watermarks: RefCell::default(),
+        }
+    }
+
+    pub(crate) fn expect_high_watermarks(&self, high_watermarks: Positions) {
+        self.high_watermarks.replace(high_watermarks);
+    }
+
+    /// For a log that has just been opened. One that is shorter than before belongs to a replica that was moved away and back.
+    fn check_high_watermark(&self, id: PartitionId, log: &Log) {
+        let (broker, now) = (self.broker, log.high_watermark().get());
+        if let Some(before) = self.high_watermarks.borrow_mut().remove(&id)
+            && now < before
+            && before <= log.end_offset()
+        {
+            let detail = format!("{id:?}: broker {broker} had {before} and starts with {now}");
+            self.around.world.report("HighWatermarkSurvives", detail);
+        }
+    }
+
+    /// Looks at every partition that a shard has open; asked after every event on its machine. What a replaced process has
+    /// does not count as the broker's.
+    pub(crate) fn look(&self, machine: &mut Machine, shard: &Rc<Shard>, is_replaced: bool) {
+        let mut open = shard.partitions.all_open();
+        open.sort_unstable_by_key(|(id, _)| *id);
+        for (id, partition) in open {
+            let watched = self.watch(machine, shard, id, &partition);
+            watched.check(machine.id, &partition, is_replaced);
+        }
+    }
+
+    fn watch(
+        &self,
+        machine: &mut Machine,
+        shard: &Rc<Shard>,
+        id: PartitionId,
+        partition: &Rc<Partition>,
+    ) -> Rc<Watched> {
+        let mut all = self.watched.borrow_mut();
+        if let Some(watched) = all.get(&id)
+            && std::ptr::eq(watched.partition.as_ptr(), &**partition)
+        {
+            return Rc::clone(watched);
+        }
+        self.check_high_watermark(id, partition.log());
+        let watched = Rc::new(Watched {
+            around: self.around.clone(),
+            broker: self.broker,
+            id,
+            partition: Rc::downgrade(partition),
+            next: Cell::new(partition.log().start_offset()),
+            seen: Cell::default(),
+        });
+        all.insert(id, Rc::clone(&watched));
+        let reading = Rc::clone(&watched).read_along(Rc::clone(shard), Rc::clone(partition.log()));
+        machine.run(|| tasks::spawn(reading).detach());
+        watched
+    }
+
+    /// Starts a task that compares a replica of the compacted topic with the last committed record of each key.
+    pub(crate) fn check_table(
+        &self,
+        (shard, partition): (Rc<Shard>, Rc<Partition>),
+        progress: Rc<Progress>,
+    ) {
+        let (around, broker) = (self.around.clone(), self.broker);
+        progress.wait_for(format!("the table of broker {broker}"));
+        let check = async move {
+            let log = partition.log();
+            let (mut next, mut table) = (log.start_offset(), BTreeMap::new());
+            while next < log.high_watermark().get() {
+                let Some((bytes, end)) = read_committed(&shard, log, next).await else {
+                    return;
+                };
+                for (_, header, batch) in BatchIter::new(&bytes) {
+                    for (_, key, value) in keyed_records(&header, batch) {
+                        match value {
+                            Some(value) => table.insert(key, value),
+                            None => table.remove(&key),
+                        };
+                    }
+                }
+                next = end;
             }
-        }
-        opened.sort_by_key(|(id, _)| *id);
-        for (id, partition) in opened {
-            let watched = Rc::new(Watched {
-                partition: Rc::downgrade(&partition),
-                next: Cell::new(partition.log().start_offset()),
-                seen: Cell::default(),
-            });
-            watched.check(around, broker, (id, &partition));
-            all.insert(id, Rc::clone(&watched));
-            let reading = watched.read_along(around.clone(), broker, Rc::clone(shard), id);
-            machine.run(|| tasks::spawn(reading).detach());
-        }
+            let expected = around.truth.table(log.id().partition_id());
+            if table != expected {
+                let detail = format!("broker {broker} has {table:?} instead of {expected:?}");
+                around.world.report("CompactedKeepsLatest", detail);
+            }
+            progress.finish();
+        };
+        tasks::spawn(check).detach();
     }
 }
 
+/// The batches from an offset below the high watermark on, and the offset after them. `None`: they cannot be read.
+async fn read_committed(shard: &Shard, log: &Rc<Log>, offset: i64) -> Option<(Vec<u8>, i64)> {
+    let upto = log.high_watermark().get();
+    let slice = log.read(offset, BYTES_MAX, upto, true).await.ok()?;
+    let bytes = slice.to_vec(&shard.ring, &shard.pool).await.ok()?;
+    let last = BatchIter::new(&bytes).last();
+    let end = last.map_or(upto, |(_, header, _)| header.next_offset());
+    Some((bytes, end))
+}
+
+/// The offset, key and value of each record in a batch of the compacted topic.
+fn keyed_records(header: &BatchHeader, batch: &[u8]) -> Vec<(i64, Key, Option<Value>)> {
+    let payload = records_of(batch, header, BYTES_MAX).unwrap();
+    let records = RecordIter::new(&payload).map(|record| {
+        let record = record.unwrap();
+        let offset = header.base_offset + i64::from(record.offset_delta);
+        let key = Key::from_be_bytes(record.key.unwrap().try_into().unwrap());
+        (offset, key, record.value.map(Value::from_bytes))
+    });
+    records.collect()
+}
+
 impl Watched {
-    fn check(&self, around: &Surroundings, broker: MachineId, at: (PartitionId, &Partition)) {
-        let (id, partition) = at;
+    fn check(&self, machine: MachineId, partition: &Partition, is_replaced: bool) {
+        let (id, broker, truth) = (self.id, i32::from(self.broker), &self.around.truth);
         let end = partition.log().end_offset();
         let seen = Seen {
+            start: partition.log().start_offset(),
             end,
             durable: partition.log().durable().get(),
             high_watermark: partition.high_watermark().get(),
@@ -81,50 +194,78 @@ impl Watched {
             return;
         }
         if let Some(epoch) = seen.leads {
-            around.truth.led(broker, id, epoch);
+            truth.led(machine, id, epoch);
         }
-        around.truth.change_holders(id, |holders| {
-            holders.note(broker.into(), seen.durable, seen.high_watermark);
+        if is_replaced {
+            return;
+        }
+        if seen.leads.is_some() {
+            truth.check_leader_log(broker, id, &(seen.start..end));
+        }
+        truth.change_holders(id, |holders| {
+            holders.note(broker, seen.durable, seen.high_watermark);
         });
         if before.is_some_and(|before| before.end > end) {
-            around.world.tally.count("replicas cut");
+            self.around.world.tally.count("replicas cut");
         }
         if end < self.next.get() {
             let next = self.next.replace(end);
-            around.truth.cut(broker, id, (end, next));
+            // a follower that may have missed tombstones replicates a compacted topic again
+            let topic = &*partition.log().id().topic;
+            let is_compacted = topic == TABLE || topic.starts_with("__");
+            if next > truth.deleted_before(id) && !is_compacted {
+                truth.cut(self.broker, id, (end, next));
+            }
         }
     }
 
-    async fn read_along(
-        self: Rc<Self>,
-        around: Surroundings,
-        broker: MachineId,
-        shard: Rc<Shard>,
-        id: PartitionId,
-    ) {
-        let Some(partition) = self.partition.upgrade() else {
-            return;
-        };
-        let log = partition.log();
+    async fn read_along(self: Rc<Self>, shard: Rc<Shard>, log: Rc<Log>) {
+        let mut verified = 0;
         loop {
             let next = self.next.get();
             if log.high_watermark().wait_for(next + 1).await.is_err() {
                 return;
             }
-            let upto = log.high_watermark().get();
-            let Ok(slice) = log.read(next, BYTES_MAX, upto, true).await else {
-                // records before it were deleted, or the log is closed
+            let Some((bytes, end)) = read_committed(&shard, &log, next).await else {
+                // records before it were deleted, or the log is closed, or its disk has failed
                 if log.start_offset() <= next {
                     return;
                 }
                 self.next.set(log.start_offset());
                 continue;
             };
-            let bytes = slice.to_vec(&shard.ring, &shard.pool).await.unwrap();
-            for (_, header, _) in BatchIter::new(&bytes) {
-                around.truth.committed(broker, id, &header);
-                self.next.set(self.next.get().max(header.next_offset()));
+            for (_, header, batch) in BatchIter::new(&bytes) {
+                if &*log.id().topic == TABLE {
+                    self.compare_records(&header, batch);
+                } else {
+                    self.compare_batch(&header, verified);
+                }
+                verified = header.next_offset();
             }
+            self.next.set(self.next.get().max(end));
+            let note = |holders: &mut Holders| holders.verified(self.broker.into(), end);
+            self.around.truth.change_holders(self.id, note);
         }
+    }
+
+    /// Compaction rewrites batches, so only their records can be compared.
+    fn compare_records(&self, header: &BatchHeader, batch: &[u8]) {
+        if header.records_count <= header.last_offset_delta {
+            self.around.world.tally.count("compacted batches read");
+        }
+        for (offset, key, value) in keyed_records(header, batch) {
+            self.around.truth.committed_key(self.id, offset, key, value);
+        }
+    }
+
+    /// `previous_end` is where the batch before it ends in this replica.
+    fn compare_batch(&self, header: &BatchHeader, previous_end: i64) {
+        let (id, broker, truth) = (self.id, self.broker, &self.around.truth);
+        let base = header.base_offset;
+        if base > previous_end.max(truth.deleted_before(id)) {
+            let detail = format!("{id:?}: broker {broker} lacks {previous_end}..{base}");
+            self.around.world.report("CommittedHasNoHole", detail);
+        }
+        truth.committed(broker, id, header);
     }
 }

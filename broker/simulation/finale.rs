@@ -1,60 +1,70 @@
-//! After the faults: the clients see a whole cluster, which takes and gives records, and everything is read once more.
+//! After the faults: the clients see a whole cluster, which takes and gives records, and everything is read once more. And
+//! during an outage: the healthy replicas take records.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
-
-use protocol::error_code::ErrorCode;
-use protocol::records::BatchOptions;
+use std::sync::Arc;
 
 use super::clients::consumer::{Isolation, Positions};
-use super::clients::producer::{Acks, batch};
 use super::clients::{Client, Site, all_topics};
+use super::plan::{TABLE, TopicPlan};
+use super::world::MachineId;
+use crate::metadata::image::PartitionImage;
 
+/// What a task of the simulation is waiting for, for the report if that never comes.
 #[derive(Debug, Default)]
-pub(crate) struct Finale {
+pub(crate) struct Progress {
     is_done: Cell<bool>,
     waits_for: RefCell<String>,
 }
 
-impl Finale {
-    pub(crate) fn is_done(&self) -> bool {
-        self.is_done.get()
+impl Progress {
+    /// `None` when the task has finished.
+    pub(crate) fn missing(&self) -> Option<String> {
+        (!self.is_done.get()).then(|| self.waits_for.borrow().clone())
     }
 
-    pub(crate) fn waits_for(&self) -> String {
-        self.waits_for.borrow().clone()
-    }
-
-    fn note(&self, what: String) {
+    pub(crate) fn wait_for(&self, what: String) {
         *self.waits_for.borrow_mut() = what;
+    }
+
+    pub(crate) fn finish(&self) {
+        self.is_done.set(true);
     }
 }
 
-pub(crate) async fn settle(site: Rc<Site>, finale: Rc<Finale>) {
+pub(crate) async fn settle(site: Rc<Site>, progress: Rc<Progress>) {
     let client = Client::new(&site, "last");
     while !site.at_work.borrow().is_empty() {
-        finale.note(format!("the end of {:?}", site.at_work.borrow()));
+        progress.wait_for(format!("the end of {:?}", site.at_work.borrow()));
         client.pause((100, 200)).await;
     }
-    wait_until_in_sync(&client, &finale).await;
+    wait_until_in_sync(&client, &progress).await;
     while client.topics.borrow().is_empty() {
-        finale.note(String::from("the topics"));
+        progress.wait_for(String::from("the topics"));
         client.pause((1, 50)).await;
         client.refresh().await;
     }
-    let last = write_everywhere(&client, &finale).await;
+    let last = write_everywhere(&client, &progress).await;
     for isolation in [Isolation::Uncommitted, Isolation::Committed] {
-        read_everything(&client, isolation, &last, &finale).await;
+        read_everything(&client, isolation, &last, &progress).await;
     }
-    wait_until_in_sync(&client, &finale).await;
-    finale.is_done.set(true);
+    wait_until_in_sync(&client, &progress).await;
+    progress.finish();
 }
 
 /// Reads past the `last` records: a leader that has just taken office does not know yet that they are committed.
-async fn read_everything(client: &Client, isolation: Isolation, last: &Positions, finale: &Finale) {
+async fn read_everything(
+    client: &Client,
+    isolation: Isolation,
+    last: &Positions,
+    progress: &Progress,
+) {
     let mut positions = Positions::default();
     loop {
-        let fetched = client.fetch(&mut positions, isolation, 0, &|_| true).await;
+        let fetched = client
+            .fetch(&mut positions, isolation, 0, &|topic| topic != TABLE)
+            .await;
         if isolation == Isolation::Committed {
             client.site.around.truth.read_committed(&fetched.records);
         }
@@ -64,15 +74,15 @@ async fn read_everything(client: &Client, isolation: Isolation, last: &Positions
         if is_past && fetched.is_whole && !fetched.has_more {
             return;
         }
-        finale.note(format!("{isolation:?} records behind {positions:?}"));
+        progress.wait_for(format!("{isolation:?} records behind {positions:?}"));
         client.pause((1, 50)).await;
         client.refresh().await;
     }
 }
 
-async fn wait_until_in_sync(client: &Client, finale: &Finale) {
+async fn wait_until_in_sync(client: &Client, progress: &Progress) {
     while let Err(missing) = all_in_sync(client).await {
-        finale.note(missing);
+        progress.wait_for(missing);
         client.pause((100, 200)).await;
     }
 }
@@ -98,40 +108,57 @@ async fn all_in_sync(client: &Client) -> Result<(), String> {
     Ok(())
 }
 
-/// Writes a record to every partition; their offsets.
-async fn write_everywhere(client: &Client, finale: &Finale) -> Positions {
+/// Writes a record to every partition; their offsets, in the topics that consumers read.
+async fn write_everywhere(client: &Client, progress: &Progress) -> Positions {
     let mut last = Positions::default();
     let topics = client.topics.borrow().clone();
     for topic in topics {
-        for index in 0..topic.leaders.len() {
-            loop {
-                let id = (topic.id, i32::try_from(index).unwrap());
-                let leader = {
-                    let known = client.topics.borrow();
-                    let known = known.iter().find(|it| it.id == topic.id);
-                    known.and_then(|topic| topic.leaders[index])
-                };
-                let value = client.next_values(1);
-                if let Some(leader) = leader {
-                    let records = batch(BatchOptions::default(), &value);
-                    let to = (id, topic.name.as_str(), leader);
-                    let answer = client.produce(to, Acks::All, records).await;
-                    let written = answer.filter(|it| it.error_code == ErrorCode::None.code());
-                    if let Some(written) = written {
-                        client
-                            .site
-                            .around
-                            .truth
-                            .acknowledged(id, written.base_offset, value[0]);
-                        last.insert(id, written.base_offset);
-                        break;
-                    }
+        for (index, _) in (0..).zip(&topic.leaders) {
+            let offset = loop {
+                if let Some(offset) = client.write((topic.id, index), 1).await {
+                    break offset;
                 }
-                finale.note(format!("a record written to {} {index}", topic.name));
+                progress.wait_for(format!("a record written to {} {index}", topic.name));
                 client.pause((100, 200)).await;
                 client.refresh().await;
+            };
+            if topic.name != TABLE {
+                last.insert((topic.id, index), offset);
             }
         }
     }
     last
+}
+
+/// Writes to every partition that has enough replicas without the faulty broker, until all of these are in its ISR.
+pub(crate) async fn write_without(
+    site: Rc<Site>,
+    topics: Vec<TopicPlan>,
+    faulty: MachineId,
+    progress: Rc<Progress>,
+) {
+    let (client, controller) = (Client::new(&site, "probe"), &site.around.controller);
+    let informant = *site.brokers.iter().find(|id| **id != faulty).unwrap();
+    let healthy = |partition: &PartitionImage| {
+        let replicas = partition.replicas.iter().copied();
+        Vec::from_iter(replicas.filter(|replica| *replica != i32::from(faulty)))
+    };
+    for planned in topics {
+        let topic = || Arc::clone(controller.image().topic(&planned.name).unwrap());
+        let in_sync_min = usize::try_from(planned.in_sync_min).unwrap();
+        for index in 0..planned.partitions {
+            let partition = || topic().partition(index).unwrap().clone();
+            while healthy(&partition()).len() >= in_sync_min {
+                client.refresh_from(informant).await;
+                let written = client.write((topic().id, index), 1).await;
+                let now = partition();
+                if written.is_some() && healthy(&now).iter().all(|id| now.isr.contains(id)) {
+                    break;
+                }
+                progress.wait_for(format!("a record written to {} {now:?}", planned.name));
+                client.pause((100, 200)).await;
+            }
+        }
+    }
+    progress.finish();
 }

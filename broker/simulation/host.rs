@@ -24,6 +24,22 @@ pub(crate) enum Stop {
     Power,
 }
 
+/// The log directories, each on a device of its own. No real machine has these paths, so a call that bypasses the ring fails.
+pub(crate) const LOG_DIRS: [&str; 2] = ["/simulated-disk-0", "/simulated-disk-1"];
+/// How long an operation of a healthy disk takes, in microseconds.
+pub(crate) const USUAL_LATENCY: (u64, u64) = (20, 400);
+
+/// What is wrong with the device of a log directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DiskFault {
+    /// Every operation fails with `EIO`; a write may be done in part.
+    Failed,
+    /// Operations that need space fail with `ENOSPC`.
+    Full,
+    /// Operations of the ring do not complete.
+    Hung,
+}
+
 #[derive(Debug)]
 pub(crate) struct Host {
     id: MachineId,
@@ -43,6 +59,13 @@ struct State {
     begun: BTreeMap<u64, u64>,
     /// The process ends: of what is under way some is done, some not, and some in part.
     is_stopping: bool,
+    /// By log directory.
+    faults: BTreeMap<usize, DiskFault>,
+    has_had_fault: bool,
+    /// The log directory of each open file.
+    directories: BTreeMap<i32, usize>,
+    /// Operations that wait for a hung device.
+    hung: Vec<u64>,
 }
 
 impl Host {
@@ -51,10 +74,14 @@ impl Host {
         let state = State {
             disk: empty_disk(),
             random,
-            latency: (20, 400),
+            latency: USUAL_LATENCY,
             under_way: BTreeMap::new(),
             begun: BTreeMap::new(),
             is_stopping: false,
+            faults: BTreeMap::new(),
+            has_had_fault: false,
+            directories: BTreeMap::new(),
+            hung: Vec::new(),
         };
         Rc::new(Self {
             id,
@@ -81,6 +108,7 @@ impl Host {
         // whatever the end of its tasks has begun
         state.under_way.clear();
         state.begun.clear();
+        state.hung.clear();
         state.is_stopping = false;
         match stop {
             Stop::Process => state.disk.lose_process(),
@@ -88,9 +116,33 @@ impl Host {
         }
     }
 
-    /// Puts an empty disk in the place of the old one.
-    pub(crate) fn replace_disk(&self) {
-        self.state.borrow_mut().disk = empty_disk();
+    /// Access to the files from outside the broker, as an operator has.
+    pub(crate) fn with_disk<R>(&self, access: impl FnOnce(&mut Disk, &mut Random) -> R) -> R {
+        let state = &mut *self.state.borrow_mut();
+        access(&mut state.disk, &mut state.random)
+    }
+
+    pub(crate) fn break_disk(&self, directory: usize, fault: DiskFault) {
+        let state = &mut *self.state.borrow_mut();
+        state.faults.insert(directory, fault);
+        state.has_had_fault = true;
+    }
+
+    /// Ends all faults of the devices; hung operations complete.
+    pub(crate) fn mend_disks(&self) {
+        let state = &mut *self.state.borrow_mut();
+        state.faults.clear();
+        for id in std::mem::take(&mut state.hung) {
+            state.schedule(id, self.world.now());
+        }
+    }
+
+    pub(crate) fn has_had_disk_fault(&self) -> bool {
+        self.state.borrow().has_had_fault
+    }
+
+    pub(crate) fn has_disk_fault(&self) -> bool {
+        !self.state.borrow().faults.is_empty()
     }
 
     pub(crate) fn set_latency(&self, micros: (u64, u64)) {
@@ -98,9 +150,11 @@ impl Host {
     }
 }
 
-fn empty_disk() -> Disk {
+pub(crate) fn empty_disk() -> Disk {
     let mut disk = Disk::new();
-    disk.make_dir(Path::new("/data")).unwrap();
+    for directory in LOG_DIRS {
+        disk.make_dir(Path::new(directory)).unwrap();
+    }
     disk.keep_all();
     disk
 }
@@ -116,19 +170,62 @@ impl State {
         }
     }
 
-    fn call(&mut self, request: Request<'_>) -> i32 {
-        let moment = self.disk.moment();
-        result(self.disk.carry_out(request, moment, &mut self.random))
+    fn schedule(&mut self, id: u64, now: Duration) {
+        let takes = Duration::from_micros(self.random.between(self.latency));
+        self.under_way.insert((now + takes, id), id);
+    }
+
+    fn directory_of(&self, request: &Request<'_>) -> Option<usize> {
+        match request {
+            Request::Open { path, .. }
+            | Request::MakeDir { path }
+            | Request::Rename { from: path, .. }
+            | Request::Unlink { path, .. } => LOG_DIRS.iter().position(|dir| path.starts_with(dir)),
+            Request::Read { file, .. }
+            | Request::Write { file, .. }
+            | Request::Sync { file }
+            | Request::Allocate { file, .. }
+            | Request::Truncate { file, .. } => self.directories.get(file).copied(),
+        }
+    }
+
+    fn fault_of(&self, request: &Request<'_>) -> Option<DiskFault> {
+        if self.faults.is_empty() {
+            return None;
+        }
+        self.faults.get(&self.directory_of(request)?).copied()
+    }
+
+    /// Carries out an operation that began at `moment`, as far as its device does.
+    fn carry_out(&mut self, request: Request<'_>, moment: u64) -> i32 {
+        match self.fault_of(&request) {
+            Some(DiskFault::Failed) => {
+                self.disk.half_done(request, &mut self.random);
+                return -libc::EIO;
+            }
+            Some(DiskFault::Full) if self.disk.needs_space(&request) => return -libc::ENOSPC,
+            Some(DiskFault::Full | DiskFault::Hung) | None => {}
+        }
+        let is_open = matches!(request, Request::Open { .. });
+        let opened_in = is_open.then(|| self.directory_of(&request)).flatten();
+        let outcome = result(self.disk.carry_out(request, moment, &mut self.random));
+        if let Some(directory) = opened_in {
+            self.directories.insert(outcome, directory);
+        }
+        outcome
     }
 }
 
 impl Simulator for Host {
-    fn begin(&self, id: u64, _request: &Request<'_>) {
+    fn begin(&self, id: u64, request: &Request<'_>) {
         let state = &mut *self.state.borrow_mut();
-        let takes = Duration::from_micros(state.random.between(state.latency));
         let moment = state.disk.moment();
         state.begun.insert(id, moment);
-        state.under_way.insert((self.world.now() + takes, id), id);
+        if state.fault_of(request) == Some(DiskFault::Hung) {
+            state.hung.push(id);
+        } else {
+            state.schedule(id, self.world.now());
+        }
     }
 
     /// Time passes outside.
@@ -149,11 +246,13 @@ impl Simulator for Host {
             state.cut_short(request, moment);
             return -libc::EIO;
         }
-        result(state.disk.carry_out(request, moment, &mut state.random))
+        state.carry_out(request, moment)
     }
 
     fn call(&self, request: Request<'_>) -> i32 {
-        self.state.borrow_mut().call(request)
+        let state = &mut *self.state.borrow_mut();
+        let moment = state.disk.moment();
+        state.carry_out(request, moment)
     }
 
     fn read_file(&self, path: &Path) -> io::Result<Vec<u8>> {

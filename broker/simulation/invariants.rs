@@ -2,10 +2,15 @@
 //!
 //! | name | it says |
 //! |---|---|
-//! | `AcknowledgedSurvives` | what a producer was told to be written is read at its offset in the end, unless its topic allowed the loss |
+//! | `AcknowledgedSurvives` | what a producer was told to be written is read at its offset in the end, unless a client asked for its deletion |
 //! | `CommittedIsEqual` | below the high watermarks all replicas have the same batches |
-//! | `CommittedIsNeverCut` | no replica loses what was below its high watermark |
-//! | `OneLeaderAnEpoch` | of two brokers that lead a partition in one leader epoch there is none |
+//! | `CommittedIsNeverCut` | no replica of a topic that is not compacted truncates what was below its high watermark |
+//! | `HighWatermarkSurvives` | after a clean shutdown every replica starts with the high watermark that it had |
+//! | `CommittedHasNoHole` | below its high watermark a replica lacks no offset, except by compaction or `DeleteRecords` |
+//! | `LeaderHasAll` | no broker leads with a log that starts later than a client asked for, or that lacks records which it has lost |
+//! | `CompactedKeepsLatest` | in the end every replica of a compacted topic has the last value of each key, and no deleted key |
+//! | `GroupOffsetsSurvive` | a group gets back the offset that it last committed |
+//! | `OneLeaderAnEpoch` | of two processes that lead a partition in one leader epoch there is none |
 //! | `InSyncAreReplicas` | the in-sync replicas are replicas, and the leader is one of them |
 //! | `InSyncAreActive` | no broker is in sync that is fenced or on its way out |
 //! | `ElectableHaveAll` | every replica that is in sync or eligible has on its disk what is below any high watermark |
@@ -15,7 +20,9 @@
 //! | `TransformedOnce` | each record that was consumed and transformed has one result that is committed |
 //! | `OffsetsGoOn` | a consumer gets records in the order of their offsets, and none twice |
 //! | `NothingPanics` | no assertion fails, in a broker or in a client |
-//! | `ItGoesOn` | when the faults stop, every partition takes records and gives them out soon, and all replicas end the same |
+//! | `NoStallWithoutFault` | before the first fault no write of a burst with `acks=all` times out (1.5 s), however scarce the resources |
+//! | `HealthyReplicasServe` | while one broker is down, hung, cut off or has a bad disk, each partition with enough other replicas accepts a write, with all of them in the ISR, within the session timeout, the replica lag time and 10 s |
+//! | `ItGoesOn` | within 60 s after the faults stop, every client finishes, every partition takes records and gives them out, and all replicas are equal |
 
 /// A broken one.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,21 +6,30 @@ mod broker;
 mod clients;
 mod cluster;
 mod controller;
+mod damage;
 #[expect(dead_code, reason = "the simulation of the storage needs more of it")]
 #[path = "../../storage/simulation/disk/mod.rs"]
 mod disk;
+mod faults;
+mod features;
 mod finale;
+mod group_offsets;
 mod holders;
 mod host;
 mod invariants;
 mod machine;
 mod network;
+mod node;
+mod observer;
+mod phases;
 mod plan;
 #[path = "../../raft/simulation/random.rs"]
 mod random;
+mod repair;
 #[path = "../../raft/simulation/seeds.rs"]
 mod seeds;
 mod settings;
+mod shards;
 mod shrink;
 mod tally;
 mod tests;

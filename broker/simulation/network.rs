@@ -2,7 +2,7 @@
 //! process is gone answers with a reset, one without power not at all.
 
 use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::future::poll_fn;
 use std::io;
@@ -50,19 +50,16 @@ pub(crate) fn address_of(machine: MachineId) -> IpAddr {
     Ipv4Addr::new(10, 0, 0, machine).into()
 }
 
-fn machine_at(address: SocketAddr) -> Option<MachineId> {
-    match address.ip() {
-        IpAddr::V4(ip) => Some(ip.octets()[3]),
-        IpAddr::V6(_) => None,
-    }
-}
-
 /// Takes a connection that another machine opens.
 pub(crate) type Accept = Box<dyn Fn(Rc<dyn SimulatedSocket>, SocketAddr)>;
 
 /// Who listens on each machine.
 #[derive(Default)]
-pub(crate) struct Listeners(RefCell<Vec<(MachineId, Rc<Accept>)>>);
+pub(crate) struct Listeners {
+    accepting: RefCell<Vec<(MachineId, Rc<Accept>)>>,
+    /// Addresses that a replacement has taken over, with its machine.
+    moved: RefCell<BTreeMap<IpAddr, MachineId>>,
+}
 
 impl fmt::Debug for Listeners {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -73,18 +70,35 @@ impl fmt::Debug for Listeners {
 impl Listeners {
     pub(crate) fn listen(&self, machine: MachineId, accept: Accept) {
         self.stop(machine);
-        self.0.borrow_mut().push((machine, Rc::new(accept)));
+        self.accepting.borrow_mut().push((machine, Rc::new(accept)));
     }
 
     pub(crate) fn stop(&self, machine: MachineId) {
-        let old = self.0.borrow().iter().position(|(at, _)| *at == machine);
+        let old = self
+            .accepting
+            .borrow()
+            .iter()
+            .position(|(at, _)| *at == machine);
         // outside of the borrow: it holds a broker
-        let old = old.map(|at| self.0.borrow_mut().swap_remove(at));
+        let old = old.map(|at| self.accepting.borrow_mut().swap_remove(at));
         drop(old);
     }
 
+    /// New connections to the address reach this machine; existing ones stay where they are.
+    pub(crate) fn move_address(&self, address: IpAddr, to: MachineId) {
+        self.moved.borrow_mut().insert(address, to);
+    }
+
+    fn machine_at(&self, address: SocketAddr) -> Option<MachineId> {
+        let moved = self.moved.borrow().get(&address.ip()).copied();
+        match address.ip() {
+            IpAddr::V4(ip) => moved.or_else(|| Some(ip.octets()[3])),
+            IpAddr::V6(_) => None,
+        }
+    }
+
     fn of(&self, machine: MachineId) -> Option<Rc<Accept>> {
-        let listening = self.0.borrow();
+        let listening = self.accepting.borrow();
         let found = listening.iter().find(|(at, _)| *at == machine);
         found.map(|(_, accept)| Rc::clone(accept))
     }
@@ -287,7 +301,7 @@ pub(crate) fn connect(
     from: MachineId,
     address: SocketAddr,
 ) -> Connecting {
-    let Some(to) = machine_at(address) else {
+    let Some(to) = listeners.machine_at(address) else {
         return Box::pin(std::future::ready(Err(
             io::ErrorKind::AddrNotAvailable.into()
         )));

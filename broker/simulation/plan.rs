@@ -2,13 +2,22 @@
 
 use std::time::Duration;
 
-use super::host::Stop;
+use super::features;
+use super::host::{DiskFault, Stop};
 use super::network::Weather;
 use super::random::Random;
+use super::settings::Tuning;
 use super::world::MachineId;
 
 /// The topic that records are transformed into.
 pub(crate) const OUTPUT: &str = "output";
+/// The compacted topic.
+pub(crate) const TABLE: &str = "table";
+
+/// Whether a topic is one of those that producers write to without keys and without transactions.
+pub(crate) fn is_plain(topic: &str) -> bool {
+    topic.starts_with("topic-")
+}
 
 #[derive(Clone, Debug)]
 pub(crate) struct TopicPlan {
@@ -16,11 +25,34 @@ pub(crate) struct TopicPlan {
     pub(crate) partitions: i32,
     pub(crate) replicas: i16,
     pub(crate) in_sync_min: i16,
+    /// Its segments roll several times a second.
+    pub(crate) has_short_segments: bool,
 }
 
 impl TopicPlan {
     pub(crate) fn configs(&self) -> Vec<(&'static str, String)> {
-        vec![("min.insync.replicas", self.in_sync_min.to_string())]
+        let mut configs = vec![("min.insync.replicas", self.in_sync_min.to_string())];
+        if self.has_short_segments {
+            configs.push(("segment.ms", "300".to_owned()));
+        }
+        if self.name == TABLE {
+            configs.extend([
+                ("cleanup.policy", "compact".to_owned()),
+                ("delete.retention.ms", "300".to_owned()),
+                ("min.cleanable.dirty.ratio", "0.01".to_owned()),
+            ]);
+        }
+        configs
+    }
+
+    pub(crate) fn output() -> Self {
+        Self {
+            name: OUTPUT.to_owned(),
+            partitions: 2,
+            replicas: 3,
+            in_sync_min: 2,
+            has_short_segments: false,
+        }
     }
 }
 
@@ -58,6 +90,49 @@ pub(crate) enum Fault {
     SlowDisk {
         broker: MachineId,
     },
+    /// The device of one log directory is at fault. The operator restarts a broker that has taken it offline.
+    Disk {
+        broker: MachineId,
+        directory: usize,
+        fault: DiskFault,
+    },
+    /// The process hangs. Once it is fenced, another machine takes its node id and address, with an empty disk. At the end
+    /// the former process wakes up.
+    Replace {
+        broker: MachineId,
+    },
+    /// A file system snapshot is taken at the beginning. At the end the broker is killed, and later started on the snapshot.
+    RestoreSnapshot {
+        broker: MachineId,
+    },
+    /// The broker is shut down, so that its journal cannot replace anything, and one of its partition directories is damaged before it starts again.
+    DamageReplica {
+        broker: MachineId,
+        damage: ReplicaDamage,
+    },
+}
+
+/// What happens to a partition directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ReplicaDamage {
+    Deleted,
+    /// `partition.metadata` is unreadable.
+    CorruptMetadata,
+    /// Deleted, and begun anew with `millrace log repair --log-start-offset`.
+    DeletedAndRepaired,
+    /// A bit of a segment flips, and `millrace log repair` drops the batch.
+    CorruptAndRepaired,
+}
+
+/// The clients beside producers, consumers and transformers.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Workload {
+    /// Bursts of pipelined writes: one before the first fault, and more among the faults.
+    pub(crate) has_bursts: bool,
+    pub(crate) deletes_records: bool,
+    pub(crate) group_members: u64,
+    /// Producers of back-to-back transactions: of each whether it uses transaction version 2.
+    pub(crate) transactional: Vec<bool>,
 }
 
 #[derive(Clone, Debug)]
@@ -84,13 +159,27 @@ pub(crate) struct Plan {
     /// When the faults stop.
     pub(crate) end: Duration,
     pub(crate) faults: Vec<Planned>,
+    /// The names of what was added to the basic plan.
+    pub(crate) features: Vec<&'static str>,
+    pub(crate) tuning: Tuning,
+    pub(crate) workload: Workload,
+    /// A fault of one broker that comes when the cluster has recovered, and lasts until the others have taken over.
+    pub(crate) outage: Option<(MachineId, Fault)>,
 }
 
 /// The first moments, in which the cluster comes up.
-const START: Duration = Duration::from_secs(1);
+pub(crate) const START: Duration = Duration::from_secs(1);
 
 impl Plan {
-    pub(crate) fn from_seed(seed: u64) -> Self {
+    /// With the features that the seed draws, unless some are named.
+    pub(crate) fn from_seed(seed: u64, features: Option<&[&str]>) -> Self {
+        let mut plan = Self::basic(seed);
+        features::add(&mut plan, features);
+        plan
+    }
+
+    /// One shard, ample resources, and faults of processes and the network only.
+    pub(crate) fn basic(seed: u64) -> Self {
         let random = &mut Random::new(seed);
         let brokers = random.choose(&[3, 3, 4]);
         let topics = (0..random.between((1, 2))).map(|number| TopicPlan {
@@ -98,17 +187,13 @@ impl Plan {
             partitions: random.choose(&[1, 2]),
             replicas: random.choose(&[2, 3, 3]),
             in_sync_min: random.choose(&[1, 2]),
+            has_short_segments: false,
         });
         let mut topics: Vec<_> = topics.collect();
         let transforms = (0..random.choose(&[0, 0, 1, 2])).map(|_| random.chance(600));
         let transforms: Vec<_> = transforms.collect();
         if !transforms.is_empty() {
-            topics.push(TopicPlan {
-                name: OUTPUT.to_owned(),
-                partitions: 2,
-                replicas: 3,
-                in_sync_min: 2,
-            });
+            topics.push(TopicPlan::output());
         }
         let end = START + Duration::from_millis(random.between((4_000, 9_000)));
         let faults = (0..random.between((2, 8))).map(|_| Planned {
@@ -134,11 +219,15 @@ impl Plan {
             },
             end,
             faults,
+            features: Vec::new(),
+            tuning: Tuning::default(),
+            workload: Workload::default(),
+            outage: None,
         }
     }
 }
 
-fn millis(duration: Duration) -> u64 {
+pub(crate) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap()
 }
 

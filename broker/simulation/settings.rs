@@ -1,8 +1,12 @@
 //! The configuration of the simulated brokers: short times, so that a few seconds hold many failovers.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::time::Duration;
 
+use super::host::LOG_DIRS;
 use super::network::{PORT, address_of};
 use super::world::MachineId;
 use crate::config::Settings;
@@ -14,19 +18,77 @@ use crate::metadata::config_catalog::ConfigCatalog;
 pub(crate) const CLUSTER_ID: &str = "c2ltdWxhdGVkLWNsdXN0ZQ";
 pub(crate) const LISTENER: &str = "PLAINTEXT";
 
+/// Of the response to a follower where fetch sessions are scarce: a few batches are a backlog.
+const SMALL_FETCH_BYTES: i32 = 400;
+const MAINTENANCE_INTERVAL: Duration = Duration::from_millis(700);
+
+/// How soon a silent broker leaves the ISR and is fenced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Timeouts {
+    Short,
+    /// Later than a coordinator's write times out, as with the default settings.
+    Long,
+}
+
+impl Timeouts {
+    /// `broker.session.timeout.ms`.
+    pub(crate) fn session(self) -> Duration {
+        match self {
+            Self::Short => Duration::from_secs(2),
+            Self::Long => Duration::from_secs(9),
+        }
+    }
+
+    /// `replica.lag.time.max.ms`.
+    pub(crate) fn replica_lag(self) -> Duration {
+        match self {
+            Self::Short => Duration::from_millis(1_500),
+            Self::Long => Duration::from_secs(8),
+        }
+    }
+}
+
+/// The settings that differ from seed to seed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Tuning {
+    pub(crate) shards: u32,
+    pub(crate) directories: usize,
+    pub(crate) timeouts: Timeouts,
+    pub(crate) mailbox_messages: u32,
+    /// Of each shard; `None` leaves the default, as below.
+    pub(crate) request_memory_bytes: Option<u64>,
+    pub(crate) fetch_sessions: Option<u32>,
+    /// Retention and compaction run.
+    pub(crate) has_maintenance: bool,
+}
+
+impl Default for Tuning {
+    fn default() -> Self {
+        Self {
+            shards: 1,
+            directories: 1,
+            timeouts: Timeouts::Short,
+            mailbox_messages: 64,
+            request_memory_bytes: None,
+            fetch_sessions: None,
+            has_maintenance: false,
+        }
+    }
+}
+
 /// What all nodes have in common, beside their names.
-const COMMON: [(&str, &str); 22] = [
-    ("log.dirs", "/data"),
+const COMMON: &[(&str, &str)] = &[
     ("millrace.shards", "1"),
     ("millrace.tail.bytes", "1048576"),
     ("millrace.scrub.bytes.per.second", "0"),
     ("log.cleaner.enable", "false"),
+    ("log.cleaner.backoff.ms", "300"),
+    ("log.cleaner.dedupe.buffer.size", "1048576"),
+    ("log.dir.failure.timeout.ms", "3000"),
     ("log.segment.bytes", "1048576"),
     ("num.partitions", "2"),
     ("default.replication.factor", "3"),
     ("broker.heartbeat.interval.ms", "400"),
-    ("broker.session.timeout.ms", "2000"),
-    ("replica.lag.time.max.ms", "1500"),
     ("replica.fetch.wait.max.ms", "500"),
     ("replica.fetch.backoff.ms", "200"),
     ("leader.imbalance.check.interval.seconds", "3"),
@@ -40,11 +102,16 @@ const COMMON: [(&str, &str); 22] = [
     ("group.min.session.timeout.ms", "500"),
 ];
 
-fn settings(own: &[(&str, String)]) -> Settings {
+fn settings(timeouts: Timeouts, own: &[(&str, String)]) -> Settings {
     let common = COMMON
         .iter()
         .map(|(name, value)| (*name, (*value).to_owned()));
-    let all = common.chain(own.iter().cloned());
+    let times = [
+        ("broker.session.timeout.ms", timeouts.session()),
+        ("replica.lag.time.max.ms", timeouts.replica_lag()),
+    ];
+    let times = times.map(|(name, time)| (name, time.as_millis().to_string()));
+    let all = common.chain(times).chain(own.iter().cloned());
     let overrides = all.map(|(name, value)| Override {
         name: name.to_owned(),
         value,
@@ -63,16 +130,40 @@ fn settings(own: &[(&str, String)]) -> Settings {
     load(&inputs, &machine).unwrap().0
 }
 
-/// Read once for all seeds.
-pub(crate) fn of_broker(id: MachineId) -> Arc<Settings> {
-    static ALL: [OnceLock<Arc<Settings>>; 256] = [const { OnceLock::new() }; 256];
-    Arc::clone(ALL[usize::from(id)].get_or_init(|| read_for_broker(id)))
+/// The settings of one start of a broker.
+pub(crate) fn of_broker(id: MachineId, tuning: &Tuning) -> Arc<Settings> {
+    thread_local! {
+        /// Reading takes longer than many a seed.
+        static READ: RefCell<BTreeMap<(MachineId, Timeouts, usize), Settings>> = RefCell::default();
+    }
+    let mut settings = READ.with_borrow_mut(|read| {
+        let entry = read.entry((id, tuning.timeouts, tuning.directories));
+        entry.or_insert_with(|| read_for_broker(id, tuning)).clone()
+    });
+    // set directly: most of these are below what the table of settings allows
+    settings.shards = tuning.shards;
+    settings.limits.mailbox_messages = tuning.mailbox_messages;
+    if let Some(bytes) = tuning.request_memory_bytes {
+        settings.limits.request_memory_bytes = bytes * u64::from(tuning.shards);
+    }
+    if let Some(sessions) = tuning.fetch_sessions {
+        settings.limits.fetch_sessions_max = sessions;
+        settings.replication.response_bytes_max = SMALL_FETCH_BYTES;
+    }
+    if tuning.has_maintenance {
+        settings.cleaner.enabled = true;
+        settings.replication.checkpoint_interval = MAINTENANCE_INTERVAL;
+        settings.initial_task_delay = MAINTENANCE_INTERVAL;
+        settings.retention_check_interval = MAINTENANCE_INTERVAL;
+    }
+    Arc::new(settings)
 }
 
-fn read_for_broker(id: MachineId) -> Arc<Settings> {
+fn read_for_broker(id: MachineId, tuning: &Tuning) -> Settings {
     let own = [
         ("process.roles", "broker".to_owned()),
         ("node.id", id.to_string()),
+        ("log.dirs", LOG_DIRS[..tuning.directories].join(",")),
         (
             "listeners",
             format!("{LISTENER}://{}:{PORT}", address_of(id)),
@@ -83,11 +174,11 @@ fn read_for_broker(id: MachineId) -> Arc<Settings> {
             "10.0.0.201:9093".to_owned(),
         ),
     ];
-    Arc::new(settings(&own))
+    settings(tuning.timeouts, &own)
 }
 
-pub(crate) fn of_controller() -> ControllerSettings {
-    let settings = settings(&[("node.id", "200".to_owned())]);
+pub(crate) fn of_controller(timeouts: Timeouts) -> ControllerSettings {
+    let settings = settings(timeouts, &[("node.id", "200".to_owned())]);
     ControllerSettings {
         node_id: settings.node_id,
         num_partitions: settings.topics.partitions_default,

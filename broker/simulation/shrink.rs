@@ -2,9 +2,9 @@
 
 use runtime::extent::ExtentPool;
 
-use super::cluster::Cluster;
 use super::network::Weather;
-use super::plan::Plan;
+use super::phases;
+use super::plan::{Plan, Workload};
 
 /// Removes faults in ever smaller pieces, then what else it can do without. At most `runs_max` runs.
 pub(crate) fn shrink(plan: &Plan, name: &str, pool: &ExtentPool, runs_max: usize) -> Plan {
@@ -13,7 +13,7 @@ pub(crate) fn shrink(plan: &Plan, name: &str, pool: &ExtentPool, runs_max: usize
     let mut attempt = |candidate: Plan, best: &mut Plan| {
         runs += 1;
         let breaks = || {
-            let violation = Cluster::run(&candidate, pool).violation;
+            let violation = phases::run(&candidate, pool).violation;
             violation.is_some_and(|violation| violation.name == name)
         };
         let is_smaller = runs <= runs_max && breaks();
@@ -35,7 +35,11 @@ pub(crate) fn shrink(plan: &Plan, name: &str, pool: &ExtentPool, runs_max: usize
         }
         piece /= 2;
     }
-    let calmer: [fn(&mut Plan); 5] = [
+    let calmer: [fn(&mut Plan); 9] = [
+        |plan| plan.outage = None,
+        |plan| plan.workload = Workload::default(),
+        |plan| plan.transforms.clear(),
+        |plan| plan.tuning.shards = 1,
         |plan| plan.weather = Weather::calm(),
         |plan| plan.topics.truncate(1),
         |plan| plan.moves = 0,

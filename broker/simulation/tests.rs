@@ -1,6 +1,7 @@
 //! The simulation over a bounded sample of fixed seeds. `MILLRACE_CLUSTER_SEEDS=0..10000` runs that range instead,
-//! on all cores; `MILLRACE_CLUSTER_LOG=info` tells what happens, and `MILLRACE_CLUSTER_SHRINK=1` looks for the smallest
-//! plan that fails in the same way.
+//! on all cores; `MILLRACE_CLUSTER_FEATURES=several-shards,bad-disk` gives every seed exactly these features;
+//! `MILLRACE_CLUSTER_LOG=info` tells what happens, and `MILLRACE_CLUSTER_SHRINK=1` looks for the smallest plan that fails in
+//! the same way.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -13,15 +14,16 @@ use std::time::Duration;
 
 use runtime::extent::{ExtentPool, PoolOptions};
 
-use super::cluster::{Cluster, Report};
 use super::controller::CONTROLLERS;
 use super::host::Stop;
 use super::invariants::Violation;
+use super::phases::{self, Report};
 use super::plan::{Fault, Plan, Planned};
 use super::seeds;
 use super::shrink::shrink;
 
-const SAMPLE: u64 = 24;
+/// Together these seeds have every feature.
+const SAMPLE: u64 = 16;
 /// Runs that the search for a smaller plan may take.
 const SHRINKING: usize = 60;
 
@@ -42,14 +44,14 @@ fn log_if_asked() {
 
 /// Runs one plan, and tells at once what it breaks.
 fn run(plan: &Plan, pool: &ExtentPool) -> Report {
-    let seed = plan.seed;
+    let (seed, features) = (plan.seed, &plan.features);
     let report =
-        catch_unwind(AssertUnwindSafe(|| Cluster::run(plan, pool))).unwrap_or_else(|panic| {
-            println!("seed {seed}: NothingPanics broken");
+        catch_unwind(AssertUnwindSafe(|| phases::run(plan, pool))).unwrap_or_else(|panic| {
+            println!("seed {seed}: NothingPanics broken with {features:?}");
             resume_unwind(panic)
         });
     if let Some(Violation { name, detail }) = &report.violation {
-        println!("seed {seed}: {name} broken: {detail}");
+        println!("seed {seed}: {name} broken with {features:?}: {detail}");
         if std::env::var_os("MILLRACE_CLUSTER_SHRINK").is_some() {
             println!("also by {:#?}", shrink(plan, name, pool, SHRINKING));
         }
@@ -60,6 +62,11 @@ fn run(plan: &Plan, pool: &ExtentPool) -> Report {
 /// Runs seeds on all cores; how often each thing was reached.
 fn run_all(seeds: &Range<u64>) -> BTreeMap<&'static str, u64> {
     log_if_asked();
+    let named = std::env::var("MILLRACE_CLUSTER_FEATURES").ok();
+    let named: Option<Vec<_>> = named
+        .as_ref()
+        .map(|names| names.split_terminator(',').collect());
+    let named = named.as_deref();
     let next = AtomicU64::new(seeds.start);
     let (reports, reported) = mpsc::channel();
     let mut reached = BTreeMap::new();
@@ -71,7 +78,9 @@ fn run_all(seeds: &Range<u64>) -> BTreeMap<&'static str, u64> {
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
                     if !seeds.contains(&seed)
-                        || reports.send(run(&Plan::from_seed(seed), &pool)).is_err()
+                        || reports
+                            .send(run(&Plan::from_seed(seed, named), &pool))
+                            .is_err()
                     {
                         return;
                     }
@@ -105,8 +114,8 @@ fn fixed_seeds_keep_every_invariant() {
 fn a_seed_replays_exactly() {
     let pool = pool();
     for seed in 0..3 {
-        let plan = Plan::from_seed(seed);
-        let (first, second) = (Cluster::run(&plan, &pool), Cluster::run(&plan, &pool));
+        let plan = Plan::from_seed(seed, None);
+        let (first, second) = (phases::run(&plan, &pool), phases::run(&plan, &pool));
         assert!(first.events > 500);
         assert_eq!(first, second, "seed {seed}");
     }
@@ -127,7 +136,7 @@ fn survives(faults: &[(u64, u64, Fault)]) {
             brokers: 3,
             faults: faults.clone(),
             end,
-            ..Plan::from_seed(seed)
+            ..Plan::basic(seed)
         };
         assert_eq!(run(&plan, &pool).violation, None);
     }
@@ -161,7 +170,7 @@ fn a_replica_that_has_caught_up_on_a_new_disk_can_lead() {
 /// A replica moves away and comes back empty while the answer to its last fetch is held up.
 #[test]
 fn a_late_answer_leaves_no_gap_in_a_replica_that_came_back() {
-    assert!(run(&Plan::from_seed(8741), &pool()).violation.is_none());
+    assert!(run(&Plan::basic(8741), &pool()).violation.is_none());
 }
 
 /// Broker 2 falls behind and catches up, and has left when the controller hears of that.

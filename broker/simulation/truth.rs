@@ -4,13 +4,15 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
 use std::rc::Rc;
 
 use protocol::records::BatchHeader;
 
 use super::clients::consumer::{Got, Positions};
 use super::clients::transform::Fate;
-use super::clients::values::{Source, Value};
+use super::clients::values::{Key, Source, Value};
+use super::group_offsets::GroupOffsets;
 use super::holders::Holders;
 use super::world::{MachineId, World};
 use crate::partition::table::PartitionId;
@@ -34,6 +36,10 @@ struct PartitionTruth {
     /// By leader epoch.
     leaders: BTreeMap<i32, MachineId>,
     holders: Holders,
+    /// The highest offset that a `DeleteRecords` request has named, whatever came of it.
+    deleted_before: i64,
+    /// Of the compacted topic: the last committed record of each key, with its offset; `None` is a tombstone.
+    latest: BTreeMap<Key, (i64, Option<Value>)>,
 }
 
 pub(crate) struct Truth {
@@ -53,6 +59,7 @@ pub(crate) struct Truth {
     groups: RefCell<BTreeMap<u16, Group>>,
     /// To where each group has come in the end.
     transformed: RefCell<Vec<(Group, Positions)>>,
+    pub(crate) group_offsets: GroupOffsets,
 }
 
 /// Transformers of one name, one after the other.
@@ -76,6 +83,7 @@ impl Truth {
             made: RefCell::default(),
             groups: RefCell::default(),
             transformed: RefCell::default(),
+            group_offsets: GroupOffsets::default(),
         })
     }
 
@@ -99,6 +107,63 @@ impl Truth {
         }
     }
 
+    /// A broker has a record of the compacted topic below its high watermark.
+    pub(crate) fn committed_key(
+        &self,
+        id: PartitionId,
+        offset: i64,
+        key: Key,
+        value: Option<Value>,
+    ) {
+        if let Some(value) = value {
+            self.read(id, offset, value);
+        }
+        self.with(id, |partition| {
+            let latest = partition.latest.entry(key).or_insert((offset, value));
+            *latest = (*latest).max((offset, value));
+        });
+    }
+
+    /// What a consumer of the compacted topic ends up with.
+    pub(crate) fn table(&self, id: PartitionId) -> BTreeMap<Key, Value> {
+        self.with(id, |partition| {
+            let latest = partition.latest.iter();
+            let live = latest.filter_map(|(key, (_, value))| Some((*key, (*value)?)));
+            live.collect()
+        })
+    }
+
+    /// A client is about to ask for the deletion of the records before an offset.
+    pub(crate) fn allow_deletion(&self, id: PartitionId, before: i64) {
+        self.with(id, |partition| {
+            partition.deleted_before = partition.deleted_before.max(before);
+        });
+    }
+
+    /// Records before this offset may be gone.
+    pub(crate) fn deleted_before(&self, id: PartitionId) -> i64 {
+        self.with(id, |partition| partition.deleted_before)
+    }
+
+    /// Whether any replica is damaged and not restored yet.
+    pub(crate) fn has_damaged_replica(&self) -> bool {
+        let partitions = self.partitions.borrow();
+        let mut partitions = partitions.values();
+        partitions.any(|partition| partition.holders.has_damaged())
+    }
+
+    /// A broker leads a partition with a log of these offsets.
+    pub(crate) fn check_leader_log(&self, broker: i32, id: PartitionId, offsets: &Range<i64>) {
+        let lacks_records = self.with(id, |partition| {
+            offsets.start > partition.deleted_before
+                || partition.holders.lacks_lost_records(broker, offsets.end)
+        });
+        if lacks_records {
+            let detail = format!("{id:?}: broker {broker} leads with the offsets {offsets:?}");
+            self.world.report("LeaderHasAll", detail);
+        }
+    }
+
     /// Something has changed in who could lead a partition, or in what they have.
     pub(crate) fn change_holders(&self, id: PartitionId, change: impl FnOnce(&mut Holders)) {
         self.with(id, |it| {
@@ -110,11 +175,11 @@ impl Truth {
         });
     }
 
-    /// A broker takes itself for the leader.
-    pub(crate) fn led(&self, broker: MachineId, id: PartitionId, epoch: i32) {
-        let known = self.with(id, |it| *it.leaders.entry(epoch).or_insert(broker));
-        if known != broker {
-            let detail = format!("{id:?}: {known} and {broker} lead in epoch {epoch}");
+    /// The process on a machine takes itself for the leader.
+    pub(crate) fn led(&self, machine: MachineId, id: PartitionId, epoch: i32) {
+        let known = self.with(id, |it| *it.leaders.entry(epoch).or_insert(machine));
+        if known != machine {
+            let detail = format!("{id:?}: machines {known} and {machine} lead in epoch {epoch}");
             self.world.report("OneLeaderAnEpoch", detail);
         }
     }
@@ -215,7 +280,8 @@ impl Truth {
         for (group, positions) in self.transformed.borrow().iter() {
             for (id, upto) in positions {
                 let offsets = self.with(*id, |it| {
-                    Vec::from_iter(it.read.range(..upto).map(|(at, _)| *at))
+                    let read = it.read.range(..upto).map(|(at, _)| *at);
+                    Vec::from_iter(read.filter(|offset| *offset >= it.deleted_before))
                 });
                 let mut sources = offsets.into_iter().map(|offset| Source { id: *id, offset });
                 let made = self.made.borrow();
@@ -245,11 +311,11 @@ impl Truth {
         }
     }
 
-    /// Everything that was acknowledged has been read by the end.
+    /// Everything that was acknowledged and not deleted has been read by the end.
     pub(crate) fn check_acknowledged(&self) {
         let partitions = self.partitions.borrow();
         for (id, truth) in partitions.iter() {
-            for (offset, value) in &truth.acknowledged {
+            for (offset, value) in truth.acknowledged.range(truth.deleted_before..) {
                 let read = truth.read.get(offset);
                 if read != Some(value) {
                     let detail =

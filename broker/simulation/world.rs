@@ -10,7 +10,7 @@ use super::network::Weather;
 use super::random::Random;
 use super::tally::Tally;
 
-/// Brokers have the numbers of their node ids.
+/// The first machine of a broker has the number of its node id; replacements get the next free numbers.
 pub(crate) type MachineId = u8;
 
 /// What happens on a machine when it arrives there.

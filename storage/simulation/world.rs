@@ -263,33 +263,10 @@ impl State {
         if matches!(request, Request::Open { .. }) && self.random.chance(again) {
             return Some(libc::EMFILE);
         }
-        if full && self.needs_space(request) {
+        if full && self.disk.needs_space(request) {
             return Some(libc::ENOSPC);
         }
         self.random.chance(fails).then_some(libc::EIO)
-    }
-
-    fn needs_space(&self, request: &Request<'_>) -> bool {
-        match request {
-            Request::Open { path, flags } => {
-                flags & libc::O_CREAT != 0 && self.disk.find(path).is_err()
-            }
-            Request::MakeDir { .. } | Request::Rename { .. } | Request::Allocate { .. } => true,
-            Request::Write {
-                file,
-                parts,
-                position,
-                ..
-            } => {
-                let bytes: usize = parts.iter().map(|part| part.len()).sum();
-                let file = self.disk.file(node(*file)).unwrap();
-                position + bytes as u64 > file.now.len()
-            }
-            Request::Unlink { .. }
-            | Request::Read { .. }
-            | Request::Sync { .. }
-            | Request::Truncate { .. } => false,
-        }
     }
 
     /// Carries an operation out that began at `moment`.

@@ -1,15 +1,24 @@
 //! An administrator.
 
+use std::rc::Rc;
+
 use protocol::error_code::ErrorCode;
 use protocol::messages::alter_partition_reassignments_request::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
+use protocol::messages::alter_replica_log_dirs_request::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+};
 use protocol::messages::create_topics_request::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
+use protocol::messages::delete_records_request::{
+    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
+};
 
 use super::{Client, RETRY_PAUSE};
-use crate::simulation::plan::TopicPlan;
+use crate::simulation::host::LOG_DIRS;
+use crate::simulation::plan::{OUTPUT, TopicPlan};
 
 impl Client {
     /// Creates a topic, however often that takes.
@@ -48,7 +57,9 @@ pub(crate) async fn move_replicas(client: &Client, moves: u64) {
         if client.site.is_over.get() {
             return;
         }
-        let Some(((_, partition_index), name, _)) = client.any_partition() else {
+        let Some(((_, partition_index), name, _)) =
+            client.any_partition_of(|topic| topic != OUTPUT)
+        else {
             continue;
         };
         let mut replicas: Vec<i32> = client.site.brokers.iter().copied().map(i32::from).collect();
@@ -64,5 +75,51 @@ pub(crate) async fn move_replicas(client: &Client, moves: u64) {
             topics: vec![ReassignableTopic { name, partitions }],
         };
         client.call(client.any_broker(), &request).await;
+    }
+}
+
+/// Now and then asks some broker to move its replica of some partition to one of its directories.
+pub(crate) async fn move_between_directories(client: Rc<Client>) {
+    while !client.site.is_over.get() {
+        client.refresh().await;
+        if let Some(((_, index), name, _)) = client.any_partition_of(|_| true) {
+            let path = client.random.borrow_mut().choose(&LOG_DIRS).to_owned();
+            let partitions = vec![index];
+            let topics = vec![AlterReplicaLogDirTopic { name, partitions }];
+            let dirs = vec![AlterReplicaLogDir { path, topics }];
+            let request = AlterReplicaLogDirsRequest { dirs };
+            client.call(client.any_broker(), &request).await;
+            let tally = &client.site.around.world.tally;
+            tally.count("moves between directories asked for");
+        }
+        client.pause((100, 1_500)).await;
+    }
+}
+
+/// Now and then writes a batch to the first topic, and deletes the records before it, some of it, or all of it.
+pub(crate) async fn delete_records(client: Rc<Client>, topic: String) {
+    const RECORDS: u64 = 4;
+    let around = &client.site.around;
+    while !client.site.is_over.get() {
+        client.pause((300, 2_000)).await;
+        client.refresh().await;
+        let Some((id, name, leader)) = client.any_partition_of(|name| name == topic) else {
+            continue;
+        };
+        let Some(base_offset) = client.write(id, RECORDS).await else {
+            continue;
+        };
+        let offset = base_offset + i64::try_from(client.draw((0, RECORDS))).unwrap();
+        around.truth.allow_deletion(id, offset);
+        let partitions = vec![DeleteRecordsPartition {
+            partition_index: id.1,
+            offset,
+        }];
+        let request = DeleteRecordsRequest {
+            topics: vec![DeleteRecordsTopic { name, partitions }],
+            timeout_ms: 1_000,
+        };
+        client.call(leader.broker, &request).await;
+        around.world.tally.count("deletions of records asked for");
     }
 }

@@ -11,6 +11,7 @@ use protocol::records::{BatchIter, ControlRecord, ControlType, RecordIter, recor
 use super::values::{Source, Value};
 use super::{Client, Leader, RETRY_PAUSE};
 use crate::partition::table::PartitionId;
+use crate::simulation::plan::TABLE;
 
 /// `isolation.level`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,6 +121,7 @@ impl Client {
             for data in topic.partitions {
                 let id = (topic.topic_id, data.partition_index);
                 let next = positions.entry(id).or_insert(0);
+                let deleted_before = self.site.around.truth.deleted_before(id);
                 match ErrorCode::from_code(data.error_code) {
                     Some(ErrorCode::None) => {
                         let before = *next;
@@ -128,6 +130,10 @@ impl Client {
                         if isolation == Isolation::Committed {
                             fetched.has_more |= *next < data.high_watermark;
                         }
+                    }
+                    Some(ErrorCode::OffsetOutOfRange) if *next < deleted_before => {
+                        *next = deleted_before;
+                        fetched.has_more = true;
                     }
                     Some(ErrorCode::OffsetOutOfRange) => {
                         let detail = format!(
@@ -221,7 +227,7 @@ pub(crate) async fn run(client: Rc<Client>, isolation: Isolation) {
     while !client.site.is_over.get() {
         client.idle().await;
         let fetched = client
-            .fetch(&mut positions, isolation, 100, &|_| true)
+            .fetch(&mut positions, isolation, 100, &|topic| topic != TABLE)
             .await;
         if isolation == Isolation::Committed {
             client.site.around.truth.read_committed(&fetched.records);

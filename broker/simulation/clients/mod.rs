@@ -2,12 +2,17 @@
 //! they were promised and given.
 
 pub(crate) mod admin;
+pub(crate) mod burst;
 pub(crate) mod consumer;
+pub(crate) mod group;
 pub(crate) mod idempotent;
 pub(crate) mod producer;
+pub(crate) mod table;
 pub(crate) mod transaction;
+pub(crate) mod transactional_producer;
 pub(crate) mod transform;
 pub(crate) mod values;
+pub(crate) mod workload;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +31,7 @@ use runtime::tasks;
 use self::values::Value;
 use super::broker::Surroundings;
 use super::network::{PORT, address_of};
-use super::plan::{OUTPUT, Plan};
+use super::plan::{OUTPUT, Plan, is_plain};
 use super::random::Random;
 use super::world::MachineId;
 use crate::partition::table::PartitionId;
@@ -71,6 +76,8 @@ pub(crate) struct Site {
     /// Clients that have not come to their end.
     pub(crate) at_work: RefCell<BTreeSet<String>>,
     writers: Cell<u16>,
+    /// When the times of the plan begin.
+    pub(crate) began: Cell<Duration>,
     /// In their order.
     faults_at: Vec<Duration>,
     idle_ms: u64,
@@ -83,6 +90,7 @@ impl Site {
             around: around.clone(),
             brokers: (1..=plan.brokers).collect(),
             faults_at: plan.faults.iter().map(|planned| planned.at).collect(),
+            began: Cell::default(),
             idle_ms: plan.idle_ms,
             is_over: Cell::new(false),
             at_work: RefCell::default(),
@@ -158,11 +166,17 @@ impl Client {
 
     /// Waits before the next piece of work. Requests are what a seed costs, so they are spent where a fault meets them.
     pub(crate) async fn idle(&self) {
-        let now = self.site.around.world.now();
+        let now = self.site.around.world.now() - self.site.began.get();
         let fault_at = self.site.faults_at.iter().find(|at| now < **at + BUSY);
         let until_busy = fault_at.map_or(Duration::MAX, |at| at.saturating_sub(now + BUSY));
         let idle = Duration::from_millis(self.draw((0, self.site.idle_ms)));
         tasks::sleep(idle.min(until_busy) + Duration::from_micros(self.draw((100, 12_000)))).await;
+    }
+
+    async fn connect(&self, broker: MachineId) -> Option<Connection> {
+        let address = SocketAddr::new(address_of(broker), PORT);
+        let ring = self.site.ring.clone();
+        Connection::open(ring, address, &self.name).await.ok()
     }
 
     /// Asks a broker. `None`: nobody knows whether it was done.
@@ -185,11 +199,7 @@ impl Client {
         let asked = tasks::timeout(ANSWER_LIMIT, async {
             let mut connection = match kept {
                 Some(connection) => connection,
-                None => {
-                    let address = SocketAddr::new(address_of(broker), PORT);
-                    let ring = self.site.ring.clone();
-                    Connection::open(ring, address, &self.name).await.ok()?
-                }
+                None => self.connect(broker).await?,
             };
             let response = connection.call_up_to(request, newest).await.ok()?;
             self.connections.borrow_mut().insert(broker, connection);
@@ -206,7 +216,11 @@ impl Client {
 
     /// Learns from some broker which topics there are, and who leads them.
     pub(crate) async fn refresh(&self) {
-        let Some(answer) = self.call(self.any_broker(), &all_topics()).await else {
+        self.refresh_from(self.any_broker()).await;
+    }
+
+    pub(crate) async fn refresh_from(&self, broker: MachineId) {
+        let Some(answer) = self.call(broker, &all_topics()).await else {
             return;
         };
         let topics = answer.topics.into_iter().filter(|topic| !topic.is_internal);
@@ -222,6 +236,14 @@ impl Client {
             Some(Topic { name, id, leaders })
         });
         *self.topics.borrow_mut() = topics.collect();
+    }
+
+    /// Refreshes until it knows a topic.
+    pub(crate) async fn discover(&self, name: &str) {
+        while !self.topics.borrow().iter().any(|topic| topic.name == name) {
+            self.refresh().await;
+            tasks::sleep(RETRY_PAUSE).await;
+        }
     }
 
     /// The name of a partition's topic, and who leads it, if that is known.
@@ -240,11 +262,19 @@ impl Client {
         (output.id, i32::try_from(offset % count).unwrap())
     }
 
-    /// Some partition whose leader is known, of the usual topics.
+    /// Some partition whose leader is known, of the plain topics.
     pub(crate) fn any_partition(&self) -> Option<(PartitionId, String, Leader)> {
+        self.any_partition_of(is_plain)
+    }
+
+    /// The same of the topics that are wanted.
+    pub(crate) fn any_partition_of(
+        &self,
+        wants: impl Fn(&str) -> bool,
+    ) -> Option<(PartitionId, String, Leader)> {
         let topics = self.topics.borrow();
-        let usual = topics.iter().filter(|topic| topic.name != OUTPUT);
-        let led = usual.flat_map(|topic| {
+        let wanted = topics.iter().filter(|topic| wants(&topic.name));
+        let led = wanted.flat_map(|topic| {
             let led = (0..).zip(&topic.leaders);
             led.filter_map(|(index, leader)| Some(((topic.id, index), &topic.name, (*leader)?)))
         });

@@ -10,8 +10,9 @@ use protocol::records::{BatchBuilder, BatchOptions};
 use runtime::clock;
 
 use super::values::{Source, Value};
-use super::{Client, Leader, RETRY_PAUSE};
+use super::{Client, Leader, RETRY_PAUSE, table};
 use crate::partition::table::PartitionId;
+use crate::simulation::plan::TABLE;
 
 /// What `acks` promises.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,16 +33,67 @@ pub(crate) fn batch(options: BatchOptions, values: &[Value]) -> Bytes {
 }
 
 /// The same with what they were made of.
-pub(crate) fn keyed_batch(options: BatchOptions, records: &[(Value, Source)]) -> Bytes {
+pub(crate) fn keyed_batch(options: BatchOptions, records: &[(Value, Option<Source>)]) -> Bytes {
     let mut builder = BatchBuilder::new(options);
     for (value, source) in records {
-        let (key, value) = (source.to_bytes(), value.to_bytes());
-        builder.append(clock::now_ms(), Some(&key), Some(&value), &[]);
+        let (key, value) = (source.map(Source::to_bytes), value.to_bytes());
+        builder.append(clock::now_ms(), key.as_deref(), Some(&value), &[]);
     }
     builder.build()
 }
 
+/// A request with one batch, outside any transaction.
+pub(crate) fn request(
+    (id, name): (PartitionId, &str),
+    acks: Acks,
+    records: Bytes,
+) -> ProduceRequest {
+    ProduceRequest {
+        transactional_id: None,
+        acks: acks as i16,
+        timeout_ms: 1_500,
+        topic_data: vec![TopicProduceData {
+            name: name.to_owned(),
+            topic_id: id.0,
+            partition_data: vec![PartitionProduceData {
+                index: id.1,
+                records: Some(records),
+            }],
+        }],
+    }
+}
+
 impl Client {
+    /// Sends a batch of new values once, with `acks=all`; its offset if it is acknowledged.
+    pub(crate) async fn write(&self, id: PartitionId, count: u64) -> Option<i64> {
+        let (name, leader) = self.leader_of(id)?;
+        let values = self.next_values(count);
+        let records = if name == TABLE {
+            let keyed = values.iter().map(|value| (value.number, Some(*value)));
+            table::batch(keyed)
+        } else {
+            batch(BatchOptions::default(), &values)
+        };
+        let response = self.produce((id, &name, leader), Acks::All, records).await;
+        self.note_response(id, &response?, &values)
+    }
+
+    /// Notes what the response to a write with `acks=all` promises; the offset of the batch if it is acknowledged.
+    pub(crate) fn note_response(
+        &self,
+        id: PartitionId,
+        response: &PartitionProduceResponse,
+        values: &[Value],
+    ) -> Option<i64> {
+        if response.error_code != ErrorCode::None.code() {
+            return None;
+        }
+        for (offset, value) in (response.base_offset..).zip(values) {
+            self.site.around.truth.acknowledged(id, offset, *value);
+        }
+        Some(response.base_offset)
+    }
+
     /// Sends one batch; the leader's answer about it, if there is one.
     pub(crate) async fn produce(
         &self,
@@ -63,16 +115,7 @@ impl Client {
     ) -> Option<PartitionProduceResponse> {
         let request = ProduceRequest {
             transactional_id,
-            acks: acks as i16,
-            timeout_ms: 1_500,
-            topic_data: vec![TopicProduceData {
-                name: name.to_owned(),
-                topic_id: id.0,
-                partition_data: vec![PartitionProduceData {
-                    index: id.1,
-                    records: Some(records),
-                }],
-            }],
+            ..request((id, name), acks, records)
         };
         let answer = self.call_up_to(leader.broker, &request, newest).await?;
         answer
@@ -98,18 +141,12 @@ pub(crate) async fn run(client: Rc<Client>, acks: Acks) {
         let values = client.next_values(client.draw((1, 4)));
         let records = batch(BatchOptions::default(), &values);
         let answer = client.produce((id, &name, leader), acks, records).await;
-        match answer
-            .as_ref()
-            .map(|answer| ErrorCode::from_code(answer.error_code))
-        {
-            Some(Some(ErrorCode::None)) if acks == Acks::All => {
-                let first = answer.map_or(0, |answer| answer.base_offset);
-                for (offset, value) in (first..).zip(values) {
-                    client.site.around.truth.acknowledged(id, offset, value);
-                }
+        match answer.filter(|answer| answer.error_code == ErrorCode::None.code()) {
+            Some(answer) if acks == Acks::All => {
+                client.note_response(id, &answer, &values);
             }
-            Some(Some(ErrorCode::None)) => {}
-            Some(_) | None => client.refresh().await,
+            Some(_) => {}
+            None => client.refresh().await,
         }
     }
 }

@@ -100,17 +100,29 @@ impl Client {
         code_of: impl Fn(&R::Response) -> i16,
     ) -> (R::Response, ErrorCode) {
         loop {
-            if let Some(broker) = self.coordinator(kind, key).await
-                && let Some(answer) = self.call_up_to(broker, request, newest).await
-            {
-                let code = ErrorCode::from_code(code_of(&answer)).unwrap();
-                if !code.is_retriable() && code != ErrorCode::ConcurrentTransactions {
-                    self.coordinators[kind as usize].set(Some(broker));
-                    return (answer, code);
-                }
+            let asked = self.ask_coordinator_once((kind, key), (request, newest), &code_of);
+            if let Some(answered) = asked.await {
+                return answered;
             }
             runtime::tasks::sleep(RETRY_PAUSE).await;
         }
+    }
+
+    /// `None`: there is no response, or one with a retriable error.
+    pub(crate) async fn ask_coordinator_once<R: Request>(
+        &self,
+        (kind, key): (Kind, &str),
+        (request, newest): (&R, i16),
+        code_of: impl Fn(&R::Response) -> i16,
+    ) -> Option<(R::Response, ErrorCode)> {
+        let broker = self.coordinator(kind, key).await?;
+        let answer = self.call_up_to(broker, request, newest).await?;
+        let code = ErrorCode::from_code(code_of(&answer)).unwrap();
+        if code.is_retriable() || code == ErrorCode::ConcurrentTransactions {
+            return None;
+        }
+        self.coordinators[kind as usize].set(Some(broker));
+        Some((answer, code))
     }
 }
 
@@ -149,7 +161,7 @@ impl Transactional {
     pub(crate) async fn write(
         &self,
         id: PartitionId,
-        records: &[(Value, Source)],
+        records: &[(Value, Option<Source>)],
     ) -> Result<(), Trouble> {
         if !self.is_newer && !self.added.borrow().contains(&id) {
             self.add(id).await?;

@@ -7,12 +7,12 @@ use std::rc::Rc;
 use protocol::error_code::ErrorCode;
 use protocol::messages::offset_fetch_request::{OffsetFetchRequest, OffsetFetchRequestGroup};
 
+use super::Client;
 use super::consumer::{Got, Isolation, Positions};
 use super::transaction::{Kind, Transactional, Trouble};
 use super::values::Source;
-use super::{Client, RETRY_PAUSE};
 use crate::partition::table::PartitionId;
-use crate::simulation::plan::OUTPUT;
+use crate::simulation::plan::{OUTPUT, is_plain};
 use crate::simulation::truth::Group;
 
 /// What becomes of a transaction.
@@ -20,10 +20,6 @@ use crate::simulation::truth::Group;
 pub(crate) enum Fate {
     Committed,
     Aborted,
-}
-
-fn is_input(topic: &str) -> bool {
-    topic != OUTPUT && !topic.starts_with("__")
 }
 
 impl Client {
@@ -69,10 +65,7 @@ pub(crate) async fn run(client: Rc<Client>, group: Group, is_newer: bool) {
     let name = format!("transform-{group}");
     let truth = &client.site.around.truth;
     truth.expect_transformed(client.writer, group);
-    while !knows_all_topics(&client) {
-        client.refresh().await;
-        runtime::tasks::sleep(RETRY_PAUSE).await;
-    }
+    client.discover(OUTPUT).await;
     loop {
         let transactions = Transactional::begin(&client, &name, is_newer).await;
         let mut positions = client.committed_offsets(&name).await;
@@ -96,11 +89,6 @@ pub(crate) async fn run(client: Rc<Client>, group: Group, is_newer: bool) {
     }
 }
 
-fn knows_all_topics(client: &Client) -> bool {
-    let topics = client.topics.borrow();
-    topics.iter().any(|topic| topic.name == OUTPUT)
-}
-
 /// One transaction, if there is anything to transform. An open one that is in trouble is ended by the next producer of the
 /// same name.
 async fn step(
@@ -111,12 +99,13 @@ async fn step(
 ) -> Result<bool, Trouble> {
     let mut next = positions.clone();
     let fetched = client
-        .fetch(&mut next, Isolation::Committed, 0, &is_input)
+        .fetch(&mut next, Isolation::Committed, 0, &is_plain)
         .await;
     if !fetched.is_whole {
         client.refresh().await;
     }
     if fetched.records.is_empty() {
+        *positions = next; // past records that were deleted
         return Ok(fetched.has_more || !fetched.is_whole);
     }
     let mut outputs: BTreeMap<PartitionId, Vec<_>> = BTreeMap::new();
@@ -125,10 +114,10 @@ async fn step(
         let to = client.output_for(*offset);
         outputs.entry(to).or_default().push((
             value,
-            Source {
+            Some(Source {
                 id: *id,
                 offset: *offset,
-            },
+            }),
         ));
     }
     let truth = &client.site.around.truth;

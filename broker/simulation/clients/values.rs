@@ -11,6 +11,9 @@ pub(crate) struct Value {
     pub(crate) number: u64,
 }
 
+/// The key of a record of the compacted topic.
+pub(crate) type Key = u64;
+
 const NUMBER_BITS: u32 = 48;
 
 impl Value {

@@ -37,9 +37,17 @@ impl Cleaner {
     /// # Errors
     /// As [`background::start`].
     pub(crate) fn start(ring: RingOptions, lock: File) -> anyhow::Result<Self> {
+        let (cleaner, to_do) = Self::channel();
+        background::start("cleaner", ring, lock, move |ring| {
+            runtime::tasks::block_on(ring, serve(ring, &to_do));
+        })?;
+        Ok(cleaner)
+    }
+
+    /// A handle, and the queue that [`serve`] takes its rounds from.
+    pub(crate) fn channel() -> (Self, Receiver<Work>) {
         let (works, to_do) = async_channel::unbounded();
-        background::start("cleaner", ring, lock, move |ring| run(ring, &to_do))?;
-        Ok(Self { works })
+        (Self { works }, to_do)
     }
 
     /// Runs a round; `swap` puts each finished segment into the log, and says whether it did.
@@ -70,23 +78,22 @@ impl Cleaner {
     }
 }
 
-fn run(ring: &Ring, works: &Receiver<Work>) {
+/// Runs rounds until every handle is dropped.
+pub(crate) async fn serve(ring: &Ring, works: &Receiver<Work>) {
     let pool = ExtentPool::new(PoolOptions {
         idle_bytes_max: IDLE_BYTES_MAX,
     });
-    runtime::tasks::block_on(ring, async {
-        while let Ok(work) = works.recv().await {
-            let swap = async |group| {
-                let sent = work.groups.send(group).await.is_ok();
-                if sent && work.swapped.recv().await == Ok(true) {
-                    Ok(())
-                } else {
-                    Err(CleanError::Superseded)
-                }
-            };
-            let result = clean(ring, &pool, &work.job, swap).await;
-            // a shard that stops does not wait for it
-            drop(work.done.send(result).await);
-        }
-    });
+    while let Ok(work) = works.recv().await {
+        let swap = async |group| {
+            let sent = work.groups.send(group).await.is_ok();
+            if sent && work.swapped.recv().await == Ok(true) {
+                Ok(())
+            } else {
+                Err(CleanError::Superseded)
+            }
+        };
+        let result = clean(ring, &pool, &work.job, swap).await;
+        // a shard that stops does not wait for it
+        drop(work.done.send(result).await);
+    }
 }

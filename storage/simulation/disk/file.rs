@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::content::{Content, PAGE, SECTOR, pages_of};
 use crate::simulation::random::Random;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct File {
     /// What reads see.
     pub(crate) now: Content,

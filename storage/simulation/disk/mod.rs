@@ -21,21 +21,21 @@ pub(crate) type Errno = i32;
 
 type Names = BTreeMap<String, usize>;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Node {
     File(Box<File>),
     Directory { now: Names, durable: Names },
 }
 
 /// Names that change together, in one directory.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Change {
     directory: usize,
     names: Vec<(String, Option<usize>)>,
     moment: u64,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Disk {
     nodes: Vec<Node>,
     /// Changes of names that the medium lacks.

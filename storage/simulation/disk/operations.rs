@@ -21,6 +21,28 @@ pub(crate) fn result(result: Result<usize, Errno>) -> i32 {
 }
 
 impl Disk {
+    /// Whether a full disk refuses the operation.
+    pub(crate) fn needs_space(&self, request: &Request<'_>) -> bool {
+        match request {
+            Request::Open { path, flags } => flags & libc::O_CREAT != 0 && self.find(path).is_err(),
+            Request::MakeDir { .. } | Request::Rename { .. } | Request::Allocate { .. } => true,
+            Request::Write {
+                file,
+                parts,
+                position,
+                ..
+            } => {
+                let bytes: usize = parts.iter().map(|part| part.len()).sum();
+                let file = self.file(node(*file)).unwrap();
+                position + bytes as u64 > file.now.len()
+            }
+            Request::Unlink { .. }
+            | Request::Read { .. }
+            | Request::Sync { .. }
+            | Request::Truncate { .. } => false,
+        }
+    }
+
     /// Carries out an operation that began at `moment`.
     pub(crate) fn carry_out(
         &mut self,

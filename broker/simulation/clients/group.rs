@@ -1,0 +1,179 @@
+//! A member of a consumer group of the classic protocol. One member at a time is assigned the topic: it goes on from the
+//! group's committed offsets, and commits what it has read.
+
+use std::rc::Rc;
+
+use bytes::Bytes;
+use protocol::error_code::ErrorCode;
+use protocol::messages::heartbeat_request::HeartbeatRequest;
+use protocol::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
+use protocol::messages::offset_commit_request::{
+    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use protocol::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
+
+use super::Client;
+use super::consumer::{Isolation, Positions};
+use super::transaction::Kind;
+
+const GROUP: &str = "readers";
+const COORDINATOR: (Kind, &str) = (Kind::Group, GROUP);
+/// The last version that names topics.
+const COMMIT_VERSION: i16 = 9;
+
+struct Member {
+    client: Rc<Client>,
+    topic: String,
+    id: String,
+    generation: i32,
+}
+
+/// Consumes until the faults are over, and checks the group's offsets once more then.
+pub(crate) async fn run(client: Rc<Client>, topic: String) {
+    client.discover(&topic).await;
+    let mut member = Member {
+        client: Rc::clone(&client),
+        topic,
+        id: String::new(),
+        generation: -1,
+    };
+    while !client.site.is_over.get() {
+        match member.join().await {
+            Some(is_assigned) => member.consume(is_assigned).await,
+            None => client.pause((1, 100)).await,
+        }
+    }
+    member.committed().await;
+}
+
+impl Member {
+    /// Takes part in a rebalance; whether the topic is assigned to this member. `None`: it has to join again.
+    async fn join(&mut self) -> Option<bool> {
+        let client = &self.client;
+        let request = JoinGroupRequest {
+            group_id: GROUP.to_owned(),
+            session_timeout_ms: 2_000,
+            rebalance_timeout_ms: 2_000,
+            member_id: self.id.clone(),
+            protocol_type: "simulated".to_owned(),
+            protocols: vec![JoinGroupRequestProtocol {
+                name: "one-reads".to_owned(),
+                metadata: Bytes::new(),
+            }],
+            ..Default::default()
+        };
+        let request = (&request, i16::MAX);
+        let joining = client.ask_coordinator_once(COORDINATOR, request, |joined| joined.error_code);
+        let (joined, code) = joining.await?;
+        if code == ErrorCode::UnknownMemberId {
+            self.id.clear();
+        } else if matches!(code, ErrorCode::None | ErrorCode::MemberIdRequired) {
+            self.id = joined.member_id;
+        }
+        if code != ErrorCode::None {
+            return None;
+        }
+        self.generation = joined.generation_id;
+        // only the leader is told the members
+        let members = joined.members.into_iter().map(|member| member.member_id);
+        let assignment = |member_id| SyncGroupRequestAssignment {
+            member_id,
+            assignment: Bytes::from(self.topic.clone()),
+        };
+        let request = SyncGroupRequest {
+            group_id: GROUP.to_owned(),
+            generation_id: self.generation,
+            member_id: self.id.clone(),
+            protocol_type: joined.protocol_type,
+            protocol_name: joined.protocol_name,
+            assignments: members.min().map(assignment).into_iter().collect(),
+            ..Default::default()
+        };
+        let request = (&request, i16::MAX);
+        let syncing = client.ask_coordinator_once(COORDINATOR, request, |synced| synced.error_code);
+        let (synced, code) = syncing.await?;
+        (code == ErrorCode::None).then_some(!synced.assignment.is_empty())
+    }
+
+    /// Until the next rebalance, or the end.
+    async fn consume(&self, is_assigned: bool) {
+        let client = &self.client;
+        client.site.around.world.tally.count("members synced");
+        let mut positions = self.committed().await;
+        while !client.site.is_over.get() && self.heartbeat().await {
+            if is_assigned {
+                let wants = |topic: &str| topic == self.topic;
+                let fetching = client.fetch(&mut positions, Isolation::Uncommitted, 0, &wants);
+                let fetched = fetching.await;
+                if !fetched.is_whole {
+                    client.refresh().await;
+                }
+                if !fetched.records.is_empty() {
+                    self.commit(&positions).await;
+                }
+            }
+            client.idle().await;
+        }
+    }
+
+    /// Whether the generation goes on.
+    async fn heartbeat(&self) -> bool {
+        let request = HeartbeatRequest {
+            group_id: GROUP.to_owned(),
+            generation_id: self.generation,
+            member_id: self.id.clone(),
+            group_instance_id: None,
+        };
+        let (client, request) = (&self.client, (&request, i16::MAX));
+        let asked = client.ask_coordinator(COORDINATOR, request, |response| response.error_code);
+        asked.await.1 == ErrorCode::None
+    }
+
+    async fn commit(&self, positions: &Positions) {
+        let around = &self.client.site.around;
+        let partitions =
+            positions
+                .iter()
+                .map(|((_, index), offset)| OffsetCommitRequestPartition {
+                    partition_index: *index,
+                    committed_offset: *offset,
+                    committed_leader_epoch: -1,
+                    committed_metadata: None,
+                });
+        let request = OffsetCommitRequest {
+            group_id: GROUP.to_owned(),
+            generation_id_or_member_epoch: self.generation,
+            member_id: self.id.clone(),
+            topics: vec![OffsetCommitRequestTopic {
+                name: self.topic.clone(),
+                partitions: partitions.collect(),
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let offsets = &around.truth.group_offsets;
+        let number = offsets.sent(positions, around.world.now());
+        let (client, request) = (&self.client, (&request, COMMIT_VERSION));
+        let asked = client.ask_coordinator_once(COORDINATOR, request, |response| {
+            let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+            let mut codes = partitions.map(|partition| partition.error_code);
+            codes.find(|code| *code != 0).unwrap_or(0)
+        });
+        if let Some((_, ErrorCode::None)) = asked.await {
+            around.world.tally.count("offsets committed by members");
+            offsets.acknowledged(number, around.world.now());
+        }
+    }
+
+    /// The group's offsets, compared with what its members have committed.
+    async fn committed(&self) -> Positions {
+        let around = &self.client.site.around;
+        let asked_at = around.world.now();
+        let fetched = self.client.committed_offsets(GROUP).await;
+        if let Some(id) = around.truth.group_offsets.stale(&fetched, asked_at) {
+            let detail = format!("{id:?} is at {:?} again", fetched.get(&id));
+            around.world.report("GroupOffsetsSurvive", detail);
+        }
+        fetched
+    }
+}

@@ -1,0 +1,191 @@
+//! How each fault begins and ends.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use super::cluster::{CLIENTS, Cluster};
+use super::controller::CONTROLLERS;
+use super::damage::Loss;
+use super::host::{DiskFault, Stop, USUAL_LATENCY};
+use super::network::Weather;
+use super::plan::Fault;
+use super::world::MachineId;
+
+/// In microseconds.
+const SLOW_LATENCY: (u64, u64) = (5_000, 300_000);
+/// After the session timeout of a broker, until an operator acts on it.
+const OPERATOR_DELAY: Duration = Duration::from_millis(400);
+
+impl Cluster<'_> {
+    pub(crate) fn begin_fault(&mut self, fault: &Fault, lasts: Duration) {
+        let world = Rc::clone(&self.around.world);
+        tracing::info!("at {:?} begins {fault:?} for {lasts:?}", world.now());
+        let until = world.now() + lasts;
+        match *fault {
+            Fault::Crash { broker, stop } => {
+                if self.node(broker).machine.is_running() {
+                    world.tally.count("brokers crashed");
+                }
+                self.kill(broker, stop, until);
+            }
+            Fault::LoseDisk { broker } => {
+                self.kill(broker, Stop::Power, until);
+                self.node(broker).loss = Some(Loss::Disk);
+            }
+            Fault::DamageReplica { broker, damage } => {
+                self.shut_down(broker, until);
+                self.node(broker).loss = Some(Loss::Replica(damage));
+            }
+            Fault::Leave { broker } => self.shut_down(broker, until),
+            Fault::Pause { broker } => self.node(broker).machine.paused_until = until,
+            Fault::Replace { broker } => {
+                let replaced_at = self.when_fenced();
+                let node = self.node(broker);
+                node.machine.paused_until = until;
+                node.starts_at = Some(replaced_at);
+                node.loss = Some(Loss::Machine);
+            }
+            Fault::RestoreSnapshot { broker } => {
+                let node = self.node(broker);
+                let disk = node.machine.host.with_disk(|disk, _| disk.clone());
+                node.snapshot = Some(Box::new((disk, node.identity.get())));
+            }
+            Fault::Cut {
+                one,
+                other,
+                both_ways,
+            } => {
+                let (one, other) = (self.machine_of(one), self.machine_of(other));
+                world.cut(one, other);
+                if both_ways {
+                    world.cut(other, one);
+                }
+            }
+            Fault::Isolate { broker } => {
+                for (machine, other) in self.links_of(broker) {
+                    world.cut(machine, other);
+                    world.cut(other, machine);
+                }
+            }
+            Fault::MoveController { to } => self.around.controller.move_to(CONTROLLERS[to]),
+            Fault::SlowDisk { broker } => self.node(broker).machine.host.set_latency(SLOW_LATENCY),
+            Fault::Disk {
+                broker,
+                directory,
+                fault,
+            } => self.break_disk(broker, directory, fault),
+        }
+    }
+
+    pub(crate) fn end_fault(&mut self, fault: &Fault) {
+        let world = Rc::clone(&self.around.world);
+        tracing::info!("at {:?} ends {fault:?}", world.now());
+        match *fault {
+            Fault::Cut { one, other, .. } => {
+                world.mend(self.machine_of(one), self.machine_of(other));
+            }
+            Fault::Isolate { broker } => {
+                for (machine, other) in self.links_of(broker) {
+                    world.mend(machine, other);
+                }
+            }
+            Fault::SlowDisk { broker } => self.node(broker).machine.host.set_latency(USUAL_LATENCY),
+            Fault::Disk { broker, fault, .. } => {
+                let node = self.node(broker);
+                node.machine.host.mend_disks();
+                if fault == DiskFault::Failed {
+                    node.restart();
+                }
+            }
+            Fault::Replace { .. } => self.wake_replaced(),
+            Fault::RestoreSnapshot { broker } => {
+                let restored_at = self.when_fenced();
+                self.kill(broker, Stop::Process, restored_at);
+                self.node(broker).loss = Some(Loss::SinceSnapshot);
+            }
+            Fault::Crash { .. }
+            | Fault::LoseDisk { .. }
+            | Fault::DamageReplica { .. }
+            | Fault::Leave { .. }
+            | Fault::Pause { .. }
+            | Fault::MoveController { .. } => {}
+        }
+    }
+
+    /// From now on nothing goes wrong.
+    pub(crate) fn heal(&mut self) {
+        let world = Rc::clone(&self.around.world);
+        tracing::info!("at {:?} the faults are over", world.now());
+        world.mend_all();
+        *world.weather.borrow_mut() = Weather::calm();
+        self.wake_replaced();
+        for node in &mut self.nodes {
+            node.machine.paused_until = Duration::ZERO;
+            node.machine.host.set_latency(USUAL_LATENCY);
+            node.machine.host.mend_disks();
+            if node.machine.is_running() {
+                node.loss = None;
+            } else {
+                node.starts_at = Some(world.now());
+            }
+        }
+    }
+
+    fn kill(&mut self, broker: MachineId, stop: Stop, until: Duration) {
+        let node = self.node(broker);
+        node.stop(stop);
+        node.starts_at = Some(until);
+    }
+
+    fn shut_down(&mut self, broker: MachineId, until: Duration) {
+        let node = self.node(broker);
+        if let Some(broker) = node.broker.clone() {
+            node.machine.run(|| broker.leave());
+            node.starts_at = Some(until);
+        }
+    }
+
+    fn break_disk(&mut self, broker: MachineId, directory: usize, fault: DiskFault) {
+        self.around.world.tally.count(match fault {
+            DiskFault::Failed => "disks failed",
+            DiskFault::Full => "disks full",
+            DiskFault::Hung => "disks hung",
+        });
+        self.node(broker).machine.host.break_disk(directory, fault);
+    }
+
+    /// A time by which a broker that falls silent now has been fenced.
+    fn when_fenced(&self) -> Duration {
+        self.around.world.now() + self.plan.tuning.timeouts.session() + OPERATOR_DELAY
+    }
+
+    /// A replaced process wakes up if its successor has registered. Else it could keep the node id, so the operator kills it.
+    fn wake_replaced(&mut self) {
+        let (world, image) = (&self.around.world, self.around.controller.image());
+        let replaced = self.nodes.iter_mut().filter(|node| node.is_replaced);
+        for node in replaced.filter(|node| node.machine.paused_until > world.now()) {
+            node.machine.paused_until = Duration::ZERO;
+            let registered = image.brokers.get(&node.broker_id.into());
+            if registered.map(|broker| broker.epoch) > node.lost_in_epoch {
+                world.tally.count("replaced processes that woke up");
+            } else {
+                node.stop(Stop::Process);
+            }
+        }
+    }
+
+    /// The machine of a broker; any other number is a machine's already.
+    fn machine_of(&self, id: MachineId) -> MachineId {
+        let node = self.nodes.iter().rfind(|node| node.broker_id == id);
+        node.map_or(id, |node| node.machine.id)
+    }
+
+    /// A broker's machine with each of the others.
+    fn links_of(&self, broker: MachineId) -> Vec<(MachineId, MachineId)> {
+        let machine = self.machine_of(broker);
+        let nodes = self.nodes.iter().map(|node| node.machine.id);
+        let all = nodes.chain(CONTROLLERS).chain([CLIENTS]);
+        let others = all.filter(|other| *other != machine);
+        others.map(|other| (machine, other)).collect()
+    }
+}

@@ -1,0 +1,174 @@
+//! What a seed adds to a basic plan. Each feature is drawn on its own, so that a seed stays cheap and many seeds cover the
+//! combinations.
+
+use std::time::Duration;
+
+use super::host::{DiskFault, Stop};
+use super::plan::{Fault, OUTPUT, Plan, Planned, ReplicaDamage, START, TABLE, TopicPlan, millis};
+use super::random::Random;
+use super::settings::Timeouts;
+use super::world::MachineId;
+
+type Feature = fn(&mut Plan, &mut Random);
+
+/// Each with its name, and the seeds of a thousand that have it. Later ones depend on the settings that earlier ones choose.
+const FEATURES: &[(&str, u64, Feature)] = &[
+    ("several-shards", 500, several_shards),
+    ("scarce-resources", 300, scarce_resources),
+    ("two-directories", 200, two_directories),
+    ("stalled-transactions", 100, stalled_transactions),
+    ("deleted-records", 250, deleted_records),
+    ("compacted-topic", 150, compacted_topic),
+    ("consumer-group", 150, consumer_group),
+    ("replaced-process", 150, replaced_process),
+    ("restored-snapshot", 150, restored_snapshot),
+    ("damaged-replica", 250, damaged_replica),
+    ("bad-disk", 200, bad_disk),
+    ("outage", 200, outage),
+];
+
+/// Longer than a coordinator waits for its followers, and shorter than [`Timeouts::Long`].
+const COORDINATOR_STALL: Duration = Duration::from_millis(6_500);
+/// Clients go on for so long after a fault that has to run its course.
+const AFTERMATH: Duration = Duration::from_secs(1);
+
+/// Adds the features that the seed draws, or else exactly those that are named.
+pub(crate) fn add(plan: &mut Plan, named: Option<&[&str]>) {
+    let mut random = Random::new(plan.seed ^ 0xFEA7);
+    for (name, permille, feature) in FEATURES {
+        // a generator for each, so that a change to one leaves the others as they are
+        let random = &mut random.fork();
+        let is_drawn = random.chance(*permille);
+        if named.map_or(is_drawn, |named| named.contains(name)) {
+            plan.features.push(name);
+            feature(plan, random);
+        }
+    }
+    let are_known = named.is_none_or(|named| named.len() == plan.features.len());
+    assert!(are_known, "an unknown feature is among {named:?}");
+    plan.faults.sort_by_key(|planned| planned.at);
+}
+
+fn any_broker(plan: &Plan, random: &mut Random) -> MachineId {
+    MachineId::try_from(random.between((1, plan.brokers.into()))).unwrap()
+}
+
+/// Adds a fault at a random time, and makes the plan long enough for its consequences.
+fn add_fault(plan: &mut Plan, random: &mut Random, lasts: Duration, fault: Fault) {
+    let latest = plan.end.saturating_sub(START + lasts).max(2 * START);
+    let at = START + Duration::from_millis(random.below(millis(latest)));
+    plan.end = plan.end.max(at + lasts + AFTERMATH);
+    plan.faults.push(Planned { at, lasts, fault });
+}
+
+fn any_duration(random: &mut Random, choices_ms: &[u64]) -> Duration {
+    Duration::from_millis(random.choose(choices_ms))
+}
+
+fn several_shards(plan: &mut Plan, random: &mut Random) {
+    plan.tuning.shards = random.choose(&[2, 2, 3, 4]);
+}
+
+fn scarce_resources(plan: &mut Plan, random: &mut Random) {
+    plan.tuning.mailbox_messages = random.choose(&[2, 4]);
+    plan.tuning.request_memory_bytes = random.choose(&[None, Some(4 << 10)]);
+    plan.tuning.fetch_sessions = random.choose(&[None, Some(0), Some(2)]);
+    plan.workload.has_bursts = true;
+}
+
+/// The administrator moves replicas between them.
+fn two_directories(plan: &mut Plan, _: &mut Random) {
+    plan.tuning.directories = 2;
+}
+
+/// A paused broker stays in the ISR until the coordinators' writes have timed out.
+fn stalled_transactions(plan: &mut Plan, random: &mut Random) {
+    plan.tuning.timeouts = Timeouts::Long;
+    plan.workload.transactional = (0..4).map(|_| random.chance(250)).collect();
+    if !plan.topics.iter().any(|topic| topic.name == OUTPUT) {
+        plan.topics.push(TopicPlan::output());
+    }
+    // with these timeouts most other faults would keep a partition without a leader until the end
+    plan.faults.truncate(usize::from(random.chance(300)));
+    let broker = any_broker(plan, random);
+    add_fault(plan, random, COORDINATOR_STALL, Fault::Pause { broker });
+}
+
+fn deleted_records(plan: &mut Plan, random: &mut Random) {
+    plan.workload.deletes_records = true;
+    plan.tuning.has_maintenance = true;
+    plan.topics[0].has_short_segments = random.chance(500);
+}
+
+fn compacted_topic(plan: &mut Plan, _: &mut Random) {
+    plan.tuning.has_maintenance = true;
+    plan.topics.push(TopicPlan {
+        name: TABLE.to_owned(),
+        partitions: 1,
+        replicas: 3,
+        in_sync_min: 1,
+        has_short_segments: true,
+    });
+}
+
+fn consumer_group(plan: &mut Plan, _: &mut Random) {
+    plan.workload.group_members = 2;
+}
+
+fn replaced_process(plan: &mut Plan, random: &mut Random) {
+    let broker = any_broker(plan, random);
+    let lasts = plan.tuning.timeouts.session() + any_duration(random, &[700, 1_000, 2_000]);
+    add_fault(plan, random, lasts, Fault::Replace { broker });
+}
+
+fn restored_snapshot(plan: &mut Plan, random: &mut Random) {
+    let broker = any_broker(plan, random);
+    let age = any_duration(random, &[300, 1_000, 2_000]);
+    add_fault(plan, random, age, Fault::RestoreSnapshot { broker });
+    // the broker is started again once it is fenced
+    let killed_at = plan.faults.last().unwrap().at + age;
+    let started_at = killed_at + plan.tuning.timeouts.session();
+    plan.end = plan.end.max(started_at + AFTERMATH);
+}
+
+fn damaged_replica(plan: &mut Plan, random: &mut Random) {
+    let broker = any_broker(plan, random);
+    let damage = random.choose(&[
+        ReplicaDamage::Deleted,
+        ReplicaDamage::CorruptMetadata,
+        ReplicaDamage::DeletedAndRepaired,
+        ReplicaDamage::CorruptAndRepaired,
+    ]);
+    plan.topics[0].has_short_segments |= damage == ReplicaDamage::CorruptAndRepaired;
+    let lasts = any_duration(random, &[500, 1_500, 3_000]);
+    add_fault(plan, random, lasts, Fault::DamageReplica { broker, damage });
+}
+
+fn disk_fault(plan: &Plan, random: &mut Random, broker: MachineId) -> Fault {
+    Fault::Disk {
+        broker,
+        directory: usize::try_from(random.below(plan.tuning.directories as u64)).unwrap(),
+        fault: random.choose(&[DiskFault::Failed, DiskFault::Full, DiskFault::Hung]),
+    }
+}
+
+fn bad_disk(plan: &mut Plan, random: &mut Random) {
+    let broker = any_broker(plan, random);
+    let fault = disk_fault(plan, random, broker);
+    let lasts = any_duration(random, &[300, 2_000, 4_000]);
+    add_fault(plan, random, lasts, fault);
+}
+
+fn outage(plan: &mut Plan, random: &mut Random) {
+    let broker = any_broker(plan, random);
+    let fault = match random.below(8) {
+        0 => Fault::Crash {
+            broker,
+            stop: Stop::Power,
+        },
+        1 => Fault::Pause { broker },
+        2 => Fault::Isolate { broker },
+        _ => disk_fault(plan, random, broker),
+    };
+    plan.outage = Some((broker, fault));
+}

@@ -1,0 +1,122 @@
+//! A broker's machine, and what stays of it from one process to the next.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use super::broker::{Broker, Exit, Surroundings};
+use super::clients::consumer::Positions;
+use super::damage::Loss;
+use super::disk::Disk;
+use super::host::Stop;
+use super::machine::Machine;
+use super::observer::Identity;
+use super::world::MachineId;
+
+/// A service manager restarts a process after this time.
+const RESTART_DELAY: Duration = Duration::from_secs(1);
+
+pub(crate) struct Node {
+    pub(crate) broker_id: MachineId,
+    pub(crate) machine: Machine,
+    pub(crate) identity: Rc<Cell<Identity>>,
+    pub(crate) broker: Option<Rc<Broker>>,
+    /// It is started again then.
+    pub(crate) starts_at: Option<Duration>,
+    /// What happens to its data before the next start, if the cluster can bear that.
+    pub(crate) loss: Option<Loss>,
+    /// The broker epoch that was registered when it last lost data.
+    pub(crate) lost_in_epoch: Option<i64>,
+    /// A file system snapshot that is going to be restored.
+    pub(crate) snapshot: Option<Box<(Disk, Identity)>>,
+    /// Another machine has taken its node id; it is never started again.
+    pub(crate) is_replaced: bool,
+    /// Those of its last process, if that has shut down cleanly: the next one has to start with them.
+    pub(crate) high_watermarks: Positions,
+    around: Surroundings,
+}
+
+impl Node {
+    /// With an empty disk, and about to start.
+    pub(crate) fn new(broker_id: MachineId, machine: MachineId, around: &Surroundings) -> Self {
+        Self {
+            broker_id,
+            machine: Machine::new(machine, &around.world, &around.listeners),
+            identity: Rc::new(Cell::new(Identity::new(&around.world))),
+            broker: None,
+            starts_at: Some(around.world.now()),
+            loss: None,
+            lost_in_epoch: None,
+            snapshot: None,
+            is_replaced: false,
+            high_watermarks: Positions::default(),
+            around: around.clone(),
+        }
+    }
+
+    pub(crate) fn start(&mut self) {
+        self.starts_at = None;
+        if self.machine.is_running() || self.is_replaced {
+            return;
+        }
+        let ids = (self.broker_id, self.machine.id);
+        self.around.world.set_power(self.machine.id, true);
+        tracing::info!("broker {} starts", self.broker_id);
+        let mut broker = None;
+        self.machine.start(|ring, scheduler| {
+            let runtime = (ring, scheduler);
+            let started = Broker::start(ids, &self.around, &self.identity, runtime);
+            let high_watermarks = std::mem::take(&mut self.high_watermarks);
+            started.audit.expect_high_watermarks(high_watermarks);
+            broker = Some(started);
+        });
+        self.broker = broker;
+    }
+
+    /// Does something in its process, then everything that is possible at this moment, and audits the result.
+    pub(crate) fn run(&mut self, first: impl FnOnce()) {
+        self.machine.run(first);
+        let Some(broker) = self.broker.clone() else {
+            return;
+        };
+        let mut needs_restart = false;
+        if let Some(shards) = broker.shards() {
+            while shards.have_mail() {
+                self.machine.run(|| {});
+            }
+            for shard in shards.iter() {
+                let machine = &mut self.machine;
+                broker.audit.look(machine, shard, self.is_replaced);
+            }
+            needs_restart = shards.have_failed_directory() && !self.machine.host.has_disk_fault();
+        }
+        let exit = broker.exit();
+        if exit.is_some() && !self.machine.host.has_had_disk_fault() {
+            self.high_watermarks = broker.last_high_watermarks.take();
+        }
+        drop(broker);
+        match exit {
+            Some(Exit::Clean) => self.around.world.tally.count("brokers stopped cleanly"),
+            Some(Exit::Failed) => self.around.world.tally.count("brokers that exited"),
+            None if needs_restart => self.around.world.tally.count("restarts for a disk"),
+            None => return,
+        }
+        self.restart();
+    }
+
+    /// Kills the process; the next one starts soon, unless its start is planned already.
+    pub(crate) fn restart(&mut self) {
+        self.stop(Stop::Process);
+        let soon = self.around.world.now() + RESTART_DELAY;
+        self.starts_at.get_or_insert(soon);
+    }
+
+    /// Ends the process where it stands.
+    pub(crate) fn stop(&mut self, stop: Stop) {
+        let broker = self.broker.take();
+        self.machine.stop(stop);
+        let shards = broker.map(|broker| broker.forget()).unwrap_or_default();
+        let is_left = shards.iter().any(|shard| shard.strong_count() > 0);
+        assert!(!is_left, "a shard outlives its process");
+    }
+}

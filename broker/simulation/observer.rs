@@ -1,0 +1,343 @@
+//! A model of the observer thread: it follows the metadata, keeps the broker registered, and forwards the shards' requests to
+//! the controller. Letters take the place of its connections, and [`Identity`] that of its files.
+
+use std::cell::{Cell, RefCell};
+use std::rc::{Rc, Weak};
+use std::sync::Arc;
+use std::time::Duration;
+
+use protocol::error_code::ErrorCode;
+use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
+use protocol::messages::broker_registration_request::{
+    BrokerRegistrationRequest, Feature, Listener,
+};
+use protocol::types::Uuid;
+use runtime::event::Event;
+use runtime::tasks;
+
+use super::broker::{Exit, Surroundings};
+use super::network::{PORT, address_of};
+use super::settings::{self, LISTENER};
+use super::shards::Shards;
+use super::world::{MachineId, World};
+use crate::config::Settings;
+use crate::controller::features;
+use crate::host::log_dir::{LogDir, LogDirs, ids};
+use crate::metadata::delta::MetadataDelta;
+use crate::metadata::difference::change_between;
+use crate::metadata::image::ClusterImage;
+use crate::quorum::observer::incarnation::{NO_EPOCH, successor_epoch};
+use crate::quorum::{
+    self, AskedOfController, ControlHandle, ControlQueue, ControlRequest, ControlResponse, Envelope,
+};
+
+/// Before a controller is asked again.
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// How long it is asked again and again.
+const TIME_LIMIT: Duration = Duration::from_secs(60);
+/// Between heartbeats while a broker waits for what they bring about.
+const SOON: Duration = Duration::from_millis(50);
+/// How long the answer to a change waits until this broker has it.
+const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
+
+/// What a broker's directories say of it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Identity {
+    /// The id of the first directory; the next has the next number.
+    directory: u128,
+    /// What the marker of a clean shutdown says, if there is one.
+    clean_shutdown: Option<i64>,
+}
+
+impl Identity {
+    /// Of an empty disk.
+    pub(crate) fn new(world: &World) -> Self {
+        Self {
+            directory: random_id(world),
+            clean_shutdown: None,
+        }
+    }
+}
+
+fn random_id(world: &World) -> u128 {
+    u128::from(world.random.borrow_mut().next_u64()) << 64 | 1 << 60
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    Starting,
+    Serving,
+    Leaving,
+    /// The controllers have let it go.
+    Left,
+    /// Another process has registered with its node id.
+    Replaced,
+}
+
+pub(crate) struct Observer {
+    machine: MachineId,
+    around: Surroundings,
+    settings: Arc<Settings>,
+    identity: Rc<Cell<Identity>>,
+    pub(crate) dirs: LogDirs,
+    /// The metadata as far as it has come here.
+    image: RefCell<Arc<ClusterImage>>,
+    /// Those that hear of its changes.
+    shards: RefCell<Weak<Shards>>,
+    changed: Event,
+    phase: Cell<Phase>,
+    /// Of its own registration.
+    epoch: Cell<Option<i64>>,
+}
+
+impl Observer {
+    /// Begins to follow the metadata.
+    pub(crate) fn start(
+        machine: MachineId,
+        around: &Surroundings,
+        settings: &Arc<Settings>,
+        identity: &Rc<Cell<Identity>>,
+    ) -> Rc<Self> {
+        let paths = settings.log_dirs.iter();
+        let dirs = paths.zip(identity.get().directory..).map(|(path, id)| {
+            let dir = LogDir::new(path);
+            dir.id.get_or_init(|| Uuid::from_u128(id));
+            dir
+        });
+        let observer = Rc::new(Self {
+            machine,
+            around: around.clone(),
+            settings: Arc::clone(settings),
+            identity: Rc::clone(identity),
+            dirs: dirs.collect(),
+            image: RefCell::new(Arc::new(ClusterImage::empty(settings::CLUSTER_ID.into()))),
+            shards: RefCell::default(),
+            changed: Event::default(),
+            phase: Cell::new(Phase::Starting),
+            epoch: Cell::default(),
+        });
+        let follower = Rc::downgrade(&observer);
+        let catch_up = move || {
+            if let Some(observer) = follower.upgrade() {
+                observer.catch_up();
+            }
+        };
+        around.controller.follow(machine, Rc::new(catch_up));
+        observer
+    }
+
+    pub(crate) fn image(&self) -> Arc<ClusterImage> {
+        Arc::clone(&self.image.borrow())
+    }
+
+    /// Registers. Once the metadata has the registration, returns its epoch and the shards' way to the controller.
+    pub(crate) async fn join(self: &Rc<Self>) -> (i64, ControlHandle) {
+        self.catch_up();
+        let epoch = self.register().await;
+        self.epoch.set(Some(epoch));
+        self.set_clean_shutdown(None);
+        let is_registered = || self.image().is_registered(self.settings.node_id, epoch);
+        self.changed.until(is_registered).await;
+        let (handle, queue) = quorum::channel();
+        tasks::spawn(Rc::clone(self).beat(epoch)).detach();
+        tasks::spawn(Rc::clone(self).forward(queue)).detach();
+        (epoch, handle)
+    }
+
+    /// The shards have flushed their logs.
+    pub(crate) fn note_clean_shutdown(&self) {
+        self.set_clean_shutdown(self.epoch.get());
+    }
+
+    fn set_clean_shutdown(&self, clean_shutdown: Option<i64>) {
+        self.identity.set(Identity {
+            clean_shutdown,
+            ..self.identity.get()
+        });
+    }
+
+    /// Publishes to the shards what has changed since their first image, and from now on every change. Returns when the
+    /// broker is unfenced.
+    pub(crate) async fn serve(&self, shards: &Rc<Shards>, first: &ClusterImage) {
+        if self.phase.get() == Phase::Replaced {
+            return;
+        }
+        self.shards.replace(Rc::downgrade(shards));
+        let image = self.image();
+        shards.publish(&image, change_between(first, &image));
+        self.phase.set(Phase::Serving);
+        let is_unfenced = || {
+            let image = self.image.borrow();
+            let own = image.brokers.get(&self.settings.node_id);
+            own.is_some_and(|own| !own.fenced) || self.phase.get() != Phase::Serving
+        };
+        self.changed.until(is_unfenced).await;
+    }
+
+    /// Asks for a controlled shutdown.
+    pub(crate) fn leave(&self) {
+        if self.phase.get() == Phase::Serving {
+            self.phase.set(Phase::Leaving);
+            self.changed.notify();
+        }
+    }
+
+    /// Returns when the broker has to stop its shards, and why.
+    pub(crate) async fn stopping(&self) -> Exit {
+        let is_over = || matches!(self.phase.get(), Phase::Left | Phase::Replaced);
+        self.changed.until(is_over).await;
+        if self.phase.get() == Phase::Left {
+            Exit::Clean
+        } else {
+            Exit::Failed
+        }
+    }
+
+    /// Registers until the controllers take it; its epoch.
+    async fn register(&self) -> i64 {
+        let request = self.registration();
+        loop {
+            if let Some(answer) = self.ask(request.clone(), 4).await
+                && answer.error_code == ErrorCode::None.code()
+            {
+                return answer.broker_epoch;
+            }
+            tasks::sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    fn registration(&self) -> BrokerRegistrationRequest {
+        let broker_id = self.settings.node_id;
+        let feature = |feature: &features::SupportedFeature| Feature {
+            name: feature.name.to_owned(),
+            min_supported_version: feature.min,
+            max_supported_version: feature.max,
+        };
+        BrokerRegistrationRequest {
+            broker_id,
+            cluster_id: settings::CLUSTER_ID.to_owned(),
+            incarnation_id: Uuid::from_u128(random_id(&self.around.world)),
+            listeners: vec![Listener {
+                name: LISTENER.to_owned(),
+                host: address_of(MachineId::try_from(broker_id).unwrap()).to_string(),
+                port: PORT,
+                security_protocol: 0,
+            }],
+            features: features::SUPPORTED.iter().map(feature).collect(),
+            log_dirs: ids(&self.dirs, |_| true),
+            previous_broker_epoch: self.identity.get().clean_shutdown.unwrap_or(NO_EPOCH),
+            ..Default::default()
+        }
+    }
+
+    /// Applies what has been committed since.
+    fn catch_up(&self) {
+        let before = self.image();
+        let mut delta = MetadataDelta::new(&before);
+        let controller = &self.around.controller;
+        controller.bring_up(&mut delta, before.applied.offset);
+        let (image, change) = delta.finish();
+        if image.applied == before.applied {
+            return;
+        }
+        let image = Arc::new(image);
+        self.image.replace(Arc::clone(&image));
+        let successor = |own| successor_epoch(&image, self.settings.node_id, own);
+        if self.epoch.get().and_then(successor).is_some() {
+            self.phase.set(Phase::Replaced);
+        } else if let Some(shards) = self.shards.borrow().upgrade() {
+            shards.publish(&image, change);
+        }
+        self.changed.notify();
+    }
+
+    /// Sends heartbeats until the controllers let this broker go.
+    async fn beat(self: Rc<Self>, epoch: i64) {
+        let interval = self.settings.cluster.heartbeat_interval;
+        loop {
+            let phase = self.phase.get();
+            let request = BrokerHeartbeatRequest {
+                broker_id: self.settings.node_id,
+                broker_epoch: epoch,
+                current_metadata_offset: self.image.borrow().applied.offset,
+                want_fence: phase == Phase::Starting,
+                want_shut_down: phase == Phase::Leaving,
+                offline_log_dirs: ids(&self.dirs, LogDir::is_offline),
+                ..Default::default()
+            };
+            let answer = self.ask(request, 2).await;
+            let is_served = answer.as_ref().is_some_and(|answer| !answer.is_fenced);
+            let pause = match phase {
+                Phase::Leaving if answer.is_some_and(|answer| answer.should_shut_down) => break,
+                Phase::Serving if is_served => interval,
+                Phase::Starting | Phase::Serving | Phase::Leaving => SOON,
+                Phase::Left | Phase::Replaced => return,
+            };
+            let has_changed = || self.phase.get() != phase;
+            let _ = tasks::timeout(pause, self.changed.until(has_changed)).await;
+        }
+        self.phase.set(Phase::Left);
+        self.changed.notify();
+    }
+
+    /// Hands the shards' requests on to the controllers.
+    async fn forward(self: Rc<Self>, queue: ControlQueue) {
+        while !queue.is_stopped() {
+            queue.ready().await;
+            while let Some(quorum::Event::Asked(envelope)) = queue.take() {
+                tasks::spawn(Rc::clone(&self).answer(envelope)).detach();
+            }
+        }
+    }
+
+    async fn answer(self: Rc<Self>, envelope: Envelope) {
+        let Envelope { request, reply, .. } = envelope;
+        let is_change = !matches!(
+            request,
+            ControlRequest::AllocateProducerIds(..) | ControlRequest::AlterPartition(..)
+        );
+        let response = self.ask_controller(&request).await;
+        if is_change {
+            let committed = self.around.controller.image().applied.offset;
+            let has_it = || self.image.borrow().applied.offset >= committed;
+            let _ = tasks::timeout(CATCH_UP_LIMIT, self.changed.until(has_it)).await;
+        }
+        reply(response);
+    }
+
+    async fn ask<R: AskedOfController>(&self, request: R, version: i16) -> Option<R::Response> {
+        R::answer(self.ask_controller(&request.into_control(version)).await)
+    }
+
+    /// Asks whoever is active, again when that changes.
+    async fn ask_controller(&self, request: &ControlRequest) -> ControlResponse {
+        let asked = tasks::timeout(TIME_LIMIT, async {
+            loop {
+                if let Some(response) = self.ask_once(request).await {
+                    return response;
+                }
+                tasks::sleep(RETRY_PAUSE).await;
+            }
+        });
+        asked.await.unwrap_or(ControlResponse::Unavailable)
+    }
+
+    async fn ask_once(&self, request: &ControlRequest) -> Option<ControlResponse> {
+        #[derive(Default)]
+        struct Slot {
+            answer: RefCell<Option<Option<ControlResponse>>>,
+            is_there: Event,
+        }
+        let slot = Rc::new(Slot::default());
+        let (controller, answered) = (Rc::clone(&self.around.controller), Rc::clone(&slot));
+        let (from, to, request) = (self.machine, controller.active_at(), request.clone());
+        let reply = Box::new(move |response| {
+            *answered.answer.borrow_mut() = Some(response);
+            answered.is_there.notify();
+        });
+        let letter = move || controller.handle((from, to), &request, reply);
+        self.around.world.send(from, to, Box::new(letter));
+        slot.is_there.until(|| slot.answer.borrow().is_some()).await;
+        slot.answer.take().flatten()
+    }
+}

@@ -1,0 +1,193 @@
+//! The course of a seed: a burst without any fault, the faults under load, recovery, an outage of one broker, and the last
+//! checks. The time limits of the liveness invariants are here.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use runtime::extent::ExtentPool;
+
+use super::clients::{burst, workload};
+use super::cluster::Cluster;
+use super::finale::{self, Progress};
+use super::host::DiskFault;
+use super::invariants::Violation;
+use super::plan::{Fault, Plan, Planned, TABLE};
+use super::random::Random;
+use super::world::{MachineId, World};
+
+/// How long a cluster may take to be whole again.
+const RECOVERY_MAX: Duration = Duration::from_secs(60);
+/// How long the other replicas may take to serve, beyond the timeouts that tell them of an outage.
+const FAILOVER_MARGIN: Duration = Duration::from_secs(10);
+
+/// What came of a plan.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Report {
+    pub(crate) violation: Option<Violation>,
+    pub(crate) events: u64,
+    pub(crate) tally: BTreeMap<&'static str, u64>,
+    /// Of everything that happened.
+    pub(crate) digest: u64,
+}
+
+#[derive(Debug)]
+enum Event<'a> {
+    Begin(&'a Planned),
+    End(&'a Fault),
+}
+
+/// Runs a plan to its end, or to the first broken invariant.
+pub(crate) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
+    let mut random = Random::new(plan.seed ^ 0x5EED);
+    let world = Rc::new(World::new(random.fork(), plan.weather.clone()));
+    let mut cluster = Cluster::new(plan, &world, pool);
+    if plan.workload.has_bursts {
+        cluster.saturate();
+    }
+    cluster.run_faults();
+    cluster.recover();
+    if let Some((broker, fault)) = &plan.outage {
+        cluster.bear_outage(*broker, fault);
+        cluster.recover();
+    }
+    cluster.check_tables();
+    let truth = &cluster.around.truth;
+    truth.check_acknowledged();
+    truth.check_order();
+    truth.check_transactions();
+    cluster.stop();
+    Report {
+        violation: world.violation(),
+        events: cluster.events,
+        tally: world.tally.take(),
+        digest: world.digest(),
+    }
+}
+
+impl Cluster<'_> {
+    /// Runs until `missing` names nothing any more. The invariant is broken if that takes longer than `limit`.
+    fn wait_for(
+        &mut self,
+        invariant: &'static str,
+        limit: Duration,
+        missing: impl Fn(&Self) -> Option<String>,
+    ) {
+        let world = Rc::clone(&self.around.world);
+        let deadline = world.now() + limit;
+        while world.violation().is_none()
+            && let Some(missing) = missing(self)
+        {
+            if !self.step_before(deadline) {
+                world.report(invariant, format!("after {limit:?}: {missing}"));
+            }
+        }
+    }
+
+    fn saturate(&mut self) {
+        let progress = Rc::new(Progress::default());
+        let (site, topics) = (Rc::clone(&self.site), self.plan.topics.clone());
+        self.spawn_client(burst::without_fault(site, topics, Rc::clone(&progress)));
+        self.wait_for("NoStallWithoutFault", RECOVERY_MAX, |_| progress.missing());
+    }
+
+    fn run_faults(&mut self) {
+        let (world, plan) = (Rc::clone(&self.around.world), self.plan);
+        let began = world.now();
+        self.site.began.set(began);
+        self.spawn_client(workload::run(Rc::clone(&self.site), plan.clone()));
+        let planned = plan.faults.iter().enumerate();
+        let mut events: BTreeMap<(Duration, usize), Event<'_>> = planned
+            .map(|(number, planned)| ((began + planned.at, number), Event::Begin(planned)))
+            .collect();
+        let end = began + plan.end;
+        while world.violation().is_none() && world.now() < end {
+            let next = events.first_key_value().map_or(end, |((at, _), _)| *at);
+            if self.step_before(next.min(end)) {
+                continue;
+            }
+            world.advance(next.min(end));
+            match events.pop_first().filter(|_| next < end) {
+                Some(((_, number), Event::Begin(Planned { lasts, fault, .. }))) => {
+                    self.begin_fault(fault, *lasts);
+                    events.insert((next + *lasts, number), Event::End(fault));
+                }
+                Some((_, Event::End(fault))) => self.end_fault(fault),
+                None => {}
+            }
+        }
+    }
+
+    /// Ends all faults, and waits until the cluster is whole again.
+    fn recover(&mut self) {
+        self.heal();
+        self.site.is_over.set(true);
+        let progress = Rc::new(Progress::default());
+        self.spawn_client(finale::settle(Rc::clone(&self.site), Rc::clone(&progress)));
+        self.wait_for("ItGoesOn", RECOVERY_MAX, |cluster| {
+            progress.missing().or_else(|| cluster.difference())
+        });
+    }
+
+    /// One broker of a whole cluster is at fault until the others have taken over.
+    fn bear_outage(&mut self, broker: MachineId, fault: &Fault) {
+        let timeouts = self.plan.tuning.timeouts;
+        let limit = timeouts.session() + timeouts.replica_lag() + FAILOVER_MARGIN;
+        self.around.world.tally.count("outages");
+        self.begin_fault(fault, limit);
+        let progress = Rc::new(Progress::default());
+        let (site, topics) = (Rc::clone(&self.site), self.plan.topics.clone());
+        let probe = finale::write_without(site, topics, broker, Rc::clone(&progress));
+        self.spawn_client(probe);
+        self.wait_for("HealthyReplicasServe", limit, |_| progress.missing());
+        if matches!(fault, Fault::Disk { fault, .. } if *fault == DiskFault::Failed) {
+            self.end_fault(fault);
+        }
+    }
+
+    /// A partition of which some replica lacks a record, or does not know it to be committed.
+    fn difference(&self) -> Option<String> {
+        let image = self.around.controller.image();
+        let mut partitions = image.topics.iter().flat_map(|topic| {
+            let indexes = 0..topic.partition_count();
+            indexes.map(move |index| (topic, index))
+        });
+        partitions.find_map(|(topic, index)| {
+            let replicas = &topic.partition(index)?.replicas;
+            let ends = replicas.iter().map(|replica| {
+                let mut nodes = self.nodes.iter();
+                let node = nodes.rfind(|node| i32::from(node.broker_id) == *replica)?;
+                let (_, partition) = node.broker.as_ref()?.shards()?.replica((topic.id, index))?;
+                let log = partition.log();
+                Some((log.end_offset(), log.high_watermark().get()))
+            });
+            let ends: Vec<_> = ends.collect();
+            let is_whole = |end: Option<(i64, i64)>| end.is_some_and(|(end, known)| end == known);
+            let differs = !ends.iter().all(|end| is_whole(*end) && *end == ends[0]);
+            differs.then(|| format!("{} {index}: {replicas:?} end at {ends:?}", topic.name))
+        })
+    }
+
+    /// Reads every replica of the compacted topic from its start.
+    fn check_tables(&mut self) {
+        let Some(table) = self.around.controller.image().topic(TABLE).cloned() else {
+            return;
+        };
+        let mut readings = Vec::new();
+        for node in self.nodes.iter_mut().filter(|node| !node.is_replaced) {
+            let Some(broker) = node.broker.clone() else {
+                continue;
+            };
+            let ids = (0..table.partition_count()).map(|index| (table.id, index));
+            for replica in ids.filter_map(|id| broker.shards()?.replica(id)) {
+                let progress = Rc::new(Progress::default());
+                readings.push(Rc::clone(&progress));
+                node.machine
+                    .run(|| broker.audit.check_table(replica, progress));
+            }
+        }
+        self.wait_for("CompactedKeepsLatest", RECOVERY_MAX, |_| {
+            readings.iter().find_map(|progress| progress.missing())
+        });
+    }
+}

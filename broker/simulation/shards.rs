@@ -1,0 +1,256 @@
+//! The shards of one process: real ones, with their storage and the lanes between them. They share the machine's thread and
+//! ring, so their tasks interleave; now and then one of them is late with its mail.
+
+use std::cell::Cell;
+use std::net::SocketAddr;
+use std::rc::{Rc, Weak};
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+
+use runtime::clock;
+use runtime::ring::{Ring, SimulatedSocket, Socket};
+use runtime::tasks::{self, Scheduler, Task};
+use storage::journal::JOURNAL_BYTES_MIN;
+use storage::recovery::{RecoveryReport, Topics, recover};
+use storage::store::{Durability, Store, StoreOptions};
+
+use super::broker::Surroundings;
+use super::clients::consumer::Positions;
+use super::world::World;
+use crate::config::Settings;
+use crate::disks::assignment;
+use crate::host::log_dir::{LogDir, LogDirs};
+use crate::maintenance::cleaner::{self, Cleaner};
+use crate::maintenance::compaction;
+use crate::metadata::delta::ImageChange;
+use crate::metadata::image::ClusterImage;
+use crate::net::connection;
+use crate::partition::Partition;
+use crate::partition::table::PartitionId;
+use crate::quorum::ControlHandle;
+use crate::security;
+use crate::shard::mailbox::{Lanes, Mailbox};
+use crate::shard::{ACCEPTOR, Parts, Shard, run};
+
+/// Of a thousand changes of the metadata, so many find one shard busy.
+const LATE_PERMILLE: u64 = 300;
+/// For how long, in microseconds.
+const LATE_BY: (u64, u64) = (100, 20_000);
+
+type Stores = Vec<(Arc<LogDir>, Option<Rc<Store>>)>;
+
+pub(crate) struct Shards {
+    all: Vec<Rc<Shard>>,
+    /// The one that takes no mail just now.
+    late: Cell<Option<usize>>,
+    world: Rc<World>,
+}
+
+/// What the shards of a process are made of.
+pub(crate) struct Assembly<'a> {
+    pub(crate) around: &'a Surroundings,
+    pub(crate) settings: &'a Arc<Settings>,
+    pub(crate) ring: &'a Ring,
+    pub(crate) dirs: &'a LogDirs,
+    pub(crate) control: ControlHandle,
+    pub(crate) broker_epoch: i64,
+    pub(crate) image: &'a Arc<ClusterImage>,
+}
+
+impl Assembly<'_> {
+    /// Recovers the directories and makes the shards. `None`: the first directory cannot be used.
+    pub(crate) async fn open(self, scheduler: &Scheduler) -> Option<Rc<Shards>> {
+        let mut recovered = Vec::new();
+        for dir in self.dirs.iter() {
+            recovered.push(self.recover(dir).await);
+        }
+        let mut stores = Vec::new();
+        for shard in 0..self.settings.shards {
+            stores.push(self.open_stores(shard, &recovered).await);
+        }
+        if self.dirs[0].is_offline() {
+            let opened = stores.iter().flatten();
+            let opened = opened.filter_map(|(_, store)| store.as_ref());
+            opened.for_each(|store| store.abandon());
+            return None;
+        }
+        let shards = Rc::new(self.assemble(stores, &recovered));
+        let drained = Rc::downgrade(&shards);
+        scheduler.add_source(move || drained.upgrade().is_some_and(|shards| shards.drain()));
+        Some(shards)
+    }
+
+    async fn recover(&self, dir: &LogDir) -> RecoveryReport {
+        let image = self.image;
+        let topics = Topics {
+            name_of: &|id| image.topic_by_id(id).map(|topic| topic.name.to_string()),
+            is_deleted: &|id| image.topic_by_id(id).is_none(),
+        };
+        let recovered = recover(self.ring, &self.around.pool, &dir.path, topics).await;
+        let recovered = recovered.inspect_err(|error| dir.take_offline(error));
+        recovered.unwrap_or_default()
+    }
+
+    async fn open_stores(&self, shard: u32, recovered: &[RecoveryReport]) -> Stores {
+        let mut stores = Vec::new();
+        for (dir, recovered) in self.dirs.iter().zip(recovered) {
+            let options = StoreOptions {
+                data_dir: dir.path.clone(),
+                journal_bytes: JOURNAL_BYTES_MIN + (64 << 10),
+                tail_bytes_max: 1 << 20,
+                late_tail_bytes_max: 2 << 20,
+                durability: Durability::Durable,
+                shard,
+            };
+            let mut store = None;
+            if !dir.is_offline() {
+                let (ring, pool) = (self.ring.clone(), self.around.pool.clone());
+                let opened = Store::open(ring, pool, options, Arc::clone(&recovered.listed)).await;
+                store = opened.inspect_err(|error| dir.take_offline(error)).ok();
+            }
+            stores.push((Arc::clone(dir), store));
+        }
+        stores
+    }
+
+    fn assemble(&self, stores: Vec<Stores>, recovered: &[RecoveryReport]) -> Shards {
+        let (settings, world) = (self.settings, &self.around.world);
+        let notifiers = vec![self.ring.notifier(); stores.len()];
+        let lanes = Lanes::new(notifiers, settings.limits.mailbox_messages as usize);
+        let fenced = recovered.iter().flat_map(|report| &report.fenced);
+        let fenced: Arc<[PartitionId]> = fenced.copied().collect();
+        let security = security::load(&settings.listeners, settings.layers()).unwrap();
+        let shard = |(index, stores)| {
+            let parts = Parts {
+                ring: self.ring.clone(),
+                pool: self.around.pool.clone(),
+                stores,
+                mailbox: Mailbox::new(index, Arc::clone(&lanes), self.ring.clone()),
+                control: self.control.clone(),
+                own_controller: None,
+                broker_epoch: self.broker_epoch,
+                fenced: Arc::clone(&fenced),
+                security: Arc::clone(&security),
+            };
+            let shard = Rc::new(Shard::new(index, Arc::clone(settings), parts));
+            let mut random = world.random.borrow_mut().fork();
+            *shard.random_source.borrow_mut() = Box::new(move || random.next_u64());
+            shard.apply_image(Arc::clone(self.image), &ImageChange::initial(self.image));
+            shard
+        };
+        Shards {
+            all: stores.into_iter().enumerate().map(shard).collect(),
+            late: Cell::default(),
+            world: Rc::clone(world),
+        }
+    }
+}
+
+impl Shards {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Rc<Shard>> {
+        self.all.iter()
+    }
+
+    /// An open replica, with its shard.
+    pub(crate) fn replica(&self, id: PartitionId) -> Option<(Rc<Shard>, Rc<Partition>)> {
+        let owner = &self.all[self.all[0].owner_of(id)];
+        Some((Rc::clone(owner), owner.partitions.get(id)?))
+    }
+
+    pub(crate) fn high_watermarks(&self) -> Positions {
+        let open = self.iter().flat_map(|shard| shard.partitions.all_open());
+        open.map(|(id, partition)| (id, partition.high_watermark().get()))
+            .collect()
+    }
+
+    /// Starts the shards' tasks; each of those returned ends with its shard, and says whether that was flushed.
+    pub(crate) fn serve(&self) -> Vec<Task<bool>> {
+        let (cleaner, rounds) = Cleaner::channel();
+        let ring = self.all[0].ring.clone();
+        tasks::spawn(async move { cleaner::serve(&ring, &rounds).await }).detach();
+        let serve = |shard: &Rc<Shard>| {
+            if shard.settings.cleaner.enabled {
+                tasks::spawn(compaction::run(Rc::clone(shard), cleaner.clone())).detach();
+            }
+            tasks::spawn(assignment::run(Rc::clone(shard))).detach();
+            let (reports, _) = mpsc::sync_channel(1);
+            tasks::spawn(run::serve(Rc::clone(shard), reports))
+        };
+        self.all.iter().map(serve).collect()
+    }
+
+    /// Gives a connection to the shard that the acceptor chooses.
+    pub(crate) fn accept(&self, socket: Rc<dyn SimulatedSocket>, peer: SocketAddr) {
+        if let Ok(target) = self.all[ACCEPTOR].clients.counts.admit(peer.ip(), 0) {
+            connection::open(&self.all[target], Socket::simulated(socket), peer, 0);
+        }
+    }
+
+    /// Sends a new image through the lanes, as the observer's thread does.
+    pub(crate) fn publish(self: &Rc<Self>, image: &Arc<ClusterImage>, change: ImageChange) {
+        let change = Arc::new(change);
+        for shard in &self.all {
+            // to wait for room in the lane would stop the only thread
+            shard.mailbox.drain(shard);
+            let (image, change) = (Arc::clone(image), Arc::clone(&change));
+            let apply = move |shard: &Rc<Shard>| shard.apply_image(image, &change);
+            shard.mailbox.lanes().tell(shard.index, apply);
+        }
+        if self.all.len() > 1 && self.late.get().is_none() {
+            self.maybe_delay_one();
+        }
+    }
+
+    fn maybe_delay_one(self: &Rc<Self>) {
+        let random = &mut *self.world.random.borrow_mut();
+        if !random.chance(LATE_PERMILLE) {
+            return;
+        }
+        let late = usize::try_from(random.below(self.all.len() as u64)).unwrap();
+        self.late.set(Some(late));
+        let until = clock::monotonic() + Duration::from_micros(random.between(LATE_BY));
+        let shards = Rc::clone(self);
+        let catch_up = async move {
+            tasks::sleep_until(until).await;
+            shards.late.set(None);
+        };
+        tasks::spawn(catch_up).detach();
+    }
+
+    fn on_time(&self) -> impl Iterator<Item = &Rc<Shard>> {
+        let all = self.all.iter();
+        all.filter(|shard| self.late.get() != Some(shard.index))
+    }
+
+    /// Says whether more mail is left.
+    fn drain(&self) -> bool {
+        for shard in self.on_time() {
+            shard.mailbox.drain(shard);
+        }
+        self.have_mail()
+    }
+
+    pub(crate) fn have_mail(&self) -> bool {
+        self.on_time().any(|shard| shard.mailbox.has_mail())
+    }
+
+    /// Whether only a restart brings some directory back.
+    pub(crate) fn have_failed_directory(&self) -> bool {
+        self.all.iter().any(|shard| {
+            shard.disks.all.iter().any(|disk| disk.dir.is_offline())
+                || shard.disks.stores().any(|store| store.has_failed_write())
+        })
+    }
+
+    /// Breaks the cycles of references that a process which is killed leaves behind; what is left of the shards.
+    pub(crate) fn abandon(&self) -> Vec<Weak<Shard>> {
+        for shard in &self.all {
+            // a shard and its connections hold each other
+            let connections = std::mem::take(&mut *shard.clients.connections.borrow_mut());
+            drop(connections);
+            // and so do a store and its logs
+            shard.disks.stores().for_each(|store| store.abandon());
+        }
+        self.all.iter().map(Rc::downgrade).collect()
+    }
+}
