@@ -67,15 +67,15 @@ def run_load(lab: Lab, brokers: list[Node], options: argparse.Namespace) -> tupl
     """The load generator's report, and the number of pauses."""
     output = lab.directory / "load.json"
     interval = min(PAUSE_INTERVAL_SECONDS_MAX, options.seconds / PAUSES_MIN)
-    deadline = time.monotonic() + options.seconds + 3 * TIMEOUT
+    pauses_max = round(options.seconds / interval)
     pauses = 0
     with output.open("w") as file, subprocess.Popen(load_command(brokers, options), stdout=file) as load:
         try:
-            while not has_exited(load, interval):
-                assert time.monotonic() < deadline, "the load does not end"
+            while pauses < pauses_max and not has_exited(load, interval - PAUSE_SECONDS):
                 with brokers[pauses % BROKERS].frozen():
                     time.sleep(PAUSE_SECONDS)
                 pauses += 1
+            assert has_exited(load, 3 * TIMEOUT), "the load does not end"
         finally:
             load.kill()
     assert output.stat().st_size, f"the load generator exited with status {load.returncode} and no report"
@@ -147,6 +147,8 @@ def main() -> None:
     parser.add_argument("--mailbox", type=int, metavar="MESSAGES", help="millrace.mailbox.messages; default: the broker's")
     parser.add_argument("--producers", type=int, default=500, help="default: %(default)s")
     options = parser.parse_args()
+    if options.seconds <= PAUSES_MIN * PAUSE_SECONDS:
+        parser.error("--seconds leaves no time between the pauses")
     _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))  # each producer connects to each broker
     for shards in options.shards or [2, 4, 16]:
