@@ -187,14 +187,16 @@ def repaired_replicas_are_replicated_again(lab: Lab) -> None:
     stop(repaired)
     corrupt_batch(repaired.data / "corrupt-0", 10)
     shutil.rmtree(repaired.data / "lost-0")
-    assert (repaired.data / "clean-shutdown").exists()
+    clean_shutdown = repaired.data / "clean-shutdown"
+    was_clean = clean_shutdown.exists()
     outputs = [repair(repaired, "--partition", "corrupt-0"), repair(repaired, "--partition", "lost-0", "--log-start-offset", "30")]
-    assert not (repaired.data / "clean-shutdown").exists()
+    is_clean = clean_shutdown.exists()
     lab.start(repaired)
     for topic in topics:
         wait_for_isr(repaired, topic, {1, 2})
         lab.elect(repaired, topic)
         wait_for_isr(repaired, topic, {1, 2}, leader=1)
         assert consume(repaired, topic) == numbers(30), topic
+    assert was_clean and not is_clean
     assert all("in a cluster the broker replicates an incomplete replica again" in output for output in outputs), outputs
     stop_and_compare([repaired, healthy], "corrupt-0", "lost-0")
