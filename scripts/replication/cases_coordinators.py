@@ -5,6 +5,7 @@ import signal
 import time
 import typing
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 from caller import Caller, Fields
 from cluster import ONE_REPLICA, Node
@@ -12,6 +13,7 @@ from harness import Lab, case, consume, live_brokers, partition_state, produce, 
 from transaction_wire import batch
 
 COORDINATOR_NOT_AVAILABLE = 15
+MEMBER_ID_REQUIRED = 79
 NOT_LEADER_OR_FOLLOWER = 6
 FEW_PARTITIONS: dict[str, typing.Any] = {
     "offsets_topic_num_partitions": 1,
@@ -135,6 +137,39 @@ def coordinator_stalls(lab: Lab) -> None:
     for activity in ("coordinator", "transaction_marker"):
         wait_for_stalls(lab, coordinator, activity, 0)
     assert not coordinator.said("unloaded coordinator")
+
+
+@case
+def groups_after_write_timeouts(lab: Lab) -> None:
+    """A request that times out leaves nothing behind that its group would wait for: a change of share states, a pattern, a member."""
+    coordinator, follower = lab.start_cluster(
+        2, broker_session_timeout_ms=600_000, replica_lag_time_max_ms=600_000, group_share_initialize_retry_interval_ms=600_000,
+        **FEW_PARTITIONS)
+    lab.create_topic(coordinator, "__consumer_offsets", "1:2", cleanup_policy="compact")
+    lab.create_topic(coordinator, "t", "1")
+    lab.create_topic(coordinator, "matched", "1")
+    until_accepted("the coordinator is loaded", lambda: request(coordinator, "OffsetFetch", 7, {"group_id": "g", "topics": []}))
+    share = {"group_id": "share", "member_id": "m", "member_epoch": 0, "subscribed_topic_names": ["t"]}
+    consumer = {"group_id": "consumer", "member_id": "m", "member_epoch": 0, "rebalance_timeout_ms": 60_000,
+                "subscribed_topic_regex": "mat.*", "topic_partitions": []}
+    classic = {"group_id": "classic", "session_timeout_ms": 60_000, "rebalance_timeout_ms": 60_000, "protocol_type": "consumer",
+               "protocols": [{"name": "range", "metadata": b""}]}
+    with follower.frozen(), ThreadPoolExecutor() as pool:
+        assert request(coordinator, "ShareGroupHeartbeat", 1, share)["error_code"] == COORDINATOR_NOT_AVAILABLE
+        joining = pool.submit(request, coordinator, "JoinGroup", 5, classic)
+        assert request(coordinator, "ConsumerGroupHeartbeat", 1, consumer)["error_code"] == COORDINATOR_NOT_AVAILABLE
+        joined = joining.result()
+    assert joined["error_code"] == MEMBER_ID_REQUIRED and joined["member_id"], joined
+
+    def is_resolved() -> bool:
+        topics = [{"topic": "__consumer_offsets", "partitions": [{"partition": 0, "partition_max_bytes": 1 << 20}]}]
+        return b"matched" in request(coordinator, "Fetch", 11, {"topics": topics})["responses"][0]["partitions"][0]["records"]
+
+    def is_assigned() -> bool:
+        assignment = request(coordinator, "ShareGroupHeartbeat", 1, share)["assignment"]
+        return bool(assignment and assignment["topic_partitions"])
+    wait_for("the pattern is resolved", is_resolved, coordinator)
+    wait_for("the share group's partition is assigned", is_assigned, coordinator)
 
 
 @case

@@ -82,17 +82,21 @@ async fn ask(
         let topics = groups.look(|groups| groups.subscribed_count(&request.group_id));
         shard.long_work.pieces().spend(topics).await;
         let image = shard.image();
+        let mut patterns = BTreeSet::new();
         let heard = groups.write(&shard, |groups, now| {
-            groups.consumer_heartbeat(&request, version, &sender, (now, &image))
-        });
-        let heard = heard.await?.map(|Heard { response, resolve }| {
-            if !resolve.is_empty() {
-                let resolution = resolve_patterns(shard, groups, request.group_id, resolve, caller);
-                runtime::tasks::spawn(resolution).detach();
+            let mut decision = groups.consumer_heartbeat(&request, version, &sender, (now, &image));
+            if let Ok(heard) = &mut decision.response {
+                patterns = std::mem::take(&mut heard.resolve);
             }
-            response
+            decision
         });
-        Ok(heard)
+        let heard = heard.await;
+        // also after a timeout: the group has noted the resolution, and does not ask for it again
+        if !patterns.is_empty() {
+            let resolution = resolve_patterns(shard, groups, request.group_id, patterns, caller);
+            runtime::tasks::spawn(resolution).detach();
+        }
+        Ok(heard?.map(|Heard { response, .. }| response))
     };
     shard.ask(place.owner, hear).await
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use futures_lite::future;
 use protocol::error_code::ErrorCode;
 
 use crate::api::Call;
@@ -121,7 +122,22 @@ impl Coordinator {
         if_missing: IfMissing,
         begin: impl FnOnce(&mut ShareGroup, &mut Turn<'_>) -> Result<Change, Refusal>,
     ) -> Result<Changed, Refusal> {
-        let change = self.turn(if_missing, begin).await?;
+        let mut has_begun = false;
+        let begun = self.turn(if_missing, |group: &mut ShareGroup, turn| {
+            let change = begin(group, turn)?;
+            has_begun = !change.is_empty();
+            Ok(change)
+        });
+        let begun = begun.await;
+        if has_begun && begun.is_err() {
+            let cancelled = self.turn(IfMissing::Refuse, |group: &mut ShareGroup, _| {
+                group.cancel_change();
+                Ok(())
+            });
+            // the first poll decides; the rest would only wait for the late replicas again
+            drop(future::poll_once(cancelled).await);
+        }
+        let change = begun?;
         if change.is_empty() {
             return Ok(Changed::new());
         }

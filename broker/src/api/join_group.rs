@@ -13,6 +13,7 @@ use protocol::messages::join_group_response::JoinGroupResponse;
 use crate::api::member::{java_address, random_uuid};
 use crate::api::{self, Call, CloseReason};
 use crate::coordinator;
+use crate::coordinator::running::TIMED_OUT;
 use crate::group::Groups;
 use crate::group::answer::Answer;
 use crate::group::classic::requests::check_join;
@@ -61,10 +62,18 @@ async fn ask(shard: &Rc<Shard>, group_id: String, joining: Joining) -> Result<()
     let join = move |shard: Rc<Shard>| async move {
         let groups = coordinator::active::<Groups>(&shard, place.index).await?;
         let image = shard.image();
+        let mut is_decided = false;
         let joined = groups.write(&shard, |groups, now| {
+            is_decided = true;
             groups.join(&group_id, joining, (now, &image))
         });
-        joined.await
+        let joined = joined.await;
+        // The join stands when the replicas are late, and its response follows. With an error instead, the client would never
+        // learn its member id, and the next rebalance would wait for that member until its session expires.
+        if is_decided && joined == Err(TIMED_OUT) {
+            return Ok(());
+        }
+        joined
     };
     shard.ask(place.owner, join).await
 }

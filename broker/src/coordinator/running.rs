@@ -36,7 +36,7 @@ use crate::shard::{Shard, append_order};
 const OUT_OF_SERVICE: ErrorCode = ErrorCode::NotCoordinator;
 
 /// Kafka's error for a write that is not replicated in time; clients retry.
-const TIMED_OUT: ErrorCode = ErrorCode::CoordinatorNotAvailable;
+pub(crate) const TIMED_OUT: ErrorCode = ErrorCode::CoordinatorNotAvailable;
 
 /// See the module.
 pub(crate) struct Running<M: Machine> {

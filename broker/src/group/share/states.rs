@@ -234,6 +234,11 @@ impl ShareGroup {
         self.begin(turn, known, change)
     }
 
+    /// The change that has begun is not made, because its record was not committed in time. The next request may begin it again.
+    pub(crate) fn cancel_change(&mut self) {
+        self.busy_until = Duration::ZERO;
+    }
+
     /// What has failed stays recorded as begun, and is tried again by the next who needs it.
     pub(crate) fn end_change(
         &mut self,
