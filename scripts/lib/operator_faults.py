@@ -20,7 +20,7 @@ from machines import OF_COORDINATORS, Machines
 from replicas import log_of
 from servers import until
 
-# Partitions that seal a segment every second and never remove a record.
+# Partitions that seal a segment every two seconds and never remove a record.
 GROWING = [*(f"written-{index}" for index in range(4)), *(f"transacted-{index}" for index in range(3))]
 # The exit status of `millrace log verify` and `millrace log repair` when damage remains.
 DAMAGED = 3

@@ -29,17 +29,22 @@ func copying(stop context.Context, random *rand.Rand) {
 	}
 }
 
-// pollBacklog polls for as long as records come at once. A fetch ends with its segment, so with one poll for each transaction the copier
-// would hardly catch up.
+// pollBacklog polls until it has reached the high watermarks. A fetch ends with its segment, so with one poll for each transaction the
+// copier would hardly catch up.
 func pollBacklog(stop context.Context, session *kgo.GroupTransactSession) kgo.Fetches {
+	limited, cancel := context.WithTimeout(stop, 2*time.Second)
+	defer cancel()
 	var all kgo.Fetches
-	for polls, wait := 0, time.Second; polls < 20; polls, wait = polls+1, 30*time.Millisecond {
-		limited, cancel := context.WithTimeout(stop, wait)
+	behind := map[int32]bool{}
+	for limited.Err() == nil && (all == nil || len(behind) > 0) {
 		fetches := session.PollFetches(limited)
-		cancel()
-		if all = append(all, fetches...); fetches.NumRecords() == 0 {
-			break
-		}
+		all = append(all, fetches...)
+		fetches.EachPartition(func(one kgo.FetchTopicPartition) {
+			delete(behind, one.Partition)
+			if count := len(one.Records); count > 0 && one.Records[count-1].Offset+1 < one.HighWatermark {
+				behind[one.Partition] = true
+			}
+		})
 	}
 	return all
 }

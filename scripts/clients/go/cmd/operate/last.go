@@ -43,11 +43,15 @@ func createTopics() {
 
 func configOf(topic string) map[string]string {
 	config := map[string]string{
-		"min.insync.replicas": fmt.Sprint((*replicas + 1) / 2), "segment.bytes": "1048576", "segment.ms": "1000",
+		"min.insync.replicas": fmt.Sprint((*replicas + 1) / 2), "segment.bytes": "1048576", "segment.ms": "5000",
 		// the clock of a node may be far behind or ahead
 		"message.timestamp.after.max.ms": fmt.Sprint(math.MaxInt64), "retention.ms": "-1",
 	}
-	if topic == compacted {
+	switch topic {
+	case written, transacted:
+		// Faults need sealed segments. A fetch ends with its segment, so with shorter ones a slow follower would never catch up.
+		config["segment.ms"] = "2000"
+	case compacted:
 		// a tombstone expires within the time of one fault
 		maps.Copy(config, map[string]string{
 			"cleanup.policy": "compact", "segment.ms": "500", "min.cleanable.dirty.ratio": "0.01", "delete.retention.ms": "200",
