@@ -156,7 +156,8 @@ impl Fetcher {
         };
         let delay = match retry {
             Retry::Soon => SOON.max(growing_backoff / 4),
-            Retry::AfterBackoff => shard.settings.replication.backoff,
+            // never zero: a failed log fails again without a wait, and the fetcher would not yield its thread
+            Retry::AfterBackoff => SOON.max(shard.settings.replication.backoff),
         };
         self.plan.borrow_mut().pause(id, clock::monotonic() + delay);
     }
