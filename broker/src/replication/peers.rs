@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::io;
+use std::net::SocketAddr;
 
 use client::{Connection, ConnectionError};
 use foldhash::HashMap;
@@ -47,6 +48,8 @@ impl PeerError {
 #[derive(Default)]
 pub(crate) struct Peers {
     idle: RefCell<HashMap<i32, Vec<Connection>>>,
+    /// Which of a broker's addresses is tried first. One that drops packets would otherwise delay every connection.
+    first_address: RefCell<HashMap<i32, SocketAddr>>,
 }
 
 /// Asks another broker, in the newest version that both know.
@@ -113,7 +116,7 @@ pub(crate) async fn connect(
         return Err(PeerError::NoAddress { id, listener });
     };
     let addresses = resolve(&endpoint.host, endpoint.port).await;
-    let addresses = addresses.map_err(|source| PeerError::Resolve {
+    let mut addresses = addresses.map_err(|source| PeerError::Resolve {
         id,
         host: endpoint.host.clone(),
         source,
@@ -127,13 +130,27 @@ pub(crate) async fn connect(
         .to_brokers
         .clone()
         .map_err(PeerError::Security)?;
+    let first_address = &shard.replication.peers.first_address;
+    let first = first_address.borrow().get(&id).copied();
+    let skipped = addresses.iter().position(|address| Some(*address) == first);
+    addresses.rotate_left(skipped.unwrap_or(0));
     let mut failures = Vec::new();
-    for address in addresses {
-        let address = (endpoint.host.as_str(), address);
-        match Connection::open_secured(shard.ring.clone(), address, &client_id, &security).await {
+    for (index, &address) in addresses.iter().enumerate() {
+        let target = (endpoint.host.as_str(), address);
+        match Connection::open_secured(shard.ring.clone(), target, &client_id, &security).await {
+            Ok(connection) => {
+                first_address.borrow_mut().insert(id, address);
+                return Ok(connection);
+            }
+            Err(ConnectionError::Timeout(_)) => {
+                failures.push(format!("cannot connect to {address}: timed out"));
+            }
             Err(error) if error.may_pass() => failures.push(error.to_string()),
-            opened => return Ok(opened?),
+            Err(error) => return Err(error.into()),
         }
+        // at once: the caller may give up before the next address responds
+        let next = addresses[(index + 1) % addresses.len()];
+        first_address.borrow_mut().insert(id, next);
     }
     Err(PeerError::Unreachable(failures.join("; ")))
 }
