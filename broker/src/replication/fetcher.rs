@@ -282,7 +282,7 @@ impl Fetcher {
         for id in ids {
             match throttle.delay() {
                 Some(delay) => plan.pause(id, clock::monotonic() + delay),
-                None => reservations.push(throttle.reserve(bytes_max)),
+                None => reservations.push(throttle.reserve_for_request(bytes_max)),
             }
         }
         reservations

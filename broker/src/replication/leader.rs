@@ -9,7 +9,7 @@ use storage::log::{LogPart, LogSlice, gap};
 use crate::metadata::image::{ClusterImage, PartitionImage};
 use crate::partition::table::PartitionId;
 use crate::partition::{CommitRules, Partition};
-use crate::replication::throttle::{self, Traffic};
+use crate::replication::throttle::{self, Reservation, Traffic};
 use crate::shard::Shard;
 
 /// A follower as its fetch names it.
@@ -92,12 +92,19 @@ pub(crate) fn is_throttled(shard: &Shard, id: PartitionId, follower: Follower) -
         && !throttle::is_in_isr(shard, id, follower.id)
 }
 
-/// A follower was sent records.
+/// Records were read for a follower. They count against the throttle only until the response is made: every shard reads up to
+/// the fetch's limit, so most of them may be dropped.
+pub(crate) fn reserve(shard: &Shard, id: PartitionId, bytes: usize) -> Option<Reservation> {
+    if bytes == 0 {
+        return None;
+    }
+    let throttle = throttle::of(shard, Traffic::Leader)?;
+    throttle::covers(shard, Traffic::Leader, id).then(|| throttle.reserve_for_response(bytes))
+}
+
+/// A follower is sent records of a throttled replica.
 pub(crate) fn sent(shard: &Shard, id: PartitionId, follower: Follower, bytes: usize) {
-    if bytes > 0
-        && let Some(throttle) = throttle::of(shard, Traffic::Leader)
-        && throttle::covers(shard, Traffic::Leader, id)
-    {
+    if let Some(throttle) = throttle::of(shard, Traffic::Leader) {
         throttle.record(bytes, throttle::is_in_isr(shard, id, follower.id));
     }
 }

@@ -39,7 +39,7 @@ pub(crate) struct Throttle {
 
 /// Bytes that count against a throttle until this is dropped.
 #[derive(Debug)]
-pub(super) struct Reservation {
+pub(crate) struct Reservation {
     rate: Rate,
     bytes: f64,
 }
@@ -108,8 +108,16 @@ impl Throttle {
     }
 
     /// Counts bytes that are about to be requested, a second's worth at most.
-    pub(super) fn reserve(&self, bytes: usize) -> Reservation {
-        let bytes = amount(bytes).min(self.rate.limit);
+    pub(super) fn reserve_for_request(&self, bytes_max: usize) -> Reservation {
+        self.reserve(amount(bytes_max).min(self.rate.limit))
+    }
+
+    /// Counts bytes that were read and may not be sent.
+    pub(super) fn reserve_for_response(&self, bytes: usize) -> Reservation {
+        self.reserve(amount(bytes))
+    }
+
+    fn reserve(&self, bytes: f64) -> Reservation {
         self.rate.take(bytes, clock::monotonic());
         Reservation {
             rate: self.rate.clone(),

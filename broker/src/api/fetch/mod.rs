@@ -28,7 +28,7 @@ use crate::net::response::{Part, Response};
 use crate::partition::table::PartitionId;
 use crate::partition::watches::{self, Awaited};
 use crate::partition::{Bounds, Isolation};
-use crate::replication::leader::Follower;
+use crate::replication::leader::{self, Follower};
 use crate::shard::Shard;
 use crate::shard::fetch_sessions::{Answered, PartitionKey, SessionFetch, SessionRequest, Wanted};
 use crate::shard::owners::{by_owner, on_owners};
@@ -342,9 +342,14 @@ impl Fetch {
     fn respond(&self, shard: &Shard, call: &Call, found: Vec<Found>) -> Outcome {
         let mut outcomes: Vec<(usize, FetchOutcome, LogSlice)> = Vec::new();
         // the limits may have taken what was news
-        for found in found.into_iter().filter(Found::has_changed) {
+        for mut found in found.into_iter().filter(Found::has_changed) {
             let place = found.read.place;
             self.tell(shard, place, found.answered());
+            if let Some(follower) = self.reader.follower
+                && found.reservation.take().is_some()
+            {
+                leader::sent(shard, found.read.id, follower, found.bytes());
+            }
             let (topic, mut meters) = (found.read.id.0, shard.meters.borrow_mut());
             let bytes = if self.reader.follower.is_none() {
                 found.bytes() as u64

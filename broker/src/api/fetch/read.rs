@@ -14,6 +14,7 @@ use crate::maintenance::tombstones;
 use crate::partition::table::PartitionId;
 use crate::partition::{Bounds, Isolation, Partition};
 use crate::replication::leader::{self, Follower};
+use crate::replication::throttle::Reservation;
 use crate::shard::Shard;
 use crate::shard::fetch_sessions::{Answered, SentBounds, Wanted};
 use crate::tiering::fetches;
@@ -63,6 +64,8 @@ pub(super) struct Found {
     pub(super) read: Read,
     pub(super) bounds: Bounds,
     pub(super) result: Result<Records, ErrorCode>,
+    /// Of the leader's replication throttle.
+    pub(super) reservation: Option<Reservation>,
 }
 
 impl Found {
@@ -195,10 +198,15 @@ async fn find(shard: Rc<Shard>, read: Read, limit: Limit, reader: Reader) -> Fou
     {
         bounds = NO_BOUNDS;
     }
+    let reservation = match (&result, reader.follower) {
+        (Ok(Records::Slice(slice)), Some(_)) => leader::reserve(&shard, read.id, slice.bytes),
+        _ => None,
+    };
     Found {
         read,
         bounds,
         result,
+        reservation,
     }
 }
 
@@ -242,7 +250,6 @@ async fn read_for(
         {
             *slice = rest;
         }
-        leader::sent(shard, read.id, follower, slice.bytes);
     }
     if reader.is_first_look && matches!(found, Records::Slice(_)) {
         let offsets = (read.wanted.log_start_offset, offset);
