@@ -1,12 +1,14 @@
 """Followers catch up from any state of the leader's log, at the throttled rate, and report when they cannot."""
 import pathlib
+import resource
+import select
 import socket
 import struct
 import time
 
 from cluster import Node
 from disks import Disk, command
-from harness import Lab, case, consume, partition_state, produce, request, wait_for, wait_for_isr
+from harness import TIMEOUT, Lab, case, consume, partition_state, produce, request, wait_for, wait_for_isr
 
 EARLIEST_LOCAL, LATEST_TIERED = -4, -5
 SMALL_BATCHES = ("-X", "batch.num.messages=50")
@@ -121,6 +123,35 @@ def several_addresses(lab: Lab) -> None:
 
 
 @case
+def working_address_first(lab: Lab) -> None:
+    """A follower reconnects at the address that worked. Another one may drop packets, and cost a timeout each time."""
+    hosts, port = lab.directory / "hosts", lab.spare_port(0)
+    hosts.write_text("127.0.0.1 broker\n127.0.0.2 broker\n")
+    lab.separate_controller().spawn()
+    settings: dict[str, object] = {
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT",
+        "inter.broker.listener.name": "INTERNAL",
+    }
+    one, two = (lab.broker("millrace", node_id, **settings) for node_id in (1, 2))
+    one.settings["listeners"] = f"PLAINTEXT://{one.bootstrap},INTERNAL://127.0.0.2:{port}"
+    one.settings["advertised.listeners"] = f"PLAINTEXT://{one.bootstrap},INTERNAL://broker:{port}"
+    two.settings["listeners"] = f"PLAINTEXT://{two.bootstrap},INTERNAL://{two.host}:{two.port + 1}"
+    two.launcher = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(hosts)]
+    lab.start(one, two)
+    lab.create_topic(one, "t", "1")
+    with socket.create_server(("127.0.0.1", port)) as other_address:
+        other_address.settimeout(TIMEOUT)
+        lab.reassign(one, "t", [1, 2])
+        other_address.accept()[0].close()
+        wait_for_isr(two, "t", {1, 2})
+        lab.reassign(one, "t", [1])
+        wait_for_isr(two, "t", {1})
+        lab.reassign(one, "t", [1, 2])
+        wait_for_isr(two, "t", {1, 2})
+        assert not select.select([other_address], [], [], 0)[0], "the follower tried the other address again"
+
+
+@case
 def unclean_tier(lab: Lab) -> None:
     """After an unclean election the last remote segment has records that the leader lacks. A new replica starts before it."""
     store = lab.directory / "store"
@@ -162,6 +193,26 @@ def leader_throttle(lab: Lab) -> None:
     assert log_bytes(two, "t") <= rate * (time.monotonic() - began + 1) + 200_000
     configure(lab, one, "brokers", "1", "--delete-config", "leader.replication.throttled.rate")
     wait_for_isr(one, "t", {1, 2})
+
+
+@case
+def leader_throttle_counts_what_is_sent(lab: Lab) -> None:
+    """A fetch spans the leader's shards, which together read more than fits into the response. The rest costs no budget."""
+    rate, window, partitions = 100, 10_000, 16
+    lab.separate_controller().spawn()
+    one = lab.broker("millrace", 1, millrace_shards=8, replication_quota_window_size_seconds=window)
+    two = lab.broker("millrace", 2, millrace_shards=1, replica_fetch_response_max_bytes=1)
+    lab.start(one, two)
+    lab.create_topic(one, "t", ",".join(["1:2"] * partitions), leader_replication_throttled_replicas="*")
+    two.stop()
+    for partition in range(partitions):
+        wait_for_isr(one, "t", {1}, partition=partition)
+        produce(one, "t", kilobytes(150), *SMALL_BATCHES, partition=partition)
+    configure(lab, one, "brokers", "1", "--add-config", f"leader.replication.throttled.rate={rate}")
+    lab.start(two)
+    wait_for("one window's worth is copied", lambda: log_bytes(two, "t") >= 0.9 * rate * window, two)
+    time.sleep(1)
+    assert log_bytes(two, "t") <= 1.5 * rate * window
 
 
 @case
@@ -246,6 +297,22 @@ def stalled_follower_is_reported(lab: Lab) -> None:
     lab.start(one)
     wait_for("the ISR expands", lambda: one.said("ISR expanded partition=t-0 from=1 to=1,2"), one)
     wait_for("the stall has ended", lambda: lab.metric(two, STALLED) == 0, two)
+
+
+@case
+def failed_follower_without_backoff(lab: Lab) -> None:
+    """With `replica.fetch.backoff.ms=0` a follower whose disk has failed does not spin in its shard."""
+    lab.separate_controller().spawn()
+    one, two = (lab.broker("millrace", node_id, replica_fetch_backoff_ms=0, millrace_shards=1) for node_id in (1, 2))
+    # writes beyond the file size limit fail instead of killing the process, and its log is exempt
+    two.launcher = ["bash", "-c", "trap '' XFSZ; exec \"$@\" > >(cat) 2>&1", "bash"]
+    lab.start(one, two)
+    lab.create_topic(one, "t", "1:2")
+    produce(one, "t", ["before"])
+    resource.prlimit(two.pid, resource.RLIMIT_FSIZE, (0, 0))
+    produce(one, "t", ["after"], "-X", "acks=1")
+    wait_for("the write fails", lambda: two.said("storage fenced"), two)
+    assert "api_keys" in request(two, "ApiVersions", 0, {}), "the shard does not respond"
 
 
 @case
