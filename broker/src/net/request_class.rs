@@ -43,6 +43,8 @@ pub(crate) struct Classifier {
     /// The connection has sent a request that no follower sends. Its later requests may have to wait for its produces or
     /// its quota.
     is_client: Cell<bool>,
+    /// A follower looks up offsets only after a fetch. A consumer begins with a lookup, which may wait for the remote tier.
+    has_fetched: Cell<bool>,
 }
 
 impl Classifier {
@@ -50,6 +52,7 @@ impl Classifier {
         Self {
             listener,
             is_client: Cell::new(false),
+            has_fetched: Cell::new(false),
         }
     }
 
@@ -62,7 +65,13 @@ impl Classifier {
             (ListenerRole::Clients, _) => false,
             (ListenerRole::Controller, _)
             | (ListenerRole::InterBroker, RequestClass::InterBroker) => true,
-            (ListenerRole::InterBroker, RequestClass::Replication) => !self.is_client.get(),
+            (ListenerRole::InterBroker, RequestClass::Replication) => {
+                if key == Some(ApiKey::Fetch) {
+                    self.has_fetched.set(true);
+                }
+                let is_early_lookup = key == Some(ApiKey::ListOffsets) && !self.has_fetched.get();
+                !self.is_client.get() && !is_early_lookup
+            }
             (ListenerRole::InterBroker, RequestClass::Client | RequestClass::Controller) => {
                 self.note_client();
                 false
@@ -148,6 +157,15 @@ mod tests {
             [Replication, Replication, Client, Client, InterBroker]
         );
         assert_eq!(classes(ListenerRole::Clients, keys), [Client; 5]);
+    }
+
+    #[test]
+    fn an_offset_lookup_before_any_fetch_is_not_a_followers() {
+        let keys = [ApiKey::ListOffsets, ApiKey::Fetch, ApiKey::ListOffsets];
+        assert_eq!(
+            classes(ListenerRole::InterBroker, keys),
+            [Client, Replication, Replication]
+        );
     }
 
     #[test]
