@@ -45,6 +45,21 @@ pub(crate) fn fail_over(
     fence_broker(image, id, settings)
 }
 
+/// A fenced broker is lost for good, so what the controller's own broker leads must not wait for it as an eligible leader.
+pub(crate) fn revoke_eligibility(
+    image: &ClusterImage,
+    id: i32,
+    settings: &ControllerSettings,
+) -> Vec<MetadataRecord> {
+    let is_led_here = |partition: &PartitionImage| partition.leader == settings.node_id;
+    partition_changes(
+        &ReplicationRules::new(image, settings),
+        id,
+        true,
+        is_led_here,
+    )
+}
+
 /// Before the controller's own broker stops, its partitions go to others, where others can take them.
 pub(crate) fn stop_own_broker(
     image: &ClusterImage,

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use protocol::records::BatchHeader;
 use raft::{Batch, ControlRecord, ControlRecords as _, Position, Quorum, Vote, Voter, VoterSet};
 
-use crate::controller::broker_changes::fence_broker;
+use crate::controller::broker_changes::{fence_broker, revoke_eligibility};
 use crate::metadata::image::{ClusterImage, LogPosition};
 use crate::quorum::active_controller::ActiveController;
 use crate::quorum::first_quorum::Found;
@@ -147,7 +147,8 @@ impl Survivor {
         }
     }
 
-    /// Fences the brokers of the other voters, as a controller does when they fall silent.
+    /// Fences the brokers of the other voters, as a controller does when they fall silent. They also stop being eligible
+    /// leaders of what this node then leads: if it has crashed, those partitions would wait for them.
     fn others_out_of_service(
         &self,
         log: &RecoveredLog,
@@ -159,6 +160,10 @@ impl Survivor {
         let mut written = Vec::new();
         for id in self.voters.ids() {
             let records = fence_broker(controller.proposed(), id, settings);
+            written.extend(controller.propose(&records)?);
+        }
+        for id in self.voters.ids().filter(|id| *id != self.own.key.id) {
+            let records = revoke_eligibility(controller.proposed(), id, settings);
             written.extend(controller.propose(&records)?);
         }
         Ok(written)
