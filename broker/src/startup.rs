@@ -72,7 +72,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     leave_closed(&mut settings);
     let security = security::load(&settings.listeners, settings.layers())?;
     check_outbound(&settings, &security)?;
-    let (dirs, locks, listeners) = take_directories_and_ports(&mut settings)?;
+    let (dirs, locks, Ports { listeners, http }) = take_directories_and_ports(&mut settings)?;
     let remote = tiering::open(&settings)?;
     let ports = settings
         .shown_listeners()
@@ -82,7 +82,8 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     let cores = shard_cores(&settings);
     let shards = Shards::spawn(&settings, cores.as_deref(), &locks[0], dirs)?;
     let monitor = shards.monitor(&settings, &security);
-    let http = http::start(&settings, Arc::clone(&monitor))?;
+    let serve_http = |socket| http::start(&settings, socket, Arc::clone(&monitor));
+    let http = http.map(serve_http).transpose()?;
     if settings.listeners.iter().any(|it| it.controller) {
         storage::recovery::mark_in_cluster(&settings.data_dir)?;
     }
@@ -208,21 +209,25 @@ fn check_outbound(settings: &Settings, security: &SharedSecurity) -> anyhow::Res
     }
 }
 
-/// Each with the index of its listener.
-type Sockets = Vec<(usize, TcpListener)>;
+/// The sockets that a node listens on.
+struct Ports {
+    /// Each with the index of its listener.
+    listeners: Vec<(usize, TcpListener)>,
+    http: Option<TcpListener>,
+}
 
 /// A port in use leaves an unused directory untouched. A used one is locked first: its lock waits for a killed process,
 /// and names a running one.
 fn take_directories_and_ports(
     settings: &mut Settings,
-) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>, Sockets)> {
+) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>, Ports)> {
     if settings.data_dir.join(host::directory::LOCK_FILE).exists() {
         let (dirs, locks) = disks::start::take(settings)?;
         return Ok((dirs, locks, bind(settings)?));
     }
-    let listeners = bind(settings)?;
+    let ports = bind(settings)?;
     let (dirs, locks) = disks::start::take(settings)?;
-    Ok((dirs, locks, listeners))
+    Ok((dirs, locks, ports))
 }
 
 /// With eligible leader replicas the first controller stores `min.insync.replicas` for the cluster, and that overrides
@@ -244,7 +249,7 @@ fn warn_of_overridden_min_isr(settings: &Settings, image: &ClusterImage) {
 }
 
 /// Binds every listener; port 0 becomes the port that was bound.
-fn bind(settings: &mut Settings) -> anyhow::Result<Sockets> {
+fn bind(settings: &mut Settings) -> anyhow::Result<Ports> {
     let mut bound = Vec::new();
     let sockets = settings.sockets;
     for (index, listener) in settings.listeners.iter_mut().enumerate() {
@@ -256,7 +261,10 @@ fn bind(settings: &mut Settings) -> anyhow::Result<Sockets> {
         }
         bound.extend(of_host.into_iter().map(|socket| (index, socket)));
     }
-    Ok(bound)
+    Ok(Ports {
+        listeners: bound,
+        http: http::bind(settings)?,
+    })
 }
 
 /// The core of each shard, or `None` where they are not tied to cores.

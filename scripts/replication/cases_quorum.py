@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import shutil
+import signal
 import socket
 import subprocess
 import threading
@@ -150,6 +151,28 @@ def recovered_quorum_reuses_nothing(lab: Lab) -> None:
 
 
 @case
+def crashed_survivor_leads(lab: Lab) -> None:
+    """All nodes crash and two are lost. After `recover-quorum` the third one does not wait for them as eligible leaders."""
+    survivor, *lost = start_quorum(lab)
+    lab.create_topic(survivor, "t", "1:2:3,2:3:1", min_insync_replicas=2)
+    produce(survivor, "t", range(10))
+    with lost[0].frozen(), lost[1].frozen():
+        survivor.kill()
+        for node in lost:
+            os.kill(node.pid, signal.SIGKILL)
+    recover = [str(paths.MILLRACE), "cluster", "recover-quorum", "--config", str(survivor.file), "--execute"]
+    subprocess.run(recover, check=True, capture_output=True, timeout=TIMEOUT)
+    lab.start(survivor)
+    assert [partition_state(survivor, "t", partition).leader for partition in (0, 1)] == [1, 1]
+    joining = lab.broker("millrace", 4, **{VOTERS: f"1@127.0.0.1:{survivor.port + 1}"})
+    lab.start(joining)
+    lab.reassign(survivor, "t", [1, 4])
+    wait_for_isr(survivor, "t", {1, 4})
+    produce(survivor, "t", range(10, 20))
+    assert consume(survivor, "t") == numbers(20)
+
+
+@case
 def corrupt_metadata_tail(lab: Lab) -> None:
     """The last batch, a block of producer ids, is corrupt after a clean shutdown."""
     node = lab.controller("millrace", 1).start()
@@ -275,9 +298,10 @@ def fast_failure_detection(lab: Lab) -> None:
 def refused_start_writes_nothing(lab: Lab) -> None:
     """Then the format command that the refusal recommends works."""
     node = lab.controller("millrace", 1)
-    with socket.create_server(("127.0.0.1", node.port)):
-        node.spawn()
-        assert_exits(node, str(node.port))
+    for port in node.port, int(str(node.settings["millrace.http.listener"]).rpartition(":")[2]):
+        with socket.create_server(("127.0.0.1", port)):
+            node.spawn()
+            assert_exits(node, str(port))
     del node.settings["cluster.id"]
     node.settings["controller.quorum.bootstrap.servers"] = f"127.0.0.1:{node.port + 1},127.0.0.1:{lab.spare_port(0)}"
     node.spawn()

@@ -25,31 +25,41 @@ use crate::security::{ListenerSecurity, Security};
 /// Beside busy shards it still gets a tenth of a core.
 const NICENESS: i32 = 10;
 
-/// The server's address, if there is one.
+/// The server's socket, if there is to be one.
 ///
 /// # Errors
 /// An address that was asked for cannot be had. The default may be another node's on this machine.
-pub(crate) fn start(settings: &Settings, monitor: Arc<Monitor>) -> anyhow::Result<Option<String>> {
+pub(crate) fn bind(settings: &Settings) -> anyhow::Result<Option<TcpListener>> {
     let Some(Endpoint { host, port, .. }) = &settings.monitoring.http else {
         return Ok(None);
     };
+    if settings.layers().is_given(HTTP_LISTENER) {
+        let sockets = listener::bind(host, *port, &settings.sockets).context(HTTP_LISTENER)?;
+        return Ok(sockets.into_iter().next());
+    }
+    let socket = TcpListener::bind((host.as_str(), *port)).ok();
+    if socket.is_none() {
+        tracing::info!(
+            "no metrics and no console: port {port} is taken; {HTTP_LISTENER} names another"
+        );
+    }
+    Ok(socket)
+}
+
+/// Serves on the socket; returns the server's address.
+///
+/// # Errors
+/// TLS is asked for without a certificate.
+pub(crate) fn start(
+    settings: &Settings,
+    socket: TcpListener,
+    monitor: Arc<Monitor>,
+) -> anyhow::Result<String> {
     let has_tls = settings.monitoring.has_tls;
     ensure!(
         !has_tls || console::Node::tls(&*monitor).is_some(),
         "millrace.http.tls: the listener of millrace.console.listener has no certificate"
     );
-    let socket = if settings.layers().is_given(HTTP_LISTENER) {
-        listener::bind(host, *port, &settings.sockets)
-            .context(HTTP_LISTENER)?
-            .swap_remove(0)
-    } else if let Ok(socket) = TcpListener::bind((host.as_str(), *port)) {
-        socket
-    } else {
-        tracing::info!(
-            "no metrics and no console: port {port} is taken; {HTTP_LISTENER} names another"
-        );
-        return Ok(None);
-    };
     let address = format!(
         "{}://{}",
         if has_tls { "https" } else { "http" },
@@ -61,7 +71,7 @@ pub(crate) fn start(settings: &Settings, monitor: Arc<Monitor>) -> anyhow::Resul
             tracing::error!("no metrics and no console: {error}");
         }
     })?;
-    Ok(Some(address))
+    Ok(address)
 }
 
 /// Unless one is named, the best guarded: the console must be no way round a login.
