@@ -17,7 +17,7 @@ from history_plan import draw_period, draw_setup, possible
 from history_record import Line, Record
 from machines import BROKERS, PERIOD, Machines
 
-# Kinds of faults that every run has, however long they take.
+# Kinds of faults that every run has, however long they take. One that comes alone takes about twice as long, and counts twice.
 SEVERAL = 3
 # Seconds from the start of a burst to the faults that interrupt it.
 BURST_LEAD = (0.1, 0.3)
@@ -64,7 +64,7 @@ class Run:
         had: set[type[Fault]] = set()
         end = time.monotonic() + self.options.seconds
         is_live = self.expect_health()
-        while is_live and (time.monotonic() < end or len(had) < min(SEVERAL, len(kinds))):
+        while is_live and (time.monotonic() < end or sum(1 + kind.alone for kind in had) < min(SEVERAL, len(kinds))):
             drawn = draw_period(kinds, had, self.chance)
             had.update(drawn)
             is_live = self.period(drawn, random.Random(self.chance.random()))
