@@ -36,6 +36,10 @@ def fetch_high_watermark(node: Node, topic: str) -> int:
     return int(response["responses"][0]["partitions"][0]["high_watermark"])
 
 
+def is_checkpointed(node: Node, high_watermark: int) -> bool:
+    return any(f" 0 {high_watermark} " in file.read_text() for file in node.data.glob("high-watermarks.*[0-9]"))
+
+
 @case
 def high_watermark_survives_restart(lab: Lab) -> None:
     """With too few in-sync replicas a restarted leader serves what was committed, and nothing else."""
@@ -61,10 +65,7 @@ def high_watermark_survives_crash(lab: Lab) -> None:
     produce(leader, "t", numbers(100))
     stop(follower)
     wait_for_isr(leader, "t", {1})
-
-    def is_checkpointed() -> bool:
-        return any(" 0 100 " in file.read_text() for file in leader.data.glob("high-watermarks.*[0-9]"))
-    wait_for("the high watermark is checkpointed", is_checkpointed, leader)
+    wait_for("the high watermark is checkpointed", lambda: is_checkpointed(leader, 100), leader)
     leader.kill()
     lab.start(leader)
     lab.tool("LeaderElectionCommand", leader, "--election-type", "unclean", "--topic", "t", "--partition", "0", status=None)
@@ -160,6 +161,36 @@ def restored_replica_does_not_bring_back_deleted_keys(lab: Lab) -> None:
     lab.start(second)
     topic.lead_on_second()
     assert topic.keys() == {"filler": True}
+
+
+@case
+def replicas_that_missed_no_tombstone_keep_their_logs(lab: Lab) -> None:
+    """Nothing has been compacted. One follower is restored from a backup; the leader has no checkpoint, as after an upgrade."""
+    upgraded, other, restored = lab.start_cluster(3, **FREQUENT_CHECKPOINTS)
+    lab.create_topic(other, "t", "1:2:3", cleanup_policy="compact")
+    records = [f"{number}:value" for number in numbers(30)]
+    produce(other, "t", records[:10], "-K:")
+    stop(restored)
+    backup = shutil.copytree(restored.data, lab.directory / "backup")
+    lab.start(restored)
+    wait_for_isr(other, "t", {1, 2, 3})
+    produce(other, "t", records[10:20], "-K:")
+    stop(restored)
+    shutil.rmtree(restored.data)
+    shutil.move(backup, restored.data)
+    stop(upgraded)
+    for file in upgraded.data.glob("high-watermarks.*"):
+        file.unlink()
+    produce(other, "t", records[20:], "-K:")
+    lab.start(upgraded)
+    wait_for_isr(other, "t", {1, 2})
+    lab.elect(other, "t")
+    wait_for_isr(upgraded, "t", {1, 2}, leader=1)
+    wait_for("the high watermark is checkpointed", lambda: is_checkpointed(upgraded, 30), upgraded)
+    lab.start(restored)
+    wait_for_isr(upgraded, "t", {1, 2, 3})
+    assert not upgraded.said("replicates the partition again")
+    stop_and_compare([restored, other, upgraded], "t-0")
 
 
 def corrupt_batch(partition: pathlib.Path, base_offset: int) -> None:

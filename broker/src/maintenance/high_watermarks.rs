@@ -5,6 +5,7 @@
 //! at the log start offset and could not advance. One file has all partitions of the shard, and is written only after a change.
 
 use std::cell::{Cell, RefCell, RefMut};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -24,6 +25,8 @@ const INTERVAL_MIN: Duration = Duration::from_millis(100);
 pub(crate) struct HighWatermarks {
     /// What is on disk. It is read when the first replicated partition needs it.
     saved: RefCell<Option<Checkpoints>>,
+    /// Replicas that have discarded their logs since the last checkpoint.
+    emptied: RefCell<BTreeSet<PartitionId>>,
     is_saving: Cell<bool>,
     saving_ended: Event,
     /// The last write has failed, and that has been logged.
@@ -34,6 +37,11 @@ impl HighWatermarks {
     /// The offset below which this replica's log may lack tombstones and transaction markers.
     pub(super) fn purge_offset(&self, id: PartitionId) -> Option<i64> {
         self.saved.borrow().as_ref()?.get(&id)?.purge_offset
+    }
+
+    /// A follower has discarded its whole log. It gets its purge offset as a new replica does.
+    pub(crate) fn note_emptied(&self, id: PartitionId) {
+        self.emptied.borrow_mut().insert(id);
     }
 }
 
@@ -74,24 +82,27 @@ pub(crate) fn restore(shard: &Shard, id: PartitionId, log: &Log) {
     if let Some(checkpoint) = saved.get(&id) {
         log.restore_high_watermark(checkpoint.committed);
     } else if let Some(placed) = replicated(shard, &shard.image(), id) {
-        // Nothing lies below the high watermark yet, so this checkpoint does not have to be on disk.
-        saved.insert(id, next_checkpoint(shard, None, placed, log));
+        // Records without a checkpoint are from an earlier version, and not a first copy.
+        let purge_offset = (log.end_offset() > 0).then(|| log.compacted_below());
+        // This follows from the log, so it does not have to be on disk.
+        saved.insert(id, next_checkpoint(shard, purge_offset, placed, log));
     }
 }
 
 fn next_checkpoint(
     shard: &Shard,
-    before: Option<&Checkpoint>,
+    purge_offset: Option<i64>,
     placed: &PartitionImage,
     log: &Log,
 ) -> Checkpoint {
     let committed = log.high_watermark_checkpoint();
-    let purge_offset = rules::next_purge_offset(
-        before.and_then(|before| before.purge_offset),
-        placed,
-        shard.settings.node_id,
-        committed.high_watermark,
-    );
+    let offsets = rules::LogOffsets {
+        compacted_below: log.compacted_below(),
+        high_watermark: committed.high_watermark,
+        end_offset: log.end_offset(),
+    };
+    let purge_offset =
+        rules::next_purge_offset(purge_offset, placed, shard.settings.node_id, offsets);
     Checkpoint {
         committed,
         purge_offset,
@@ -125,6 +136,11 @@ pub(crate) async fn save(shard: &Shard) {
 }
 
 async fn changed_checkpoints(shard: &Shard) -> Checkpoints {
+    for id in shard.high_watermarks.emptied.take() {
+        if let Some(checkpoint) = saved(shard).get_mut(&id) {
+            checkpoint.purge_offset = None;
+        }
+    }
     let mut changed = Checkpoints::new();
     let mut pieces = shard.long_work.pieces();
     for (id, partition) in shard.partitions.all_open() {
@@ -136,7 +152,8 @@ async fn changed_checkpoints(shard: &Shard) -> Checkpoints {
         };
         tombstones::report_missing_replica(shard, &image, id, &partition);
         let before = saved(shard).get(&id).copied();
-        let next = next_checkpoint(shard, before.as_ref(), placed, partition.log());
+        let purge_offset = before.and_then(|before| before.purge_offset);
+        let next = next_checkpoint(shard, purge_offset, placed, partition.log());
         if before != Some(next) {
             changed.insert(id, next);
         }

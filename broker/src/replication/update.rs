@@ -188,6 +188,10 @@ impl Update {
             Change::Settle => {}
         }
         let has_moved = position(&self.partition) != self.before;
+        let is_cut = matches!(self.change, Change::Truncate(_) | Change::Restart(_));
+        if is_cut && log.end_offset() <= log.earliest_offset() {
+            shard.high_watermarks.note_emptied(self.id);
+        }
         Ok(Outcome::Applied { has_moved, lag })
     }
 

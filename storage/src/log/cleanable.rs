@@ -8,6 +8,12 @@ use crate::compaction::retain::LastWritten;
 use crate::log::{Log, ReadError};
 
 impl Log {
+    /// The cleaner of this replica has changed nothing from this offset on.
+    pub fn compacted_below(&self) -> i64 {
+        let state = self.state.borrow();
+        state.first_dirty.max(state.gaps_below)
+    }
+
     /// What could be compacted now.
     ///
     /// # Errors

@@ -127,7 +127,15 @@ pub(super) fn report_missing_replica(
     let Some((replica, delete_retention)) = awaited_replica(shard, image, id) else {
         return;
     };
-    let since = |waiting: &mut Waiting| waiting.since;
+    let (topic_id, index) = id;
+    let topic = image.topic_by_id(topic_id);
+    let placed = topic.and_then(|topic| topic.partition(index));
+    let is_in_isr = |follower: &i32| placed.is_some_and(|placed| placed.isr.contains(follower));
+    let since = |waiting: &mut Waiting| {
+        // a follower that has finished its copy may be restored from a backup later
+        waiting.copying.retain(|follower| !is_in_isr(follower));
+        waiting.since
+    };
     let tombstones = &shard.tombstones;
     let since = tombstones.with_waiting(id, partition.leader_epoch(), since);
     if clock::monotonic().saturating_sub(since) >= delete_retention {

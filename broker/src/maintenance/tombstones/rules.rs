@@ -4,8 +4,8 @@
 //! A replica that has a record but misses its tombstone keeps the key for ever, and one that misses a marker treats aborted
 //! records as committed. Two rules prevent that. Both use only the metadata and Fetch, so followers may be Apache Kafka's.
 //!
-//! 1. A replica removes them only while every assigned replica is in the ISR, and only below its *purge offset*: its high
-//!    watermark at a time when that was so. The purge offset is on disk before it is used.
+//! 1. A replica removes them only while every assigned replica is in the ISR, and only below its *purge offset*: the end
+//!    of what it had committed and compacted at a time when that was so. The purge offset is on disk before it is used.
 //! 2. A follower that comes to a leader with a log that ends below the leader's purge offset replicates the partition again from
 //!    the start. It was restored from a backup, or it began its copy at another leader, whose cleaner was behind and still had
 //!    the deleted records.
@@ -20,20 +20,33 @@ pub(crate) fn missing_replica(placed: &PartitionImage) -> Option<i32> {
     replicas.find(|replica| !placed.isr.contains(replica))
 }
 
-/// The purge offset of the replica on broker `own`, which was `before` until now.
+/// What the purge offset depends on in a replica's log.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LogOffsets {
+    pub(crate) compacted_below: i64,
+    pub(crate) high_watermark: i64,
+    pub(crate) end_offset: i64,
+}
+
+/// The purge offset of the replica on broker `own`, which was `before` until now. It is as low as possible, because every
+/// follower below it discards its log.
 pub(crate) fn next_purge_offset(
     before: Option<i64>,
     placed: &PartitionImage,
     own: i32,
-    high_watermark: i64,
+    log: LogOffsets,
 ) -> Option<i64> {
-    // A new replica lacks whatever its leader had removed.
-    let has_finished_copy = before.is_none() && placed.isr.contains(&own);
-    if has_finished_copy || missing_replica(placed).is_none() {
-        before.max(Some(high_watermark))
-    } else {
-        before
+    let Some(before) = before else {
+        // A new replica lacks whatever its leader had removed.
+        return placed.isr.contains(&own).then_some(log.high_watermark);
+    };
+    // An unclean leader election may have truncated the log.
+    let before = before.min(log.end_offset);
+    if missing_replica(placed).is_some() {
+        return Some(before);
     }
+    // A tombstone or marker is removed only after an earlier round has set its delete horizon.
+    Some(before.max(log.high_watermark.min(log.compacted_below)))
 }
 
 /// The offset below which the cleaner may remove expired tombstones and markers now.
@@ -79,20 +92,35 @@ mod tests {
         }
     }
 
+    fn log(high_watermark: i64) -> LogOffsets {
+        LogOffsets {
+            compacted_below: 60,
+            high_watermark,
+            end_offset: 100,
+        }
+    }
+
+    #[test]
+    fn the_purge_offset_passes_neither_the_compacted_part_nor_the_log_end() {
+        let full = placed(&[1, 2], &[1, 2], &[]);
+        assert_eq!(next_purge_offset(Some(10), &full, 2, log(90)), Some(60));
+        assert_eq!(next_purge_offset(Some(500), &full, 2, log(90)), Some(100));
+    }
+
     #[test]
     fn the_purge_offset_advances_only_with_a_full_isr() {
         let full = placed(&[1, 2, 3], &[3, 2, 1], &[]);
         let shrunk = placed(&[1, 2, 3], &[1, 2], &[]);
-        assert_eq!(next_purge_offset(Some(10), &full, 2, 50), Some(50));
-        assert_eq!(next_purge_offset(Some(10), &full, 2, 5), Some(10));
-        assert_eq!(next_purge_offset(Some(10), &shrunk, 2, 50), Some(10));
+        assert_eq!(next_purge_offset(Some(10), &full, 2, log(50)), Some(50));
+        assert_eq!(next_purge_offset(Some(10), &full, 2, log(5)), Some(10));
+        assert_eq!(next_purge_offset(Some(10), &shrunk, 2, log(50)), Some(10));
     }
 
     #[test]
     fn a_new_replica_gets_its_purge_offset_when_it_joins_the_isr() {
         let shrunk = placed(&[1, 2, 3], &[1, 2], &[]);
-        assert_eq!(next_purge_offset(None, &shrunk, 3, 50), None);
-        assert_eq!(next_purge_offset(None, &shrunk, 2, 50), Some(50));
+        assert_eq!(next_purge_offset(None, &shrunk, 3, log(50)), None);
+        assert_eq!(next_purge_offset(None, &shrunk, 2, log(50)), Some(50));
     }
 
     #[test]
