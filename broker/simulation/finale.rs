@@ -130,10 +130,10 @@ async fn write_everywhere(client: &Client, progress: &Progress) -> Positions {
     last
 }
 
-/// Writes to every partition that has enough replicas without the faulty broker, until all of these are in its ISR.
+/// Writes to a partition until that succeeds with all healthy replicas in the ISR, if it has enough of them.
 pub(crate) async fn write_without(
     site: Rc<Site>,
-    topics: Vec<TopicPlan>,
+    (planned, index): (TopicPlan, i32),
     faulty: MachineId,
     progress: Rc<Progress>,
 ) {
@@ -143,22 +143,19 @@ pub(crate) async fn write_without(
         let replicas = partition.replicas.iter().copied();
         Vec::from_iter(replicas.filter(|replica| *replica != i32::from(faulty)))
     };
-    for planned in topics {
-        let topic = || Arc::clone(controller.image().topic(&planned.name).unwrap());
-        let in_sync_min = usize::try_from(planned.in_sync_min).unwrap();
-        for index in 0..planned.partitions {
-            let partition = || topic().partition(index).unwrap().clone();
-            while healthy(&partition()).len() >= in_sync_min {
-                client.refresh_from(informant).await;
-                let written = client.write((topic().id, index), 1).await;
-                let now = partition();
-                if written.is_some() && healthy(&now).iter().all(|id| now.isr.contains(id)) {
-                    break;
-                }
-                progress.wait_for(format!("a record written to {} {now:?}", planned.name));
-                client.pause((100, 200)).await;
-            }
+    let topic = || Arc::clone(controller.image().topic(&planned.name).unwrap());
+    let partition = || topic().partition(index).unwrap().clone();
+    let in_sync_min = usize::try_from(planned.in_sync_min).unwrap();
+    while healthy(&partition()).len() >= in_sync_min {
+        let (name, before) = (&planned.name, partition());
+        progress.wait_for(format!("a record written to {name} {index}: {before:?}"));
+        client.refresh_from(informant).await;
+        let written = client.write((topic().id, index), 1).await;
+        let after = partition();
+        if written.is_some() && healthy(&after).iter().all(|id| after.isr.contains(id)) {
+            break;
         }
+        client.pause((100, 200)).await;
     }
     progress.finish();
 }

@@ -135,11 +135,19 @@ impl Cluster<'_> {
         let limit = timeouts.session() + timeouts.replica_lag() + FAILOVER_MARGIN;
         self.around.world.tally.count("outages");
         self.begin_fault(fault, limit);
-        let progress = Rc::new(Progress::default());
-        let (site, topics) = (Rc::clone(&self.site), self.plan.topics.clone());
-        let probe = finale::write_without(site, topics, broker, Rc::clone(&progress));
-        self.spawn_client(probe);
-        self.wait_for("HealthyReplicasServe", limit, |_| progress.missing());
+        // all at once: a replica of an idle partition is found to lag only after a write
+        let (plan, mut probes) = (self.plan, Vec::new());
+        for topic in &plan.topics {
+            for index in 0..topic.partitions {
+                let progress = Rc::new(Progress::default());
+                probes.push(Rc::clone(&progress));
+                let (site, partition) = (Rc::clone(&self.site), (topic.clone(), index));
+                self.spawn_client(finale::write_without(site, partition, broker, progress));
+            }
+        }
+        self.wait_for("HealthyReplicasServe", limit, |_| {
+            probes.iter().find_map(|progress| progress.missing())
+        });
         if matches!(fault, Fault::Disk { fault, .. } if *fault == DiskFault::Failed) {
             self.end_fault(fault);
         }
