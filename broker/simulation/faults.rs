@@ -137,12 +137,21 @@ impl Cluster<'_> {
         node.starts_at = Some(until);
     }
 
+    /// The signal is a letter, so that a paused process gets it when it resumes.
     fn shut_down(&mut self, broker: MachineId, until: Duration) {
+        let world = Rc::clone(&self.around.world);
         let node = self.node(broker);
-        if let Some(broker) = node.broker.clone() {
-            node.machine.run(|| broker.leave());
-            node.starts_at = Some(until);
-        }
+        let Some(process) = node.broker.as_ref().map(Rc::downgrade) else {
+            return;
+        };
+        let signal = move || {
+            if let Some(process) = process.upgrade() {
+                process.leave();
+            }
+        };
+        let machine = node.machine.id;
+        world.send_at(world.now(), (machine, machine), Box::new(signal));
+        node.starts_at = Some(until);
     }
 
     fn break_disk(&mut self, broker: MachineId, directory: usize, fault: DiskFault) {
