@@ -27,6 +27,9 @@ class Ledger:
         self.numbers: list[dict[int, int]] = [{} for _ in range(partitions)]
         self.failures: list[object] = []
         self.slowest = 0.0
+        # librdkafka reports a failed batch as delivered, without offsets, when a later one is acknowledged. Without transactions
+        # the offsets are known anyway, and `check` verifies them.
+        self.infers_offsets = False
         self.producer = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True, "batch.size": 200_000,
                                   **QUICK, **(settings or {})})
 
@@ -70,10 +73,11 @@ class Ledger:
 
     def _note(self, number: int, counts: bool, error: object, message: Message) -> None:
         self.slowest = max(self.slowest, message.latency() or 0)
+        offset = number // len(self.numbers) if self.infers_offsets and message.offset() is None else message.offset()
         if error:
             self.failures.append(error)
-        elif counts and self.numbers[message.partition()].setdefault(message.offset(), number) != number:
-            self.failures.append(f"offset {message.offset()} was acknowledged twice")
+        elif counts and self.numbers[message.partition()].setdefault(offset, number) != number:
+            self.failures.append(f"offset {offset} was acknowledged twice")
 
     def consumer(self) -> contextlib.closing[Consumer]:
         return contextlib.closing(Consumer({"bootstrap.servers": self.bootstrap, "group.id": "ledger", "enable.auto.commit": False, **QUICK,

@@ -163,7 +163,8 @@ def hang(servers: Servers) -> str:
     first, node = cluster.controller("millrace", 1), cluster.broker("millrace", 2, log_dir_failure_timeout_ms=3000)
     node.settings["log.dirs"] = f"{node.data},{disk.directory}"
     servers.processes += cluster.nodes
-    ledger = Ledger(first.bootstrap, "t", 4, {"max.in.flight": 1})  # else a retried batch may be acknowledged without its offset
+    ledger = Ledger(first.bootstrap, "t", 4)
+    ledger.infers_offsets = True
     try:
         first.start()
         node.start()
@@ -176,11 +177,35 @@ def hang(servers: Servers) -> str:
             with ledger.writing(100):
                 soon("its leaders move, and no others", lambda: [placed.leader for placed in all_placed(first.bootstrap, "t")] == leaders)
             ledger.write(40)
+            assert node.said("Repair the disk and restart") == 1
         finally:
             disks.command("fsfreeze", "--unfreeze", disk.mount_point)
         return f"a frozen disk went offline, and the other went on: {ledger.check()} records are there once"
     finally:
         node.kill()
+        disk.unmount()
+
+
+def stall(servers: Servers) -> str:
+    disk = disks.Disk(servers.directory)
+    settings = {"log.dirs": f"{servers.directory / 'data'},{disk.directory}", "log.dir.failure.timeout.ms": 1000}
+    broker = servers.broker(settings=settings)
+    try:
+        assert not create(Caller(broker.port), "t", {}, *[[1]] * 4)
+        ledger = Ledger(broker.bootstrap, "t", 4)
+        ledger.write(40)
+        assert disk.directory in places(broker.port, "t").values()
+        with ledger.writing(100):
+            disks.command("fsfreeze", "--freeze", disk.mount_point)
+            try:
+                soon("the broker notices", lambda: "log directory hangs" in broker.log_tail())
+                time.sleep(1.5)
+            finally:
+                disks.command("fsfreeze", "--unfreeze", disk.mount_point)
+            assert not errors(Caller(broker.port).call("DescribeLogDirs", 5, {"topics": None})), "the directory is offline"
+        return f"a frozen disk with the only replicas stayed online: {ledger.check()} records are there once"
+    finally:
+        broker.kill()
         disk.unmount()
 
 
@@ -213,4 +238,4 @@ if reason := disks.missing():
     print(f"SKIP directories: loop-mounted file systems are not to be had here: {reason}")
     sys.exit(77)
 main(__doc__, {"placement": placement, "moves": moves, "kills": killed_moves, "failure": failure, "hang": hang,
-               "follower": followers_disk, "upgrade": second_disk})
+               "stall": stall, "follower": followers_disk, "upgrade": second_disk})

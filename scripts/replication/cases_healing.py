@@ -5,6 +5,7 @@ import pathlib
 import resource
 import shutil
 import threading
+import time
 from collections.abc import Iterator
 
 from cluster import Node
@@ -152,9 +153,27 @@ def follower_finds_corrupt_leader(lab: Lab) -> None:
 
 
 @case
-def every_replica_corrupt(lab: Lab) -> None:
-    """One replica stays in place and leads. The other keeps its files, because it cannot copy the leader's whole log."""
+def corrupt_follower_is_needed(lab: Lab) -> None:
+    """It stays in the ISR while `min.insync.replicas` needs it, and remembers the corruption across a restart."""
+    one, two, three = brokers = start_with_records(lab, 3, LARGE, **SCRUB_OFTEN)
+    three.stop()
+    wait_for_isr(one, "t", {1, 2})
+    corrupt_first_segment(two)
+    wait_for("the follower decides", lambda: two.said("min.insync.replicas needs it") or two.said(SET_ASIDE), two)
+    assert not two.said(SET_ASIDE)
+    produce(one, "t", SMALL)
+    two.stop()
+    two.settings["millrace.scrub.bytes.per.second"] = 0
+    lab.start(two, three)
+    wait_until_healed(two, brokers)
+    stop_and_compare(brokers, "t-0")
+
+
+def start_with_corrupt_replicas(lab: Lab) -> tuple[Node, Node]:
+    """Two replicas are corrupt in different places. Returns the leader, and the broker that has set its replica aside."""
     brokers = start_with_records(lab, 2, LARGE, **SCRUB_OFTEN)
+    # This tells the follower that LARGE is committed. Below `min.insync.replicas` a new leader's high watermark does not advance.
+    produce(brokers[0], "t", ["last"])
     for node in brokers:
         node.stop()  # or the leader would serve the records from memory
         corrupt_first_segment(node, node.node_id * SEGMENT_BYTES // 4)
@@ -162,10 +181,38 @@ def every_replica_corrupt(lab: Lab) -> None:
     wait_for("a replica is set aside", lambda: any(set_aside(node) for node in brokers), *brokers)
     wait_for("the last replica says that it is alone", lambda: any(node.said("no other replica is in sync") for node in brokers), *brokers)
     leader = lab.node(partition_state(brokers[0], "t").leader)
-    other = next(node for node in brokers if node is not leader)
+    return leader, next(node for node in brokers if node is not leader)
+
+
+@case
+def every_replica_corrupt(lab: Lab) -> None:
+    """One replica stays in place and leads. The other keeps its files, because it cannot copy the leader's whole log."""
+    leader, other = start_with_corrupt_replicas(lab)
     assert not leader.said(SET_ASIDE)
     assert len(set_aside(other)) == 1
-    assert consume(leader, "t", "-o", "2000") == LARGE[2000:]
+    assert consume(leader, "t", "-o", "2000")[:1000] == LARGE[2000:]
+    corrupt_part = {"name": "t", "partitions": [{"partition_index": 0, "offset": 2000}]}
+    request(leader, "DeleteRecords", 1, {"topics": [corrupt_part], "timeout_ms": 0})
+    produce(leader, "t", SMALL, "-X", "enable.idempotence=true")
+    wait_until_healed(leader, [leader, other])
+    assert consume(leader, "t") == [*LARGE[2000:], "last", *SMALL]
+
+
+@case
+def last_copy_is_set_aside(lab: Lab) -> None:
+    """A partial copy wins an unclean election. What was set aside has the other records, and outlasts a later change of leader."""
+    leader, other = start_with_corrupt_replicas(lab)
+    leader.stop()
+    shutil.rmtree(leader.data / "t-0")
+    wait_for("the partition has no leader", lambda: partition_state(other, "t").leader == -1, other)
+    lead(other, election_type=1)
+    lab.start(leader)
+    wait_for_isr(other, "t", {1, 2})
+    other.stop()
+    lab.start(other)
+    wait_for_isr(other, "t", {1, 2}, leader=leader.node_id)
+    time.sleep(2.5)  # two rounds of deletion
+    assert len(set_aside(other)) == 1
 
 
 @case

@@ -32,6 +32,11 @@ impl HangDetector {
     pub(super) fn is_hung(&self) -> bool {
         self.seconds.get() >= self.timeout_seconds
     }
+
+    /// Whether the write has been in flight for half of the timeout.
+    pub(super) fn is_slow(&self) -> bool {
+        self.seconds.get() >= self.timeout_seconds.div_ceil(2)
+    }
 }
 
 #[cfg(test)]

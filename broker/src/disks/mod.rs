@@ -61,14 +61,12 @@ impl Disk {
         self.store.as_ref().filter(|_| !self.dir.is_offline())
     }
 
-    /// Whether it takes no writes now, and may again later.
-    fn is_degraded(&self) -> bool {
-        let is_full = self.store().is_some_and(|store| store.is_disk_full());
-        is_full || self.space.is_short() || self.hang.is_hung()
+    fn is_full(&self) -> bool {
+        self.space.is_short() || self.store().is_some_and(|store| store.is_disk_full())
     }
 
-    /// Why this shard cannot write to it, if so. Called each second.
-    fn check_writes(&self, store: &Store) -> Option<&'static str> {
+    /// Notes whether this shard can write to it. Called each second.
+    fn check_writes(&self, store: &Store) {
         self.hang.second_passed(store.commit_in_flight());
         let is_failing = store.is_failed() || self.hang.is_hung();
         if self.is_failing.replace(is_failing) != is_failing {
@@ -80,10 +78,6 @@ impl Disk {
                 tracing::info!(%directory, "log directory completes writes again");
             }
         }
-        if self.hang.is_hung() {
-            return Some(HUNG);
-        }
-        store.has_failed_write().then_some("a write has failed")
     }
 
     /// Takes up how much is free: with less than is to be kept, produce requests are refused.
@@ -142,6 +136,11 @@ impl Disks {
             .filter_map(|(at, it)| Some((at, it.store()?)))
     }
 
+    /// A hung directory that is online delays the appends to the others too, once its journal is full.
+    fn is_any_hung(&self) -> bool {
+        self.online().any(|(at, _)| self.all[at].hang.is_hung())
+    }
+
     /// The directory that the metadata means by this id.
     fn with_id(&self, id: Uuid) -> Option<usize> {
         let is_meant = |own: &Uuid| *own == id || withdrawn_id(*own) == id;
@@ -196,15 +195,37 @@ pub(crate) fn has_space_for(shard: &Shard, placed: &PartitionImage, bytes: usize
     !disk.space.is_short()
 }
 
+/// A hang may end, and offline lasts until a restart. So a hung directory stays online when another one is slow too, which
+/// points to a stall of all storage, and while it has a leader that no other replica can replace.
+fn may_abandon_hung(shard: &Shard, hung: usize) -> bool {
+    let (disks, image, own) = (&shard.disks, shard.image(), shard.settings.node_id);
+    let is_irreplaceable = |placed: &PartitionImage| {
+        let at = placed.directory(own).and_then(|id| disks.with_id(id));
+        placed.leader == own
+            && at.unwrap_or(0) == hung
+            && !healing::has_successor(&image, placed, own)
+    };
+    let is_other_slow = |(at, _): (usize, _)| at != hung && disks.all[at].hang.is_slow();
+    !disks.online().any(is_other_slow)
+        && !image.topics.iter().any(|topic| {
+            let mut partitions =
+                (0..topic.partition_count()).filter_map(|index| topic.partition(index));
+            partitions.any(is_irreplaceable)
+        })
+}
+
 /// Each second. A directory in which a write has failed or hangs goes offline, unless it is the last.
 pub(crate) fn look(shard: &Shard) {
     let disks = &shard.disks;
-    for disk in &disks.all {
+    for (at, disk) in disks.all.iter().enumerate() {
         let Some(store) = &disk.store else { continue };
-        if let Some(cause) = disk.check_writes(store)
-            && disks.stores().count() > 1
-        {
-            disk.dir.take_offline(cause);
+        disk.check_writes(store);
+        if !disk.dir.is_offline() && disks.stores().count() > 1 {
+            if store.has_failed_write() {
+                disk.dir.take_offline("a write has failed");
+            } else if disk.hang.is_hung() && may_abandon_hung(shard, at) {
+                disk.dir.take_offline(HUNG);
+            }
         }
         if !disk.dir.is_offline() {
             disk.look_at_space(shard);

@@ -123,6 +123,9 @@ impl Shard {
                 source,
             }),
         };
+        if opened.as_ref().is_ok_and(|log| log.is_marked_corrupt()) {
+            healing::report(self, &id, Fault::Corrupt);
+        }
         opened.map_err(|error| {
             let topic = &topic.name;
             if error.is_shortage() {

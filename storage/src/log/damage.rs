@@ -6,7 +6,7 @@ use std::io;
 use std::ops::Range;
 
 use protocol::records::{BatchIter, check_crc};
-use runtime::ring::is_shortage;
+use runtime::ring::{FileOptions, is_shortage};
 
 use crate::log::{Log, ReadError, directory};
 use crate::offline::Hole;
@@ -42,6 +42,28 @@ impl Log {
             let mut corrupt = self.store.corrupt.borrow_mut();
             corrupt.insert(self.id.partition_id());
         }
+    }
+
+    /// Leaves an empty marker file, so that a restart does not forget the corruption.
+    ///
+    /// # Errors
+    /// The file cannot be created, or the log was shut down.
+    pub async fn mark_corrupt(&self) -> io::Result<()> {
+        let _using = self.dir.enter()?;
+        let options = FileOptions {
+            write: true,
+            create: true,
+            ..Default::default()
+        };
+        let marker = self.dir.path.join(directory::CORRUPT_FILE);
+        self.store.ring.open(&marker, options).await?;
+        self.store.ring.sync_dir(&self.dir.path).await
+    }
+
+    /// Whether the marker of [`Self::mark_corrupt`] is there.
+    pub fn is_marked_corrupt(&self) -> bool {
+        let marker = self.dir.path.join(directory::CORRUPT_FILE);
+        self.dir.exists() && self.store.ring.file_info(&marker).is_ok()
     }
 
     /// Whether the log's directory was deleted or renamed from outside, while the data directory is still there.

@@ -25,6 +25,8 @@ pub(crate) const FUTURE_SUFFIX: &str = "-future";
 pub(crate) const MOVED_SUFFIX: &str = "-moved";
 /// Keeps the broker away from a partition while its files are repaired.
 pub(crate) const DAMAGED_FILE: &str = "damaged.txt";
+/// The broker has found this replica corrupt, and has not yet replicated it again.
+pub(crate) const CORRUPT_FILE: &str = "corrupt-replica";
 /// The metadata file before it is whole.
 pub(crate) const UNFINISHED_METADATA: &str = "partition.tmp";
 
@@ -74,6 +76,7 @@ pub(crate) fn is_own_file(name: &str) -> bool {
         "leader-epoch-checkpoint.tmp",
         SPARE_SNAPSHOT,
         DAMAGED_FILE,
+        CORRUPT_FILE,
         super::incomplete::FILE,
     ];
     let extensions = ["log", "index", "txnindex", "snapshot", "staged", "tmp"];

@@ -8,6 +8,8 @@ use std::path::Path;
 
 use runtime::ring::Ring;
 
+use crate::log::directory::CORRUPT_FILE;
+
 /// The marker's name in a partition's directory.
 pub const FILE: &str = "incomplete-replica";
 
@@ -23,7 +25,7 @@ pub fn is_marked(ring: &Ring, partition_dir: &Path) -> io::Result<bool> {
     }
 }
 
-/// Removes the marker durably, if there is one.
+/// Removes the marker durably, if there is one, and that of the corruption which the repair has dropped.
 ///
 /// # Errors
 /// The marker cannot be removed, or the directory cannot be synced.
@@ -31,6 +33,8 @@ pub async fn unmark(ring: &Ring, partition_dir: &Path) -> io::Result<()> {
     if !is_marked(ring, partition_dir)? {
         return Ok(());
     }
+    ring.unlink_if_there(&partition_dir.join(CORRUPT_FILE))
+        .await?;
     ring.unlink_if_there(&partition_dir.join(FILE)).await?;
     ring.sync_dir(partition_dir).await
 }

@@ -24,8 +24,12 @@ pub(super) async fn run(shard: Rc<Shard>) {
     let mut round: u128 = 0;
     while !shard.stop.is_requested() {
         for id in shard.disks.stores().flat_map(|store| store.take_corrupt()) {
-            if let Some(partition) = shard.partitions.get(id) {
+            if let Some(partition) = shard.partitions.get(id)
+                && shard.healing.fault(id) < Some(Fault::Corrupt)
+                && is_replicated(&shard, id)
+            {
                 report(&shard, partition.log().id(), Fault::Corrupt);
+                tasks::spawn(mark_corrupt(Rc::clone(partition.log()))).detach();
             }
         }
         if shard.image().brokers.len() > 1 {
@@ -33,6 +37,12 @@ pub(super) async fn run(shard: Rc<Shard>) {
         }
         round += 1;
         tasks::sleep(INTERVAL).await;
+    }
+}
+
+async fn mark_corrupt(log: Rc<Log>) {
+    if let Err(error) = log.mark_corrupt().await {
+        tracing::warn!(partition = %log.id(), %error, "failed to mark the replica as corrupt; a restart forgets the corruption");
     }
 }
 
@@ -74,7 +84,7 @@ fn check_log(shard: &Shard, log: &Log, is_directory_due: bool) {
         report(shard, log.id(), Fault::Unusable);
     } else if has_just_failed {
         report(shard, log.id(), Fault::Failed);
-    } else if disk.is_degraded() {
+    } else if disk.is_full() || shard.disks.is_any_hung() {
         report(shard, log.id(), Fault::Degraded);
     } else if known == Some(Fault::Degraded) {
         shard

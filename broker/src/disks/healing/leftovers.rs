@@ -10,7 +10,7 @@ use protocol::types::Uuid;
 use runtime::{clock, tasks};
 use storage::store::{SetAside, Store};
 
-use crate::metadata::image::{ClusterImage, NO_LEADER};
+use crate::metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 use crate::shard::Shard;
 
 /// How long a directory stays whose records the broker cannot prove to be elsewhere.
@@ -32,6 +32,9 @@ struct Leftover {
     directory: SetAside,
     /// The partition has an older and a newer one, so this was a partial copy of the leader.
     is_superseded: bool,
+    /// The new replica has led, or may have before a restart. If it won an unclean election with a part of the log, being in
+    /// sync later proves nothing.
+    may_have_led: bool,
 }
 
 impl Leftovers {
@@ -52,6 +55,12 @@ impl Leftovers {
                 }
             }
         }
+        for leftover in self.all.borrow_mut().iter_mut() {
+            // a partition that is not assigned here has no new replica yet
+            leftover.may_have_led = leftover
+                .placed(&image)
+                .is_some_and(|placed| placed.replicas.contains(&shard.settings.node_id));
+        }
     }
 
     pub(super) fn add(&self, disk: usize, topic_id: Option<Uuid>, directory: SetAside) {
@@ -67,6 +76,7 @@ impl Leftovers {
             topic_id,
             directory,
             is_superseded: false,
+            may_have_led: false,
         });
     }
 
@@ -74,6 +84,10 @@ impl Leftovers {
     pub(super) fn sweep(&self, shard: &Shard) {
         let image = shard.image();
         let mut all = self.all.borrow_mut();
+        for leftover in all.iter_mut() {
+            let leader = leftover.placed(&image).map(|placed| placed.leader);
+            leftover.may_have_led |= leader == Some(shard.settings.node_id);
+        }
         for leftover in all.extract_if(.., |leftover| leftover.is_obsolete(shard, &image)) {
             if let Some(store) = shard.disks.all[leftover.disk].store() {
                 tasks::spawn(remove(Rc::clone(store), leftover.directory)).detach();
@@ -83,21 +97,24 @@ impl Leftovers {
 }
 
 impl Leftover {
+    fn placed<'a>(&self, image: &'a ClusterImage) -> Option<&'a PartitionImage> {
+        super::partition_in(image, (self.topic_id?, self.directory.partition))
+    }
+
     fn is_obsolete(&self, shard: &Shard, image: &ClusterImage) -> bool {
         let is_old = clock::now_ms().saturating_sub(self.directory.since_ms) > RETENTION_MS;
         let Some(topic_id) = self.topic_id else {
             return is_old;
         };
         let id = (topic_id, self.directory.partition);
-        let Some(placed) = super::partition_in(image, id) else {
+        let Some(placed) = self.placed(image) else {
             return true;
         };
         let own = shard.settings.node_id;
         let is_in_sync =
             placed.isr.contains(&own) && !shard.healing.replicas.borrow().contains_key(&id);
         let has_leader = placed.leader != NO_LEADER;
-        // as leader it may have won an unclean election with a part of the log
-        let has_caught_up = is_in_sync && has_leader && placed.leader != own;
+        let has_caught_up = is_in_sync && has_leader && !self.may_have_led;
         let has_expired = is_old && has_leader && (is_in_sync || !placed.replicas.contains(&own));
         let others_in_sync = placed.isr.iter().filter(|replica| **replica != own).count();
         let is_space_needed = others_in_sync >= 2 && shard.disks.all[self.disk].space.is_short();

@@ -7,8 +7,8 @@ use protocol::types::Uuid;
 use runtime::{clock, tasks};
 use storage::log::LogId;
 
-use super::rules::{self, Directory, Facts, Fault, Leader, Membership, Step};
-use super::{classify, is_listed, partition_in, replacement};
+use super::rules::{self, Absence, Directory, Facts, Fault, Leader, Membership, Step};
+use super::{classify, has_successor, is_listed, may_lead, partition_in, replacement};
 use crate::controller::features::ELR;
 use crate::host::log_dir::withdrawn_id;
 use crate::metadata::image::directories::LOST;
@@ -160,22 +160,30 @@ impl Replica {
             directory,
             leader: self.leader(shard, image, placed),
             membership,
+            absence: self.absence(shard, image, placed),
             has_volunteered: self.has_volunteered,
             is_former_log_fenced: former.is_none_or(|log| log.leader_epoch < placed.leader_epoch),
             has_passed_former_log: former.is_none_or(|log| log.high_watermark <= durable),
         }
     }
 
+    fn absence(&self, shard: &Shard, image: &ClusterImage, placed: &PartitionImage) -> Absence {
+        let topic = image.topic_by_id(self.id.topic_id);
+        let min_isr = topic.map_or(1, |topic| {
+            shard.topic_config(image, topic).min_insync_replicas as usize
+        });
+        if placed.isr.len() <= min_isr && placed.isr.len() < placed.replicas.len() {
+            Absence::StopsWrites
+        } else {
+            Absence::Acceptable
+        }
+    }
+
     fn leader(&mut self, shard: &Shard, image: &ClusterImage, placed: &PartitionImage) -> Leader {
         let own = shard.settings.node_id;
-        let may_lead = |other: &i32| {
-            let found = image.brokers.get(other).zip(placed.directory(*other));
-            *other != own
-                && found.is_some_and(|(broker, dir)| broker.is_active() && broker.has_online(dir))
-        };
         let before = self.leader_since.take();
         if placed.leader == own {
-            let has_successor = placed.isr.iter().any(may_lead);
+            let has_successor = has_successor(image, placed, own);
             return Leader::Here { has_successor };
         }
         if placed.leader == NO_LEADER {
@@ -190,7 +198,8 @@ impl Replica {
         let same = before.filter(|(leader, _)| *leader == placed.leader);
         let since = same.map_or(now, |(_, since)| since);
         self.leader_since = Some((placed.leader, since));
-        let is_settled = may_lead(&placed.leader) && now >= since + LEADER_SETTLES_AFTER;
+        let is_settled =
+            may_lead(image, placed, placed.leader) && now >= since + LEADER_SETTLES_AFTER;
         Leader::Elsewhere { is_settled }
     }
 
@@ -206,6 +215,9 @@ impl Replica {
             }
             (Step::Wait | Step::Volunteer, Leader::Here { .. }) => {
                 "no other replica is in sync to take over"
+            }
+            (Step::Wait, Leader::Elsewhere { .. }) if rules::is_postponed(facts) => {
+                "min.insync.replicas needs it until another replica is in sync"
             }
             // it catches up, or waits for its disk; the fetcher and the disk report that
             (Step::Wait | Step::Volunteer, Leader::Elsewhere { .. }) => {

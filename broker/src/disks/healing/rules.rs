@@ -71,12 +71,22 @@ pub(super) enum Membership {
     Excluded,
 }
 
+/// What it costs if the replica leaves the ISR now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Absence {
+    /// The ISR is above its minimum, or has all replicas, so that waiting would not help.
+    Acceptable,
+    /// The ISR is at its minimum, and another replica may still join it.
+    StopsWrites,
+}
+
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Facts {
     pub(super) fault: Option<Fault>,
     pub(super) directory: Directory,
     pub(super) leader: Leader,
     pub(super) membership: Membership,
+    pub(super) absence: Absence,
     /// See [`Step::Volunteer`].
     pub(super) has_volunteered: bool,
     /// No delayed fetch of the former log can put the replica back into the ISR.
@@ -99,6 +109,14 @@ pub(super) enum Step {
     /// An unclean election has chosen the incomplete replica: serve it as it is.
     Accept,
     Done,
+}
+
+/// A corrupt follower still stores new records, so it does not stop the partition's writes for the sake of its old ones.
+pub(super) fn is_postponed(facts: &Facts) -> bool {
+    facts.fault == Some(Fault::Corrupt)
+        && facts.directory == Directory::Online
+        && facts.membership == Membership::InSync
+        && facts.absence == Absence::StopsWrites
 }
 
 pub(super) fn next_step(facts: &Facts) -> Step {
@@ -132,6 +150,7 @@ pub(super) fn next_step(facts: &Facts) -> Step {
             Step::Withdraw
         }
         (Fault::Incomplete | Fault::Failed | Fault::Unusable, Leader::None { .. }) => withdraw,
+        (_, Leader::Elsewhere { .. }) if is_postponed(facts) => Step::Wait,
         (_, Leader::Elsewhere { .. }) if is_online || facts.membership == Membership::InSync => {
             Step::Withdraw
         }
@@ -184,6 +203,7 @@ mod tests {
             directory,
             leader,
             membership,
+            absence: Absence::Acceptable,
             has_volunteered: false,
             is_former_log_fenced: true,
             has_passed_former_log: true,
