@@ -89,7 +89,8 @@ class Load:
 def under_load(lab: Lab) -> Iterator[Load]:
     """Three brokers with clients. After the block the ISRs become complete, nothing is lost, and the replicas are equal."""
     settings = {"millrace_scrub_interval_ms": 500, "log_initial_task_delay_ms": 0, "replica_fetch_backoff_ms": 200,
-                "offsets_topic_num_partitions": 1, "offsets_topic_replication_factor": 3}
+                "offsets_topic_num_partitions": 1, "offsets_topic_replication_factor": 3,
+                "replica_lag_time_max_ms": 600_000}  # no leader may wait for a replica that is known to be offline
     lab.separate_controller().spawn()
     brokers = [lab.broker("millrace", node_id, **settings) for node_id in (1, 2, 3)]
     brokers[0].launcher = SURVIVES_FILE_LIMIT

@@ -157,6 +157,12 @@ impl ClusterImage {
             .get(&broker)
             .is_some_and(|broker| broker.is_active())
     }
+
+    /// Whether a broker is active and has a replica of the partition in an online directory.
+    pub(crate) fn is_replica_online(&self, partition: &PartitionImage, broker: i32) -> bool {
+        let found = self.brokers.get(&broker).zip(partition.directory(broker));
+        found.is_some_and(|(broker, directory)| broker.is_active() && broker.has_online(directory))
+    }
 }
 
 /// Ids that stand for a directory that has none, or is not known.

@@ -142,9 +142,14 @@ pub(crate) fn commit(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partitio
     let Some(topic) = image.topic_by_id(id.0) else {
         return;
     };
+    // A follower whose disk has just failed was caught up a moment ago, but it will not fetch again.
+    let may_join = |follower| {
+        let assignment = topic.partition(id.1);
+        assignment.is_some_and(|assignment| image.is_replica_online(assignment, follower))
+    };
     partition.commit_replicated(&CommitRules {
         in_sync_min: shard.topic_config(&image, topic).min_insync_replicas as usize,
-        may_join: &|follower| image.is_active(follower),
+        may_join: &may_join,
     });
 }
 
