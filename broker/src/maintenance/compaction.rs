@@ -2,11 +2,11 @@
 //! Shell; `storage::compaction` has the rules.
 //!
 //! One log at a time, the dirtiest first, as in Kafka. A log whose round fails for a damaged
-//! segment is left alone until the next start, and said so.
+//! segment is left alone until it is opened again, and said so.
 
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 
-use foldhash::HashSet;
+use foldhash::HashMap;
 use runtime::clock;
 use storage::compaction::clean::{CleanError, CleanLimits, Round};
 use storage::compaction::plan::{Cleanable, Lags};
@@ -18,18 +18,25 @@ use crate::partition::Partition;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
+/// The replicas whose round has failed. One that is replicated again, or reassigned away and back, is another replica.
+type Uncleanable = HashMap<PartitionId, Weak<Partition>>;
+
 /// Compacts until the shard stops.
 pub(crate) async fn run(shard: Rc<Shard>, cleaner: Cleaner) {
-    let mut given_up = HashSet::default();
+    let mut given_up = Uncleanable::default();
     runtime::tasks::sleep(shard.settings.initial_task_delay).await;
     while !shard.stop.is_requested() {
+        given_up.retain(|id, failed| {
+            let open = shard.partitions.get(*id);
+            open.is_some_and(|open| Rc::as_ptr(&open) == failed.as_ptr())
+        });
         let backoff = match dirtiest(&shard, &given_up).await {
             None => shard.settings_now.borrow().cleaner.backoff,
             Some(due) => match compact(&shard, &cleaner, &due).await {
                 Next::Another => continue,
                 Next::Later => shard.settings_now.borrow().cleaner.backoff,
                 Next::Never => {
-                    given_up.insert(due.id);
+                    given_up.insert(due.id, Rc::downgrade(&due.partition));
                     continue;
                 }
             },
@@ -47,7 +54,7 @@ struct Due {
 }
 
 /// The log with the largest dirty part among those that are due.
-async fn dirtiest(shard: &Rc<Shard>, given_up: &HashSet<PartitionId>) -> Option<Due> {
+async fn dirtiest(shard: &Rc<Shard>, given_up: &Uncleanable) -> Option<Due> {
     let image = shard.image();
     let mut dirtiest: Option<Due> = None;
     for topic in image.topics.iter() {
@@ -57,7 +64,7 @@ async fn dirtiest(shard: &Rc<Shard>, given_up: &HashSet<PartitionId>) -> Option<
         }
         let lags = lags(&config);
         for id in shard.owned_of(topic) {
-            if given_up.contains(&id) || shard.disks.moves.borrow().contains_key(&id) {
+            if given_up.contains_key(&id) || shard.disks.moves.borrow().contains_key(&id) {
                 continue;
             }
             runtime::tasks::yield_now().await;
@@ -95,7 +102,7 @@ enum Next {
     Another,
     /// There was no space, no descriptor or no memory for this one.
     Later,
-    /// Before the next start.
+    /// Until the replica is opened again.
     Never,
 }
 
