@@ -105,16 +105,10 @@ fn is_replicated(shard: &Shard, id: PartitionId) -> bool {
     })
 }
 
-/// Whether a replica's broker is active and its directory online.
-fn may_lead(image: &ClusterImage, placed: &PartitionImage, replica: i32) -> bool {
-    let found = image.brokers.get(&replica).zip(placed.directory(replica));
-    found.is_some_and(|(broker, directory)| broker.is_active() && broker.has_online(directory))
-}
-
 /// Whether the controller can elect another replica cleanly.
 pub(super) fn has_successor(image: &ClusterImage, placed: &PartitionImage, own: i32) -> bool {
     let mut others = placed.isr.iter().filter(|replica| **replica != own);
-    others.any(|replica| may_lead(image, placed, *replica))
+    others.any(|replica| image.is_replica_online(placed, *replica))
 }
 
 /// Records a fault of a replica of this shard.

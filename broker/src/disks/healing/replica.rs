@@ -8,7 +8,7 @@ use runtime::{clock, tasks};
 use storage::log::LogId;
 
 use super::rules::{self, Absence, Directory, Facts, Fault, Leader, Membership, Step};
-use super::{classify, has_successor, is_listed, may_lead, partition_in, replacement};
+use super::{classify, has_successor, is_listed, partition_in, replacement};
 use crate::controller::features::ELR;
 use crate::host::log_dir::withdrawn_id;
 use crate::metadata::image::directories::LOST;
@@ -199,7 +199,7 @@ impl Replica {
         let since = same.map_or(now, |(_, since)| since);
         self.leader_since = Some((placed.leader, since));
         let is_settled =
-            may_lead(image, placed, placed.leader) && now >= since + LEADER_SETTLES_AFTER;
+            image.is_replica_online(placed, placed.leader) && now >= since + LEADER_SETTLES_AFTER;
         Leader::Elsewhere { is_settled }
     }
 
