@@ -4,15 +4,20 @@ import resource
 import select
 import socket
 import struct
+import subprocess
 import time
 
 from cluster import Node
-from disks import Disk, command
-from harness import TIMEOUT, Lab, case, consume, partition_state, produce, request, wait_for, wait_for_isr
+from disks import Disk, command, missing
+from harness import SURVIVES_FILE_LIMIT, TIMEOUT, Lab, Skipped, case, consume, partition_state, produce, request, wait_for, wait_for_isr
 
 EARLIEST_LOCAL, LATEST_TIERED = -4, -5
 SMALL_BATCHES = ("-X", "batch.num.messages=50")
 STALLED = 'millrace_stalled_partitions{activity="replication"'
+INTERNAL_LISTENER: dict[str, object] = {
+    "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT",
+    "inter.broker.listener.name": "INTERNAL",
+}
 
 
 def kilobytes(count: int, first: int = 0) -> list[str]:
@@ -47,6 +52,17 @@ def replica_sizes(node: Node, topic: str) -> dict[tuple[pathlib.Path, int], int]
 
 def log_bytes(node: Node, topic: str) -> int:
     return sum(replica_sizes(node, topic).values())
+
+
+def launcher_with_addresses(lab: Lab, *addresses: str) -> list[str]:
+    """The host name `broker` has these addresses, in a mount namespace of the process alone."""
+    hosts = lab.directory / "hosts"
+    hosts.write_text("".join(f"{address} broker\n" for address in addresses))
+    launcher = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(hosts)]
+    probe = subprocess.run([*launcher, "true"], text=True, capture_output=True)
+    if probe.returncode != 0:
+        raise Skipped(f"no user and mount namespaces: {probe.stderr.strip()}")
+    return launcher
 
 
 @case
@@ -103,14 +119,13 @@ def compacted_gap(lab: Lab) -> None:
 @case
 def several_addresses(lab: Lab) -> None:
     """A follower tries every address of its leader's name, and a listener binds every address of its own that the machine has."""
-    hosts = lab.directory / "hosts"
-    hosts.write_text("::1 broker\n127.0.0.2 broker\n127.0.0.1 broker\n")
+    launcher = launcher_with_addresses(lab, "::1", "127.0.0.2", "127.0.0.1")
     lab.separate_controller().spawn()
     one = lab.broker("millrace", 1, advertised_listeners=f"PLAINTEXT://broker:{lab.port_of(1)}")
     two = lab.broker("millrace", 2, listeners=f"PLAINTEXT://broker:{lab.port_of(2)}",
                      advertised_listeners=f"PLAINTEXT://127.0.0.1:{lab.port_of(2)}")
     for node in one, two:
-        node.launcher = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(hosts)]
+        node.launcher = launcher
     lab.start(one, two)
     socket.create_connection(("127.0.0.2", two.port)).close()
 
@@ -125,18 +140,13 @@ def several_addresses(lab: Lab) -> None:
 @case
 def working_address_first(lab: Lab) -> None:
     """A follower reconnects at the address that worked. Another one may drop packets, and cost a timeout each time."""
-    hosts, port = lab.directory / "hosts", lab.spare_port(0)
-    hosts.write_text("127.0.0.1 broker\n127.0.0.2 broker\n")
+    launcher, port = launcher_with_addresses(lab, "127.0.0.1", "127.0.0.2"), lab.spare_port(0)
     lab.separate_controller().spawn()
-    settings: dict[str, object] = {
-        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT",
-        "inter.broker.listener.name": "INTERNAL",
-    }
-    one, two = (lab.broker("millrace", node_id, **settings) for node_id in (1, 2))
+    one, two = (lab.broker("millrace", node_id, **INTERNAL_LISTENER) for node_id in (1, 2))
     one.settings["listeners"] = f"PLAINTEXT://{one.bootstrap},INTERNAL://127.0.0.2:{port}"
     one.settings["advertised.listeners"] = f"PLAINTEXT://{one.bootstrap},INTERNAL://broker:{port}"
     two.settings["listeners"] = f"PLAINTEXT://{two.bootstrap},INTERNAL://{two.host}:{two.port + 1}"
-    two.launcher = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(hosts)]
+    two.launcher = launcher
     lab.start(one, two)
     lab.create_topic(one, "t", "1")
     with socket.create_server(("127.0.0.1", port)) as other_address:
@@ -277,12 +287,7 @@ def former_leader_fetches_at_once(lab: Lab) -> None:
 def stalled_follower_is_reported(lab: Lab) -> None:
     """A follower that cannot reach its leader warns and shows in the metric until that ends. The leader logs the ISR changes."""
     lab.separate_controller().spawn()
-    settings: dict[str, object] = {
-        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT",
-        "inter.broker.listener.name": "INTERNAL",
-        "replica.lag.time.max.ms": 2000,
-    }
-    one, two = (lab.broker("millrace", node_id, **settings) for node_id in (1, 2))
+    one, two = (lab.broker("millrace", node_id, replica_lag_time_max_ms=2000, **INTERNAL_LISTENER) for node_id in (1, 2))
     for node in one, two:
         node.settings["listeners"] = f"PLAINTEXT://{node.bootstrap},INTERNAL://{node.host}:{node.port + 1}"
     one.settings["advertised.listeners"] = f"PLAINTEXT://{one.bootstrap},INTERNAL://{one.host}:{lab.spare_port(0)}"
@@ -304,8 +309,7 @@ def failed_follower_without_backoff(lab: Lab) -> None:
     """With `replica.fetch.backoff.ms=0` a follower whose disk has failed does not spin in its shard."""
     lab.separate_controller().spawn()
     one, two = (lab.broker("millrace", node_id, replica_fetch_backoff_ms=0, millrace_shards=1) for node_id in (1, 2))
-    # writes beyond the file size limit fail instead of killing the process, and its log is exempt
-    two.launcher = ["bash", "-c", "trap '' XFSZ; exec \"$@\" > >(cat) 2>&1", "bash"]
+    two.launcher = SURVIVES_FILE_LIMIT
     lab.start(one, two)
     lab.create_topic(one, "t", "1:2")
     produce(one, "t", ["before"])
@@ -318,6 +322,8 @@ def failed_follower_without_backoff(lab: Lab) -> None:
 @case
 def hung_follower_disk(lab: Lab) -> None:
     """While one log directory of a follower hangs, its partitions in another one keep replicating."""
+    if reason := missing():
+        raise Skipped(f"no loop-mounted file systems: {reason}")
     disk, healthy = Disk(lab.directory, size="2G"), lab.directory / "healthy"
     try:
         replicate_beside_frozen(lab, disk, healthy)

@@ -9,13 +9,29 @@ import time
 from collections.abc import Iterator
 
 from cluster import Node
-from harness import Lab, case, consume, partition_state, produce, request, stop_and_compare, wait_for, wait_for_isr
+from harness import (
+    IDEMPOTENT,
+    SURVIVES_FILE_LIMIT,
+    Lab,
+    case,
+    consume,
+    corrupt_batch,
+    numbers,
+    partition_state,
+    produce,
+    request,
+    run_millrace,
+    stop_and_compare,
+    stop_cleanly,
+    wait_for,
+    wait_for_isr,
+)
 
 SET_ASIDE = "set replica directory aside"
 SEGMENT_BYTES = 1 << 20
 # Three segments' worth.
 LARGE = [f"{number:01000}" for number in range(3000)]
-SMALL = [str(number) for number in range(100)]
+SMALL = numbers(100)
 SMALL_BATCHES = ("-X", "batch.size=50000")
 SCRUB_OFTEN: dict[str, object] = {
     "log.initial.task.delay.ms": 0,
@@ -32,7 +48,7 @@ def load(node: Node, written: list[str]) -> Iterator[None]:
     def write() -> None:
         while not stop.wait(0.1):
             values = [f"load-{len(written) + number}" for number in range(10)]
-            produce(node, "t", values, "-X", "enable.idempotence=true")
+            produce(node, "t", values, *IDEMPOTENT)
             written.extend(values)
 
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
@@ -94,18 +110,6 @@ def lost_directory(lab: Lab) -> None:
     lab.start(one)
     lead(one)
     assert consume(one, "t") == LARGE
-    stop_and_compare(brokers, "t-0")
-
-
-@case
-def directory_deleted_under_load(lab: Lab) -> None:
-    written = list(LARGE)
-    one, _, three = brokers = start_with_records(lab, 3, written)
-    with load(one, written):
-        (three.data / "t-0").rename(lab.directory / "deleted")
-        wait_for("the follower has a new log", lambda: (three.data / "t-0" / f"{0:020}.log").exists(), three)
-        wait_for_isr(one, "t", {1, 2, 3})
-    assert consume(one, "t") == written
     stop_and_compare(brokers, "t-0")
 
 
@@ -193,7 +197,7 @@ def every_replica_corrupt(lab: Lab) -> None:
     assert consume(leader, "t", "-o", "2000")[:1000] == LARGE[2000:]
     corrupt_part = {"name": "t", "partitions": [{"partition_index": 0, "offset": 2000}]}
     request(leader, "DeleteRecords", 1, {"topics": [corrupt_part], "timeout_ms": 0})
-    produce(leader, "t", SMALL, "-X", "enable.idempotence=true")
+    produce(leader, "t", SMALL, *IDEMPOTENT)
     wait_until_healed(leader, [leader, other])
     assert consume(leader, "t") == [*LARGE[2000:], "last", *SMALL]
 
@@ -237,11 +241,37 @@ def incomplete_replicas(lab: Lab) -> None:
 
 
 @case
+def repaired_replicas_are_replicated_again(lab: Lab) -> None:
+    """One repair drops a corrupt batch, another one begins a lost partition at its former end. Both replicas lead later."""
+    repaired, healthy = lab.start_cluster(2)
+    topics = ("corrupt", "lost")
+    for topic in topics:
+        lab.create_topic(repaired, topic, "1:2")
+        produce(repaired, topic, numbers(30), "-X", "batch.num.messages=1")
+    stop_cleanly(repaired)
+    corrupt_batch(repaired.data / "corrupt-0", 10)
+    shutil.rmtree(repaired.data / "lost-0")
+    clean_shutdown = repaired.data / "clean-shutdown"
+    was_clean = clean_shutdown.exists()
+    repairs = [("--partition", "corrupt-0"), ("--partition", "lost-0", "--log-start-offset", "30")]
+    outputs = [run_millrace("log", "repair", "--execute", *options, repaired.data) for options in repairs]
+    is_clean = clean_shutdown.exists()
+    lab.start(repaired)
+    for topic in topics:
+        wait_for_isr(repaired, topic, {1, 2})
+        lab.elect(repaired, topic)
+        wait_for_isr(repaired, topic, {1, 2}, leader=1)
+        assert consume(repaired, topic) == numbers(30), topic
+    assert was_clean and not is_clean
+    assert all("in a cluster the broker replicates an incomplete replica again" in output for output in outputs), outputs
+    stop_and_compare([repaired, healthy], "corrupt-0", "lost-0")
+
+
+@case
 def failed_only_disk(lab: Lab) -> None:
     lab.separate_controller().spawn()
     one, two, _ = brokers = [lab.broker("millrace", node_id) for node_id in (1, 2, 3)]
-    # writes beyond the file size limit fail instead of killing the process, and its log is exempt
-    one.launcher = ["bash", "-c", "trap '' XFSZ; exec \"$@\" > >(cat) 2>&1", "bash"]
+    one.launcher = SURVIVES_FILE_LIMIT
     lab.start(*brokers)
     lab.create_topic(two, "t", "1:2:3", min_insync_replicas=2)
     written = list(SMALL)

@@ -7,14 +7,28 @@ import shutil
 import subprocess
 
 import paths
-from cases_storage import corrupt_batch, numbers, stop
 from cluster import CLUSTER_ID, Node
-from harness import TIMEOUT, Lab, case, consume, live_brokers, partition_state, produce, request, wait_for, wait_for_isr
+from harness import (
+    IDEMPOTENT,
+    TIMEOUT,
+    Lab,
+    case,
+    consume,
+    corrupt_batch,
+    live_brokers,
+    numbers,
+    partition_state,
+    produce,
+    request,
+    run_millrace,
+    stop_cleanly,
+    wait_for,
+    wait_for_isr,
+)
 
 MANUAL = paths.SCRIPTS.parent / "deploy" / "README.md"
 DIRECTORY_IDS = {1: "AAAAAAAAQACAAAAAAAABAQ", 2: "AAAAAAAAQACAAAAAAAACAg", 3: "AAAAAAAAQACAAAAAAAADAw"}
 SINGLE_BATCHES = ("-X", "batch.num.messages=1")
-IDEMPOTENT = ("-X", "enable.idempotence=true")
 
 
 def blocks(heading: str) -> list[str]:
@@ -41,7 +55,7 @@ def follow(lab: Lab, node: Node, block: str, **variables: object) -> None:
             node.spawn()
         elif part == "systemctl stop":
             if node.alive():
-                stop(node)
+                stop_cleanly(node)
         else:
             shell = ["timeout", str(TIMEOUT), "bash", "-euc", part]
             done = subprocess.run(shell, env=environment, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
@@ -62,8 +76,7 @@ def start_combined_nodes(lab: Lab) -> list[Node]:
     for node in nodes:
         node.settings["controller.quorum.bootstrap.servers"] = ",".join(addresses.values())
         node.write_settings()
-        options = ["--config", str(node.file), "--cluster-id", CLUSTER_ID, "--initial-controllers", voters]
-        subprocess.run([str(paths.MILLRACE), "storage", "format", *options], check=True, capture_output=True)
+        run_millrace("storage", "format", "--config", node.file, "--cluster-id", CLUSTER_ID, "--initial-controllers", voters)
     lab.start(*nodes)
     return nodes
 
@@ -168,8 +181,7 @@ def manual_repair_without_healthy_replica(lab: Lab) -> None:
     for topic, assignment in (("corrupt", "1"), ("lost", "1"), ("both", "1:2")):
         lab.create_topic(first, topic, assignment)
         produce(first, topic, numbers(10), *SINGLE_BATCHES)
-    stop(second)
-    stop(first)
+    stop_cleanly(second, first)
     for partition in (first.data / "corrupt-0", first.data / "both-0"):
         corrupt_batch(partition, 5)
     for partition in (first.data / "lost-0", second.data / "both-0"):

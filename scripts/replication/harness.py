@@ -11,18 +11,27 @@ import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterable
 
+import paths
 from caller import Caller
 from cluster import CLUSTER_ID, VOTERS, Cluster, Node
 from own_scripts import OwnScripts
-from replicas import compare
+from replicas import compare, log_of
 from servers import until
 
 TIMEOUT = 90  # seconds for what is sure to happen, on a busy machine
 CONTROLLER = 9
 # Node ids are 1 to 9. The ports of a case: two for each node, one for each node's HTTP listener, and spare ones.
 PORTS, FIRST_HTTP_PORT, FIRST_SPARE_PORT = 40, 20, 30
+# Options of `produce`.
+IDEMPOTENT = ("-X", "enable.idempotence=true")
+# A launcher: writes beyond the file size limit fail instead of killing the process. The log goes through a pipe, which has no limit.
+SURVIVES_FILE_LIMIT = ["bash", "-c", 'trap "" XFSZ; exec "$@" > >(cat) 2>&1', "bash"]
 
 CASES: dict[str, Callable[[Lab], None]] = {}
+
+
+class Skipped(Exception):
+    """This machine cannot run the case; the message says why."""
 
 
 def case(function: Callable[[Lab], None]) -> Callable[[Lab], None]:
@@ -165,6 +174,10 @@ def wait_for_isr(node: Node, topic: str, isr: set[int], leader: int | None = Non
         raise AssertionError(f"{failure}: {partition_state(node, topic, partition)}") from None
 
 
+def numbers(count: int) -> list[str]:
+    return [str(number) for number in range(count)]
+
+
 def produce(node: Node, topic: str, values: Iterable[object], *kcat_options: str, partition: int = 0) -> None:
     """One record for each value, with `acks=all`. Fails unless all are acknowledged."""
     command = ["kcat", "-b", node.bootstrap, "-P", "-t", topic, "-p", str(partition), "-X", "acks=all"]
@@ -181,12 +194,31 @@ def consume(node: Node, topic: str, *kcat_options: str, partition: int = 0) -> l
     return done.stdout.splitlines()
 
 
-def stop_and_compare(brokers: Iterable[Node], *partitions: str) -> None:
-    """Stops the brokers. Their replicas of each partition, such as `t-0`, must have the same batches."""
-    data = {}
-    for node in brokers:
+def stop_cleanly(*nodes: Node) -> None:
+    for node in nodes:
         status, _ = node.stop(TIMEOUT)
-        assert status == 0, f"broker {node.node_id} stopped with status {status}"
-        data[node.node_id] = node.data
+        assert status == 0, f"node {node.node_id} stopped with status {status}"
+
+
+def run_millrace(*arguments: object) -> str:
+    """The output of a command, which must succeed."""
+    done = subprocess.run([paths.MILLRACE, *map(str, arguments)], text=True, capture_output=True, timeout=TIMEOUT)
+    assert done.returncode == 0, f"{done.args} exited with status {done.returncode}: {done.stderr[-500:]}"
+    return done.stdout
+
+
+def corrupt_batch(partition: pathlib.Path, base_offset: int) -> None:
+    """Changes the last byte of a batch in the first segment of a stopped broker."""
+    segment = min(partition.glob("*.log"))
+    content = bytearray(segment.read_bytes())
+    batch = log_of(partition)[base_offset]
+    content[content.index(batch) + len(batch) - 1] ^= 0xFF
+    segment.write_bytes(content)
+
+
+def stop_and_compare(brokers: list[Node], *partitions: str) -> None:
+    """Stops the brokers. Their replicas of each partition, such as `t-0`, must have the same batches."""
+    stop_cleanly(*brokers)
     for partition in partitions:
-        compare(partition, data)
+        assert log_of(brokers[0].data / partition), f"broker {brokers[0].node_id} has no batch of {partition}"
+        compare(partition, {node.node_id: node.data for node in brokers})

@@ -1,5 +1,6 @@
 """Runs the replication cases, several at a time, each on a cluster of its own."""
 import argparse
+import collections
 import contextlib
 import importlib
 import io
@@ -11,11 +12,12 @@ import time
 import traceback
 
 import paths
-from harness import CASES, PORTS, Lab
+from harness import CASES, PORTS, Lab, Skipped
 
 from broker import fresh_directory
 
 JOBS_MAX = 5  # a stage of scripts/test has 200 ports
+SKIPPED_STATUS = 77  # scripts/test counts the stage as skipped
 first_port = paths.FIRST_PORT
 
 
@@ -24,18 +26,21 @@ def claim_ports(free: "multiprocessing.Queue[int]") -> None:
     first_port = free.get()
 
 
-def run(job: tuple[str, int]) -> tuple[bool, str]:
-    """Whether the case passed, and what to print. A failed case leaves its data and logs."""
+def run(job: tuple[str, int]) -> tuple[str, str]:
+    """The outcome, and what to print. A failed case leaves its data and logs."""
     name, shards = job
     directory = fresh_directory(f"replication-{name}-{shards}")
     began, output = time.monotonic(), io.StringIO()
     try:
         with contextlib.redirect_stdout(output), Lab(directory, first_port, shards) as lab:
             CASES[name](lab)
+    except Skipped as reason:
+        shutil.rmtree(directory)
+        return "skipped", f"SKIP {name}: {reason}"
     except Exception:
-        return False, f"{output.getvalue()}{traceback.format_exc()}FAILED {name}, {shards} shards; see {directory}"
+        return "failed", f"{output.getvalue()}{traceback.format_exc()}FAILED {name}, {shards} shards; see {directory}"
     shutil.rmtree(directory)
-    return True, f"ok {name}, {shards} shards ({time.monotonic() - began:.1f} s)"
+    return "passed", f"ok {name}, {shards} shards ({time.monotonic() - began:.1f} s)"
 
 
 def main() -> None:
@@ -52,13 +57,16 @@ def main() -> None:
     free: multiprocessing.Queue[int] = multiprocessing.Queue()
     for worker in range(options.jobs):
         free.put(paths.FIRST_PORT + worker * PORTS)
-    passed = 0
+    counts: collections.Counter[str] = collections.Counter()
     with multiprocessing.Pool(options.jobs, claim_ports, (free,)) as pool:
-        for has_passed, text in pool.imap_unordered(run, jobs):
+        for outcome, text in pool.imap_unordered(run, jobs):
             print(text, flush=True)
-            passed += has_passed
-    print(f"{passed} passed, {len(jobs) - passed} failed")
-    sys.exit(0 if passed == len(jobs) else 1)
+            counts[outcome] += 1
+    print(f"{counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped")
+    if counts["failed"]:
+        sys.exit(1)
+    if counts["skipped"]:
+        sys.exit(SKIPPED_STATUS)
 
 
 if __name__ == "__main__":

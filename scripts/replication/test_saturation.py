@@ -15,7 +15,7 @@ import typing
 
 import paths
 from cluster import Node
-from harness import TIMEOUT, Lab, request, wait_for_isr
+from harness import TIMEOUT, Lab, request, stop_cleanly, wait_for_isr
 
 from broker import fresh_directory
 
@@ -111,9 +111,7 @@ def digest(directory: pathlib.Path) -> str:
 
 
 def stop_and_compare(brokers: list[Node], partitions: int) -> None:
-    for node in brokers:
-        status, _ = node.stop(TIMEOUT)
-        assert status == 0, f"broker {node.node_id} stopped with status {status}"
+    stop_cleanly(*brokers)
     for partition in range(partitions):
         digests = {digest(node.data / f"{TOPIC}-{partition}") for node in brokers}
         assert len(digests) == 1, f"the replicas of {TOPIC}-{partition} differ"

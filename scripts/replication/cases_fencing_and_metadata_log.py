@@ -7,27 +7,31 @@ import os
 import shutil
 import signal
 import socket
-import subprocess
 import threading
 from collections.abc import Iterator
 
-import paths
 from cluster import CLUSTER_ID, VOTERS, Node
-from harness import CONTROLLER, TIMEOUT, Lab, case, consume, live_brokers, partition_state, produce, request, wait_for, wait_for_isr
+from harness import (
+    CONTROLLER,
+    IDEMPOTENT,
+    TIMEOUT,
+    Lab,
+    case,
+    consume,
+    live_brokers,
+    numbers,
+    partition_state,
+    produce,
+    request,
+    run_millrace,
+    stop_cleanly,
+    wait_for,
+    wait_for_isr,
+)
 
 METADATA = "__cluster_metadata-0"
-IDEMPOTENT = ("-X", "enable.idempotence=true")
 SHORT_SESSION = {"broker.session.timeout.ms": 3000, "broker.heartbeat.interval.ms": 200}
 LONG_SESSION = {"broker.session.timeout.ms": 600_000, "broker.heartbeat.interval.ms": 200}
-
-
-def numbers(count: int) -> list[str]:
-    return [str(number) for number in range(count)]
-
-
-def stop_cleanly(*nodes: Node) -> None:
-    for node in nodes:
-        assert node.stop(TIMEOUT)[0] == 0, node.log_tail()
 
 
 def assert_exits(node: Node, reason: str) -> None:
@@ -136,8 +140,7 @@ def recovered_quorum_reuses_nothing(lab: Lab) -> None:
     stop_cleanly(broker)
     for node in controllers:
         node.kill()
-    recover = [str(paths.MILLRACE), "cluster", "recover-quorum", "--config", str(survivor.file), "--execute"]
-    subprocess.run(recover, check=True, capture_output=True, timeout=TIMEOUT)
+    run_millrace("cluster", "recover-quorum", "--config", survivor.file, "--execute")
     marker = broker.data / "clean-shutdown"
     lost_marker = marker.read_text() if marker.exists() else None
     survivor.spawn()
@@ -160,8 +163,7 @@ def crashed_survivor_leads(lab: Lab) -> None:
         survivor.kill()
         for node in lost:
             os.kill(node.pid, signal.SIGKILL)
-    recover = [str(paths.MILLRACE), "cluster", "recover-quorum", "--config", str(survivor.file), "--execute"]
-    subprocess.run(recover, check=True, capture_output=True, timeout=TIMEOUT)
+    run_millrace("cluster", "recover-quorum", "--config", survivor.file, "--execute")
     lab.start(survivor)
     assert [partition_state(survivor, "t", partition).leader for partition in (0, 1)] == [1, 1]
     joining = lab.broker("millrace", 4, **{VOTERS: f"1@127.0.0.1:{survivor.port + 1}"})
@@ -307,8 +309,7 @@ def refused_start_writes_nothing(lab: Lab) -> None:
     node.spawn()
     assert_exits(node, "not formatted")
     assert not node.data.exists(), sorted(node.data.iterdir())
-    command = [str(paths.MILLRACE), "storage", "format", "-c", str(node.file), f"--cluster-id={CLUSTER_ID}", "--no-initial-controllers"]
-    subprocess.run(command, check=True, capture_output=True, timeout=TIMEOUT)
+    run_millrace("storage", "format", "-c", node.file, f"--cluster-id={CLUSTER_ID}", "--no-initial-controllers")
 
 
 @case

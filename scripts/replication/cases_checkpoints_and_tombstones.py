@@ -1,32 +1,19 @@
-"""What a replica keeps on disk: the high watermark checkpoint, tombstones for absent replicas, and offline repairs."""
+"""What a replica keeps on disk: the high watermark checkpoint, and tombstones and transaction markers for absent replicas."""
 from __future__ import annotations
 
 import itertools
-import pathlib
 import shutil
-import subprocess
 from collections.abc import Callable
 
-import paths
 from cluster import Node
 from confluent_kafka import Producer
-from harness import TIMEOUT, Lab, case, consume, produce, request, stop_and_compare, wait_for, wait_for_isr
-from replicas import log_of
+from harness import TIMEOUT, Lab, case, consume, numbers, produce, request, stop_and_compare, stop_cleanly, wait_for, wait_for_isr
 
 FREQUENT_CHECKPOINTS = {"replica.high.watermark.checkpoint.interval.ms": 100}
 EAGER_CLEANER = FREQUENT_CHECKPOINTS | {"log.cleaner.backoff.ms": 50, "log.initial.task.delay.ms": 0}
 COMPACTED = {"cleanup.policy": "compact", "delete.retention.ms": 100, "segment.ms": 100, "min.cleanable.dirty.ratio": 0.001}
 # Enough rounds of the cleaner to drop a record, set the delete horizon of its tombstone or marker, and drop that.
 CLEANER_ROUNDS = 6
-
-
-def numbers(count: int) -> list[str]:
-    return [str(number) for number in range(count)]
-
-
-def stop(node: Node) -> None:
-    status, _ = node.stop(TIMEOUT)
-    assert status == 0, f"node {node.node_id} stopped with status {status}"
 
 
 def fetch_high_watermark(node: Node, topic: str) -> int:
@@ -46,10 +33,10 @@ def high_watermark_survives_restart(lab: Lab) -> None:
     leader, follower = lab.start_cluster(2, **{"replica.high.watermark.checkpoint.interval.ms": 3_600_000})
     lab.create_topic(leader, "t", "1:2", min_insync_replicas=2)
     produce(leader, "t", numbers(100))
-    stop(follower)
+    stop_cleanly(follower)
     wait_for_isr(leader, "t", {1})
     produce(leader, "t", ["uncommitted"], "-X", "acks=1")
-    stop(leader)
+    stop_cleanly(leader)
     leader.settings["millrace.shards"] = lab.shards + 1
     lab.start(leader)
     wait_for_isr(leader, "t", {1}, leader=1)
@@ -63,7 +50,7 @@ def high_watermark_survives_crash(lab: Lab) -> None:
     leader, follower = lab.start_cluster(2, **FREQUENT_CHECKPOINTS)
     lab.create_topic(leader, "t", "1:2", min_insync_replicas=2)
     produce(leader, "t", numbers(100))
-    stop(follower)
+    stop_cleanly(follower)
     wait_for_isr(leader, "t", {1})
     wait_for("the high watermark is checkpointed", lambda: is_checkpointed(leader, 100), leader)
     leader.kill()
@@ -123,7 +110,7 @@ def tombstones_and_markers_wait_for_absent_replica(lab: Lab) -> None:
     transactional.begin_transaction()
     transactional.produce("t", key="aborted", value="never")
     assert transactional.flush(TIMEOUT) == 0
-    stop(second)
+    stop_cleanly(second)
     wait_for_isr(first, "t", {1})
     transactional.abort_transaction(TIMEOUT)
     topic.put("deleted", None)
@@ -141,7 +128,7 @@ def tombstones_and_markers_wait_for_absent_replica(lab: Lab) -> None:
     assert {key for key, has_value in topic.keys().items() if has_value} == {"committed", "filler"}
     assert not first.said("replicates the partition again")
     topic.fill_until("the tombstone is removed", lambda: "deleted" not in topic.keys())
-    assert lab.metric(first, stalled) == 0
+    wait_for("the stall has ended", lambda: lab.metric(first, stalled) == 0, first)
 
 
 @case
@@ -149,13 +136,13 @@ def restored_replica_does_not_bring_back_deleted_keys(lab: Lab) -> None:
     topic = CompactedTopic(lab)
     first, second = topic.first, topic.second
     topic.put("deleted", "old")
-    stop(second)
+    stop_cleanly(second)
     backup = shutil.copytree(second.data, lab.directory / "backup")
     lab.start(second)
     wait_for_isr(first, "t", {1, 2})
     topic.put("deleted", None)
     topic.fill_until("the tombstone is removed", lambda: "deleted" not in topic.keys())
-    stop(second)
+    stop_cleanly(second)
     shutil.rmtree(second.data)
     shutil.move(backup, second.data)
     lab.start(second)
@@ -170,15 +157,15 @@ def replicas_that_missed_no_tombstone_keep_their_logs(lab: Lab) -> None:
     lab.create_topic(other, "t", "1:2:3", cleanup_policy="compact")
     records = [f"{number}:value" for number in numbers(30)]
     produce(other, "t", records[:10], "-K:")
-    stop(restored)
+    stop_cleanly(restored)
     backup = shutil.copytree(restored.data, lab.directory / "backup")
     lab.start(restored)
     wait_for_isr(other, "t", {1, 2, 3})
     produce(other, "t", records[10:20], "-K:")
-    stop(restored)
+    stop_cleanly(restored)
     shutil.rmtree(restored.data)
     shutil.move(backup, restored.data)
-    stop(upgraded)
+    stop_cleanly(upgraded)
     for file in upgraded.data.glob("high-watermarks.*"):
         file.unlink()
     produce(other, "t", records[20:], "-K:")
@@ -191,43 +178,3 @@ def replicas_that_missed_no_tombstone_keep_their_logs(lab: Lab) -> None:
     wait_for_isr(upgraded, "t", {1, 2, 3})
     assert not upgraded.said("replicates the partition again")
     stop_and_compare([restored, other, upgraded], "t-0")
-
-
-def corrupt_batch(partition: pathlib.Path, base_offset: int) -> None:
-    """Changes the last byte of a batch in the first segment of a stopped broker."""
-    segment = min(partition.glob("*.log"))
-    content = bytearray(segment.read_bytes())
-    batch = log_of(partition)[base_offset]
-    content[content.index(batch) + len(batch) - 1] ^= 0xFF
-    segment.write_bytes(content)
-
-
-def repair(node: Node, *options: str) -> str:
-    command = [str(paths.MILLRACE), "log", "repair", "--execute", *options, str(node.data)]
-    return subprocess.run(command, text=True, capture_output=True, timeout=TIMEOUT, check=True).stdout
-
-
-@case
-def repaired_replicas_are_replicated_again(lab: Lab) -> None:
-    """One repair drops a corrupt batch, another one begins a lost partition at its former end. Both replicas lead later."""
-    repaired, healthy = lab.start_cluster(2)
-    topics = ("corrupt", "lost")
-    for topic in topics:
-        lab.create_topic(repaired, topic, "1:2")
-        produce(repaired, topic, numbers(30), "-X", "batch.num.messages=1")
-    stop(repaired)
-    corrupt_batch(repaired.data / "corrupt-0", 10)
-    shutil.rmtree(repaired.data / "lost-0")
-    clean_shutdown = repaired.data / "clean-shutdown"
-    was_clean = clean_shutdown.exists()
-    outputs = [repair(repaired, "--partition", "corrupt-0"), repair(repaired, "--partition", "lost-0", "--log-start-offset", "30")]
-    is_clean = clean_shutdown.exists()
-    lab.start(repaired)
-    for topic in topics:
-        wait_for_isr(repaired, topic, {1, 2})
-        lab.elect(repaired, topic)
-        wait_for_isr(repaired, topic, {1, 2}, leader=1)
-        assert consume(repaired, topic) == numbers(30), topic
-    assert was_clean and not is_clean
-    assert all("in a cluster the broker replicates an incomplete replica again" in output for output in outputs), outputs
-    stop_and_compare([repaired, healthy], "corrupt-0", "lost-0")

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from cluster import Node
 from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartition
-from harness import TIMEOUT, Lab, case, consume, partition_state, stop_and_compare, wait_for, wait_for_isr
+from harness import SURVIVES_FILE_LIMIT, TIMEOUT, Lab, case, consume, numbers, partition_state, stop_and_compare, wait_for, wait_for_isr
 from replica_files import Batch, sealed_batch
 from servers import until
 
@@ -19,8 +19,6 @@ TOPIC = "t"
 ASSIGNMENT, PARTITIONS = "1:2:3,2:3:1,3:1:2", range(3)
 # Errors of librdkafka's connections, which it opens again by itself.
 DISCONNECTED = {KafkaError._TRANSPORT, KafkaError._ALL_BROKERS_DOWN}
-# A write beyond the limit on file sizes fails instead of killing the process, and its log goes through a pipe, which has no such limit.
-SURVIVES_FILE_LIMIT = ["bash", "-c", 'trap "" XFSZ; exec "$@" > >(cat) 2>&1', "bash"]
 
 
 class Load:
@@ -72,7 +70,7 @@ class Load:
         assert all(values == self.values() for values in self.consumed.values()), "the consumer did not get every record once"
 
     def values(self) -> list[str]:
-        return [str(number) for number in range(self.sent)]
+        return numbers(self.sent)
 
     def _delivered(self, error: KafkaError | None, message: Message) -> None:
         if error:
