@@ -133,6 +133,7 @@ def tombstones_and_markers_wait_for_absent_replica(lab: Lab) -> None:
 
 @case
 def restored_replica_does_not_bring_back_deleted_keys(lab: Lab) -> None:
+    """It discards its log, but not for a leader that is corrupt."""
     topic = CompactedTopic(lab)
     first, second = topic.first, topic.second
     topic.put("deleted", "old")
@@ -145,7 +146,16 @@ def restored_replica_does_not_bring_back_deleted_keys(lab: Lab) -> None:
     stop_cleanly(second)
     shutil.rmtree(second.data)
     shutil.move(backup, second.data)
-    lab.start(second)
+    stop(first)
+    marker = first.data / "t-0" / "corrupt-replica"
+    marker.touch()
+    lab.start(first, second)
+    recopy = "replicates the partition again"
+    wait_for("the leader responds to the follower", lambda: second.said("KAFKA_STORAGE_ERROR") or first.said(recopy), first, second)
+    assert not first.said(recopy)
+    stop(first)
+    marker.unlink()
+    lab.start(first)
     topic.lead_on_second()
     assert topic.keys() == {"filler": True}
 

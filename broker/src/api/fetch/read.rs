@@ -240,7 +240,7 @@ async fn read_for(
     let mut found = read_partition(shard, partition, read.wanted, limit, reader.isolation).await?;
     if let Records::Slice(slice) = &mut found {
         if let Some(start) =
-            tombstones::check_follower(shard, read.id, partition, follower.id, read.wanted)
+            tombstones::check_follower(shard, read.id, partition, follower.id, read.wanted)?
         {
             return Ok(Records::Diverging(start));
         }

@@ -111,6 +111,11 @@ pub(super) fn has_successor(image: &ClusterImage, placed: &PartitionImage, own: 
     others.any(|replica| image.is_replica_online(placed, *replica))
 }
 
+/// Whether a replica of this shard is known to be unable to return all of its records.
+pub(crate) fn has_data_fault(shard: &Shard, id: PartitionId) -> bool {
+    shard.healing.fault(id) > Some(Fault::Degraded)
+}
+
 /// Records a fault of a replica of this shard.
 pub(crate) fn report(shard: &Shard, id: &LogId, fault: Fault) {
     if shard.healing.fault(id.partition_id()) >= Some(fault)

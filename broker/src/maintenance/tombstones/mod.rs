@@ -7,9 +7,11 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use foldhash::HashMap;
+use protocol::error_code::ErrorCode;
 use protocol::fetch::EpochEndOffset;
 use runtime::clock;
 
+use crate::disks::healing;
 use crate::metadata::image::ClusterImage;
 use crate::partition::Partition;
 use crate::partition::table::PartitionId;
@@ -66,13 +68,40 @@ pub(super) fn removable_below(shard: &Shard, id: PartitionId) -> i64 {
 
 /// Checks a follower's fetch. Returns the diverging epoch that makes it truncate its whole log, when it may have missed
 /// tombstones or markers.
+///
+/// # Errors
+/// `KAFKA_STORAGE_ERROR` instead, while this replica is corrupt: the follower may have the only intact copy of some records.
 pub(crate) fn check_follower(
     shard: &Shard,
     id: PartitionId,
     partition: &Partition,
     follower: i32,
     wanted: Wanted,
-) -> Option<EpochEndOffset> {
+) -> Result<Option<EpochEndOffset>, ErrorCode> {
+    let Some(purge_offset) = missed_purge_offset(shard, id, partition, follower, wanted) else {
+        return Ok(None);
+    };
+    if healing::has_data_fault(shard, id) {
+        return Err(ErrorCode::KafkaStorageError);
+    }
+    tracing::warn!(
+        partition = %partition.log().id(), follower, fetch_offset = wanted.fetch_offset, purge_offset,
+        "follower may have missed removed tombstones or transaction markers; it replicates the partition again"
+    );
+    Ok(Some(EpochEndOffset {
+        epoch: wanted.last_fetched_epoch,
+        end_offset: partition.log().earliest_offset(),
+    }))
+}
+
+/// The purge offset, if the follower has to discard its log for ending below it. Notes the followers that begin a copy.
+fn missed_purge_offset(
+    shard: &Shard,
+    id: PartitionId,
+    partition: &Partition,
+    follower: i32,
+    wanted: Wanted,
+) -> Option<i64> {
     let fetch_offset = wanted.fetch_offset;
     if fetch_offset >= partition.high_watermark().get() {
         return None; // every fetch of an in-sync replica
@@ -106,14 +135,7 @@ pub(crate) fn check_follower(
     {
         return None;
     }
-    tracing::warn!(
-        partition = %partition.log().id(), follower, fetch_offset, purge_offset,
-        "follower may have missed removed tombstones or transaction markers; it replicates the partition again"
-    );
-    Some(EpochEndOffset {
-        epoch: wanted.last_fetched_epoch,
-        end_offset: log_start_offset,
-    })
+    purge_offset
 }
 
 /// Called periodically for each replicated partition: reports a replica that has kept tombstones from being removed for longer
