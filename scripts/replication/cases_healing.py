@@ -220,6 +220,21 @@ def last_copy_is_set_aside(lab: Lab) -> None:
 
 
 @case
+def empty_replica_wins_unclean_election(lab: Lab) -> None:
+    """The corrupt leader is lost and replaced. What the other broker has set aside is the last copy, and stays."""
+    leader, other = start_with_corrupt_replicas(lab)
+    leader.stop()
+    wait_for("the partition has no leader", lambda: partition_state(other, "t").leader == -1, other)
+    new = lab.broker("millrace", 3)
+    lab.start(new)
+    lab.reassign(other, "t", [new.node_id, other.node_id])
+    lead(new, election_type=1)
+    wait_for_isr(other, "t", {new.node_id, other.node_id})
+    time.sleep(2.5)  # two rounds of deletion
+    assert len(set_aside(other)) == 1
+
+
+@case
 def incomplete_replicas(lab: Lab) -> None:
     """A marked replica is replicated again. When all are marked, it takes an unclean election for one to lead."""
     one, two = brokers = start_with_records(lab, 2, SMALL)

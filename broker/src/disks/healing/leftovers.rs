@@ -32,9 +32,9 @@ struct Leftover {
     directory: SetAside,
     /// The partition has an older and a newer one, so this was a partial copy of the leader.
     is_superseded: bool,
-    /// The new replica has led, or may have before a restart. If it won an unclean election with a part of the log, being in
-    /// sync later proves nothing.
-    may_have_led: bool,
+    /// The new replica has led, the partition has had no leader, or a restart hides either. If some replica won an unclean
+    /// election with a part of the log, being in sync later proves nothing.
+    may_be_last_copy: bool,
 }
 
 impl Leftovers {
@@ -57,7 +57,7 @@ impl Leftovers {
         }
         for leftover in self.all.borrow_mut().iter_mut() {
             // a partition that is not assigned here has no new replica yet
-            leftover.may_have_led = leftover
+            leftover.may_be_last_copy = leftover
                 .placed(&image)
                 .is_some_and(|placed| placed.replicas.contains(&shard.settings.node_id));
         }
@@ -76,7 +76,7 @@ impl Leftovers {
             topic_id,
             directory,
             is_superseded: false,
-            may_have_led: false,
+            may_be_last_copy: false,
         });
     }
 
@@ -86,7 +86,8 @@ impl Leftovers {
         let mut all = self.all.borrow_mut();
         for leftover in all.iter_mut() {
             let leader = leftover.placed(&image).map(|placed| placed.leader);
-            leftover.may_have_led |= leader == Some(shard.settings.node_id);
+            leftover.may_be_last_copy |=
+                leader == Some(shard.settings.node_id) || leader == Some(NO_LEADER);
         }
         for leftover in all.extract_if(.., |leftover| leftover.is_obsolete(shard, &image)) {
             if let Some(store) = shard.disks.all[leftover.disk].store() {
@@ -114,7 +115,7 @@ impl Leftover {
         let is_in_sync =
             placed.isr.contains(&own) && !shard.healing.replicas.borrow().contains_key(&id);
         let has_leader = placed.leader != NO_LEADER;
-        let has_caught_up = is_in_sync && has_leader && !self.may_have_led;
+        let has_caught_up = is_in_sync && has_leader && !self.may_be_last_copy;
         let has_expired = is_old && has_leader && (is_in_sync || !placed.replicas.contains(&own));
         let others_in_sync = placed.isr.iter().filter(|replica| **replica != own).count();
         let is_space_needed = others_in_sync >= 2 && shard.disks.all[self.disk].space.is_short();
