@@ -18,12 +18,8 @@ from broker import fresh_directory
 
 JOBS_MAX = 5  # a stage of scripts/test has 200 ports
 SKIPPED_STATUS = 77  # scripts/test counts the stage as skipped
-first_port = paths.FIRST_PORT
-
-
-def claim_ports(free: "multiprocessing.Queue[int]") -> None:
-    global first_port
-    first_port = free.get()
+# The first ports of the ranges that no case uses now.
+free_ports: "multiprocessing.SimpleQueue[int]" = multiprocessing.SimpleQueue()
 
 
 def run(job: tuple[str, int]) -> tuple[str, str]:
@@ -31,6 +27,7 @@ def run(job: tuple[str, int]) -> tuple[str, str]:
     name, shards = job
     directory = fresh_directory(f"replication-{name}-{shards}")
     began, output = time.monotonic(), io.StringIO()
+    first_port = free_ports.get()
     try:
         with contextlib.redirect_stdout(output), Lab(directory, first_port, shards) as lab:
             CASES[name](lab)
@@ -39,6 +36,8 @@ def run(job: tuple[str, int]) -> tuple[str, str]:
         return "skipped", f"SKIP {name}: {reason}"
     except Exception:
         return "failed", f"{output.getvalue()}{traceback.format_exc()}FAILED {name}, {shards} shards; see {directory}"
+    finally:
+        free_ports.put(first_port)
     shutil.rmtree(directory)
     return "passed", f"ok {name}, {shards} shards ({time.monotonic() - began:.1f} s)"
 
@@ -54,11 +53,11 @@ def main() -> None:
     if unknown := set(options.cases) - set(CASES):
         parser.error(f"unknown cases: {', '.join(sorted(unknown))}")
     jobs = [(name, shards) for name in options.cases or CASES for shards in options.shards or [4]]
-    free: multiprocessing.Queue[int] = multiprocessing.Queue()
     for worker in range(options.jobs):
-        free.put(paths.FIRST_PORT + worker * PORTS)
+        free_ports.put(paths.FIRST_PORT + worker * PORTS)
     counts: collections.Counter[str] = collections.Counter()
-    with multiprocessing.Pool(options.jobs, claim_ports, (free,)) as pool:
+    # A process for each case, so that no client that it left open connects to the next case's cluster.
+    with multiprocessing.get_context("fork").Pool(options.jobs, maxtasksperchild=1) as pool:
         for outcome, text in pool.imap_unordered(run, jobs):
             print(text, flush=True)
             counts[outcome] += 1
