@@ -213,7 +213,8 @@ impl Watched {
             // a follower that may have missed tombstones replicates a compacted topic again
             let topic = &*partition.log().id().topic;
             let is_compacted = topic == TABLE || topic.starts_with("__");
-            if next > truth.deleted_before(id) && !is_compacted {
+            let starts_over = is_compacted && end <= seen.start;
+            if next > truth.deleted_before(id) && !starts_over {
                 truth.cut(self.broker, id, (end, next));
             }
         }

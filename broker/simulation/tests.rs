@@ -22,7 +22,7 @@ use super::plan::{Fault, Plan, Planned};
 use super::seeds;
 use super::shrink::shrink;
 
-/// Together these seeds have every feature.
+/// Together these seeds draw every feature.
 const SAMPLE: u64 = 16;
 /// Runs that the search for a smaller plan may take.
 const SHRINKING: usize = 60;
@@ -108,6 +108,25 @@ fn run_all(seeds: &Range<u64>) -> BTreeMap<&'static str, u64> {
 fn fixed_seeds_keep_every_invariant() {
     let range = std::env::var("MILLRACE_CLUSTER_SEEDS").unwrap_or_else(|_| format!("0..{SAMPLE}"));
     assert_eq!(run_all(&seeds::range_of(&range))["violations"], 0);
+}
+
+/// A destructive fault is left out when a correct cluster could lose data by it, so the sample alone may miss one.
+#[test]
+fn every_destructive_fault_is_carried_out() {
+    let pool = pool();
+    for (feature, event) in [
+        ("replaced-process", "replaced processes that woke up"),
+        ("restored-snapshot", "snapshots restored"),
+        ("damaged-replica", "replicas damaged"),
+        ("bad-disk", "disks failed"),
+    ] {
+        let is_reached = (0..SAMPLE).any(|seed| {
+            let report = run(&Plan::from_seed(seed, Some(&[feature])), &pool);
+            assert_eq!(report.violation, None);
+            report.tally.contains_key(event)
+        });
+        assert!(is_reached, "no seed with {feature} has {event}");
+    }
 }
 
 #[test]
