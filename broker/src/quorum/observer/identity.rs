@@ -24,7 +24,7 @@ pub(super) async fn cluster_id(controllers: &Controllers, mut tell: impl FnMut(S
             Ok(Err(code)) => tell(format!("a controller does not name its cluster: {code}")),
             Err(CallError::Connection(ConnectionError::NoVersion(_))) => {
                 tell(
-                    "a controller does not name its cluster: it is older than Kafka 3.7".to_owned(),
+                    "a controller does not name its cluster: it is still starting, or older than Kafka 3.7".to_owned(),
                 );
             }
             Err(error) => tell(format!("no controller answers yet: {error}")),
