@@ -146,14 +146,14 @@ def restored_replica_does_not_bring_back_deleted_keys(lab: Lab) -> None:
     stop_cleanly(second)
     shutil.rmtree(second.data)
     shutil.move(backup, second.data)
-    stop(first)
+    stop_cleanly(first)
     marker = first.data / "t-0" / "corrupt-replica"
     marker.touch()
     lab.start(first, second)
     recopy = "replicates the partition again"
     wait_for("the leader responds to the follower", lambda: second.said("KAFKA_STORAGE_ERROR") or first.said(recopy), first, second)
     assert not first.said(recopy)
-    stop(first)
+    stop_cleanly(first)
     marker.unlink()
     lab.start(first)
     topic.lead_on_second()
