@@ -63,6 +63,9 @@ pub(crate) fn fetched(
     let joins = partition
         .with_followers(|followers, _| is_eligible && followers.join(follower.id, high_watermark));
     if joins == Some(true) {
+        // The other replicas may be ahead of the leader's own disk. Without this the high watermark would pass the new member
+        // when that write completes.
+        commit(shard, id, partition);
         shard.replication.changes.note(shard, id);
     }
 }
