@@ -24,7 +24,9 @@ use crate::replication::out_of_range::OffsetLookup;
 use crate::replication::peers;
 use crate::replication::plan::Plan;
 use crate::replication::progress::Retry;
-use crate::replication::response::{FetchAction, classify, error_name, truncation_offset};
+use crate::replication::response::{
+    FetchAction, classify, error_name, keeps_only_deleted, truncation_offset,
+};
 use crate::replication::throttle::{self, Reservation, Traffic};
 use crate::replication::update::{Change, Fetched, Update, is_settled, position};
 use crate::shard::Shard;
@@ -344,7 +346,11 @@ impl Fetcher {
             FetchAction::Truncate { epoch, end_offset } => {
                 let own = log.end_offset_for_epoch(epoch);
                 let offset = truncation_offset(own, epoch, end_offset, before.end_offset);
-                Ok(Change::Truncate(offset))
+                if keeps_only_deleted(offset, before.start_offset, &data) {
+                    Ok(Change::Restart(data.log_start_offset))
+                } else {
+                    Ok(Change::Truncate(offset))
+                }
             }
             FetchAction::OutOfRange => Box::pin(lookup.out_of_range()).await?.ok_or(Retry::Soon),
             FetchAction::Tiered => Box::pin(lookup.tiered()).await?.ok_or(Retry::AfterBackoff),

@@ -58,6 +58,13 @@ pub(super) fn truncation_offset(
     common_end.min(log_end)
 }
 
+/// Whether a follower that truncates to `offset` would keep only records that the leader has deleted. The leader has dropped
+/// their epochs too, so it cannot tell where the logs diverge: the follower restarts at the leader's log start offset instead.
+pub(super) fn keeps_only_deleted(offset: i64, own_start: i64, leader: &PartitionData) -> bool {
+    let leader_start = leader.log_start_offset;
+    offset <= leader_start && own_start < leader_start && leader_start <= leader.high_watermark
+}
+
 /// The offset before which a follower deletes its records because the leader has. A leader deletes only committed records, so
 /// a log start offset above its own high watermark is wrong, and nothing is deleted for it.
 pub(super) fn deleted_before(
@@ -116,6 +123,20 @@ mod tests {
         assert_eq!(truncation_offset(Some((2, 12)), 4, 20, 30), 12);
         assert_eq!(truncation_offset(None, 4, 20, 30), 20);
         assert_eq!(truncation_offset(None, 4, 20, 10), 10);
+    }
+
+    #[test]
+    fn a_diverging_log_keeps_nothing_that_the_leader_cannot_verify() {
+        let leader = |log_start_offset, high_watermark| PartitionData {
+            log_start_offset,
+            high_watermark,
+            ..Default::default()
+        };
+        assert!(keeps_only_deleted(52, 41, &leader(52, 60)));
+        assert!(!keeps_only_deleted(53, 41, &leader(52, 60)));
+        assert!(!keeps_only_deleted(52, 52, &leader(52, 60)));
+        assert!(!keeps_only_deleted(52, 41, &leader(52, 51)));
+        assert!(!keeps_only_deleted(0, 0, &leader(-1, -1)));
     }
 
     #[test]
