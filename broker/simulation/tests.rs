@@ -192,6 +192,18 @@ fn a_late_answer_leaves_no_gap_in_a_replica_that_came_back() {
     assert!(run(&Plan::basic(8741), &pool()).violation.is_none());
 }
 
+/// A former leader has uncommitted records below the new leader's log start offset.
+#[test]
+fn a_diverging_follower_keeps_no_deleted_records() {
+    assert_eq!(run(&Plan::from_seed(1933, None), &pool()).violation, None);
+}
+
+/// A follower joins the ISR while the other one is ahead of the leader's disk.
+#[test]
+fn the_high_watermark_waits_for_a_follower_that_joins() {
+    assert_eq!(run(&Plan::from_seed(2373, None), &pool()).violation, None);
+}
+
 /// Broker 2 falls behind and catches up, and has left when the controller hears of that.
 #[test]
 fn a_follower_that_was_refused_joins_later() {

@@ -117,6 +117,8 @@ pub(crate) struct Client {
     pub(crate) random: RefCell<Random>,
     connections: RefCell<BTreeMap<MachineId, Connection>>,
     pub(crate) topics: RefCell<Vec<Topic>>,
+    /// The highest leader epoch seen of each partition. Like Kafka's clients, it ignores a leader of an older one (KIP-320).
+    leader_epochs: RefCell<BTreeMap<(Uuid, i32), i32>>,
     /// As the values of its records name it.
     pub(crate) writer: u16,
     numbers: Cell<u64>,
@@ -140,6 +142,7 @@ impl Client {
             random: RefCell::new(random),
             connections: RefCell::default(),
             topics: RefCell::default(),
+            leader_epochs: RefCell::default(),
             writer: site.writers.get(),
             numbers: Cell::default(),
             coordinators: Default::default(),
@@ -229,6 +232,11 @@ impl Client {
             for partition in topic.partitions {
                 let broker = MachineId::try_from(partition.leader_id).ok();
                 let epoch = partition.leader_epoch;
+                let mut leader_epochs = self.leader_epochs.borrow_mut();
+                let id = (topic.topic_id, partition.partition_index);
+                let latest = leader_epochs.entry(id).or_insert(epoch);
+                *latest = epoch.max(*latest);
+                let broker = broker.filter(|_| epoch == *latest);
                 leaders[usize::try_from(partition.partition_index).unwrap()] =
                     broker.map(|broker| Leader { broker, epoch });
             }
