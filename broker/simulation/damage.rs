@@ -38,7 +38,10 @@ impl Cluster<'_> {
         };
         let (node, around) = (&self.nodes[at], self.around.clone());
         let broker = i32::from(node.broker_id);
-        let is_hung = loss == Loss::Machine && node.machine.paused_until > around.world.now();
+        // A process that hangs before it has registered may rightly take the node id back later.
+        let has_registered = (node.broker.as_ref()).is_some_and(|broker| broker.shards().is_some());
+        let is_paused = node.machine.paused_until > around.world.now();
+        let is_hung = loss == Loss::Machine && is_paused && has_registered;
         let is_bearable = |image: &ClusterImage| self.can_spare(broker, image);
         if (node.machine.is_running() && !is_hung) || !around.controller.is_sure(is_bearable) {
             return;

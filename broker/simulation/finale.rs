@@ -143,6 +143,9 @@ pub(crate) async fn write_without(
         let replicas = partition.replicas.iter().copied();
         Vec::from_iter(replicas.filter(|replica| *replica != i32::from(faulty)))
     };
+    if controller.image().topic(&planned.name).is_none() {
+        return progress.finish(); // earlier faults have kept it from being created
+    }
     let topic = || Arc::clone(controller.image().topic(&planned.name).unwrap());
     let partition = || topic().partition(index).unwrap().clone();
     let in_sync_min = usize::try_from(planned.in_sync_min).unwrap();

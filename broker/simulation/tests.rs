@@ -198,10 +198,10 @@ fn a_diverging_follower_keeps_no_deleted_records() {
     assert_eq!(run(&Plan::from_seed(1933, None), &pool()).violation, None);
 }
 
-/// A follower joins the ISR while the other one is ahead of the leader's disk.
+/// The last in-sync replica loses power while it moves a partition without records to another log directory.
 #[test]
-fn the_high_watermark_waits_for_a_follower_that_joins() {
-    assert_eq!(run(&Plan::from_seed(2373, None), &pool()).violation, None);
+fn an_empty_partition_survives_an_interrupted_move() {
+    assert_eq!(run(&Plan::from_seed(3347, None), &pool()).violation, None);
 }
 
 /// Broker 2 falls behind and catches up, and has left when the controller hears of that.

@@ -37,7 +37,9 @@ pub(crate) async fn without_fault(site: Rc<Site>, topics: Vec<TopicPlan>, progre
         }
         tasks::sleep(RETRY_PAUSE).await;
     };
-    let errors = burst(&client, target).await;
+    let mut errors = burst(&client, target).await;
+    // the shards of a broker learn of the new topic at different times
+    errors.retain(|error| *error != ErrorCode::UnknownTopicId);
     if !errors.is_empty() {
         let detail = format!("a burst ends with {errors:?}");
         site.around.world.report("NoStallWithoutFault", detail);
