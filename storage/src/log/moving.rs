@@ -64,11 +64,7 @@ impl Move {
             return Err(io::Error::other("an older copy of the partition is there"));
         }
         // A log without records may have no directory yet. After a crash the copy alone would look like a lost disk.
-        let (source, directory) = (Rc::clone(&log.store), Rc::clone(&log.dir));
-        let in_use = directory.enter()?;
-        directory.ensure(&source).await?;
-        source.ring.sync_dir(&source.options.data_dir).await?;
-        drop(in_use);
+        log.dir.ensure(&log.store).await?;
         if !Self::was_begun(&target, &log.id) {
             make_dir(ring, &target.pool, &future, log.id.topic_id, &|it| {
                 target.is_deleted_topic(it)
