@@ -198,6 +198,12 @@ fn a_diverging_follower_keeps_no_deleted_records() {
     assert_eq!(run(&Plan::from_seed(1933, None), &pool()).violation, None);
 }
 
+/// A broker restarts twice with another number of shards, and a partition does not change in between.
+#[test]
+fn a_high_watermark_survives_changes_of_the_shard_count() {
+    assert_eq!(run(&Plan::from_seed(8488, None), &pool()).violation, None);
+}
+
 /// The last in-sync replica loses power while it moves a partition without records to another log directory.
 #[test]
 fn an_empty_partition_survives_an_interrupted_move() {

@@ -31,17 +31,22 @@ def is_checkpointed(node: Node, high_watermark: int) -> bool:
 def high_watermark_survives_restart(lab: Lab) -> None:
     """With too few in-sync replicas a restarted leader serves what was committed, and nothing else."""
     leader, follower = lab.start_cluster(2, **{"replica.high.watermark.checkpoint.interval.ms": 3_600_000})
+    shard_counts = [lab.shards + 1, lab.shards + 2, lab.shards]
+    lab.create_topic(leader, "busy", ",".join(["1:2"] * max(shard_counts)), min_insync_replicas=1)
     lab.create_topic(leader, "t", "1:2", min_insync_replicas=2)
     produce(leader, "t", numbers(100))
     stop_cleanly(follower)
     wait_for_isr(leader, "t", {1})
     produce(leader, "t", ["uncommitted"], "-X", "acks=1")
-    stop_cleanly(leader)
-    leader.settings["millrace.shards"] = lab.shards + 1
-    lab.start(leader)
-    wait_for_isr(leader, "t", {1}, leader=1)
-    wait_for("the leader has opened the partition", lambda: fetch_high_watermark(leader, "t") >= 0, leader)
-    assert fetch_high_watermark(leader, "t") == 100
+    for shards in shard_counts:
+        stop_cleanly(leader)
+        leader.settings["millrace.shards"] = shards
+        lab.start(leader)
+        wait_for_isr(leader, "t", {1}, leader=1)
+        wait_for("the leader has opened the partition", lambda: fetch_high_watermark(leader, "t") >= 0, leader)
+        assert fetch_high_watermark(leader, "t") == 100
+        for partition in range(shards):  # every shard replaces its file, although `t` has not changed
+            produce(leader, "busy", ["record"], partition=partition)
     assert consume(leader, "t", "-c", "100") == numbers(100)
 
 

@@ -21,6 +21,7 @@ const PREFIX: &str = "high-watermarks.";
 pub type Checkpoints = BTreeMap<(Uuid, i32), Checkpoint>;
 
 /// Adds the wanted partitions from the files of all shards in a store's directory: the number of shards may have changed.
+/// The shard's own file is added whole, so that [`write()`] keeps the lines that their new owners have not written yet.
 ///
 /// # Errors
 /// The directory or one of the files cannot be read.
@@ -32,15 +33,16 @@ pub fn read(
     let data_dir = &store.options.data_dir;
     for entry in store.ring.list_dir(data_dir)? {
         let shard = entry.name().strip_prefix(PREFIX);
-        if shard.is_none_or(|shard| shard.parse::<u32>().is_err()) {
+        let Some(Ok(shard)) = shard.map(str::parse::<u32>) else {
             continue;
-        }
+        };
+        let is_own_file = shard == store.options.shard;
         let path = data_dir.join(entry.name());
         let bytes = store.ring.read_file(&path)?;
         let mut corrupt_lines = 0_usize;
         for line in String::from_utf8_lossy(&bytes).lines() {
             match Checkpoint::from_line(line) {
-                Some((id, found)) if is_wanted(id) => {
+                Some((id, found)) if is_own_file || is_wanted(id) => {
                     let known = checkpoints.entry(id).or_insert(found);
                     *known = known.newest(found);
                 }
