@@ -8,6 +8,10 @@ use crate::config::Settings;
 use crate::config::effective::{Durability, LogFormat};
 use crate::config::listeners::{HostPort, SecurityProtocol};
 
+/// Millrace's script asks a broker: it has no `--bootstrap-controller`.
+const DESCRIBE_QUORUM: &str =
+    "kafka-metadata-quorum.sh --bootstrap-server BROKER:PORT describe --status";
+
 /// What only a started broker knows.
 #[derive(Clone, Debug)]
 pub(crate) struct Started {
@@ -107,15 +111,12 @@ pub(crate) fn text(settings: &Settings, started: &Started) -> String {
             let name = protocol.name();
             format!("kcat -b {address} -X security.protocol={name} -L")
         };
-        line(
-            "try",
-            &match settings.cluster.has_broker {
-                true => kcat,
-                false => format!(
-                    "kafka-metadata-quorum --bootstrap-controller {address} describe --status"
-                ),
-            },
-        );
+        let command = if settings.cluster.has_broker {
+            kcat.as_str()
+        } else {
+            DESCRIBE_QUORUM
+        };
+        line("try", command);
     }
     banner
 }
