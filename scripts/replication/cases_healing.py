@@ -28,6 +28,7 @@ from harness import (
 )
 
 SET_ASIDE = "set replica directory aside"
+CORRUPT_MESSAGE = 2
 SEGMENT_BYTES = 1 << 20
 # Three segments' worth.
 LARGE = [f"{number:01000}" for number in range(3000)]
@@ -154,6 +155,20 @@ def follower_finds_corrupt_leader(lab: Lab) -> None:
     lab.reassign(two, "t", [1, 2, 3])
     wait_until_healed(one, brokers)
     stop_and_compare(brokers, "t-0")
+
+
+@case
+def large_batch_is_not_corruption(lab: Lab) -> None:
+    """A timestamp lookup decompresses less of a batch than a producer may send. That fails the lookup, not the replica."""
+    one, _ = lab.start_cluster(2)
+    lab.create_topic(one, "t", "1:2")
+    value = lab.directory / "value"
+    value.write_bytes(bytes(65 << 20))
+    produce(one, "t", [], "-z", "zstd", "-X", f"message.max.bytes={80 << 20}", str(value))
+    lookup = {"replica_id": -1, "topics": [{"name": "t", "partitions": [{"partition_index": 0, "timestamp": 0}]}]}
+    assert request(one, "ListOffsets", 1, lookup)["topics"][0]["partitions"][0]["error_code"] == CORRUPT_MESSAGE
+    time.sleep(2)  # corruption is acted on once a second
+    assert not one.said("replica cannot serve")
 
 
 @case

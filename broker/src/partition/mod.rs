@@ -409,6 +409,10 @@ impl Partition {
                 tracing::error!(partition = %self.log.id(), "read failed: {error}");
                 ErrorCode::KafkaStorageError
             }
+            ReadError::Unsearchable { .. } => {
+                tracing::warn!(partition = %self.log.id(), "read failed: {error}");
+                ErrorCode::CorruptMessage
+            }
             // no retry will help, and clients give up for this code alone
             ReadError::Damaged { .. } => {
                 tracing::error!(

@@ -20,7 +20,7 @@ impl ReadError {
     #[must_use]
     pub fn is_corruption(&self) -> bool {
         match self {
-            Self::OutOfRange { .. } => false,
+            Self::OutOfRange { .. } | Self::Unsearchable { .. } => false,
             Self::Io(error) => !is_shortage(error),
             Self::Damaged { .. } => true,
         }

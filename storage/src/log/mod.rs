@@ -103,6 +103,9 @@ pub enum ReadError {
     Io(#[from] std::io::Error),
     #[error("segment {segment_base} is damaged at byte {position}")]
     Damaged { segment_base: i64, position: u64 },
+    /// Its checksum is right, so every replica has the same batch.
+    #[error("the batch at offset {base_offset} is too large or malformed for a timestamp lookup")]
+    Unsearchable { base_offset: i64 },
 }
 
 /// See the module's documentation.

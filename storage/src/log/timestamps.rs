@@ -1,7 +1,7 @@
 //! From a timestamp to an offset, through the segments' largest timestamps and their indexes to
 //! the records of a batch. Shell.
 
-use protocol::records::{BatchIter, first_at_or_after};
+use protocol::records::{BatchIter, check_crc, first_at_or_after};
 
 use crate::log::latest_timestamps::LatestTimestamps;
 use crate::log::segment::{Segment, Stage};
@@ -179,12 +179,17 @@ impl Log {
             let before = offset;
             for (position, header, batch) in BatchIter::new(&bytes) {
                 if header.max_timestamp >= timestamp {
-                    let damaged = ReadError::Damaged {
-                        segment_base: base,
-                        position: position as u64,
+                    let unreadable = || match check_crc(batch, &header) {
+                        Ok(()) => ReadError::Unsearchable {
+                            base_offset: header.base_offset,
+                        },
+                        Err(_) => ReadError::Damaged {
+                            segment_base: base,
+                            position: position as u64,
+                        },
                     };
                     let found = first_at_or_after(batch, timestamp, start, DECOMPRESSED_BYTES_MAX)
-                        .map_err(|_| damaged)?;
+                        .map_err(|_| unreadable())?;
                     if let Some(found) = found {
                         return Ok(Some(TimestampOffset {
                             offset: found.offset,
