@@ -252,6 +252,8 @@ async fn read_for(
         }
     }
     if reader.is_first_look && matches!(found, Records::Slice(_)) {
+        // The offset was validated before the read, and proves nothing in a later leader epoch.
+        partition.check_leader_epoch(read.wanted.current_leader_epoch)?;
         let offsets = (read.wanted.log_start_offset, offset);
         leader::fetched(shard, read.id, partition, follower, offsets);
     }
