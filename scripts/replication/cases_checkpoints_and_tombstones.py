@@ -16,9 +16,9 @@ COMPACTED = {"cleanup.policy": "compact", "delete.retention.ms": 100, "segment.m
 CLEANER_ROUNDS = 6
 
 
-def fetch_high_watermark(node: Node, topic: str) -> int:
+def fetch_high_watermark(node: Node, topic: str, partition: int = 0) -> int:
     """As a consumer's fetch reports it; -1 after an error."""
-    partitions = [{"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1}]
+    partitions = [{"partition": partition, "fetch_offset": 0, "partition_max_bytes": 1}]
     response = request(node, "Fetch", 4, {"replica_id": -1, "max_bytes": 1, "topics": [{"topic": topic, "partitions": partitions}]})
     return int(response["responses"][0]["partitions"][0]["high_watermark"])
 
@@ -31,23 +31,38 @@ def is_checkpointed(node: Node, high_watermark: int) -> bool:
 def high_watermark_survives_restart(lab: Lab) -> None:
     """With too few in-sync replicas a restarted leader serves what was committed, and nothing else."""
     leader, follower = lab.start_cluster(2, **{"replica.high.watermark.checkpoint.interval.ms": 3_600_000})
-    shard_counts = [lab.shards + 1, lab.shards + 2, lab.shards]
-    lab.create_topic(leader, "busy", ",".join(["1:2"] * max(shard_counts)), min_insync_replicas=1)
     lab.create_topic(leader, "t", "1:2", min_insync_replicas=2)
     produce(leader, "t", numbers(100))
     stop_cleanly(follower)
     wait_for_isr(leader, "t", {1})
     produce(leader, "t", ["uncommitted"], "-X", "acks=1")
-    for shards in shard_counts:
-        stop_cleanly(leader)
-        leader.settings["millrace.shards"] = shards
-        lab.start(leader)
-        wait_for_isr(leader, "t", {1}, leader=1)
-        wait_for("the leader has opened the partition", lambda: fetch_high_watermark(leader, "t") >= 0, leader)
-        assert fetch_high_watermark(leader, "t") == 100
-        for partition in range(shards):  # every shard replaces its file, although `t` has not changed
-            produce(leader, "busy", ["record"], partition=partition)
+    stop_cleanly(leader)
+    leader.settings["millrace.shards"] = lab.shards + 1
+    lab.start(leader)
+    wait_for_isr(leader, "t", {1}, leader=1)
+    wait_for("the leader has opened the partition", lambda: fetch_high_watermark(leader, "t") >= 0, leader)
+    assert fetch_high_watermark(leader, "t") == 100
     assert consume(leader, "t", "-c", "100") == numbers(100)
+
+
+@case
+def high_watermark_survives_resharding(lab: Lab) -> None:
+    """One shard replaces its checkpoint file, and the new owners of its former partitions have nothing to write."""
+    partitions = range(12)  # each of four shards has one for each of three
+    leader, follower = lab.start_cluster(2, millrace_shards=4)
+    lab.create_topic(leader, "t", ",".join("1:2" for _ in partitions), min_insync_replicas=2)
+    lab.create_topic(leader, "busy", "1:2", min_insync_replicas=1)
+    for partition in partitions:
+        produce(leader, "t", ["record"], partition=partition)
+    stop_cleanly(follower)
+    wait_for_isr(leader, "t", {1})
+    leader.settings["millrace.shards"] = 3
+    for _ in range(2):
+        stop_cleanly(leader)
+        lab.start(leader)
+        produce(leader, "busy", ["record"])
+    wait_for("the partitions are open", lambda: all(fetch_high_watermark(leader, "t", index) >= 0 for index in partitions), leader)
+    assert {fetch_high_watermark(leader, "t", index) for index in partitions} == {1}
 
 
 @case
