@@ -1,4 +1,5 @@
 """Followers catch up from any state of the leader's log, at the throttled rate, and report when they cannot."""
+import concurrent.futures
 import pathlib
 import resource
 import select
@@ -12,6 +13,7 @@ from disks import Disk, command, missing
 from harness import SURVIVES_FILE_LIMIT, TIMEOUT, Lab, Skipped, case, consume, partition_state, produce, request, wait_for, wait_for_isr
 
 EARLIEST_LOCAL, LATEST_TIERED = -4, -5
+NOT_LEADER_OR_FOLLOWER = 6
 SMALL_BATCHES = ("-X", "batch.num.messages=50")
 STALLED = 'millrace_stalled_partitions{activity="replication"'
 INTERNAL_LISTENER: dict[str, object] = {
@@ -81,6 +83,23 @@ def start_inside_batch(lab: Lab) -> None:
     lab.start(two)
     wait_for_isr(two, "t", {2})
     assert consume(two, "t") == kept
+
+
+@case
+def deletion_during_leader_change(lab: Lab) -> None:
+    """DeleteRecords does not succeed when the broker stops leading before a live follower has deleted the records."""
+    one, two, three = lab.start_cluster(3, broker_session_timeout_ms=600_000, replica_lag_time_max_ms=600_000)
+    lab.create_topic(one, "t", "1:2:3")
+    produce(one, "t", range(100))
+    deletion = {"topics": [{"name": "t", "partitions": [{"partition_index": 0, "offset": 17}]}], "timeout_ms": 60_000}
+    reassignment = {"topics": [{"name": "t", "partitions": [{"partition_index": 0, "replicas": [2, 1, 3]}]}], "timeout_ms": 60_000}
+    with concurrent.futures.ThreadPoolExecutor() as pool, three.frozen():
+        response = pool.submit(request, one, "DeleteRecords", 2, deletion)
+        wait_for("the leader has deleted the records", lambda: consume(one, "t", "-c", "1") == ["17"], one)
+        request(one, "AlterPartitionReassignments", 0, reassignment)
+        request(one, "ElectLeaders", 1, {"topic_partitions": [{"topic": "t", "partitions": [0]}], "timeout_ms": 60_000})
+        wait_for_isr(two, "t", {1, 2, 3}, leader=2)
+        assert response.result()["topics"][0]["partitions"][0]["error_code"] == NOT_LEADER_OR_FOLLOWER
 
 
 @case

@@ -252,19 +252,23 @@ impl Partition {
     ///
     /// # Errors
     /// `REQUEST_TIMED_OUT` when they take longer than `time`; they will delete them nevertheless.
+    /// `NOT_LEADER_OR_FOLLOWER` when this broker stops leading first: the next leader may still have the records.
     pub(crate) async fn deleted_by_all(
         &self,
         before: i64,
         time: Duration,
         is_alive: impl Fn(i32) -> bool,
     ) -> Result<(), ErrorCode> {
-        let have_deleted = || {
+        let is_decided = || {
             let asked =
                 self.with_followers(|followers, _| followers.have_deleted(before, &is_alive));
-            asked.unwrap_or(true)
+            !self.is_led_here() || asked.unwrap_or(true)
         };
-        let deleted = tasks::timeout(time, self.office.changed.until(have_deleted)).await;
-        deleted.map_err(|Elapsed| ErrorCode::RequestTimedOut)
+        match tasks::timeout(time, self.office.changed.until(is_decided)).await {
+            Ok(()) if self.is_led_here() => Ok(()),
+            Ok(()) => Err(ErrorCode::NotLeaderOrFollower),
+            Err(Elapsed) => Err(ErrorCode::RequestTimedOut),
+        }
     }
 
     /// Whether the end of what is committed may be told: see [`Followers::knows_end`].
