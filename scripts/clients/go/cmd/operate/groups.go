@@ -55,10 +55,13 @@ func (g group) member(stop context.Context, random *rand.Rand) {
 			pause(stop, random, 150*time.Millisecond)
 		}
 		if stop.Err() == nil && random.Intn(2) == 0 {
-			recorder.Note(history.Operation{Client: c.id, Kind: history.Lose, ID: g.name, Partitions: names([]int32{0, 1, 2, 3})})
 			cut.Cut()
 		}
 		c.client.CloseAllowingRebalance()
+		// Only now: an assignment callback that began before the cut may still record partitions until the client is closed.
+		if cut.IsCut() {
+			recorder.Note(history.Operation{Client: c.id, Kind: history.Lose, ID: g.name, Partitions: names([]int32{0, 1, 2, 3})})
+		}
 	}
 }
 
