@@ -3,6 +3,8 @@
 Each worker reads committed records of topic PREFIX-N and writes them to PREFIX-N+1, records and offsets in one transaction. Every
 tenth transaction or so it aborts, and now and then it leaves its group. After any error it begins anew from what is committed.
 With `manual` the workers (one a hop) take all partitions by themselves, without a group's rebalances."""
+import faulthandler
+import os
 import random
 import sys
 import threading
@@ -13,6 +15,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 BOOTSTRAP, PREFIX, HOPS, WORKERS = sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4])
 MANUAL = sys.argv[5:] == ["manual"]
 PARTITIONS = 3
+SEND_OFFSETS_TIMEOUT = 20
 stopping = threading.Event()
 BASE = {"bootstrap.servers": BOOTSTRAP, "reconnect.backoff.max.ms": 500, "socket.timeout.ms": 10_000, "log_level": 0,
         "error_cb": lambda error: None}
@@ -40,6 +43,22 @@ def consumer_of(hop):
     return consumer
 
 
+def restart() -> None:
+    print("hops.py: send_offsets_to_transaction ignores its timeout; restarting", file=sys.stderr, flush=True)
+    os.execv(sys.executable, [sys.executable, *sys.argv])
+
+
+def send_offsets(producer: Producer, positions: list[TopicPartition], consumer: Consumer) -> None:
+    """The call also blocks for ever when the broker that librdkafka knows as the group's coordinator has left the cluster (its issue
+    5511; with Apache Kafka as with Millrace). No setting prevents that, so the process restarts, as a supervisor would make it."""
+    watchdog = threading.Timer(SEND_OFFSETS_TIMEOUT + 5, restart)
+    watchdog.start()
+    try:
+        producer.send_offsets_to_transaction(positions, consumer.consumer_group_metadata(), SEND_OFFSETS_TIMEOUT)
+    finally:
+        watchdog.cancel()
+
+
 def pass_on(consumer, producer, hop, source):
     """One transaction."""
     messages = [message for message in consumer.consume(40, 0.2) if not message.error()]
@@ -56,7 +75,7 @@ def pass_on(consumer, producer, hop, source):
         producer.flush(5)
         producer.abort_transaction(20)
         raise Begin
-    producer.send_offsets_to_transaction(positions, consumer.consumer_group_metadata(), 20)
+    send_offsets(producer, positions, consumer)
     producer.commit_transaction(30)
     if source.random() < 0.02:
         raise Begin  # leaves the group, and comes back
@@ -100,3 +119,5 @@ sys.stdin.read()
 stopping.set()
 for thread in threads:
     thread.join(20)
+if any(thread.is_alive() for thread in threads):
+    faulthandler.dump_traceback()
