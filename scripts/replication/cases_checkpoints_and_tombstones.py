@@ -66,6 +66,42 @@ def high_watermark_survives_resharding(lab: Lab) -> None:
 
 
 @case
+def high_watermark_after_unclean_election(lab: Lab) -> None:
+    """The line of a partition's former shard has a higher epoch than the truncated log, and must not replace the current one."""
+    partitions = range(8)
+    one, two = lab.start_cluster(2, millrace_shards=4)
+    lab.create_topic(one, "t", ",".join("1:2" for _ in partitions), min_insync_replicas=1)
+
+    def wait_for_all(leader: Node, isr: set[int]) -> None:
+        for partition in partitions:
+            wait_for_isr(leader, "t", isr, leader.node_id, partition)
+
+    for partition in partitions:
+        produce(one, "t", numbers(10), partition=partition)
+    stop_cleanly(two)
+    stop_cleanly(one)
+    lab.start(one)
+    wait_for_all(one, {1})
+    for partition in partitions:
+        produce(one, "t", ["truncated"], partition=partition)
+    stop_cleanly(one)
+    lab.start(two)
+    lab.tool("LeaderElectionCommand", two, "--election-type", "unclean", "--all-topic-partitions", status=None)
+    wait_for_all(two, {2})
+    one.settings["millrace.shards"] = 5
+    lab.start(one)
+    wait_for_all(two, {1, 2})
+    stop_cleanly(two)
+    wait_for_all(one, {1})
+    wait_for("everything is committed", lambda: all(fetch_high_watermark(one, "t", index) == 10 for index in partitions), one)
+    lab.tool("ConfigCommand", one, "--alter", "--entity-type", "topics", "--entity-name", "t", "--add-config", "min.insync.replicas=2")
+    stop_cleanly(one)
+    lab.start(one)
+    wait_for("the partitions are open", lambda: all(fetch_high_watermark(one, "t", index) >= 0 for index in partitions), one)
+    assert {fetch_high_watermark(one, "t", index) for index in partitions} == {10}
+
+
+@case
 def high_watermark_survives_crash(lab: Lab) -> None:
     leader, follower = lab.start_cluster(2, **FREQUENT_CHECKPOINTS)
     lab.create_topic(leader, "t", "1:2", min_insync_replicas=2)

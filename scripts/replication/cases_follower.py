@@ -13,7 +13,7 @@ from disks import Disk, command, missing
 from harness import SURVIVES_FILE_LIMIT, TIMEOUT, Lab, Skipped, case, consume, partition_state, produce, request, wait_for, wait_for_isr
 
 EARLIEST_LOCAL, LATEST_TIERED = -4, -5
-NOT_LEADER_OR_FOLLOWER = 6
+UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER = 3, 6
 SMALL_BATCHES = ("-X", "batch.num.messages=50")
 STALLED = 'millrace_stalled_partitions{activity="replication"'
 INTERNAL_LISTENER: dict[str, object] = {
@@ -100,6 +100,26 @@ def deletion_during_leader_change(lab: Lab) -> None:
         request(one, "ElectLeaders", 1, {"topic_partitions": [{"topic": "t", "partitions": [0]}], "timeout_ms": 60_000})
         wait_for_isr(two, "t", {1, 2, 3}, leader=2)
         assert response.result()["topics"][0]["partitions"][0]["error_code"] == NOT_LEADER_OR_FOLLOWER
+
+
+@case
+def deletion_stops_waiting(lab: Lab) -> None:
+    """DeleteRecords waits neither for a deleted topic nor for a follower that is fenced in the meantime."""
+    one, two = lab.start_cluster(2, broker_session_timeout_ms=12_000)
+    expected = {"deleted": UNKNOWN_TOPIC_OR_PARTITION, "kept": 0}
+    for topic in expected:
+        lab.create_topic(one, topic, "1:2")
+        produce(one, topic, range(100))
+
+    def delete_records(topic: str) -> int:
+        deletion = {"topics": [{"name": topic, "partitions": [{"partition_index": 0, "offset": 17}]}], "timeout_ms": 40_000}
+        return int(request(one, "DeleteRecords", 2, deletion)["topics"][0]["partitions"][0]["error_code"])
+
+    with concurrent.futures.ThreadPoolExecutor() as pool, two.frozen():
+        errors = pool.map(delete_records, expected)
+        wait_for("the leader has deleted the records", lambda: consume(one, "deleted", "-c", "1") == ["17"], one)
+        request(one, "DeleteTopics", 1, {"topic_names": ["deleted"], "timeout_ms": 60_000})
+        assert list(errors) == list(expected.values())
 
 
 @case

@@ -28,7 +28,6 @@ from harness import (
 )
 
 SET_ASIDE = "set replica directory aside"
-CORRUPT_MESSAGE = 2
 SEGMENT_BYTES = 1 << 20
 # Three segments' worth.
 LARGE = [f"{number:01000}" for number in range(3000)]
@@ -159,14 +158,15 @@ def follower_finds_corrupt_leader(lab: Lab) -> None:
 
 @case
 def large_batch_is_not_corruption(lab: Lab) -> None:
-    """A timestamp lookup decompresses less of a batch than a producer may send. That fails the lookup, not the replica."""
+    """A timestamp lookup decompresses as much of a batch as a producer may send."""
     one, _ = lab.start_cluster(2)
     lab.create_topic(one, "t", "1:2")
     value = lab.directory / "value"
     value.write_bytes(bytes(65 << 20))
     produce(one, "t", [], "-z", "zstd", "-X", f"message.max.bytes={80 << 20}", str(value))
     lookup = {"replica_id": -1, "topics": [{"name": "t", "partitions": [{"partition_index": 0, "timestamp": 0}]}]}
-    assert request(one, "ListOffsets", 1, lookup)["topics"][0]["partitions"][0]["error_code"] == CORRUPT_MESSAGE
+    found = request(one, "ListOffsets", 1, lookup)["topics"][0]["partitions"][0]
+    assert (found["error_code"], found["offset"]) == (0, 0), found
     time.sleep(2)  # corruption is acted on once a second
     assert not one.said("replica cannot serve")
 

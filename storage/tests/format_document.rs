@@ -124,6 +124,7 @@ fn the_high_watermark_has_its_epoch_and_purge_offset() {
     assert_eq!(checkpoint.committed.high_watermark, 1011);
     assert_eq!(checkpoint.committed.leader_epoch, 3);
     assert_eq!(checkpoint.purge_offset, Some(1005));
+    assert_eq!(checkpoint.sequence, 42);
     assert_eq!(checkpoint.to_line(id), line);
 }
 

@@ -117,8 +117,10 @@ async fn delete(
         offset => offset,
     };
     let start_offset = partition.delete_records(before).await?;
-    let image = shard.image();
-    let is_alive = |id| image.brokers.get(&id).is_some_and(|broker| !broker.fenced);
+    let is_alive = |id| {
+        let image = shard.image();
+        image.brokers.get(&id).is_some_and(|broker| !broker.fenced)
+    };
     let left = deadline.saturating_sub(clock::monotonic());
     partition.deleted_by_all(before, left, is_alive).await?;
     Ok(start_offset)

@@ -25,6 +25,8 @@ const INTERVAL_MIN: Duration = Duration::from_millis(100);
 pub(crate) struct HighWatermarks {
     /// What is on disk. It is read when the first replicated partition needs it.
     saved: RefCell<Option<Checkpoints>>,
+    /// The highest sequence that this shard has read or written.
+    last_sequence: Cell<u64>,
     /// Replicas that have discarded their logs since the last checkpoint.
     emptied: RefCell<BTreeSet<PartitionId>>,
     is_saving: Cell<bool>,
@@ -52,10 +54,12 @@ fn saved(shard: &Shard) -> RefMut<'_, Checkpoints> {
 
 fn read(shard: &Shard) -> Checkpoints {
     let mut checkpoints = Checkpoints::new();
+    let last_sequence = &shard.high_watermarks.last_sequence;
     let is_owned = |id| shard.owner_of(id) == shard.index;
     for store in shard.disks.stores() {
-        if let Err(error) = high_watermarks::read(store, is_owned, &mut checkpoints) {
-            tracing::warn!(%error, "cannot read the high watermark checkpoints");
+        match high_watermarks::read(store, is_owned, &mut checkpoints) {
+            Ok(found) => last_sequence.set(last_sequence.get().max(found)),
+            Err(error) => tracing::warn!(%error, "cannot read the high watermark checkpoints"),
         }
     }
     checkpoints
@@ -106,6 +110,7 @@ fn next_checkpoint(
     Checkpoint {
         committed,
         purge_offset,
+        sequence: shard.high_watermarks.last_sequence.get() + 1,
     }
 }
 
@@ -154,7 +159,7 @@ async fn changed_checkpoints(shard: &Shard) -> Checkpoints {
         let before = saved(shard).get(&id).copied();
         let purge_offset = before.and_then(|before| before.purge_offset);
         let next = next_checkpoint(shard, purge_offset, placed, partition.log());
-        if before != Some(next) {
+        if !before.is_some_and(|before| before.has_same_offsets(&next)) {
             changed.insert(id, next);
         }
     }
@@ -166,6 +171,8 @@ async fn write(shard: &Shard, changed: Checkpoints) {
     saved(shard).retain(|id, _| replicated(shard, &image, *id).is_some());
     let mut all = saved(shard).clone();
     all.extend(&changed);
+    let last_sequence = &shard.high_watermarks.last_sequence;
+    last_sequence.set(last_sequence.get() + 1);
     let mut lines = String::new();
     let mut pieces = shard.long_work.pieces();
     for (id, checkpoint) in all {

@@ -17,6 +17,9 @@ use super::Partition;
 use super::followers::{Followers, InSync, Moment};
 use crate::metadata::image::PartitionImage;
 
+/// Neither the fencing of a follower nor the deletion of the log wakes a waiting `DeleteRecords`, so it checks this often.
+const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
+
 /// What a broker is to one partition.
 #[derive(Debug)]
 pub(super) struct Office {
@@ -253,6 +256,7 @@ impl Partition {
     /// # Errors
     /// `REQUEST_TIMED_OUT` when they take longer than `time`; they will delete them nevertheless.
     /// `NOT_LEADER_OR_FOLLOWER` when this broker stops leading first: the next leader may still have the records.
+    /// `UNKNOWN_TOPIC_OR_PARTITION` when the topic is deleted first.
     pub(crate) async fn deleted_by_all(
         &self,
         before: i64,
@@ -260,14 +264,23 @@ impl Partition {
         is_alive: impl Fn(i32) -> bool,
     ) -> Result<(), ErrorCode> {
         let is_decided = || {
-            let asked =
+            let deleted =
                 self.with_followers(|followers, _| followers.have_deleted(before, &is_alive));
-            !self.is_led_here() || asked.unwrap_or(true)
+            self.log.is_deleted() || deleted.unwrap_or(true)
         };
-        match tasks::timeout(time, self.office.changed.until(is_decided)).await {
-            Ok(()) if self.is_led_here() => Ok(()),
-            Ok(()) => Err(ErrorCode::NotLeaderOrFollower),
-            Err(Elapsed) => Err(ErrorCode::RequestTimedOut),
+        let deadline = clock::monotonic() + time;
+        while !is_decided() {
+            let left = deadline.saturating_sub(clock::monotonic());
+            if left.is_zero() {
+                return Err(ErrorCode::RequestTimedOut);
+            }
+            let changed = self.office.changed.until(is_decided);
+            let (Ok(()) | Err(Elapsed)) = tasks::timeout(left.min(RECHECK_INTERVAL), changed).await;
+        }
+        match (self.log.is_deleted(), self.is_led_here()) {
+            (true, _) => Err(self.out_of_service()),
+            (false, true) => Ok(()),
+            (false, false) => Err(ErrorCode::NotLeaderOrFollower),
         }
     }
 

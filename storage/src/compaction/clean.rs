@@ -6,7 +6,8 @@ use std::path::PathBuf;
 
 use foldhash::HashMap;
 use protocol::records::{
-    BatchError, BatchHeader, Record, RecordIter, records_of, write_compacted, write_emptied,
+    BatchError, BatchHeader, DECOMPRESSED_BYTES_MAX, Record, RecordIter, records_of,
+    write_compacted, write_emptied,
 };
 use thiserror::Error;
 
@@ -23,9 +24,6 @@ use crate::log::transactions::TransactionEnd;
 use crate::log::{ReadError, directory, is_full};
 use runtime::extent::ExtentPool;
 use runtime::ring::{Ring, is_shortage};
-
-/// A batch is decompressed to look inside; no more than this of it.
-const DECOMPRESSED_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 /// What a round is about; the log makes it.
 #[derive(Debug, Clone)]

@@ -1,7 +1,7 @@
 //! The lines of a high watermark checkpoint file. Pure.
 //!
 //! ```text
-//! <topic id> <partition> <high watermark> <leader epoch> <purge offset or -1> <crc32c>
+//! <topic id> <partition> <high watermark> <leader epoch> <purge offset or -1> <sequence> <crc32c>
 //! ```
 
 use protocol::types::Uuid;
@@ -24,16 +24,21 @@ pub struct Checkpoint {
     /// Tombstones and transaction markers below this offset may be missing from the log. `None` until the replica has been in
     /// the ISR.
     pub purge_offset: Option<i64>,
+    /// Higher than in every earlier checkpoint of the partition. The offsets and the epoch can fall, with a truncation.
+    pub sequence: u64,
 }
 
 impl Checkpoint {
     /// Several files have a partition after a change of the number of shards or of the log directories.
     #[must_use]
     pub(super) fn newest(self, other: Self) -> Self {
-        Self {
-            committed: self.committed.max(other.committed),
-            purge_offset: self.purge_offset.max(other.purge_offset),
-        }
+        std::cmp::max_by_key(self, other, |line| (line.sequence, line.committed))
+    }
+
+    /// Whether both say the same of the log.
+    #[must_use]
+    pub fn has_same_offsets(&self, other: &Self) -> bool {
+        self.committed == other.committed && self.purge_offset == other.purge_offset
     }
 
     /// The partition's line, with its line feed.
@@ -44,8 +49,10 @@ impl Checkpoint {
             high_watermark,
         } = self.committed;
         let purge_offset = self.purge_offset.unwrap_or(-1);
-        let fields =
-            format!("{topic_id} {partition} {high_watermark} {leader_epoch} {purge_offset}");
+        let sequence = self.sequence;
+        let fields = format!(
+            "{topic_id} {partition} {high_watermark} {leader_epoch} {purge_offset} {sequence}"
+        );
         let crc = crc32c::crc32c(fields.as_bytes());
         format!("{fields} {crc:08x}\n")
     }
@@ -63,12 +70,14 @@ impl Checkpoint {
         let high_watermark = fields.next()?.parse().ok()?;
         let leader_epoch = fields.next()?.parse().ok()?;
         let purge_offset: i64 = fields.next()?.parse().ok()?;
+        let sequence = fields.next().map_or(Ok(0), str::parse).ok()?;
         let checkpoint = Self {
             committed: Committed {
                 leader_epoch,
                 high_watermark,
             },
             purge_offset: (purge_offset >= 0).then_some(purge_offset),
+            sequence,
         };
         Some(((topic_id, partition), checkpoint))
     }
@@ -87,7 +96,14 @@ mod tests {
                 high_watermark,
             },
             purge_offset,
+            sequence: 1,
         }
+    }
+
+    #[test]
+    fn a_line_without_a_sequence_is_the_oldest() {
+        let line = "ABEiM0RVZneImaq7zN3u_w 3 1011 3 1005 0541d831";
+        assert_eq!(Checkpoint::from_line(line).unwrap().1.sequence, 0);
     }
 
     #[test]
@@ -111,10 +127,13 @@ mod tests {
     }
 
     #[test]
-    fn a_later_epoch_wins_over_a_higher_offset() {
+    fn the_later_line_wins_even_with_a_lower_epoch_and_lower_offsets() {
         let before_unclean_election = checkpoint(4, 1_000, Some(900));
-        let after = checkpoint(5, 700, None);
-        let newest = before_unclean_election.newest(after);
-        assert_eq!(newest, checkpoint(5, 700, Some(900)));
+        let after = Checkpoint {
+            sequence: 2,
+            ..checkpoint(3, 700, None)
+        };
+        assert_eq!(before_unclean_election.newest(after), after);
+        assert_eq!(after.newest(before_unclean_election), after);
     }
 }

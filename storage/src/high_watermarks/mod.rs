@@ -22,6 +22,7 @@ pub type Checkpoints = BTreeMap<(Uuid, i32), Checkpoint>;
 
 /// Adds the wanted partitions from the files of all shards in a store's directory: the number of shards may have changed.
 /// The shard's own file is added whole, so that [`write()`] keeps the lines that their new owners have not written yet.
+/// Returns the highest sequence of all lines, wanted or not.
 ///
 /// # Errors
 /// The directory or one of the files cannot be read.
@@ -29,8 +30,9 @@ pub fn read(
     store: &Store,
     is_wanted: impl Fn((Uuid, i32)) -> bool,
     checkpoints: &mut Checkpoints,
-) -> io::Result<()> {
+) -> io::Result<u64> {
     let data_dir = &store.options.data_dir;
+    let mut last_sequence = 0;
     for entry in store.ring.list_dir(data_dir)? {
         let shard = entry.name().strip_prefix(PREFIX);
         let Some(Ok(shard)) = shard.map(str::parse::<u32>) else {
@@ -41,13 +43,14 @@ pub fn read(
         let bytes = store.ring.read_file(&path)?;
         let mut corrupt_lines = 0_usize;
         for line in String::from_utf8_lossy(&bytes).lines() {
-            match Checkpoint::from_line(line) {
-                Some((id, found)) if is_own_file || is_wanted(id) => {
-                    let known = checkpoints.entry(id).or_insert(found);
-                    *known = known.newest(found);
-                }
-                Some(_) => {}
-                None => corrupt_lines += 1,
+            let Some((id, found)) = Checkpoint::from_line(line) else {
+                corrupt_lines += 1;
+                continue;
+            };
+            last_sequence = last_sequence.max(found.sequence);
+            if is_own_file || is_wanted(id) {
+                let known = checkpoints.entry(id).or_insert(found);
+                *known = known.newest(found);
             }
         }
         if corrupt_lines > 0 {
@@ -55,7 +58,7 @@ pub fn read(
             tracing::warn!(%file, corrupt_lines, "ignored corrupt high watermark checkpoints");
         }
     }
-    Ok(())
+    Ok(last_sequence)
 }
 
 /// Durably replaces the file of a store's shard with lines of [`Checkpoint::to_line`]. One call at a time.

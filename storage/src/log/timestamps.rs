@@ -1,14 +1,12 @@
 //! From a timestamp to an offset, through the segments' largest timestamps and their indexes to
 //! the records of a batch. Shell.
 
-use protocol::records::{BatchIter, check_crc, first_at_or_after};
+use protocol::records::{BatchIter, DECOMPRESSED_BYTES_MAX, check_crc, first_at_or_after};
 
 use crate::log::latest_timestamps::LatestTimestamps;
 use crate::log::segment::{Segment, Stage};
 use crate::log::{Log, ReadError};
 
-/// A batch is decompressed to look inside; no more than this of it.
-const DECOMPRESSED_BYTES_MAX: usize = 64 * 1024 * 1024;
 const READ_BYTES: usize = 64 * 1024;
 
 /// A record found by its timestamp.

@@ -238,22 +238,24 @@ async fn read_for(
         limit
     };
     let mut found = read_partition(shard, partition, read.wanted, limit, reader.isolation).await?;
-    if let Records::Slice(slice) = &mut found {
-        if let Some(start) =
-            tombstones::check_follower(shard, read.id, partition, follower.id, read.wanted)?
-        {
-            return Ok(Records::Diverging(start));
-        }
-        let last_epoch = read.wanted.last_fetched_epoch;
-        if !slice.is_empty()
-            && let Some(rest) = leader::rest_of_gap(shard, partition, offset, last_epoch).await
-        {
-            *slice = rest;
-        }
+    let Records::Slice(slice) = &mut found else {
+        return Ok(found);
+    };
+    let last_epoch = read.wanted.last_fetched_epoch;
+    if !slice.is_empty()
+        && let Some(rest) = leader::rest_of_gap(shard, partition, offset, last_epoch).await
+    {
+        *slice = rest;
     }
-    if reader.is_first_look && matches!(found, Records::Slice(_)) {
-        // The offset was validated before the read, and proves nothing in a later leader epoch.
-        partition.check_leader_epoch(read.wanted.current_leader_epoch)?;
+    // The reads may have waited for the disk. What was validated before them proves nothing in a later leader or broker epoch.
+    partition.check_leader_epoch(read.wanted.current_leader_epoch)?;
+    leader::check(shard, read.id, follower)?;
+    if let Some(start) =
+        tombstones::check_follower(shard, read.id, partition, follower.id, read.wanted)?
+    {
+        return Ok(Records::Diverging(start));
+    }
+    if reader.is_first_look {
         let offsets = (read.wanted.log_start_offset, offset);
         leader::fetched(shard, read.id, partition, follower, offsets);
     }
