@@ -2,11 +2,17 @@
 import functools
 
 import bearer_tokens
+import certificate_chains
+import client_text
 import clusters
 import connections
+import http_port
 import identities
 import in_force
+import java_formats
 import kept_secrets
+import object_stores
+import open_ports
 import refused_starts
 import servers
 import tls_streams
@@ -39,6 +45,12 @@ PARTS = {
     "cluster-plain": functools.partial(clusters.of_one_kind, "SASL_SSL/PLAIN"),
     "cluster-scram": functools.partial(clusters.of_one_kind, "SASL_SSL/SCRAM-SHA-512"),
     "cluster-mixed": clusters.mixed,
+    **certificate_chains.PARTS,
+    **client_text.PARTS,
+    **http_port.PARTS,
+    **java_formats.PARTS,
+    **object_stores.PARTS,
+    **open_ports.PARTS,
 }
 
 if __name__ == "__main__":
