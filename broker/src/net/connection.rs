@@ -488,7 +488,9 @@ fn log_end(connection: &Connection, error: &ConnectionError) {
         | ConnectionError::Handshake(HandshakeFailure::Ended | HandshakeFailure::Io(_)) => {
             tracing::debug!(%peer, %error, "connection ended");
         }
-        ConnectionError::Frame(FrameError::Length(_) | FrameError::Receive(_))
+        ConnectionError::Frame(
+            FrameError::Length(_) | FrameError::Receive(_) | FrameError::Evicted,
+        )
         | ConnectionError::Handshake(_)
         | ConnectionError::NoUser
         | ConnectionError::Login(_)

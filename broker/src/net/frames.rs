@@ -7,6 +7,7 @@
 use std::rc::Rc;
 
 use bytes::{BufMut, Bytes};
+use futures_lite::future;
 use protocol::frame::request_length;
 use runtime::extent::{ExtentPool, ExtentWriter, PAGE_BYTES};
 
@@ -62,6 +63,8 @@ pub(crate) enum FrameError {
     Length(#[from] protocol::frame::FrameError),
     #[error("the connection ended inside a request")]
     Torn,
+    #[error("its authentication request is incomplete, and newer ones need the memory")]
+    Evicted,
     #[error(transparent)]
     Receive(#[from] ReceiveError),
 }
@@ -119,12 +122,12 @@ impl FrameReader {
         if self.available() == 0 && !is_expected && !self.inlet.more(missing).await? {
             return Err(FrameError::Torn);
         }
-        let frame = if length >= LARGE_BYTES {
-            self.large_body(head, &awaits).await?
-        } else if self.available() >= missing {
+        let frame = if length < LARGE_BYTES && self.available() >= missing {
             self.whole_body(head).await
+        } else if self.login_bytes_max.is_some() {
+            Box::pin(self.login_body(head, &awaits)).await?
         } else {
-            self.small_body(head, &awaits).await?
+            self.partial_body(head, &awaits).await?
         };
         awaits(0);
         Ok(Some(frame))
@@ -147,6 +150,33 @@ impl FrameReader {
         });
         self.note_small();
         head.into_frame(body.into(), memory)
+    }
+
+    /// The body of an unauthenticated connection, unless it is evicted before it is complete.
+    async fn login_body(
+        &mut self,
+        head: Head,
+        awaits: &impl Fn(usize),
+    ) -> Result<Frame, FrameError> {
+        let shard = Rc::clone(&self.shard);
+        let reservation = shard.clients.partial_logins.reserve(head.length);
+        let evicted = async {
+            reservation.evicted().await;
+            Err(FrameError::Evicted)
+        };
+        future::or(self.partial_body(head, awaits), evicted).await
+    }
+
+    async fn partial_body(
+        &mut self,
+        head: Head,
+        awaits: &impl Fn(usize),
+    ) -> Result<Frame, FrameError> {
+        if head.length >= LARGE_BYTES {
+            self.large_body(head, awaits).await
+        } else {
+            self.small_body(head, awaits).await
+        }
     }
 
     /// A small body that comes in pieces.
@@ -200,7 +230,7 @@ impl FrameReader {
         let first_bytes = if self.has_sent_large {
             length.min(FIRST_EXTENT_BYTES)
         } else {
-            PAGE_BYTES.max(PROMISED_FACTOR * self.available())
+            length.min(PAGE_BYTES.max(PROMISED_FACTOR * self.available()))
         };
         let mut memory = self.memory(&shard, head).part(first_bytes).await;
         let mut body = pool.allocate(first_bytes);
