@@ -1,13 +1,11 @@
 //! What the console's page asks for. There is no session: each call brings its login, which the broker checks. Shell.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::anyhow;
 use client::{ConnectionError, Credentials};
 use hyper::StatusCode;
-use hyper::http::uri::Authority;
 use sasl::{Mechanism, Secret};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -18,7 +16,7 @@ use tools::views;
 
 use crate::messages::Search;
 use crate::routes::{JSON, Reply, TEXT};
-use crate::{Entrance, Node};
+use crate::{Entrance, Node, Peer, User};
 
 const PATIENCE: Duration = Duration::from_secs(5);
 
@@ -100,10 +98,10 @@ struct Reset {
     to: String,
 }
 
-pub(crate) fn answer(node: &dyn Node, host: &str, body: &[u8]) -> Reply {
+pub(crate) fn answer(node: &dyn Node, peer: Peer, body: &[u8]) -> Reply {
     let answered =
         serde_json::from_slice(body).map_err(|error| (StatusCode::BAD_REQUEST, error.into()));
-    match answered.and_then(|asked| admit(node, host, asked)) {
+    match answered.and_then(|asked| admit(node, peer, asked)) {
         Ok(value) => (StatusCode::OK, JSON, value.to_string()),
         Err((status, error)) => (status, TEXT, format!("{error:#}")),
     }
@@ -111,7 +109,7 @@ pub(crate) fn answer(node: &dyn Node, host: &str, body: &[u8]) -> Reply {
 
 fn admit(
     node: &dyn Node,
-    host: &str,
+    peer: Peer,
     Asked { login, call }: Asked,
 ) -> Result<Value, (StatusCode, anyhow::Error)> {
     let forbidden = |error| (StatusCode::FORBIDDEN, error);
@@ -119,44 +117,36 @@ fn admit(
         mut route,
         mechanisms,
         may_write,
-        hosts,
-    } = node.entrance().map_err(forbidden)?;
-    if !is_known(host, &hosts) {
-        return Err(forbidden(anyhow!(
-            "this name is not in millrace.console.hosts"
-        )));
-    }
+    } = node.entrance(peer).map_err(forbidden)?;
     if matches!(call, Call::Change(_)) && !may_write {
         return Err(forbidden(anyhow!("changes need millrace.console=write")));
     }
     let about = json!({"mechanisms": mechanisms.iter().map(|it| it.name()).collect::<Vec<_>>(), "mayWrite": may_write});
-    route.security.credentials = login
-        .and_then(|it| it.credentials(&mechanisms))
-        .map(Arc::new);
-    if route.security.credentials.is_none()
-        && !mechanisms.is_empty()
-        && !matches!(call, Call::About)
-    {
-        return Err((StatusCode::UNAUTHORIZED, anyhow!("log in")));
-    }
-    let answered = Cluster::new(route, PATIENCE)
-        .and_then(|mut cluster| carry_out(node, &mut cluster, call, about));
-    answered.map_err(|error| match error.downcast_ref() {
+    let needs_user = !matches!(call, Call::About);
+    let credentials = login.and_then(|it| it.credentials(&mechanisms));
+    let user = match &credentials {
+        None if mechanisms.is_empty() || !needs_user => User::Anonymous,
+        None => return Err((StatusCode::UNAUTHORIZED, anyhow!("log in"))),
+        Some(Credentials::Plain { user, .. } | Credentials::Scram { user, .. }) => {
+            User::Named(user.clone())
+        }
+        Some(Credentials::Bearer(_)) => User::OfToken,
+    };
+    route.security.credentials = credentials.map(Arc::new);
+    let failed = |error: anyhow::Error| match error.downcast_ref() {
         Some(ConnectionError::Login { reason, .. }) => {
+            node.log_failed_authentication(peer, reason);
             (StatusCode::UNAUTHORIZED, anyhow!("{reason}"))
         }
         Some(_) | None => (StatusCode::UNPROCESSABLE_ENTITY, error),
-    })
-}
-
-/// Under a name of his own that he points here, a stranger's page would count as ours in the operator's browser.
-fn is_known(host: &str, hosts: &[String]) -> bool {
-    host.parse::<Authority>().is_ok_and(|it| {
-        let name = it.host().trim_matches(['[', ']']);
-        name == "localhost"
-            || name.parse::<IpAddr>().is_ok()
-            || hosts.iter().any(|it| it.eq_ignore_ascii_case(name))
-    })
+    };
+    let mut cluster = Cluster::new(route, PATIENCE).map_err(failed)?;
+    if needs_user {
+        // first, so that only an authenticated user learns something about its ACLs
+        cluster.log_in().map_err(failed)?;
+        node.check_host_acls(peer, &user).map_err(forbidden)?;
+    }
+    carry_out(node, &mut cluster, call, about).map_err(failed)
 }
 
 impl Login {
@@ -184,7 +174,7 @@ fn carry_out(
 ) -> anyhow::Result<Value> {
     let table = match call {
         Call::About => return Ok(about),
-        Call::History => return cluster.log_in().map(|()| node.history()),
+        Call::History => return Ok(node.history()),
         Call::Messages(search) => return search.run(cluster),
         Call::Change(change) => return change.make(cluster).map(|()| Value::Null),
         Call::Brokers => views::brokers(cluster),

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
-use hyper::header::{CONTENT_TYPE, HOST};
+use hyper::header::CONTENT_TYPE;
 use hyper::{Method, Request, Response, StatusCode};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::server::READ_TIME;
-use crate::{Node, api};
+use crate::{Node, Peer, api, rebinding};
 
 pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
 pub(crate) const JSON: &str = "application/json";
@@ -32,6 +32,15 @@ const FILES: [(&str, &str, &str); 7] = [
 /// Even if text became markup, nothing would run or leave.
 const POLICY: &str = "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
 const BODY_BYTES_MAX: usize = 256 << 10;
+const PROBES: [&str; 2] = ["/healthz", "/readyz"];
+
+/// What the connection tells about the sender of a request.
+#[derive(Clone, Copy)]
+pub(crate) struct Client {
+    pub(crate) peer: Peer,
+    /// The listener requires a client certificate, and none was presented.
+    pub(crate) lacks_certificate: bool,
+}
 
 /// A status, the type of the body, and the body.
 pub(crate) type Reply = (StatusCode, &'static str, String);
@@ -58,10 +67,13 @@ impl Routes {
     pub(crate) async fn answer(
         &self,
         request: Request<Incoming>,
+        client: Client,
     ) -> anyhow::Result<Response<Full<Bytes>>> {
-        let (status, kind, body) = match (request.method(), request.uri().path()) {
-            (&Method::POST, "/api") => self.call(request).await?,
-            (&Method::GET | &Method::HEAD, path) => self.get(path).await?,
+        let refusal = self.refusal(&request, client);
+        let (status, kind, body) = match (refusal, request.method(), request.uri().path()) {
+            (Some(reason), _, _) => (StatusCode::FORBIDDEN, TEXT, reason.to_owned()),
+            (None, &Method::POST, "/api") => self.call(request, client.peer).await?,
+            (None, &Method::GET | &Method::HEAD, path) => self.get(path).await?,
             _ => plain(StatusCode::METHOD_NOT_ALLOWED),
         };
         let response = Response::builder()
@@ -71,6 +83,18 @@ impl Routes {
             .header("x-content-type-options", "nosniff")
             .header("cache-control", "no-store");
         Ok(response.body(body.into())?)
+    }
+
+    fn refusal(&self, request: &Request<Incoming>, client: Client) -> Option<&'static str> {
+        let (path, headers) = (request.uri().path(), request.headers());
+        if client.lacks_certificate && !PROBES.contains(&path) {
+            return Some("a client certificate is required");
+        }
+        // scrapers reach a node by names that it cannot know
+        let checks_host =
+            path == "/api" || (path == "/metrics" && rebinding::is_from_browser(headers));
+        (checks_host && !rebinding::has_known_host(headers, &self.node.host_names()))
+            .then_some("this name is not in millrace.console.hosts")
     }
 
     async fn get(&self, path: &str) -> anyhow::Result<Reply> {
@@ -98,26 +122,22 @@ impl Routes {
         })
     }
 
-    async fn call(&self, request: Request<Incoming>) -> anyhow::Result<Reply> {
+    async fn call(&self, request: Request<Incoming>, peer: Peer) -> anyhow::Result<Reply> {
         let (head, body) = request.into_parts();
-        let header = |name| {
-            head.headers
-                .get(name)
-                .and_then(|it| it.to_str().ok())
-                .unwrap_or_default()
-                .to_owned()
-        };
         // a browser lets no other site's page send this type here
-        if header(CONTENT_TYPE) != JSON {
+        if head
+            .headers
+            .get(CONTENT_TYPE)
+            .is_none_or(|kind| kind != JSON)
+        {
             return Ok(plain(StatusCode::UNSUPPORTED_MEDIA_TYPE));
         }
-        let host = header(HOST);
         let Ok(body) = timeout(READ_TIME, Limited::new(body, BODY_BYTES_MAX).collect()).await?
         else {
             return Ok(plain(StatusCode::PAYLOAD_TOO_LARGE));
         };
         self.work(&self.calls, move |node| {
-            api::answer(node, &host, &body.to_bytes())
+            api::answer(node, peer, &body.to_bytes())
         })
         .await
     }

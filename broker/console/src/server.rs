@@ -1,7 +1,9 @@
 //! Accepts connections and bounds what they may hold. Shell.
 
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use hyper::server::conn::http1;
@@ -9,14 +11,13 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
-use crate::Node;
-use crate::routes::Routes;
+use crate::connections::{Connection, Connections};
+use crate::routes::{Client, Routes};
+use crate::{Node, Peer};
 
-const CONNECTIONS_MAX: usize = 128;
 const HEAD_BYTES_MAX: usize = 64 << 10;
 /// For a handshake, the head of a request, and its body.
 pub(crate) const READ_TIME: Duration = Duration::from_secs(10);
@@ -42,22 +43,35 @@ pub fn serve(listener: std::net::TcpListener, node: Arc<dyn Node>) -> io::Result
             TcpListener::from_std(listener)?,
             Arc::new(Routes::new(node)),
         );
-        let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-        while let Ok(permit) = Arc::clone(&room).acquire_owned().await {
+        let mut connections = Connections::default();
+        loop {
             let Ok((stream, peer)) = listener.accept().await else {
                 sleep(ACCEPT_PAUSE).await;
                 continue;
             };
-            let served = timeout(CONNECTION_TIME, secure(Arc::clone(&routes), stream));
-            tokio::spawn(async move {
-                if let Ok(Err(error)) = served.await {
-                    tracing::debug!(%peer, "HTTP connection ended: {error}");
-                }
-                drop(permit);
-            });
+            connections.admit(spawn(Arc::clone(&routes), stream, peer));
+            // the open connections make progress before further ones can displace them
+            tokio::task::yield_now().await;
         }
-        Ok(())
     })
+}
+
+fn spawn(routes: Arc<Routes>, stream: TcpStream, peer: SocketAddr) -> Connection {
+    // a socket for both IP versions reports IPv4 addresses in their IPv6 form
+    let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
+    let has_request = Arc::new(AtomicBool::new(false));
+    let shared = Arc::clone(&has_request);
+    let task = tokio::spawn(async move {
+        let served = timeout(CONNECTION_TIME, secure(&routes, stream, peer, &shared));
+        if let Ok(Err(error)) = served.await {
+            tracing::debug!(%peer, "HTTP connection ended: {error}");
+        }
+    });
+    Connection {
+        address: peer.ip(),
+        has_request,
+        task,
+    }
 }
 
 async fn sample(node: Arc<dyn Node>) {
@@ -68,21 +82,35 @@ async fn sample(node: Arc<dyn Node>) {
     }
 }
 
-async fn secure(routes: Arc<Routes>, stream: TcpStream) -> anyhow::Result<()> {
+async fn secure(
+    routes: &Routes,
+    stream: TcpStream,
+    address: SocketAddr,
+    has_request: &AtomicBool,
+) -> anyhow::Result<()> {
     stream.set_nodelay(true)?;
-    match routes.node.tls() {
-        Some(config) => {
-            Box::pin(speak(
-                &routes,
-                timeout(READ_TIME, TlsAcceptor::from(config).accept(stream)).await??,
-            ))
-            .await
-        }
-        None => speak(&routes, stream).await,
-    }
+    let mut client = Client {
+        peer: Peer {
+            address,
+            server_address: stream.local_addr()?.ip().to_canonical(),
+        },
+        lacks_certificate: false,
+    };
+    let Some(https) = routes.node.tls() else {
+        return speak(routes, stream, client, has_request).await;
+    };
+    let stream = timeout(READ_TIME, TlsAcceptor::from(https.config).accept(stream)).await??;
+    client.lacks_certificate =
+        https.requires_certificate && stream.get_ref().1.peer_certificates().is_none();
+    Box::pin(speak(routes, stream, client, has_request)).await
 }
 
-async fn speak(routes: &Routes, stream: impl AsyncRead + AsyncWrite + Unpin) -> anyhow::Result<()> {
+async fn speak(
+    routes: &Routes,
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    client: Client,
+    has_request: &AtomicBool,
+) -> anyhow::Result<()> {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new())
         .header_read_timeout(READ_TIME)
@@ -91,7 +119,10 @@ async fn speak(routes: &Routes, stream: impl AsyncRead + AsyncWrite + Unpin) -> 
     Ok(http
         .serve_connection(
             TokioIo::new(stream),
-            service_fn(|request| routes.answer(request)),
+            service_fn(|request| {
+                has_request.store(true, Ordering::Relaxed);
+                routes.answer(request, client)
+            }),
         )
         .await?)
 }

@@ -25,6 +25,7 @@ pub(crate) struct MonitoringSettings {
     pub(crate) console: ConsoleMode,
     pub(crate) console_listener: Option<String>,
     pub(crate) console_hosts: Vec<String>,
+    pub(crate) allows_plaintext: bool,
     pub(crate) series_max: usize,
     pub(crate) slow_request: Duration,
 }
@@ -43,6 +44,7 @@ impl MonitoringSettings {
             console_hosts: list_elements(read.text("millrace.console.hosts"))
                 .map(str::to_owned)
                 .collect(),
+            allows_plaintext: read.bool("millrace.console.allow.plaintext"),
             series_max: usize::try_from(read.long("millrace.metrics.series.max")).unwrap_or(0),
             slow_request: read.duration("millrace.slow.request.ms"),
         }

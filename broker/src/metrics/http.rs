@@ -1,26 +1,20 @@
-//! Starts the HTTP server, and says by which listener its console comes in. Shell.
+//! Starts the HTTP server, and chooses its certificate. Shell.
 
-use std::net::{TcpListener, ToSocketAddrs as _};
+use std::net::TcpListener;
 use std::sync::Arc;
 use std::thread;
 
 use anyhow::{Context as _, ensure};
-use console::Entrance;
-use rustls::ServerConfig;
-use tools::cluster::Route;
+use console::Https;
 
 use crate::config::Settings;
-use crate::config::effective::Listener;
-use crate::config::layers::Layers;
 use crate::config::listeners::Endpoint;
-use crate::config::monitoring::{ConsoleMode, HTTP_LISTENER};
-use crate::config::of_listener::OfListener;
+use crate::config::monitoring::HTTP_LISTENER;
 use crate::host;
+use crate::metrics::console_access::{candidates, weakness};
 use crate::metrics::monitor::Monitor;
 use crate::net::listener;
-use crate::security::tls::client::client_config;
-use crate::security::tls::server::client_auth;
-use crate::security::{ListenerSecurity, Security};
+use crate::security::Security;
 
 /// Beside busy shards it still gets a tenth of a core.
 const NICENESS: i32 = 10;
@@ -74,76 +68,9 @@ pub(crate) fn start(
     Ok(address)
 }
 
-/// Unless one is named, the best guarded: the console must be no way round a login.
-fn console_listener<'a>(
-    settings: &'a Settings,
-    security: &'a Security,
-) -> Option<(&'a Listener, &'a ListenerSecurity)> {
-    let named = settings.monitoring.console_listener.as_ref();
-    let all = settings.listeners.iter().zip(&security.listeners);
-    let fitting = all.filter(|(it, _)| {
-        named.map_or(!it.controller, |name| {
-            name.eq_ignore_ascii_case(&it.endpoint.name)
-        })
-    });
-    fitting.min_by_key(|(_, it)| (it.logins.is_none(), it.tls.is_none()))
-}
-
-pub(super) fn tls(settings: &Settings, security: &Security) -> Option<Arc<ServerConfig>> {
-    let (_, secured) =
-        console_listener(settings, security).filter(|_| settings.monitoring.has_tls)?;
-    Some(Arc::clone(&secured.tls.as_ref()?.config))
-}
-
-pub(super) fn entrance(
-    settings: &Settings,
-    layers: &Layers,
-    security: &Security,
-) -> anyhow::Result<Entrance> {
-    let monitoring = &settings.monitoring;
-    ensure!(
-        monitoring.console != ConsoleMode::Off,
-        "the console is off: see millrace.console"
-    );
-    let found = console_listener(settings, security).filter(|it| !it.0.controller);
-    let (listener, ListenerSecurity { tls, logins }) =
-        found.context("the console has no listener for clients: see millrace.console.listener")?;
-    let (endpoint, of_listener) = (
-        &listener.endpoint,
-        OfListener::new(layers, &listener.endpoint.name),
-    );
-    // it would show the broker's own, and lend everybody the broker's rights
-    ensure!(
-        tls.is_none() || client_auth(&of_listener, logins.is_some()).is_none(),
-        "the console cannot use a listener that asks for certificates: see millrace.console.listener"
-    );
-    let host = if endpoint.is_on_every_interface() {
-        "127.0.0.1"
-    } else {
-        &endpoint.host
-    };
-    let tls = tls
-        .as_ref()
-        .map(|_| client_config(&of_listener).map(Arc::new))
-        .transpose()?;
-    let route = Route {
-        servers: vec![(listener.advertised_host.clone(), listener.advertised_port)],
-        security: client::Security {
-            tls,
-            credentials: None,
-        },
-        client_id: "millrace-console".into(),
-        shortcut: (host, endpoint.port).to_socket_addrs()?.collect(),
-    };
-    let hosts = settings
-        .listeners
-        .iter()
-        .map(|it| &it.advertised_host)
-        .chain(&monitoring.console_hosts);
-    Ok(Entrance {
-        route,
-        mechanisms: logins.iter().flat_map(|it| it.mechanisms()).collect(),
-        may_write: monitoring.console == ConsoleMode::Write,
-        hosts: hosts.cloned().collect(),
-    })
+pub(super) fn tls(settings: &Settings, security: &Security) -> Option<Https> {
+    let (_, secured) = candidates(settings, security)
+        .min_by_key(|(_, secured)| weakness(secured))
+        .filter(|_| settings.monitoring.has_tls)?;
+    Some(secured.tls.as_ref()?.https.clone())
 }

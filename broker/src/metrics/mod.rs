@@ -2,6 +2,7 @@
 //! ones (`tally`). The HTTP server's threads have copies made (`gather`), and add up and write them (`monitor`, `series`).
 //! Shell.
 
+mod console_access;
 mod exposition;
 mod gather;
 pub(crate) mod http;

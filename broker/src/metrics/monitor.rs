@@ -8,11 +8,10 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use arc_swap::ArcSwap;
-use console::{Entrance, Node};
+use console::{Entrance, Https, Node, Peer, User};
 use runtime::{clock, tasks};
-use rustls::ServerConfig;
 use serde_json::{Value, json};
 
 use crate::config::Settings;
@@ -27,7 +26,8 @@ use crate::metrics::series::Scrape;
 use crate::metrics::tally::Tally;
 use crate::metrics::timing::WHOLE;
 use crate::metrics::totals::{Totals, Window};
-use crate::metrics::{gather, http};
+use crate::metrics::{console_access, gather, http};
+use crate::net::close_log;
 use crate::security::SharedSecurity;
 use crate::shard::Shard;
 use crate::shard::mailbox::Lanes;
@@ -36,6 +36,7 @@ const SHARD_PATIENCE: Duration = Duration::from_secs(5);
 const WINDOW: Duration = Duration::from_secs(30);
 const HISTORY_SAMPLES: usize = 720;
 const HANGS: &str = "a shard does not answer";
+const NOT_SERVING: &str = "this node does not serve now";
 
 /// By Kafka's numbers of a broker's states.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -235,12 +236,36 @@ impl Node for Monitor {
         self.past().history.iter().cloned().collect()
     }
 
-    fn tls(&self) -> Option<Arc<ServerConfig>> {
+    fn tls(&self) -> Option<Https> {
         http::tls(&self.settings, &self.security.load())
     }
 
-    fn entrance(&self) -> anyhow::Result<Entrance> {
-        let (_, now) = self.present().context("this node does not serve now")?;
-        http::entrance(&self.settings, now.layers(), &self.security.load())
+    fn host_names(&self) -> Vec<String> {
+        let listeners = self.settings.listeners.iter();
+        let advertised = listeners.map(|listener| &listener.advertised_host);
+        let configured = &self.settings.monitoring.console_hosts;
+        advertised.chain(configured).cloned().collect()
+    }
+
+    fn entrance(&self, peer: Peer) -> anyhow::Result<Entrance> {
+        let (_, now) = self.present().context(NOT_SERVING)?;
+        console_access::entrance(&self.settings, now.layers(), &self.security.load(), peer)
+    }
+
+    fn check_host_acls(&self, peer: Peer, user: &User) -> anyhow::Result<()> {
+        let Some(authorizer) = &self.settings.access.authorizer else {
+            return Ok(());
+        };
+        let (image, _) = self.present().context(NOT_SERVING)?;
+        ensure!(
+            !console_access::bypasses_host_acls(authorizer, &image.acls, peer, user),
+            "the console would bypass an ACL that names a host: use a Kafka client"
+        );
+        Ok(())
+    }
+
+    fn log_failed_authentication(&self, peer: Peer, reason: &str) {
+        let event = format!("console authentication failed: {reason}");
+        close_log::closed(peer.address, &event);
     }
 }

@@ -9,7 +9,7 @@ use crate::metadata::acls::{
     RESOURCES, Resource, WILDCARD,
 };
 
-const EVERY_USER: &str = "User:*";
+pub(crate) const EVERY_USER: &str = "User:*";
 /// The topic that Kafka asks about first when any will do.
 const SOME_TOPIC: &str = "hardcode";
 

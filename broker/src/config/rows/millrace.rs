@@ -78,6 +78,8 @@ String "millrace.console.listener" = null, ANY, ReadOnly, HONOURED,
     "The listener by which the console asks the cluster; by default the first with logins, else with TLS, else the first.";
 List "millrace.console.hosts" = "", ANY, ReadOnly, HONOURED,
     "Host names by which browsers reach the console, beside localhost, addresses and the advertised names.";
+Bool "millrace.console.allow.plaintext" = "false", ANY, ReadOnly, HONOURED,
+    "Serve the console to other hosts over plain HTTP although its listener uses TLS; for a proxy that terminates TLS.";
 Int "millrace.metrics.series.max" = "2000", Range::AtLeast(100), ReadOnly, HONOURED,
     "Most series of one metric; with more, the partitions of a topic are added up, and then the last topics.";
 Long "millrace.slow.request.ms" = "1000", ZERO, ReadOnly, HONOURED,

@@ -23,9 +23,24 @@ use crate::config::of_listener::OfListener;
 /// # Errors
 /// Names the setting that is of no use.
 pub(crate) fn client_config(settings: &OfListener<'_>) -> anyhow::Result<ClientConfig> {
+    config(settings, false)
+}
+
+/// The console also trusts the listener's own chain, and never presents it: its users would act as this node.
+///
+/// # Errors
+/// As [`client_config`].
+pub(crate) fn console_config(settings: &OfListener<'_>) -> anyhow::Result<ClientConfig> {
+    config(settings, true)
+}
+
+fn config(settings: &OfListener<'_>, is_console: bool) -> anyhow::Result<ClientConfig> {
     let provider = Arc::new(provider(settings)?);
-    let own = Materials::load(settings, &provider)?.own.into_iter().next();
-    let trusted = trusted_or_system(settings)?;
+    let mut own = Materials::load(settings, &provider)?.own.into_iter().next();
+    let mut trusted = trusted_or_system(settings)?;
+    if let Some(own) = own.take_if(|_| is_console) {
+        trusted.extend_from_slice(&own.cert);
+    }
     let verifier = ServerCertificates {
         roots: roots(&trusted),
         trusted,

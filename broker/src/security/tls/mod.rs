@@ -4,6 +4,7 @@ mod cipher_suites;
 pub(crate) mod client;
 mod client_certificates;
 mod der;
+mod https;
 mod materials;
 mod principal_rules;
 pub(crate) mod server;

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::CertificateDer;
-use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{ClientHello, NoClientAuth, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls::version::{TLS12, TLS13};
 use rustls::{RootCertStore, ServerConfig, SupportedProtocolVersion};
@@ -23,6 +24,7 @@ use crate::security::principal::Principal;
 #[derive(Debug)]
 pub(crate) struct TlsServer {
     pub(crate) config: Arc<ServerConfig>,
+    pub(crate) https: console::Https,
     principals: PrincipalRules,
     /// Of the certificate that is shown first.
     subject: String,
@@ -48,14 +50,15 @@ impl TlsServer {
                 let suites = settings.name_of("ssl.cipher.suites");
                 anyhow!("{suites}: has no suite for the versions in ssl.enabled.protocols")
             })?;
-        let builder = match client_auth(settings, has_logins) {
-            None => builder.with_no_client_auth(),
+        let verifier: Arc<dyn ClientCertVerifier> = match client_auth(settings, has_logins) {
+            None => Arc::new(NoClientAuth),
             Some(are_required) => {
                 let verifier = client_certificates(materials.trusted, are_required, &provider);
                 let name = settings.name_of("ssl.client.auth");
-                builder.with_client_cert_verifier(Arc::new(verifier.context(name)?))
+                Arc::new(verifier.context(name)?)
             }
         };
+        let builder = builder.with_client_cert_verifier(Arc::clone(&verifier));
         let mut config = builder.with_cert_resolver(Arc::new(OwnKeys(materials.own)));
         config.ignore_client_order = true; // as Java: the broker's order counts
         config.enable_secret_extraction = true; // for the records, which are ours
@@ -64,6 +67,7 @@ impl TlsServer {
         let rules = "ssl.principal.mapping.rules";
         let principals = PrincipalRules::parse(settings.text(rules));
         Ok(Self {
+            https: super::https::of_listener(&config, &versions, verifier)?,
             config: Arc::new(config),
             principals: principals
                 .map_err(|reason| anyhow!("{}: {reason}", settings.name_of(rules)))?,

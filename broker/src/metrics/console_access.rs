@@ -1,0 +1,174 @@
+//! Which listener the console uses for a caller, and when it refuses: it must not grant more than the listeners would. Shell.
+
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _, UdpSocket};
+use std::sync::Arc;
+
+use anyhow::{Context as _, ensure};
+use console::{Entrance, Peer, User};
+use tools::cluster::Route;
+
+use crate::config::Settings;
+use crate::config::access::Authorizer;
+use crate::config::effective::Listener;
+use crate::config::layers::Layers;
+use crate::config::monitoring::ConsoleMode;
+use crate::config::of_listener::OfListener;
+use crate::metadata::acls::{ALLOW, Acl, AclsImage};
+use crate::security::authorizer::EVERY_USER;
+use crate::security::principal::Principal;
+use crate::security::tls::client::console_config;
+use crate::security::tls::server::client_auth;
+use crate::security::{ListenerSecurity, Security};
+
+type Candidate<'a> = (&'a Listener, &'a ListenerSecurity);
+
+/// The listener that `millrace.console.listener` names, or else all listeners for clients.
+pub(super) fn candidates<'a>(
+    settings: &'a Settings,
+    security: &'a Security,
+) -> impl Iterator<Item = Candidate<'a>> {
+    let named = settings.monitoring.console_listener.as_ref();
+    let all = settings.listeners.iter().zip(&security.listeners);
+    all.filter(move |(listener, _)| {
+        named.map_or(!listener.controller, |name| {
+            name.eq_ignore_ascii_case(&listener.endpoint.name)
+        })
+    })
+}
+
+/// Orders listeners: those with SASL first, then those with TLS.
+pub(super) fn weakness(security: &ListenerSecurity) -> (bool, bool) {
+    (security.logins.is_none(), security.tls.is_none())
+}
+
+/// # Errors
+/// Why this caller gets no console, with the setting that changes that.
+pub(super) fn entrance(
+    settings: &Settings,
+    layers: &Layers,
+    security: &Security,
+    peer: Peer,
+) -> anyhow::Result<Entrance> {
+    let monitoring = &settings.monitoring;
+    ensure!(
+        monitoring.console != ConsoleMode::Off,
+        "the console is off: see millrace.console"
+    );
+    let (listener, ListenerSecurity { tls, logins }) = choose(settings, layers, security, peer)?;
+    ensure!(
+        tls.is_none() || monitoring.has_tls || monitoring.allows_plaintext || peer.is_local(),
+        "the console's listener uses TLS, so other hosts need HTTPS: set millrace.http.tls=true, \
+         or millrace.console.allow.plaintext=true behind a proxy that terminates TLS"
+    );
+    let of_listener = OfListener::new(layers, &listener.endpoint.name);
+    let tls = tls
+        .as_ref()
+        .map(|_| console_config(&of_listener).map(Arc::new))
+        .transpose()?;
+    let route = Route {
+        servers: vec![(listener.advertised_host.clone(), listener.advertised_port)],
+        security: client::Security {
+            tls,
+            credentials: None,
+        },
+        client_id: "millrace-console".into(),
+        shortcut: addresses(listener)?,
+    };
+    Ok(Entrance {
+        route,
+        mechanisms: logins.iter().flat_map(|it| it.mechanisms()).collect(),
+        may_write: monitoring.console == ConsoleMode::Write,
+    })
+}
+
+fn choose<'a>(
+    settings: &'a Settings,
+    layers: &Layers,
+    security: &'a Security,
+    peer: Peer,
+) -> anyhow::Result<Candidate<'a>> {
+    let certificates = |(listener, secured): Candidate<'_>| {
+        let of_listener = OfListener::new(layers, &listener.endpoint.name);
+        secured
+            .tls
+            .as_ref()
+            .and_then(|_| client_auth(&of_listener, secured.logins.is_some()))
+    };
+    let chosen = candidates(settings, security)
+        .filter(|(listener, _)| !listener.controller)
+        .min_by_key(|(listener, secured)| (weakness(secured), !can_reach(peer, listener)))
+        .context("the console has no listener for clients: see millrace.console.listener")?;
+    let (listener, secured) = chosen;
+    ensure!(
+        certificates(chosen).is_none(),
+        "the console cannot use a listener that asks for certificates: see millrace.console.listener"
+    );
+    let name = &listener.endpoint.name;
+    ensure!(
+        secured.logins.is_some()
+            || candidates(settings, security).all(|other| certificates(other) != Some(true)),
+        "a listener requires client certificates, and the console would bypass it: \
+         millrace.console.listener={name} allows that"
+    );
+    ensure!(
+        settings.monitoring.console_listener.is_some() || can_reach(peer, listener),
+        "the console's listener is not open on this address: millrace.console.listener={name} \
+         opens it to the callers of the HTTP port"
+    );
+    Ok(chosen)
+}
+
+/// Whether the caller could connect to the listener itself.
+fn can_reach(peer: Peer, listener: &Listener) -> bool {
+    let is_same = |address: &SocketAddr| address.ip() == peer.server_address;
+    peer.is_local()
+        || listener.endpoint.is_on_every_interface()
+        || addresses(listener).is_ok_and(|bound| bound.iter().any(is_same))
+}
+
+fn addresses(listener: &Listener) -> std::io::Result<Vec<SocketAddr>> {
+    let endpoint = &listener.endpoint;
+    let host = if endpoint.is_on_every_interface() {
+        "127.0.0.1"
+    } else {
+        &endpoint.host
+    };
+    Ok((host, endpoint.port).to_socket_addrs()?.collect())
+}
+
+/// Brokers see the console's requests come from this machine. Whether that could gain the user an ACL that allows one of this
+/// machine's addresses, or spare it one that denies the caller's.
+pub(super) fn bypasses_host_acls(
+    authorizer: &Authorizer,
+    acls: &AclsImage,
+    peer: Peer,
+    user: &User,
+) -> bool {
+    let principal = match user {
+        User::Anonymous => Some(Principal::anonymous()),
+        User::Named(name) => Some(Principal::named(name)),
+        User::OfToken => None,
+    };
+    let principal: Option<&str> = principal.as_ref().map(|known| &**known.text());
+    let is_super_user = |name: &str| authorizer.super_users.iter().any(|user| **user == *name);
+    let address = peer.address.ip();
+    if address == peer.server_address || principal.is_some_and(is_super_user) {
+        return false;
+    }
+    let applies = |acl: &&Acl| {
+        acl.principal == EVERY_USER || principal.is_none_or(|name| acl.principal == name)
+    };
+    acls.iter().filter(applies).any(|acl| {
+        acl.host.parse::<IpAddr>().is_ok_and(|host| {
+            if acl.permission_type == ALLOW {
+                host != address && is_of_this_machine(host)
+            } else {
+                host == address
+            }
+        })
+    })
+}
+
+fn is_of_this_machine(address: IpAddr) -> bool {
+    UdpSocket::bind((address, 0)).is_ok()
+}
