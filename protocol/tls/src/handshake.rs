@@ -7,7 +7,7 @@ use rustls::client::UnbufferedClientConnection;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::UnbufferedServerConnection;
 use rustls::unbuffered::{ConnectionState, EncodeError, InsufficientSizeError, UnbufferedStatus};
-use rustls::{ClientConfig, ExtractedSecrets, ProtocolVersion, ServerConfig};
+use rustls::{CertificateError, ClientConfig, ExtractedSecrets, ProtocolVersion, ServerConfig};
 
 use crate::record::{self, Cipher, RecordError};
 use crate::session::{Opener, Schedule, Sealer, Shared};
@@ -20,7 +20,7 @@ pub type PeerCertificates = Vec<CertificateDer<'static>>;
 
 #[derive(Debug, thiserror::Error)]
 pub enum HandshakeError {
-    #[error("{0}")]
+    #[error("{}", describe(.0))]
     Refused(#[from] rustls::Error),
     #[error("{0}")]
     Record(#[from] RecordError),
@@ -29,6 +29,15 @@ pub enum HandshakeError {
     /// Such as a request of a client whose `security.protocol` is another one.
     #[error("the first bytes are not TLS")]
     NotTls,
+}
+
+/// The error's message. rustls itself prints the reason of a custom certificate verifier in its debug form.
+pub fn describe(error: &rustls::Error) -> String {
+    if let rustls::Error::InvalidCertificate(CertificateError::Other(reason)) = error {
+        format!("invalid peer certificate: {reason}")
+    } else {
+        error.to_string()
+    }
 }
 
 /// As a record that nothing protects: `internal_error`, which Kafka answers too.

@@ -7,6 +7,6 @@ mod handshake;
 mod record;
 mod session;
 
-pub use self::handshake::{Established, Handshake, HandshakeError, PeerCertificates};
+pub use self::handshake::{Established, Handshake, HandshakeError, PeerCertificates, describe};
 pub use self::record::RecordError;
 pub use self::session::{Content, Opener, Sealer, record_bytes};

@@ -2,23 +2,21 @@
 //! does. Shell: it reads files, by `materials`.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use rustls::CertificateError;
+use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::ParsedCertificate;
 use rustls::sign::SingleCertAndKey;
-use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
-use x509_parser::prelude::{FromDer as _, X509Certificate};
+use rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 
-use super::client_certificates::check_validity;
 use super::materials::{Materials, trusted_or_system};
-use super::server::{provider, roots, versions};
-use super::subject::alternative_names;
-use super::version1;
+use super::pkix::{self, Role, TrustStore};
+use super::server::{provider, trust_store, versions};
 use crate::config::of_listener::OfListener;
+
+/// Nodes reconnect several times a second.
+const WARNING_INTERVAL_SECONDS: u64 = 10;
 
 /// # Errors
 /// Names the setting that is of no use.
@@ -42,12 +40,11 @@ fn config(settings: &OfListener<'_>, is_console: bool) -> anyhow::Result<ClientC
         trusted.extend_from_slice(&own.cert);
     }
     let verifier = ServerCertificates {
-        roots: roots(&trusted),
-        trusted,
+        trusted: trust_store(trusted, &provider),
         checks_name: settings
             .get("ssl.endpoint.identification.algorithm")
             .is_some(),
-        algorithms: provider.signature_verification_algorithms,
+        warned_at: AtomicU64::new(0),
     };
     let builder = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&versions(settings)?)?;
@@ -63,13 +60,26 @@ fn config(settings: &OfListener<'_>, is_console: bool) -> anyhow::Result<ClientC
     Ok(config)
 }
 
-/// Beyond webpki's rules: a certificate may stand in the trust store itself, and may have the host as its common name.
+/// Connects rustls to `pkix` for the certificates of servers.
 #[derive(Debug)]
 struct ServerCertificates {
-    roots: RootCertStore,
-    trusted: Vec<CertificateDer<'static>>,
+    trusted: TrustStore,
     checks_name: bool,
-    algorithms: WebPkiSupportedAlgorithms,
+    /// In seconds since the epoch.
+    warned_at: AtomicU64,
+}
+
+impl ServerCertificates {
+    /// Callers retry a failed connection quietly, but this failure lasts until an operator acts.
+    fn warn(&self, server: &ServerName<'_>, error: &Error, now: UnixTime) {
+        let now = now.as_secs();
+        if now.abs_diff(self.warned_at.load(Ordering::Relaxed)) >= WARNING_INTERVAL_SECONDS {
+            self.warned_at.store(now, Ordering::Relaxed);
+            let host = server.to_str();
+            let error = tls::describe(error);
+            tracing::warn!(%host, %error, "rejected the TLS certificate of a server");
+        }
+    }
 }
 
 impl ServerCertVerifier for ServerCertificates {
@@ -81,27 +91,13 @@ impl ServerCertVerifier for ServerCertificates {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if let Some(parsed) = version1::parse(certificate) {
-            version1::check_issuer(&parsed, &self.trusted, &self.algorithms)?;
-            if self.checks_name && !is_only_name(certificate, name) {
-                return Err(CertificateError::NotValidForName.into());
-            }
-            return check_validity(certificate, now).map(|()| ServerCertVerified::assertion());
+        let mut result = self
+            .trusted
+            .verify(certificate, intermediates, Role::Server, now);
+        if result.is_ok() && self.checks_name {
+            result = pkix::check_host_name(certificate, name);
         }
-        let parsed = ParsedCertificate::try_from(certificate)?;
-        match self.trusted.iter().any(|it| it == certificate) {
-            true => check_validity(certificate, now)?,
-            false => verify_server_cert_signed_by_trust_anchor(
-                &parsed,
-                &self.roots,
-                intermediates,
-                now,
-                self.algorithms.all,
-            )?,
-        }
-        if self.checks_name && !is_only_name(certificate, name) {
-            verify_server_name(&parsed, name)?;
-        }
+        result.inspect_err(|error| self.warn(name, error, now))?;
         Ok(ServerCertVerified::assertion())
     }
 
@@ -111,7 +107,7 @@ impl ServerCertVerifier for ServerCertificates {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        version1::verify_tls12_signature(message, certificate, signed, &self.algorithms)
+        pkix::verify_tls12_signature(message, certificate, signed, &self.trusted.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -120,26 +116,10 @@ impl ServerCertVerifier for ServerCertificates {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        version1::verify_tls13_signature(message, certificate, signed, &self.algorithms)
+        pkix::verify_tls13_signature(message, certificate, signed, &self.trusted.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
+        self.trusted.algorithms.supported_schemes()
     }
-}
-
-/// Whether the host is the common name of a certificate without alternative names, as `keytool` makes them.
-fn is_only_name(certificate: &CertificateDer<'_>, name: &ServerName<'_>) -> bool {
-    let (ServerName::DnsName(host), Ok((_, parsed))) =
-        (name, X509Certificate::from_der(certificate))
-    else {
-        return false;
-    };
-    let common = parsed
-        .subject()
-        .iter_common_name()
-        .last()
-        .and_then(|it| it.as_str().ok());
-    alternative_names(certificate).is_empty()
-        && common.is_some_and(|it| it.eq_ignore_ascii_case(host.as_ref()))
 }

@@ -6,11 +6,11 @@ mod client_certificates;
 mod der;
 mod https;
 mod materials;
+mod pkix;
 mod principal_rules;
 pub(crate) mod server;
 mod stores;
 mod subject;
-mod version1;
 
 pub(super) use self::client::client_config;
 pub(super) use self::materials::trusted_or_system;

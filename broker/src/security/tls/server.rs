@@ -10,11 +10,12 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ClientHello, NoClientAuth, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls::version::{TLS12, TLS13};
-use rustls::{RootCertStore, ServerConfig, SupportedProtocolVersion};
+use rustls::{ServerConfig, SupportedProtocolVersion};
 
 use super::cipher_suites;
 use super::client_certificates::ClientCertificates;
 use super::materials::Materials;
+use super::pkix::TrustStore;
 use super::principal_rules::PrincipalRules;
 use super::subject::{alternative_names, subject_name};
 use crate::config::of_listener::OfListener;
@@ -159,29 +160,25 @@ pub(crate) fn client_auth(settings: &OfListener<'_>, has_logins: bool) -> Option
 fn client_certificates(
     trusted: Vec<CertificateDer<'static>>,
     are_required: bool,
-    provider: &Arc<CryptoProvider>,
+    provider: &CryptoProvider,
 ) -> anyhow::Result<ClientCertificates> {
     ensure!(!trusted.is_empty(), "needs ssl.truststore.location");
-    let roots = roots(&trusted);
-    let provider = Arc::clone(provider);
-    Ok(ClientCertificates::new(
-        trusted,
-        roots,
+    Ok(ClientCertificates {
+        trusted: trust_store(trusted, provider),
         are_required,
-        provider,
-    )?)
+    })
 }
 
-/// A trust store may have some that are of no use here; the others count.
-pub(super) fn roots(trusted: &[CertificateDer<'static>]) -> RootCertStore {
-    let mut roots = RootCertStore::empty();
-    for certificate in trusted {
-        if let Err(error) = roots.add(certificate.clone()) {
-            let name = subject_name(certificate).unwrap_or_default();
-            tracing::warn!("the trust store's certificate {name:?} is not used: {error}");
-        }
+/// Malformed certificates are left out; the others count.
+pub(super) fn trust_store(
+    trusted: Vec<CertificateDer<'static>>,
+    provider: &CryptoProvider,
+) -> TrustStore {
+    let (store, errors) = TrustStore::new(trusted, provider.signature_verification_algorithms);
+    for error in errors.iter().map(tls::describe) {
+        tracing::warn!(%error, "ignored a certificate in the trust store");
     }
-    roots
+    store
 }
 
 /// A listener may have keys of several kinds: the first one that the client can check is shown.

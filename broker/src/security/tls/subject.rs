@@ -57,7 +57,7 @@ fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
 }
 
 /// The text of a value that is one.
-fn text_of(value: &Any<'_>) -> Option<String> {
+pub(super) fn text_of(value: &Any<'_>) -> Option<String> {
     let bytes = value.data;
     match value.tag() {
         Tag::Utf8String => Some(String::from_utf8_lossy(bytes).into_owned()),

@@ -1,0 +1,239 @@
+//! Validation of a peer's certificate chain (RFC 5280, section 6) with the result of Java's PKIX trust manager. Pure.
+//!
+//! webpki implements the profile of the public web, which differs in both directions: it rejects version 1 and leaves with
+//! CA:TRUE, and it ignores key usage and lets any trusted certificate sign. `deploy/security.md` lists where this module is
+//! stricter than Java.
+
+mod certificate;
+mod distinguished_name;
+mod host_names;
+mod name_constraints;
+mod policies;
+mod signatures;
+
+use rustls::crypto::WebPkiSupportedAlgorithms;
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::{CertificateError, DistinguishedName, Error};
+
+use self::certificate::Certificate;
+use self::distinguished_name::Name;
+pub(super) use self::host_names::check_host_name;
+use self::name_constraints::SubjectNames;
+pub(super) use self::signatures::{verify_tls12_signature, verify_tls13_signature};
+
+/// Java's limit when it has to search for the path.
+const SEARCHED_INTERMEDIATES_MAX: usize = 5;
+/// Bounds the work for a chain whose certificates all name each other as issuer.
+const SEARCH_STEPS_MAX: usize = 32;
+
+/// The peer's side of the connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    Client,
+    Server,
+}
+
+impl Role {
+    /// The defaults of current Java versions.
+    const fn chain_length_max(self) -> usize {
+        match self {
+            Self::Client => 8,
+            Self::Server => 10,
+        }
+    }
+}
+
+/// Trusted certificates. Each authenticates itself; only a CA also authenticates those that it has signed.
+#[derive(Debug)]
+pub(super) struct TrustStore {
+    entries: Vec<(Name, CertificateDer<'static>)>,
+    /// The subjects as they are encoded, for a certificate request.
+    pub(super) subjects: Vec<DistinguishedName>,
+    pub(super) algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl TrustStore {
+    /// Also returns why certificates were left out.
+    pub(super) fn new(
+        trusted: Vec<CertificateDer<'static>>,
+        algorithms: WebPkiSupportedAlgorithms,
+    ) -> (Self, Vec<Error>) {
+        let mut store = Self {
+            entries: Vec::new(),
+            subjects: Vec::new(),
+            algorithms,
+        };
+        let mut errors = Vec::new();
+        for der in trusted {
+            let names = Certificate::parse(&der)
+                .map(|parsed| (parsed.x509.subject().as_raw().to_vec(), parsed.subject));
+            match names {
+                Ok((encoded, subject)) => {
+                    store.subjects.push(encoded.into());
+                    store.entries.push((subject, der));
+                }
+                Err(error) => errors.push(error),
+            }
+        }
+        (store, errors)
+    }
+
+    /// # Errors
+    /// Why the chain does not authenticate a peer in this role.
+    pub(super) fn verify(
+        &self,
+        leaf: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        role: Role,
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        let is_pinned = self.entries.iter().any(|(_, der)| der[..] == leaf[..]);
+        let leaf = Certificate::parse(leaf)?;
+        let limit = role.chain_length_max();
+        if others.len() >= limit {
+            return Err(leaf.error(&format!("has a chain of more than {limit} certificates")));
+        }
+        let others = others.iter().map(|der| Certificate::parse(der));
+        let others = others.collect::<Result<Vec<_>, _>>()?;
+        signatures::check_key(&leaf)?;
+        if is_pinned {
+            return leaf.check_validity(now);
+        }
+        leaf.check_purpose(role)?;
+        let validation = Validation {
+            store: self,
+            role,
+            now,
+        };
+        match self.ordered_path(&leaf, &others) {
+            Some(path) => validation.check_path(&path),
+            None => {
+                let mut steps_left = SEARCH_STEPS_MAX;
+                validation.search(&[&leaf], &others, &mut steps_left)
+            }
+        }
+    }
+
+    fn with_subject(&self, name: &Name) -> Vec<Certificate<'_>> {
+        let named = self.entries.iter().filter(|(subject, _)| subject == name);
+        named
+            .filter_map(|(_, der)| Certificate::parse(der).ok())
+            .collect()
+    }
+
+    /// The chain as it was sent, if it leads to the trust store in that order. Java then tries no other path.
+    fn ordered_path<'p, 'a>(
+        &self,
+        leaf: &'p Certificate<'a>,
+        others: &'p [Certificate<'a>],
+    ) -> Option<Vec<&'p Certificate<'a>>> {
+        let mut path = vec![leaf];
+        let mut issuer = &leaf.issuer;
+        for next in others {
+            if next.subject != *issuer {
+                return None;
+            }
+            let key = next.x509.public_key().raw;
+            let trusted = self.with_subject(issuer);
+            if trusted.iter().any(|ca| ca.x509.public_key().raw == key) {
+                return Some(path);
+            }
+            path.push(next);
+            issuer = &next.issuer;
+        }
+        (!self.with_subject(issuer).is_empty()).then_some(path)
+    }
+}
+
+/// One chain's validation. A path begins with the leaf and does not include the trust anchor.
+struct Validation<'s> {
+    store: &'s TrustStore,
+    role: Role,
+    now: UnixTime,
+}
+
+impl Validation<'_> {
+    /// Extends `path` depth first until it is valid.
+    fn search<'p, 'a>(
+        &self,
+        path: &[&'p Certificate<'a>],
+        others: &'p [Certificate<'a>],
+        steps_left: &mut usize,
+    ) -> Result<(), Error> {
+        let Err(mut error) = self.check_path(path) else {
+            return Ok(());
+        };
+        if path.len() > SEARCHED_INTERMEDIATES_MAX {
+            return Err(error);
+        }
+        for next in others {
+            let is_issuer = path.last().is_some_and(|last| last.names_as_issuer(next));
+            let is_used = path.iter().any(|used| used.der == next.der);
+            if !is_issuer || is_used || *steps_left == 0 {
+                continue;
+            }
+            *steps_left -= 1;
+            let mut longer = path.to_vec();
+            longer.push(next);
+            match self.search(&longer, others, steps_left) {
+                Ok(()) => return Ok(()),
+                Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {}
+                Err(specific) => error = specific,
+            }
+        }
+        Err(error)
+    }
+
+    fn check_path(&self, path: &[&Certificate<'_>]) -> Result<(), Error> {
+        let mut result = Err(CertificateError::UnknownIssuer.into());
+        let Some(last) = path.last() else {
+            return result;
+        };
+        for anchor in self.store.with_subject(&last.issuer) {
+            if result.is_err() && last.names_as_issuer(&anchor) {
+                result = self.check_anchored(path, &anchor);
+            }
+        }
+        result
+    }
+
+    /// From the anchor down, so that the keys and constraints in use are authenticated ones.
+    fn check_anchored(
+        &self,
+        path: &[&Certificate<'_>],
+        anchor: &Certificate<'_>,
+    ) -> Result<(), Error> {
+        let mut issuer_key = anchor.x509.public_key();
+        signatures::check_key(anchor)?;
+        for certificate in path.iter().rev() {
+            signatures::check_signature(certificate, issuer_key, &self.store.algorithms)?;
+            signatures::check_key(certificate)?;
+            certificate.check_validity(self.now)?;
+            certificate.check_critical_extensions()?;
+            issuer_key = certificate.x509.public_key();
+        }
+        if anchor.has_version_3() {
+            anchor.check_may_sign()?;
+        }
+        for (index, certificate) in path.iter().enumerate() {
+            if index > 0 {
+                certificate.check_may_sign()?;
+                certificate.check_path_length(&path[1..index])?;
+                if certificate.is_self_issued() {
+                    continue;
+                }
+            }
+            for ca in &path[index + 1..] {
+                name_constraints::check(ca, certificate, SubjectNames::Included)?;
+            }
+            // Java ignores an anchor's constraints. Here they apply, to a common name only if it can stand for a host.
+            let subject_names = if index == 0 && self.role == Role::Server {
+                SubjectNames::Included
+            } else {
+                SubjectNames::Ignored
+            };
+            name_constraints::check(anchor, certificate, subject_names)?;
+        }
+        policies::check(path)
+    }
+}
