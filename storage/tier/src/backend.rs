@@ -1,88 +1,75 @@
 //! The client of the store, from the plugin's settings (`rsm.config.*`). Shell: credentials may come from files and variables.
 
-use std::collections::BTreeMap;
+use std::env;
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result};
 use object_store::aws::AmazonS3Builder;
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::local::LocalFileSystem;
 use object_store::{ObjectStore, RetryConfig};
 
-/// Names below `storage.`, and those that the client has for them.
-const S3: &[(&str, &str)] = &[
-    ("s3.bucket.name", "bucket"),
-    ("s3.region", "region"),
-    ("s3.endpoint.url", "endpoint"),
-    ("aws.access.key.id", "access_key_id"),
-    ("aws.secret.access.key", "secret_access_key"),
-    ("aws.session.token", "token"),
-];
-const GOOGLE: &[(&str, &str)] = &[
-    ("gcs.bucket.name", "bucket"),
-    ("gcs.endpoint.url", "base_url"),
-    ("gcs.credentials.json", "service_account_key"),
-    ("gcs.credentials.path", "application_credentials"),
-];
-const AZURE: &[(&str, &str)] = &[
-    ("azure.container.name", "container_name"),
-    ("azure.endpoint.url", "endpoint"),
-    ("azure.account.name", "account_name"),
-    ("azure.account.key", "account_key"),
-    ("azure.sas.token", "sas_token"),
-];
-/// To pass over one of these would leave data unprotected, unreadable, or with other credentials than were meant.
-const REFUSED: [&str; 5] = [
-    "compression.enabled",
-    "encryption.enabled",
-    "segment.format",
-    "storage.aws.credentials.file",
-    "storage.azure.connection.string",
-];
+use crate::client_options::{Variables, options};
+use crate::google;
+use crate::settings::{Backend, Settings, check};
 
 /// The store, and its directory if it is one.
-pub(crate) fn open(
-    settings: &BTreeMap<String, String>,
-) -> Result<(Box<dyn ObjectStore>, Option<PathBuf>)> {
-    for name in REFUSED {
-        let is_off = settings
-            .get(name)
-            .is_none_or(|it| ["false", "kafka"].contains(&&*it.to_lowercase()));
-        ensure!(is_off, "rsm.config.{name} is not supported");
+pub(crate) fn open(settings: &Settings) -> Result<(Box<dyn ObjectStore>, Option<PathBuf>)> {
+    let backend = Backend::of(settings)?;
+    for (name, reason) in check(backend, settings)? {
+        let setting = format!("rsm.config.{name}");
+        tracing::warn!(setting, reason, "ignored tiered storage setting");
     }
-    let get = |name: &str| settings.get(&format!("storage.{name}")).map(String::as_str);
+    let variables: Variables = env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+        .collect();
     // the builders have these methods, but no trait for them
-    macro_rules! build {
-        ($builder:ty, $names:expr) => {{
-            let retry = RetryConfig {
+    macro_rules! configured {
+        ($builder:ty) => {{
+            let mut builder = <$builder>::new().with_retry(RetryConfig {
                 max_retries: 3,
                 ..RetryConfig::default()
-            };
-            let mut builder = <$builder>::from_env().with_retry(retry);
-            for (name, key) in $names {
-                let Some(value) = get(name) else { continue };
-                builder = builder.with_config(key.parse()?, value);
-                if value.starts_with("http://") {
-                    builder = builder.with_config("allow_http".parse()?, "true");
+            });
+            for (key, value) in options(backend, settings, &variables) {
+                if let Ok(key) = key.parse() {
+                    builder = builder.with_config(key, value);
                 }
             }
-            Ok((Box::new(builder.build()?), None))
+            builder
         }};
     }
-    match get("backend.class").and_then(|it| it.rsplit('.').next()) {
-        Some("S3Storage") => build!(AmazonS3Builder, S3),
-        Some("GcsStorage") => build!(GoogleCloudStorageBuilder, GOOGLE),
-        Some("AzureBlobStorage") => build!(MicrosoftAzureBuilder, AZURE),
-        Some("FileSystemStorage") => {
-            let root = get("root").context("rsm.config.storage.root names no directory")?;
-            Ok((
-                Box::new(LocalFileSystem::new_with_prefix(root)?.with_fsync(true)),
-                Some(root.into()),
-            ))
+    let store: Box<dyn ObjectStore> = match backend {
+        Backend::S3 => {
+            warn_of_profile(settings, &variables);
+            Box::new(configured!(AmazonS3Builder).build()?)
         }
-        _ => bail!(
-            "rsm.config.storage.backend.class is none of S3Storage, GcsStorage, AzureBlobStorage and FileSystemStorage"
-        ),
+        Backend::Google => {
+            let builder = configured!(GoogleCloudStorageBuilder);
+            Box::new(google::with_credentials(builder, settings)?.build()?)
+        }
+        Backend::Azure => Box::new(configured!(MicrosoftAzureBuilder).build()?),
+        Backend::Directory => {
+            let root = settings
+                .get("storage.root")
+                .context("rsm.config.storage.root names no directory")?;
+            let store = LocalFileSystem::new_with_prefix(root)?.with_fsync(true);
+            return Ok((Box::new(store), Some(root.into())));
+        }
+    };
+    Ok((store, None))
+}
+
+/// The AWS SDK would use a profile here; this client goes on to the credentials of the container or instance.
+fn warn_of_profile(settings: &Settings, variables: &Variables) {
+    let has_keys = settings.contains_key("storage.aws.access.key.id")
+        || variables.contains_key("AWS_ACCESS_KEY_ID");
+    let has_profile = variables.contains_key("AWS_PROFILE")
+        || variables.contains_key("AWS_SHARED_CREDENTIALS_FILE")
+        || env::home_dir().is_some_and(|home| home.join(".aws/credentials").exists());
+    if has_profile && !has_keys {
+        tracing::warn!(
+            "ignored AWS profile: AWS_PROFILE and ~/.aws/credentials are not read; to use its keys, set rsm.config.storage.aws.access.key.id and aws.secret.access.key"
+        );
     }
 }

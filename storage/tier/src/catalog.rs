@@ -83,6 +83,9 @@ impl Catalog {
                 if entry.was_finished {
                     self.deleted_before = self.deleted_before.max(entry.segment.offsets.end);
                 }
+                if !segment.custom_metadata.is_empty() {
+                    Arc::make_mut(&mut entry.segment).custom_metadata = segment.custom_metadata;
+                }
                 entry.was_finished |= state == State::CopyFinished;
                 (entry.state, entry.since_ms) = (state, time_ms);
             }
@@ -323,6 +326,34 @@ mod tests {
         assert_eq!(kept(&catalog, Some(750), None), 200);
         tell(&mut catalog, &first, State::DeleteStarted);
         assert_eq!(kept(&catalog, None, None), 100);
+    }
+
+    #[test]
+    fn custom_metadata_names_the_objects() {
+        let key_with = |fields: &[(u8, &str)]| {
+            let mut catalog = Catalog::default();
+            let mut segment = begin(&mut catalog, 0..100, &[(0, 0)]);
+            // the size, which is not used, and then compact strings
+            segment.custom_metadata = vec![u8::try_from(fields.len() + 1).unwrap(), 0, 1, 100];
+            for (tag, text) in fields {
+                let length = u8::try_from(text.len() + 1).unwrap();
+                segment.custom_metadata.extend([*tag, length, length]);
+                segment.custom_metadata.extend(text.bytes());
+            }
+            tell(&mut catalog, &segment, State::CopyFinished);
+            crate::layout::key("new/", &catalog.at(0, ONE_EPOCH).unwrap().segment, "log")
+        };
+        let usual = key_with(&[]).unwrap();
+        assert_eq!(
+            key_with(&[(1, "old/")]).unwrap(),
+            usual.replacen("new/", "old/", 1)
+        );
+        let path = format!("-{}/0/name", Uuid::default());
+        assert_eq!(
+            key_with(&[(1, ""), (2, &path)]).unwrap(),
+            format!("{path}.log")
+        );
+        assert!(key_with(&[(2, "another-topic/0/name")]).is_err());
     }
 
     #[test]

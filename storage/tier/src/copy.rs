@@ -74,9 +74,18 @@ impl Bucket {
             .and_then(snapshot::decode)
         {
             Ok(producers) => Ok((before.offsets.end, producers)),
-            Err(error) if error.is::<object_store::Error>() && !is_missing(&error) => Err(error),
-            // one lost object must not stop all copies after it
             Err(error) => {
+                let is_lost = match error.downcast_ref() {
+                    Some(object_store::Error::PermissionDenied { .. }) => {
+                        !self.has(&before).await?
+                    }
+                    Some(_) => is_missing(&error),
+                    None => true, // corrupt
+                };
+                if !is_lost {
+                    return Err(error);
+                }
+                // one lost object must not stop all copies after it
                 tracing::error!(
                     topic = before.topic,
                     "new replicas will not know the producers from before offset {}: {error:#}",

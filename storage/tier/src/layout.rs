@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
+use protocol::codec::Reader;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -12,6 +14,11 @@ use crate::segment::Segment;
 pub(crate) const LOG: &str = "log";
 pub(crate) const INDEXES: &str = "indexes";
 pub(crate) const MANIFEST: &str = "rsm-manifest";
+/// An empty object that exists only while the broker checks its permissions.
+pub(crate) const PROBE: &str = "probe";
+/// Tagged fields of the plugin's custom metadata.
+const OBJECT_PREFIX_TAG: u32 = 1;
+const OBJECT_KEY_TAG: u32 = 2;
 /// What is read from the store at once.
 pub(crate) const CHUNK_BYTES: usize = 4 << 20;
 const INDEX_BYTES_MAX: usize = 64 << 20;
@@ -48,18 +55,32 @@ struct Place {
     size: u32,
 }
 
-pub(crate) fn key(prefix: &str, segment: &Segment, suffix: &str) -> String {
-    let Segment {
-        topic,
-        partition: (topic_id, index),
-        id,
-        offsets,
-        ..
-    } = segment;
-    format!(
-        "{prefix}{topic}-{topic_id}/{index}/{:020}-{id}.{suffix}",
-        offsets.start
-    )
+/// The prefix and the path in a segment's custom metadata have precedence, as in the plugin.
+pub(crate) fn key(prefix: &str, segment: &Segment, suffix: &str) -> Result<String> {
+    let (topic_id, index) = segment.partition;
+    let directory = format!("{}-{topic_id}/{index}/", segment.topic);
+    let mut prefix = prefix.to_owned();
+    let mut path = format!("{directory}{:020}-{}", segment.offsets.start, segment.id);
+    if !segment.custom_metadata.is_empty() {
+        let mut fields = Reader::new(Bytes::copy_from_slice(&segment.custom_metadata));
+        for _ in 0..fields.unsigned_varint()? {
+            let tag = fields.unsigned_varint()?;
+            let length = fields.unsigned_varint()? as usize;
+            let mut field = Reader::new(fields.slice(length)?);
+            match tag {
+                OBJECT_PREFIX_TAG => prefix = field.compact_string()?,
+                OBJECT_KEY_TAG => path = field.compact_string()?,
+                _ => {}
+            }
+        }
+    }
+    // a forged record must not expose or delete the objects of another partition
+    ensure!(
+        path.strip_prefix(&directory)
+            .is_some_and(|name| !name.contains('/')),
+        "its custom metadata names an object outside its partition"
+    );
+    Ok(format!("{prefix}{path}.{suffix}"))
 }
 
 pub(crate) fn manifest(segment: &Segment, indexes: &[Vec<u8>; 5]) -> String {

@@ -6,14 +6,17 @@
 mod backend;
 mod cache;
 pub mod catalog;
+mod client_options;
 mod copy;
 mod direct;
+mod google;
 mod layout;
 mod pace;
 mod read;
 mod remote;
 mod scan;
 pub mod segment;
+mod settings;
 mod snapshot;
 mod spill;
 

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use bytes::Bytes;
 use object_store::path::Path as Key;
 use object_store::{ObjectStore, ObjectStoreExt as _};
@@ -19,7 +19,7 @@ use tokio::sync::Semaphore;
 
 use crate::cache::Cache;
 use crate::catalog::Link;
-use crate::layout::{INDEXES, Index, LOG, MANIFEST};
+use crate::layout::{INDEXES, Index, LOG, MANIFEST, PROBE};
 use crate::pace::Pace;
 use crate::segment::Segment;
 use crate::spill::Spill;
@@ -222,7 +222,7 @@ impl Bucket {
     pub(crate) fn key(&self, segment: &Segment, suffix: &str) -> Result<Key> {
         // clients can write to the metadata topic
         ensure!(!segment.topic.contains('/'), "its topic has no legal name");
-        Ok(Key::parse(layout::key(&self.prefix, segment, suffix))?)
+        Ok(Key::parse(layout::key(&self.prefix, segment, suffix)?)?)
     }
 
     pub(crate) async fn has(&self, segment: &Segment) -> Result<bool> {
@@ -230,10 +230,40 @@ impl Bucket {
             match self.store.head(&self.key(segment, suffix)?).await {
                 Ok(found) if suffix != LOG || found.size == u64::from(segment.bytes) => {}
                 Ok(_) | Err(object_store::Error::NotFound { .. }) => return Ok(false),
+                Err(object_store::Error::PermissionDenied { .. }) => {
+                    if !Box::pin(self.exists_after_denial(segment, suffix)).await? {
+                        return Ok(false);
+                    }
+                    bail!("access to its .{suffix} was denied temporarily");
+                }
                 Err(error) => return Err(error.into()),
             }
         }
         Ok(true)
+    }
+
+    /// Without `s3:ListBucket`, S3 responds with 403 both for a missing object and for a revoked permission. The object counts
+    /// as missing only if a probe beside it can be written and read, and the object still cannot be read after that.
+    async fn exists_after_denial(&self, segment: &Segment, suffix: &str) -> Result<bool> {
+        let probe = self.key(segment, PROBE)?;
+        let denied = "access denied; check the broker's permissions for the bucket";
+        self.store
+            .put(&probe, Bytes::new().into())
+            .await
+            .context(denied)?;
+        let probed = self.store.head(&probe).await;
+        let repeated = self.store.head(&self.key(segment, suffix)?).await;
+        // the permission may have been revoked between the two requests
+        let probed = probed.and(self.store.head(&probe).await);
+        drop(self.store.delete(&probe).await); // an empty object that stays does no harm
+        probed.context(denied)?;
+        match repeated {
+            Ok(_) => Ok(true),
+            Err(
+                object_store::Error::PermissionDenied { .. } | object_store::Error::NotFound { .. },
+            ) => Ok(false),
+            Err(error) => Err(error.into()),
+        }
     }
 
     async fn delete(&self, segment: &Segment) -> Result<()> {

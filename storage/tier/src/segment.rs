@@ -28,6 +28,8 @@ pub struct Segment {
     pub epochs: Vec<EpochStart>,
     pub bytes: u32,
     pub has_aborted: bool,
+    /// What the plugin has noted about its objects. Empty for segments that Millrace has copied.
+    pub custom_metadata: Vec<u8>,
 }
 
 /// A segment only goes forward through these.
@@ -42,7 +44,7 @@ pub enum State {
 /// One record of the metadata.
 #[derive(Debug)]
 pub struct Event {
-    /// Of a state other than the first it has only the ids.
+    /// Of a state other than the first it has only the ids and the custom metadata.
     pub segment: Segment,
     pub state: State,
     pub time_ms: i64,
@@ -61,6 +63,7 @@ impl Segment {
             epochs: epochs.starts().to_vec(),
             bytes: u32::try_from(local.bytes).unwrap_or(u32::MAX),
             has_aborted: !local.aborted.is_empty(),
+            custom_metadata: Vec::new(),
         }
     }
 
@@ -124,7 +127,8 @@ impl Segment {
                 },
                 broker_id,
                 event_timestamp_ms,
-                custom_metadata: None,
+                custom_metadata: (!self.custom_metadata.is_empty())
+                    .then(|| Bytes::copy_from_slice(&self.custom_metadata)),
                 remote_log_segment_state: state as i8,
             };
             record.encode(&mut writer, 0);
@@ -156,6 +160,7 @@ impl Event {
                     segment: Segment {
                         partition: (place.id, place.partition),
                         id,
+                        custom_metadata: record.custom_metadata.unwrap_or_default().to_vec(),
                         ..Segment::default()
                     },
                     state,
@@ -193,6 +198,7 @@ impl Event {
             epochs,
             bytes: record.segment_size_in_bytes.cast_unsigned(),
             has_aborted: !record.txn_index_empty,
+            custom_metadata: record.custom_metadata.unwrap_or_default().to_vec(),
         };
         Ok(Self {
             segment,
