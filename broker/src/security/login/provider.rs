@@ -39,7 +39,14 @@ pub(super) fn key_set(
         let (text, next) = match &endpoint {
             Endpoint::File(path) => (text_of(File::open(path)?)?, FILE_READ_AGAIN),
             Endpoint::Web(agent, url) => (
-                text_of(agent.get(url).call()?.into_body().into_reader())?,
+                text_of(
+                    agent
+                        .get(url)
+                        .call()
+                        .with_context(|| route(agent, url))?
+                        .into_body()
+                        .into_reader(),
+                )?,
                 interval,
             ),
         };
@@ -81,7 +88,8 @@ pub(super) fn own_token(
                 let answer = agent
                     .post(url)
                     .header("Authorization", authorization.expose())
-                    .send_form(form.clone())?;
+                    .send_form(form.clone())
+                    .with_context(|| route(agent, url))?;
                 let answer: Value =
                     serde_json::from_str(&text_of(answer.into_body().into_reader())?)?;
                 let token = answer["access_token"]
@@ -128,6 +136,19 @@ impl Endpoint {
             .https_only(!url.starts_with("http:"))
             .timeout_global(Some(ANSWER_LIMIT));
         Ok(Self::Web(config.build().new_agent(), url.to_owned()))
+    }
+}
+
+/// Names the proxy in the error of a request, since it comes from the environment and no setting shows it.
+fn route(agent: &Agent, url: &str) -> String {
+    let proxy = agent.config().proxy();
+    match proxy.filter(|proxy| url.parse().is_ok_and(|uri| !proxy.is_no_proxy(&uri))) {
+        Some(proxy) => format!(
+            "request through the proxy {}:{} (from ALL_PROXY, HTTPS_PROXY or HTTP_PROXY; NO_PROXY exempts a host) failed",
+            proxy.host(),
+            proxy.port()
+        ),
+        None => "request failed".to_owned(),
     }
 }
 
