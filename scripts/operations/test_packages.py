@@ -3,6 +3,7 @@ with the examples that come with Apache Kafka's image."""
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import socket
 from collections.abc import Iterator
@@ -19,6 +20,7 @@ from process import Process
 from servers import Servers, main, until
 
 DEPLOY = paths.ROOT / "deploy"
+INSTALL = "dpkg --ignore-depends=ca-certificates -i"  # the root file system is minimal and has no network
 
 
 class Unit(Process):
@@ -31,7 +33,8 @@ class Unit(Process):
     def command(self) -> list[str]:
         unit = dict(re.findall(r"(?m)^(\w+)=\+?(.*)$", (self.root / "usr/lib/systemd/system/millrace.service").read_text()))
         assert unit["Type"] == "notify"
-        output("chroot", self.root, *unit["ExecStartPre"].split())
+        assert (unit["StateDirectoryMode"], unit["UMask"]) == ("0750", "0027")
+        output("chroot", self.root, *shlex.split(unit["ExecStartPre"]))
         user = f"--userspec={unit['User']}:{unit['Group']}"
         return ["chroot", user, str(self.root), "env", "-i", "NOTIFY_SOCKET=/run/notify", *unit["ExecStart"].split()]
 
@@ -45,13 +48,14 @@ def debian(servers: Servers) -> str:
     def inside(command: str) -> str:
         return output("chroot", root, "bash", "-ec", command)
 
-    inside("dpkg -i /old/*.deb; echo num.partitions=4 >>/etc/millrace/server.properties")
+    assert "ca-certificates" in inside("dpkg-deb --field /new/*.deb Depends")
+    inside(f"{INSTALL} /old/*.deb; echo num.partitions=4 >>/etc/millrace/server.properties; test -f /usr/share/doc/millrace/copyright")
     if old := os.environ.get("TEST_OLD_BINARY"):
         shutil.copy(old, root / "usr/bin/millrace")
     unit.spawn()
     wire.wait_for_metadata(9092, PATIENCE, unit.alive)
     output("kcat", "-b", "127.0.0.1:9092", "-P", "-t", "kept", data="before\n")
-    inside("cd /new; sha256sum -c SHA256SUMS; dpkg -i *.deb; tar -C /opt -xf *.tar.gz")
+    inside(f"cd /new; sha256sum -c SHA256SUMS; {INSTALL} *.deb; tar -C /opt -xf *.tar.gz")
     assert unit.stop()[0] == 0
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         os.chdir(root / "run")  # the whole path may be too long for a socket
@@ -66,7 +70,9 @@ def debian(servers: Servers) -> str:
     assert "consume" in inside("zcat /usr/share/man/man1/millrace.1.gz")
     inside("grep num.partitions /etc/millrace/*; source /usr/share/bash-completion/completions/millrace; complete -p millrace")
     assert unit.stop()[0] == 0
+    inside("mkdir -p /etc/systemd/system/multi-user.target.wants; ln -s /usr/lib/systemd/system/millrace.service $_")
     inside("dpkg --purge millrace; test ! -e /usr/bin/millrace; test ! -e /etc/millrace; test -f /var/lib/millrace/meta.properties")
+    inside("test ! -L /etc/systemd/system/multi-user.target.wants/millrace.service")
     return "installed, started, upgraded with its data and settings, and purged without its data; the tarball's scripts work"
 
 

@@ -12,6 +12,7 @@ pub(crate) mod memory;
 pub(crate) mod ports;
 pub(crate) mod resolver;
 mod system;
+pub(crate) mod systemd;
 pub(crate) mod usage;
 
 pub(crate) use system::{

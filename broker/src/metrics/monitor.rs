@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use crate::config::Settings;
 use crate::host::directory::volume;
 use crate::host::log_dir::LogDirs;
+use crate::host::systemd;
 use crate::host::usage::ProcessUsage;
 use crate::metadata::image::ClusterImage;
 use crate::metrics::exposition::Exposition;
@@ -88,11 +89,11 @@ impl Monitor {
     pub(crate) fn enter(&self, stage: Stage) {
         self.stage.store(Arc::new(stage));
         let state = if stage == Stage::Running {
-            sd_notify::NotifyState::Ready
+            systemd::READY
         } else {
-            sd_notify::NotifyState::Stopping
+            systemd::STOPPING
         };
-        if let Err(error) = sd_notify::notify(&[state]) {
+        if let Err(error) = systemd::notify(state) {
             tracing::warn!("the service manager cannot be told: {error}");
         }
     }
