@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::config::Settings;
 use crate::config::effective::{Durability, LogFormat};
+use crate::config::exposure;
 use crate::config::listeners::{HostPort, SecurityProtocol};
 
 /// Millrace's script asks a broker: it has no `--bootstrap-controller`.
@@ -46,7 +47,9 @@ pub(crate) fn show(settings: &Settings, started: &Started) {
             let (durability, io) = (settings.durability.name(), started.io.as_str());
             let took_ms = u64::try_from(started.took.as_millis()).unwrap_or(u64::MAX);
             let version = env!("CARGO_PKG_VERSION");
-            tracing::info!(target: "millrace", version, data, shards, durability, io, took_ms, "ready");
+            let ports = exposure::ports(settings, started.http.as_deref()).join(" | ");
+            let ports = ports.as_str();
+            tracing::info!(target: "millrace", version, data, shards, durability, io, took_ms, ports, "ready");
         }
     }
 }
@@ -104,21 +107,24 @@ pub(crate) fn text(settings: &Settings, started: &Started) -> String {
         .iter()
         .for_each(|it| line("file system", it));
     started.http.iter().for_each(|it| line("console", it));
+    for port in exposure::ports(settings, started.http.as_deref()) {
+        line("port", &port);
+    }
     if let Some((address, protocol)) = first {
-        let kcat = if protocol == SecurityProtocol::Plaintext {
-            format!("kcat -b {address} -L")
-        } else {
-            let name = protocol.name();
-            format!("kcat -b {address} -X security.protocol={name} -L")
-        };
-        let command = if settings.cluster.has_broker {
-            kcat.as_str()
-        } else {
-            DESCRIBE_QUORUM
-        };
-        line("try", command);
+        line("try", &first_command(settings, &address, protocol));
     }
     banner
+}
+
+fn first_command(settings: &Settings, address: &str, protocol: SecurityProtocol) -> String {
+    if !settings.cluster.has_broker {
+        DESCRIBE_QUORUM.to_owned()
+    } else if protocol == SecurityProtocol::Plaintext {
+        format!("kcat -b {address} -L")
+    } else {
+        let name = protocol.name();
+        format!("kcat -b {address} -X security.protocol={name} -L")
+    }
 }
 
 #[cfg(test)]
@@ -159,11 +165,12 @@ mod tests {
         };
         let banner = text(&settings("PLAINTEXT://127.0.0.1:0"), &started);
         let lines: Vec<_> = banner.lines().collect();
-        assert_eq!(lines.len(), 7, "{banner}");
+        assert_eq!(lines.len(), 8, "{banner}");
         assert!(lines[0].ends_with("is ready after 21 ms"));
         assert_eq!(lines[1], "  listening   127.0.0.1:9092");
         assert_eq!(lines[3], "  shards      2, on cores 0 1");
-        assert_eq!(lines[6], "  try         kcat -b 127.0.0.1:9092 -L");
+        assert!(lines[6].starts_with("  port        PLAINTEXT://127.0.0.1:"));
+        assert_eq!(lines[7], "  try         kcat -b 127.0.0.1:9092 -L");
     }
 
     #[test]

@@ -168,7 +168,8 @@ fn print_config(arguments: &ConfigArguments) -> ExitCode {
     if arguments.json {
         print(&show::json(settings.layers()))
     } else {
-        print(&show::text(settings.layers(), &notices, arguments.all))
+        let values = show::text(settings.layers(), &notices, arguments.all);
+        print(&format!("{values}{}", show::ports(&settings)))
     }
 }
 

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use crate::config::layers::{Layers, Source};
 use crate::config::problem::Notice;
 use crate::config::setting::Setting;
-use crate::config::table;
+use crate::config::{Settings, exposure, table};
 use crate::logging::write_json_text;
 
 /// `name = value`, with where each value comes from; then what is worth telling.
@@ -40,6 +40,15 @@ pub(crate) fn text(layers: &Layers, notices: &[Notice], all: bool) -> String {
     }
     for notice in notices {
         let _ = writeln!(text, "# {notice}");
+    }
+    text
+}
+
+/// The ports that a node would open, as comment lines.
+pub(crate) fn ports(settings: &Settings) -> String {
+    let mut text = String::new();
+    for port in exposure::ports(settings, exposure::http_url(settings).as_deref()) {
+        let _ = writeln!(text, "# port {port}");
     }
     text
 }

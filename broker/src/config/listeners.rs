@@ -130,18 +130,28 @@ impl fmt::Display for HostPort<'_> {
 /// `NAME:PROTOCOL` pairs; names in upper case.
 ///
 /// # Errors
-/// Which element is not such a pair, or names no security protocol.
+/// Which element is not such a pair, names no security protocol, or contradicts an earlier one.
 pub(crate) fn parse_protocol_map(text: &str) -> Result<Vec<(String, SecurityProtocol)>, String> {
-    let pairs = list_elements(text).map(|element| {
+    let mut pairs: Vec<(String, SecurityProtocol)> = Vec::new();
+    for element in list_elements(text) {
         let (name, protocol) = element
             .split_once(':')
             .ok_or_else(|| format!("{element:?} is not NAME:PROTOCOL"))?;
         let known = SecurityProtocol::parse(protocol.trim()).ok_or_else(|| {
             format!("{protocol:?} is not one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL")
         })?;
-        Ok((name.trim().to_ascii_uppercase(), known))
-    });
-    pairs.collect()
+        let name = name.trim().to_ascii_uppercase();
+        if pairs
+            .iter()
+            .any(|(other, earlier)| *other == name && *earlier != known)
+        {
+            return Err(format!(
+                "listener {name} has two security protocols; remove one"
+            ));
+        }
+        pairs.push((name, known));
+    }
+    Ok(pairs)
 }
 
 #[cfg(test)]

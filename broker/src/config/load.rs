@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::effective::{Machine, Settings};
 use super::environment;
+use super::exposure;
 use super::layers::{Given, Layer, Layers};
 use super::memory;
 use super::problem::{ConfigError, Notice, Place, Weight};
@@ -90,6 +91,7 @@ pub(crate) fn load(
     }
     let (mut settings, mut notices) =
         Settings::resolve(layers, machine).map_err(ConfigError::Invalid)?;
+    notices.extend(exposure::warnings(&settings));
     notices.extend(environment::notice(&variables));
     notices.extend(keep_identity(&mut settings));
 

@@ -10,6 +10,7 @@ pub(crate) mod consumer_groups;
 pub(crate) mod describe;
 pub(crate) mod effective;
 pub(crate) mod environment;
+pub(crate) mod exposure;
 pub(crate) mod groups;
 pub(crate) mod internal_topics;
 pub(crate) mod layers;

@@ -6,7 +6,7 @@ use super::cluster;
 use super::effective::Listener;
 use super::layers::{Given, Layer, Layers};
 use super::listeners::SecurityProtocol;
-use super::of_listener::OfListener;
+use super::of_listener::{LISTENER_PREFIX, OfListener};
 use super::problem::{Notice, Place, Problem, Weight};
 use super::replication::SELECTORS;
 use super::setting::{Kind, Setting, Treatment, parse_integer};
@@ -117,10 +117,9 @@ pub(crate) fn notices(layers: &Layers, listeners: &[Listener]) -> Vec<Notice> {
         let found = without_usual_effect(name, given, has_others);
         let found = found.or_else(|| {
             let row = table::find_broker(name).filter(|row| !is_default(row, &given.text))?;
-            Some((
-                Weight::Warning,
-                unused_security(name, row, layers, listeners)?.to_owned(),
-            ))
+            let reason = unused_security(name, row, layers, listeners)
+                .or_else(|| unused_by_listener(name, row, layers, listeners))?;
+            Some((Weight::Warning, reason.to_owned()))
         });
         if let Some((weight, reason)) = found {
             add(&mut notices, weight, reason, name, &given.place);
@@ -167,6 +166,35 @@ fn unused_security(
             Some("authorizer.class.name is not set: everybody may do everything")
         }
         _ => None,
+    }
+}
+
+/// Why a setting with a listener prefix has no effect on that listener, if it has none.
+fn unused_by_listener(
+    name: &str,
+    row: &Setting,
+    layers: &Layers,
+    listeners: &[Listener],
+) -> Option<&'static str> {
+    let prefixed = name.strip_prefix(LISTENER_PREFIX)?.to_ascii_uppercase();
+    let is_named = |listener: &str| prefixed.starts_with(&format!("{listener}."));
+    // A node connects to the controllers with their listener's settings, also if it does not open that listener.
+    let to_controllers = cluster::listener(layers);
+    let open = listeners
+        .iter()
+        .filter(|listener| is_named(&listener.endpoint.name))
+        .max_by_key(|listener| listener.endpoint.name.len());
+    let protocol = match open {
+        Some(listener) => listener.protocol,
+        None if is_named(&to_controllers) => OfListener::new(layers, &to_controllers).protocol(),
+        None => return Some("no effect: this listener is not in listeners"),
+    };
+    if row.name.starts_with("ssl.") && !protocol.has_tls() {
+        Some("no effect: this listener does not use TLS; see listener.security.protocol.map")
+    } else if row.name.starts_with("sasl.") && !protocol.has_logins() {
+        Some("no effect: this listener does not use SASL; see listener.security.protocol.map")
+    } else {
+        None
     }
 }
 

@@ -9,6 +9,8 @@ use super::of_listener::LISTENER_PREFIX;
 use super::problem::Problem;
 use super::setting::list_elements;
 
+const PROTOCOL_MAP: &str = "listener.security.protocol.map";
+
 /// A problem with the value of `name` that counts.
 pub(super) fn problem(layers: &Layers, name: &str, reason: impl Into<String>) -> Problem {
     let value = layers.value_of(name);
@@ -155,6 +157,7 @@ pub(crate) fn listeners(
             let names = controller_names(layers);
             check_advertised(layers, &endpoints, &advertised, problems);
             check_endpoints(layers, &endpoints, &names, problems);
+            problems.extend(unmapped_controllers(layers, &endpoints, &protocols));
             let listeners = endpoints.into_iter().filter_map(|endpoint| {
                 let controller = names.contains(&endpoint.name);
                 let protocol = match protocol_of(&endpoint.name, &protocols, controller) {
@@ -212,8 +215,8 @@ fn advertised(layers: &Layers) -> Result<Vec<Endpoint>, Problem> {
 }
 
 pub(super) fn protocols(layers: &Layers) -> Result<Vec<(String, SecurityProtocol)>, Problem> {
-    let name = "listener.security.protocol.map";
-    parse_protocol_map(Reader { layers }.text(name)).map_err(|reason| problem(layers, name, reason))
+    parse_protocol_map(Reader { layers }.text(PROTOCOL_MAP))
+        .map_err(|reason| problem(layers, PROTOCOL_MAP, reason))
 }
 
 pub(super) fn controller_names(layers: &Layers) -> Vec<String> {
@@ -277,7 +280,52 @@ fn check_endpoints(
     }
 }
 
-/// A controller listener that the map does not name is PLAINTEXT, as in Kafka.
+/// A controller listener may be left out of the protocol map only where no listener uses SSL or SASL.
+fn unmapped_controllers(
+    layers: &Layers,
+    endpoints: &[Endpoint],
+    protocols: &[(String, SecurityProtocol)],
+) -> Option<Problem> {
+    let is_opened = |name: &str| endpoints.iter().any(|endpoint| endpoint.name == name);
+    let has_controller = cluster::has_controller(&Reader { layers });
+    let controllers = controller_names(layers);
+    let unmapped: Vec<&str> = controllers
+        .iter()
+        .map(String::as_str)
+        .filter(|name| is_opened(name) || !has_controller)
+        .filter(|name| protocols.iter().all(|(mapped, _)| mapped != name))
+        .collect();
+    if unmapped.is_empty() {
+        return None;
+    }
+    // The default map names every protocol, so only its entries that are in use count.
+    let inter_broker = super::replication::listener(layers);
+    let mut entries = protocols.to_vec();
+    if !layers.is_given(PROTOCOL_MAP) {
+        entries.retain(|(name, _)| {
+            is_opened(name) || *name == inter_broker || controllers.contains(name)
+        });
+    }
+    let (secured, protocol) = entries
+        .iter()
+        .filter(|(_, protocol)| *protocol != SecurityProtocol::Plaintext)
+        .max_by_key(|(name, protocol)| (is_opened(name), protocol.wire_code()))?
+        .clone();
+    entries.extend(unmapped.iter().map(|name| ((*name).to_owned(), protocol)));
+    let entries: Vec<_> = entries
+        .iter()
+        .map(|(name, protocol)| format!("{name}:{}", protocol.name()))
+        .collect();
+    let reason = format!(
+        "no security protocol for {}, and PLAINTEXT is not assumed because listener {secured} is secured; \
+         name the protocol that the controllers use, for example {PROTOCOL_MAP}={}",
+        unmapped.join(", "),
+        entries.join(",")
+    );
+    Some(problem(layers, "controller.listener.names", reason))
+}
+
+/// A controller listener that the map does not name is PLAINTEXT, if [`unmapped_controllers`] allows it.
 fn protocol_of(
     name: &str,
     protocols: &[(String, SecurityProtocol)],
