@@ -320,6 +320,9 @@ async fn join(
         }
         false => {
             view.caught_up().await;
+            if options.access.authorizer.is_none() {
+                requirements::check_acls(&view.image())?;
+            }
             None
         }
     };
@@ -390,7 +393,13 @@ async fn register(view: &View, options: &ObserverOptions) -> Result<i64, JoinErr
     requirements::check(&view.image(), node_id, &options.listener)?;
     if options.access.authorizer.is_none() {
         requirements::check_acls(&view.image())?;
-        check_authorizer(view).await?;
+        // No reason to refuse: the authorizer is enabled and disabled by a rolling restart.
+        if controller_has_authorizer(view).await {
+            tracing::warn!(
+                "the active controller has an authorizer and this broker has none, so it allows every request; \
+                 set authorizer.class.name on all nodes before adding ACLs"
+            );
+        }
     }
     identity::store_if_new(&options.data_dir, &view.identity)?;
     identity::claim_all(&options.dirs, &view.identity);
@@ -414,20 +423,20 @@ async fn register(view: &View, options: &ObserverOptions) -> Result<i64, JoinErr
     Ok(epoch)
 }
 
-async fn check_authorizer(view: &View) -> Result<(), JoinError> {
+async fn controller_has_authorizer(view: &View) -> bool {
     let question = requirements::authorizer_question();
     let mut link = None;
     loop {
         let answered = match view.controllers.active(&mut link).await {
             Ok(link) => match link.way() {
                 Way::Remote(connection) => call(connection, &question).await,
-                Way::Own(_) => return Ok(()), // it lets everybody in, as this broker does
+                Way::Own(_) => return false, // it lets everybody in, as this broker does
             },
             Err(error) => Err(error),
         };
         match answered {
-            Ok(answer) => return Ok(requirements::check_authorizer(answer.error_code)?),
-            Err(CallError::Connection(ConnectionError::NoVersion(_))) => return Ok(()),
+            Ok(answer) => return requirements::has_authorizer(answer.error_code),
+            Err(CallError::Connection(ConnectionError::NoVersion(_))) => return false,
             Err(_) => link = None,
         }
         tasks::sleep(RETRY_PAUSE).await;

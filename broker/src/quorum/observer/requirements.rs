@@ -26,10 +26,10 @@ pub(crate) enum Unmet {
         known: i16,
     },
     #[error(
-        "the cluster controls access ({what}), and this broker would let everybody in: set \
+        "the cluster controls access (it has ACLs), and this node would let everybody in: set \
          authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
     )]
-    AccessControl { what: &'static str },
+    AccessControl,
     #[error(
         "broker {broker} has no listener {listener}, by which this broker reaches others: set inter.broker.listener.name \
          to a name that it has ({theirs}), and add a listener of that name"
@@ -72,13 +72,11 @@ pub(super) fn check(image: &ClusterImage, node_id: i32, listener: &str) -> Resul
     Ok(())
 }
 
-/// For a broker without an authorizer.
+/// For a node without an authorizer.
 pub(super) fn check_acls(image: &ClusterImage) -> Result<(), Unmet> {
     match image.acls.len() {
         0 => Ok(()),
-        _ => Err(Unmet::AccessControl {
-            what: "it has ACLs",
-        }),
+        _ => Err(Unmet::AccessControl),
     }
 }
 
@@ -96,15 +94,12 @@ pub(super) fn authorizer_question() -> DescribeAclsRequest {
     }
 }
 
-/// What the controller's answer to that says.
-pub(super) fn check_authorizer(error: i16) -> Result<(), Unmet> {
-    match ErrorCode::from_code(error) {
-        Some(ErrorCode::None | ErrorCode::ClusterAuthorizationFailed) => {
-            let what = "its controllers have an authorizer";
-            Err(Unmet::AccessControl { what })
-        }
-        _ => Ok(()),
-    }
+/// Whether the error code of the response to that request comes from an authorizer.
+pub(super) fn has_authorizer(error: i16) -> bool {
+    matches!(
+        ErrorCode::from_code(error),
+        Some(ErrorCode::None | ErrorCode::ClusterAuthorizationFailed)
+    )
 }
 
 #[cfg(test)]
@@ -149,9 +144,9 @@ mod tests {
 
     #[test]
     fn an_authorizer_answers_and_none_is_disabled() {
-        let check = |code: ErrorCode| check_authorizer(code.code());
-        assert!(check(ErrorCode::None).is_err());
-        assert!(check(ErrorCode::ClusterAuthorizationFailed).is_err());
-        assert!(check(ErrorCode::SecurityDisabled).is_ok());
+        let check = |code: ErrorCode| has_authorizer(code.code());
+        assert!(check(ErrorCode::None));
+        assert!(check(ErrorCode::ClusterAuthorizationFailed));
+        assert!(!check(ErrorCode::SecurityDisabled));
     }
 }
