@@ -159,7 +159,7 @@ def weak_settings(servers: Servers) -> str:
     cases: list[tuple[str, dict[str, object]]] = [
         ("controller listener CONTROLLER is PLAINTEXT", {MAP: "CLIENTS:SASL_SSL,CONTROLLER:PLAINTEXT"}),
         ("set listener.name.controller.ssl.client.auth=required", {MAP: "CLIENTS:SASL_SSL,CONTROLLER:SSL"}),
-        ("listener CLIENTS gives anonymous clients access", {MAP: "CLIENTS:PLAINTEXT,CONTROLLER:SASL_SSL"}),
+        ("listener SPARE gives anonymous clients access", {"listeners": "CLIENTS://:9092,CONTROLLER://:9093,SPARE://:9094"}),
         ("set listener.name.clients.ssl.client.auth=required", {CLIENT_AUTH: "required"}),
         ("this listener is not in listeners", {f"listener.name.spare.{CLIENT_AUTH}": "required"}),
         ("this listener does not use TLS",

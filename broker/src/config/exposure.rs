@@ -181,7 +181,10 @@ fn authentication_bypass(settings: &Settings, listener: &Listener) -> Option<Str
     let authorizer = settings.access.authorizer.as_ref();
     let is_unrestricted = authorizer
         .is_none_or(|authorizer| authorizer.allows_by_default || trusts_anonymous(authorizer));
-    let strict = open_listeners(settings).find(|other| !admits_anonymous(other))?;
+    // Open client listeners beside authenticated controllers are a common, deliberate setup.
+    let strict = open_listeners(settings)
+        .filter(|other| listener.controller || !other.controller)
+        .find(|other| !admits_anonymous(other))?;
     let strict = &strict.endpoint.name;
     is_unrestricted.then(|| {
         format!(
