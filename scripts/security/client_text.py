@@ -1,6 +1,222 @@
 """Tools and the console decode in bounded memory, and print clients' text as text."""
+import csv
+import gzip
+import json
+import pathlib
+import re
+import socket
+import struct
+import subprocess
+import urllib.error
+import urllib.request
 from collections.abc import Callable
+from contextlib import ExitStack, closing
 
-from servers import Servers
+import paths
+from broker import Broker
+from own_scripts import OwnScripts
+from plain_wire import PlainWire
+from servers import Servers, until
+from transaction_wire import Answer, crc32c, varint
 
-PARTS: dict[str, Callable[[Servers], str]] = {}
+HTTP_PORT = paths.FIRST_PORT + 9
+SETTINGS = {"millrace.http.listener": f"127.0.0.1:{HTTP_PORT}", "group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 2}
+OFFSET_COMMIT, FIND_COORDINATOR, JOIN_GROUP, SYNC_GROUP = 8, 10, 11, 14
+FORGED = "forged,orders,0,0"
+# Line breaks, a title sequence, the one-character CSI and a right-to-left override.
+HOSTILE = f"x,orders,0,0\nbilling,orders,0,0\n{FORGED}\n\x1b]0;title\x07\x9b2J\u202e"
+UNPRINTABLE = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u202e]")
+GROWTH_MIB_MAX = 150
+
+
+def text(value: str) -> bytes:
+    return struct.pack(">h", len(value.encode())) + value.encode()
+
+
+def blob(value: bytes) -> bytes:
+    return struct.pack(">i", len(value)) + value
+
+
+class Groups(PlainWire):
+    """Creates groups with names and assignments that no client library would send."""
+
+    def send(self, key: int, version: int, body: bytes, client_id: str = "test") -> Answer:
+        self.socket.sendall(blob(struct.pack(">hhi", key, version, 0) + text(client_id) + body))
+        return Answer(self.exactly(struct.unpack(">i", self.exactly(4))[0])[4:])
+
+    def commit(self, group: str, offset: int) -> None:
+        body = text(group) + struct.pack(">i", -1) + text("") + struct.pack(">qi", -1, 1) + text("orders")
+        body += struct.pack(">iiq", 1, 0, offset) + text("")
+        self.send(FIND_COORDINATOR, 0, text(group))
+        until("the offset is committed", lambda: self.send(OFFSET_COMMIT, 2, body).data.endswith(b"\0\0"), 60)
+
+    def assign(self, group: str, topics: dict[str, int], client_id: str = "test") -> None:
+        """Makes a stable group whose one member has so many partitions of each topic."""
+        protocols = struct.pack(">i", 1) + text("range") + blob(bytes(6) + b"\xff" * 4)
+        join = text(group) + struct.pack(">i", 600_000) + text("") + text("consumer") + protocols
+        joined = self.send(JOIN_GROUP, 0, join, client_id)
+        error, generation = joined.take("hi")
+        assert error == 0, f"JoinGroup failed with {error}"
+        joined.skip(joined.take("h"))
+        length = joined.take("h")
+        member = joined.data[joined.at - 2:joined.at + length]
+        entries = (text(topic) + struct.pack(f">{count + 1}i", count, *range(count)) for topic, count in topics.items())
+        assignment = struct.pack(">hi", 0, len(topics)) + b"".join(entries) + b"\xff" * 4
+        sync = text(group) + struct.pack(">i", generation) + member + struct.pack(">i", 1) + member + blob(assignment)
+        assert self.send(SYNC_GROUP, 0, sync).take("h") == 0
+
+
+def millrace(broker: Broker, *arguments: str, data: str = "") -> subprocess.CompletedProcess[str]:
+    command = [str(paths.MILLRACE), *arguments, "-b", broker.bootstrap]
+    return subprocess.run(command, input=data, capture_output=True, text=True, timeout=90, check=False)
+
+
+def with_orders(servers: Servers, settings: dict[str, str]) -> tuple[Broker, Groups]:
+    broker = servers.broker(settings={**SETTINGS, **settings})
+    assert millrace(broker, "produce", "orders", data="1\n2\n3\n4\n\x1b[1m\n").returncode == 0
+    groups = Groups(broker.port)
+    groups.commit("billing", 5)
+    return broker, groups
+
+
+def console(call: object) -> tuple[int, bytes]:
+    body = json.dumps({"call": call}).encode()
+    request = urllib.request.Request(f"http://127.0.0.1:{HTTP_PORT}/api", body, {"Content-Type": "application/json"})
+    try:
+        with urllib.request.urlopen(request, timeout=90) as response:
+            return response.status, response.read()
+    except urllib.error.HTTPError as refusal:
+        return refusal.code, refusal.read()
+
+
+def peak_mib(broker: Broker) -> int:
+    return int(pathlib.Path(f"/proc/{broker.pid}/status").read_text().split("VmHWM:")[1].split()[0]) // 1024
+
+
+def gzip_batch(value: bytes, count: int) -> bytes:
+    bodies = (b"\0\0" + varint(index) + varint(-1) + varint(len(value)) + value + b"\0" for index in range(count))
+    records = gzip.compress(b"".join(varint(len(body)) + body for body in bodies))
+    checked = struct.pack(">hiqqqhii", 1, count - 1, 1, 1, -1, -1, -1, count) + records
+    return struct.pack(">qiibI", 0, len(checked) + 9, 0, 2, crc32c(checked)) + checked
+
+
+def large_groups(servers: Servers) -> str:
+    broker, groups = with_orders(servers, {})
+    groups.commit("another", 0)
+    until("both coordinators serve", lambda: console("groups")[0] == 200, 60, broker)
+    groups.assign("long-topic", {"t" * 32_000: 8000})
+    groups.assign("long-client", {"orders": 8000}, client_id="c" * 16_000)
+    groups.assign("invented-partitions", {"orders": 200_000})
+    groups.assign("deleted-topics", {f"gone-{number}": 1 for number in range(2000)})
+    before = peak_mib(broker)
+    for group in "long-topic", "long-client", "invented-partitions":
+        status, body = console({"group": group})
+        assert peak_mib(broker) - before < GROWTH_MIB_MAX, f"{group}: from {before} to {peak_mib(broker)} MiB"
+        assert status == 422, f"{group}: {status} {body[:200]!r}"
+        described = millrace(broker, "group", "describe", group)
+        assert described.returncode == 1 and re.search("too many rows|do not exist", described.stderr), described.stderr[:200]
+    status, body = console({"group": "deleted-topics"})
+    assert status == 200 and len(json.loads(body)["rows"]) == 2000, body[:200]
+    with closing(OwnScripts(broker.bootstrap)) as scripts:
+        assert " 8000" in scripts.run("ConsumerGroupCommand", "--describe", "--members", "--group", "long-topic")
+    return f"three inflating assignments are refused; the broker grew by {peak_mib(broker) - before} MiB"
+
+
+def large_responses(servers: Servers) -> str:
+    broker, groups = with_orders(servers, {})
+    assert groups.create_topic("escapes", 1, {"retention.ms": -1}) == 0
+    batch = gzip_batch(b"\x01" * 20_000, 100)  # JSON has six bytes for each of these
+    until("the batch is written", lambda: groups.produce("escapes", 0, batch)[0] == 0, 60, broker)
+    offsets: list[int] = []
+    search = {"topic": "escapes", "from": "start", "text": "", "live": False}
+    while len(offsets) < 100:
+        status, body = console({"messages": search})
+        assert status == 200 and len(body) < 3 << 20, f"a page of {len(body)} bytes, status {status}"
+        page = json.loads(body)
+        offsets += [record["offset"] for record in page["records"]]
+        search["next"] = page["next"]
+    assert offsets == list(range(100)), offsets
+    for number in range(290):
+        groups.commit(f"{number}" + "g" * 32_000, 0)
+    with ExitStack() as stack:
+        statuses = [unread_call(stack, "groups") for _ in range(9)]
+    assert statuses[0] == 200 and statuses[-1] == 503, f"responses of 9 MB that are not read: {statuses}"
+    until("their memory is released", lambda: console("groups")[0] == 200, 60, broker)
+    for number in range(45):
+        groups.commit(f"{number}" + "\x01" * 32_000, 0)
+    status, body = console("groups")
+    assert status == 422 and b"larger than" in body, f"{status} {body[:200]!r}"
+    return "pages of records, single responses and unread responses are bounded"
+
+
+def unread_call(stack: ExitStack, call: object) -> int:
+    """The status of a call whose body stays unread while the stack is open."""
+    body = json.dumps({"call": call})
+    connection = stack.enter_context(socket.create_connection(("127.0.0.1", HTTP_PORT), 90))
+    head = f"POST /api HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n"
+    connection.sendall((head + body).encode())
+    return int(connection.recv(64).split()[1])
+
+
+def exported_offsets(servers: Servers) -> str:
+    broker, groups = with_orders(servers, {})
+    offsets = {"billing": 5, HOSTILE: 1, " billing": 2, '"billing"': 3, "a,b": 4}
+    for group, offset in offsets.items():
+        groups.commit(group, offset)
+    with closing(OwnScripts(broker.bootstrap)) as scripts:
+        def reset(*arguments: str) -> str:
+            return scripts.run("ConsumerGroupCommand", "--reset-offsets", "--all-groups", *arguments)
+
+        saved = reset("--all-topics", "--to-current", "--dry-run", "--export")
+        rows = [row for row in csv.reader(saved.split("\n")) if row]
+        assert len(rows) == len(offsets) and not UNPRINTABLE.search(saved), repr(saved)
+        assert "\nbilling,orders,0,5\n" in saved and ["a,b", "orders", "0", "4"] in rows, repr(saved)
+        reset("--all-topics", "--to-earliest", "--execute")
+        file = servers.directory / "saved.csv"
+        file.write_text(saved)
+        reset("--from-file", str(file), "--execute")
+    restored = {group: json.loads(millrace(broker, "group", "describe", group, "--json").stdout)["committed"] for group in offsets}
+    assert restored == offsets, restored
+    return f"{len(offsets)} groups get their own offsets back"
+
+
+def printed_names(servers: Servers) -> str:
+    authorizer = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
+    broker, groups = with_orders(servers, authorizer)
+    groups.commit(HOSTILE, 1)
+    groups.assign(f"busy{HOSTILE}", {HOSTILE: 1}, client_id=HOSTILE)
+    runs = [
+        ("AclCommand", "--add", "--allow-principal", f"User:{HOSTILE}", "--operation", "Read", "--group", HOSTILE),
+        ("AclCommand", "--list"),
+        ("ConfigCommand", "--describe", "--entity-type", "groups"),
+        ("ConfigCommand", "--alter", "--entity-type", "clients", "--entity-name", HOSTILE, "--add-config", "producer_byte_rate=1000"),
+        ("ConfigCommand", "--describe", "--entity-type", "clients"),
+        ("GroupsCommand", "--list"),
+        ("ConsumerGroupCommand", "--list"),
+        ("ConsumerGroupCommand", "--describe", "--all-groups"),
+        ("ConsumerGroupCommand", "--describe", "--all-groups", "--members", "--verbose"),
+        ("ConsumerGroupCommand", "--reset-offsets", "--all-groups", "--all-topics", "--to-latest"),
+        ("ConsumerGroupCommand", "--delete-offsets", "--group", HOSTILE, "--topic", "orders"),
+        ("ConsumerGroupCommand", "--delete", "--all-groups"),
+    ]
+    listed = millrace(broker, "group", "list", "--json").stdout
+    assert not UNPRINTABLE.search(listed) and HOSTILE in [json.loads(line)["group"] for line in listed.splitlines()], repr(listed)
+    with closing(OwnScripts(broker.bootstrap)) as scripts:
+        for tool, *arguments in runs:
+            def naming_output(tool: str = tool, arguments: list[str] = arguments) -> str:
+                output = "".join(scripts.outcome(tool, "--bootstrap-server", broker.bootstrap, *arguments, status=None))
+                return output if FORGED in output else ""
+
+            output = until(f"{tool} {arguments} prints the name", naming_output, 30, broker)
+            assert not UNPRINTABLE.search(output) and f"\n{FORGED}" not in output, f"{tool} {arguments}: {output!r}"
+        records = scripts.run("ConsoleConsumer", "--topic", "orders", "--partition", "0", "--offset", "4", "--max-messages", "1")
+    assert records == "\x1b[1m\n", repr(records)
+    return f"{len(runs) + 1} outputs escape a name; a record stays raw"
+
+
+PARTS: dict[str, Callable[[Servers], str]] = {
+    "large-groups": large_groups,
+    "large-responses": large_responses,
+    "exported-offsets": exported_offsets,
+    "printed-names": printed_names,
+}

@@ -11,11 +11,13 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tools::cluster::Cluster;
 use tools::cluster::configs::Kind;
+use tools::cluster::limits::MemoryLimit;
 use tools::records::producer::Producer;
 use tools::views;
 
 use crate::messages::Search;
 use crate::routes::{JSON, Reply, TEXT};
+use crate::sent_memory::to_json;
 use crate::{Entrance, Node, Peer, User};
 
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -102,7 +104,10 @@ pub(crate) fn answer(node: &dyn Node, peer: Peer, body: &[u8]) -> Reply {
     let answered =
         serde_json::from_slice(body).map_err(|error| (StatusCode::BAD_REQUEST, error.into()));
     match answered.and_then(|asked| admit(node, peer, asked)) {
-        Ok(value) => (StatusCode::OK, JSON, value.to_string()),
+        Ok(value) => match to_json(&value) {
+            Ok(text) => (StatusCode::OK, JSON, text),
+            Err(error) => (StatusCode::UNPROCESSABLE_ENTITY, TEXT, error.to_string()),
+        },
         Err((status, error)) => (status, TEXT, format!("{error:#}")),
     }
 }
@@ -172,6 +177,7 @@ fn carry_out(
     call: Call,
     about: Value,
 ) -> anyhow::Result<Value> {
+    cluster.memory = MemoryLimit::CONSOLE;
     let table = match call {
         Call::About => return Ok(about),
         Call::History => return Ok(node.history()),
@@ -188,7 +194,7 @@ fn carry_out(
         Call::Configs(kind, name) => views::configs(cluster, kind, &name.0, true),
         Call::PlanReset(reset) => reset.plan(cluster).map(|it| views::offsets(&it)),
     };
-    Ok(serde_json::to_value(table?)?)
+    Ok(table?.into())
 }
 
 impl Reset {

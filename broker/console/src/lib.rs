@@ -6,6 +6,7 @@ mod connections;
 mod messages;
 mod rebinding;
 mod routes;
+mod sent_memory;
 mod server;
 
 use std::net::{IpAddr, SocketAddr};

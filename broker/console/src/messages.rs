@@ -14,7 +14,14 @@ use tools::records::reader::{Consumed, Reader};
 use crate::api::Name;
 
 const RECORDS_MAX: usize = 100;
+/// A page ends with the record that brings its JSON to this size.
+const PAGE_BYTES: usize = 2 << 20;
+/// No further fetch starts after this time.
 const SEARCH_TIME: Duration = Duration::from_secs(1);
+/// The time after that for what was fetched, which may decompress to gigabytes.
+const GRACE_TIME: Duration = Duration::from_secs(2);
+/// Their responses are in memory together.
+const LEADERS_MAX: usize = 3;
 /// Of a key, a value, and all headers.
 const SHOWN_BYTES_MAX: usize = 16 << 10;
 /// The memory is the broker's.
@@ -54,6 +61,8 @@ impl Search {
                 .collect(),
         );
         reader.batch_bytes_max = BATCH_BYTES_MAX;
+        reader.leaders_max = LEADERS_MAX;
+        let mut page_bytes = 0;
         let (mut records, mut searched) = (Vec::new(), 0_u64);
         loop {
             next.extend(indexed(reader.positions.clone()));
@@ -62,6 +71,7 @@ impl Search {
                 .retain(|place, offset| *offset < ends[place]);
             if reader.positions.is_empty()
                 || records.len() == RECORDS_MAX
+                || page_bytes >= PAGE_BYTES
                 || clock::monotonic() > deadline
             {
                 break;
@@ -69,9 +79,13 @@ impl Search {
             reader.poll(cluster, 100, &mut |it| {
                 searched += 1;
                 if has(it, &text) {
-                    records.push(shown(it));
+                    let record = shown(it);
+                    page_bytes += record.to_string().len();
+                    records.push(record);
                 }
-                Ok(records.len() < RECORDS_MAX)
+                Ok(records.len() < RECORDS_MAX
+                    && page_bytes < PAGE_BYTES
+                    && clock::monotonic() <= deadline + GRACE_TIME)
             })?;
         }
         let left = reader
@@ -101,13 +115,14 @@ fn header_parts<'a>(it: &Consumed<'a>) -> impl Iterator<Item = &'a [u8]> {
 }
 
 fn has(it: &Consumed<'_>, text: &str) -> bool {
-    let mut parts = it
+    let parts = it
         .record
         .key
         .into_iter()
         .chain(it.record.value)
         .chain(header_parts(it));
-    text.is_empty() || parts.any(|it| String::from_utf8_lossy(it).to_lowercase().contains(text))
+    let mut chunks = parts.flat_map(<[u8]>::utf8_chunks);
+    text.is_empty() || chunks.any(|chunk| chunk.valid().to_lowercase().contains(text))
 }
 
 fn shown(it: &Consumed<'_>) -> Value {

@@ -10,6 +10,7 @@ use hyper::{Method, Request, Response, StatusCode};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
+use crate::sent_memory::Unread;
 use crate::server::READ_TIME;
 use crate::{Node, Peer, api, rebinding};
 
@@ -51,6 +52,7 @@ pub(crate) struct Routes {
     checks: Arc<Semaphore>,
     scrapes: Arc<Semaphore>,
     calls: Arc<Semaphore>,
+    unread: Unread,
 }
 
 impl Routes {
@@ -61,6 +63,7 @@ impl Routes {
             checks,
             scrapes,
             calls,
+            unread: Unread::new(),
         }
     }
 
@@ -75,6 +78,19 @@ impl Routes {
             (None, &Method::POST, "/api") => self.call(request, client.peer).await?,
             (None, &Method::GET | &Method::HEAD, path) => self.get(path).await?,
             _ => plain(StatusCode::METHOD_NOT_ALLOWED),
+        };
+        let body = if kind == JSON {
+            self.unread.reserve(body)
+        } else {
+            Some(body.into())
+        };
+        let (status, kind, body) = match body {
+            Some(body) => (status, kind, body),
+            None => (
+                StatusCode::SERVICE_UNAVAILABLE,
+                TEXT,
+                Bytes::from_static(b"too many large responses are in flight; retry"),
+            ),
         };
         let response = Response::builder()
             .status(status)

@@ -24,7 +24,7 @@ impl fmt::Display for Cell {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Number(number) => number.fmt(formatter),
-            Self::Text(text) => text.fmt(formatter),
+            Self::Text(text) => tools::text::escaped(text).fmt(formatter),
             Self::Flag(flag) => flag.fmt(formatter),
             Self::Nothing => "-".fmt(formatter),
         }

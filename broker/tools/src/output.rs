@@ -8,17 +8,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anyhow::Result;
 use signal_hook::consts::{SIGINT, SIGTERM};
 
-/// Prints a line, or returns the error.
+/// Prints a line, or returns the error. Line breaks and tabs pass, so text from the cluster goes through `text::escaped` first.
 macro_rules! say {
     ($($argument:tt)*) => {
-        std::io::Write::write_all(&mut std::io::stdout(), (format!($($argument)*) + "\n").as_bytes())?
+        std::io::Write::write_all(&mut std::io::stdout(), $crate::text::output_line(&format!($($argument)*)).as_bytes())?
     };
 }
 
 /// Prints a line to standard error; nobody is left to tell when that fails.
 macro_rules! remark {
     ($($argument:tt)*) => {
-        drop(std::io::Write::write_all(&mut std::io::stderr(), (format!($($argument)*) + "\n").as_bytes()))
+        drop(std::io::Write::write_all(&mut std::io::stderr(), $crate::text::output_line(&format!($($argument)*)).as_bytes()))
     };
 }
 

@@ -1,12 +1,16 @@
 //! What people type, read; and values, written for them. Pure.
 
-use std::fmt::Display;
+use std::fmt::{Display, Write as _};
 use std::iter;
 use std::str::FromStr;
 
 use anyhow::{Context as _, Result, anyhow};
 use chrono::{DateTime, NaiveDateTime, SecondsFormat};
 use regex::Regex;
+
+/// A table that would be larger than this with every column aligned is aligned up to [`CAPPED_WIDTH`] only.
+const ALIGNED_BYTES_MAX: usize = 16 << 20;
+const CAPPED_WIDTH: usize = 256;
 
 pub(crate) fn pair(text: &str) -> Result<(String, String)> {
     let (name, value) = text.split_once('=').context("expected name=value")?;
@@ -111,17 +115,40 @@ pub(crate) fn or_dash(value: Option<impl Display>) -> String {
     value.map_or_else(|| "-".into(), |it| it.to_string())
 }
 
-/// Without what a terminal would carry out, but for these characters.
-pub(crate) fn harmless(text: &str, kept: &[char]) -> String {
+/// Control characters, and the invisible ones that break a line, reorder it or mark the start of a file.
+pub(crate) fn needs_escape(character: char) -> bool {
+    character.is_control()
+        || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}')
+}
+
+/// A name or value from the cluster, as text on one line. Ordinary text is unchanged.
+pub fn escaped(text: &str) -> String {
+    escaped_where(text, needs_escape)
+}
+
+pub(crate) fn escaped_where(text: &str, is_escaped: impl Fn(char) -> bool) -> String {
     let mut shown = String::with_capacity(text.len());
-    for it in text.chars() {
-        if it.is_control() && !kept.contains(&it) {
-            shown.extend(it.escape_default());
+    for character in text.chars() {
+        if is_escaped(character) {
+            shown.extend(character.escape_default());
         } else {
-            shown.push(it);
+            shown.push(character);
         }
     }
     shown
+}
+
+/// Finished output and a line break, with nothing that a terminal would execute. The escapes are JSON's, so JSON keeps its value.
+pub(crate) fn output_line(text: &str) -> String {
+    let mut line = String::with_capacity(text.len() + 1);
+    for character in text.chars() {
+        if needs_escape(character) && !matches!(character, '\n' | '\t') {
+            let _ = write!(line, "\\u{:04x}", u32::from(character)); // writing to a String cannot fail
+        } else {
+            line.push(character);
+        }
+    }
+    line + "\n"
 }
 
 /// Rows below a head. Each column is as wide as its widest cell, and as the head says at least.
@@ -129,7 +156,7 @@ pub(crate) fn columns(head: &[(&str, usize)], rows: &[Vec<String>], gap: &str) -
     let names = head.iter().map(|it| it.0.to_owned()).collect();
     let rows = rows
         .iter()
-        .map(|row| row.iter().map(|cell| harmless(cell, &[])).collect());
+        .map(|row| row.iter().map(|cell| escaped(cell)).collect());
     let lines: Vec<Vec<String>> = iter::once(names).chain(rows).collect();
     let width = |index: usize| {
         lines
@@ -137,9 +164,15 @@ pub(crate) fn columns(head: &[(&str, usize)], rows: &[Vec<String>], gap: &str) -
             .map(|line| line[index].chars().count())
             .fold(head[index].1, usize::max)
     };
-    let widths: Vec<_> = (0..head.len()).map(width).collect();
-    let padded =
-        |(cell, width): (&String, &usize)| cell.clone() + &" ".repeat(width - cell.chars().count());
+    let mut widths: Vec<_> = (0..head.len()).map(width).collect();
+    if widths.iter().sum::<usize>() * lines.len() > ALIGNED_BYTES_MAX {
+        for width in &mut widths {
+            *width = CAPPED_WIDTH.min(*width);
+        }
+    }
+    let padded = |(cell, width): (&String, &usize)| {
+        cell.clone() + &" ".repeat(width.saturating_sub(cell.chars().count()))
+    };
     join(
         lines.iter().map(|line| {
             join(line.iter().zip(&widths).map(padded), gap)
@@ -184,6 +217,13 @@ mod tests {
     fn addresses_are_read_as_java_reads_them() {
         assert_eq!(address("PLAINTEXT://[::1]:9").unwrap(), ("::1".into(), 9));
         assert_eq!(address(":9").unwrap(), ("localhost".into(), 9));
+    }
+
+    #[test]
+    fn one_long_cell_does_not_widen_every_row() {
+        let mut rows = vec![vec!["a".to_owned(), "b".to_owned()]; 1000];
+        rows[0][0] = "a".repeat(32_000);
+        assert!(columns(&[("A", 0), ("B", 0)], &rows, " ").len() < 1 << 20);
     }
 
     #[test]

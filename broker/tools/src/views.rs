@@ -1,20 +1,20 @@
 //! What a cluster has, as tables: the same for the command line and the console. Shell.
 
 use anyhow::{Result, ensure};
-use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES};
 use crate::cluster::configs::{DEFAULT_SOURCE, Kind, source_name};
 use crate::cluster::groups::Progress;
+use crate::cluster::limits::check_repetition;
 use crate::cluster::offsets::{EARLIEST, LATEST, Offsets};
 use crate::text::{columns, join};
 
 /// Each of their lags takes two requests; of more groups the list leaves them out.
 const GROUPS_WITH_LAG_MAX: usize = 200;
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub struct Table {
     columns: &'static [&'static str],
     /// Arrays, with a value for each column.
@@ -54,6 +54,14 @@ impl Table {
         let rows: Vec<_> = rows.map(|row| row.iter().map(cell).collect()).collect();
         say!("{}", columns(&head, &rows, "  "));
         Ok(())
+    }
+}
+
+impl From<Table> for Value {
+    fn from(table: Table) -> Self {
+        let mut value = json!({"columns": table.columns});
+        value["rows"] = Self::Array(table.rows);
+        value
     }
 }
 
@@ -216,7 +224,13 @@ pub fn offsets(offsets: &Offsets) -> Table {
 
 pub fn acls(cluster: &mut Cluster) -> Result<Table> {
     let mut rows = Vec::new();
-    for of in cluster.acls(None)? {
+    let resources = cluster.acls(None)?;
+    check_repetition(
+        resources
+            .iter()
+            .map(|it| (it.acls.len(), it.resource_name.len())),
+    )?;
+    for of in resources {
         let (kind, pattern) = (
             RESOURCES.name(of.resource_type),
             PATTERNS.name(of.pattern_type),

@@ -46,6 +46,8 @@ pub enum ConnectionError {
     Closed { address: SocketAddr, cut: bool },
     #[error("no answer within {} s", ANSWER_LIMIT.as_secs())]
     Timeout(#[from] Elapsed),
+    #[error("the response to {api} would take more than {bytes_max} bytes of memory")]
+    TooLarge { api: ApiKey, bytes_max: usize },
     #[error("the length of an answer is {0}")]
     Length(i32),
     #[error("answer {answered} came where {expected} was due")]
@@ -64,6 +66,7 @@ impl ConnectionError {
         match self {
             Self::Connect { .. } | Self::Io { .. } | Self::Closed { .. } | Self::Timeout(_) => true,
             Self::Length(_)
+            | Self::TooLarge { .. }
             | Self::Login { .. }
             | Self::Correlation { .. }
             | Self::Decode { .. }
@@ -324,12 +327,48 @@ impl Inlet {
         frame: Bytes,
         version: i16,
     ) -> Result<R::Response, ConnectionError> {
-        let unreadable = |source| ConnectionError::Decode {
-            api: R::KEY,
-            source,
+        self.decode_within::<R>(frame, version, usize::MAX)
+    }
+
+    /// Receives and decodes the next response within limits. Its frame is deducted from `frame_bytes_left`; its strings and
+    /// arrays may take `decoded_bytes_max`.
+    ///
+    /// # Errors
+    /// A limit is exceeded, or as [`Self::frame`] and [`Self::decode`]. The connection cannot be used again.
+    pub async fn receive_within<R: Request>(
+        &mut self,
+        version: i16,
+        frame_bytes_left: &mut usize,
+        decoded_bytes_max: usize,
+    ) -> Result<R::Response, ConnectionError> {
+        let bytes_max = ANSWER_BYTES_MAX.min(*frame_bytes_left);
+        let frame = match tasks::timeout(ANSWER_LIMIT, self.frame_up_to(bytes_max)).await? {
+            Err(ConnectionError::Length(length)) if length > 0 => {
+                let api = R::KEY;
+                return Err(ConnectionError::TooLarge { api, bytes_max });
+            }
+            frame => frame?,
+        };
+        *frame_bytes_left -= frame.len();
+        self.decode_within::<R>(frame, version, decoded_bytes_max)
+    }
+
+    fn decode_within<R: Request>(
+        &mut self,
+        frame: Bytes,
+        version: i16,
+        bytes_max: usize,
+    ) -> Result<R::Response, ConnectionError> {
+        let unreadable = |source: DecodeError| {
+            let api = R::KEY;
+            if source == DecodeError::TooMuchMemory {
+                ConnectionError::TooLarge { api, bytes_max }
+            } else {
+                ConnectionError::Decode { api, source }
+            }
         };
         self.received_bytes += (size_of::<i32>() + frame.len()) as u64;
-        let mut reader = Reader::new(frame);
+        let mut reader = Reader::with_memory(frame, bytes_max);
         let header = ResponseHeader::decode(&mut reader, R::KEY, version).map_err(unreadable)?;
         if header.correlation_id != self.next_answer {
             return Err(ConnectionError::Correlation {
@@ -354,9 +393,13 @@ impl Inlet {
     /// # Errors
     /// The connection is of no more use.
     pub async fn frame_without_limit(&mut self) -> Result<Bytes, ConnectionError> {
+        self.frame_up_to(ANSWER_BYTES_MAX).await
+    }
+
+    async fn frame_up_to(&mut self, bytes_max: usize) -> Result<Bytes, ConnectionError> {
         let address = self.address;
         self.incoming
-            .frame(ANSWER_BYTES_MAX)
+            .frame(bytes_max)
             .await
             .map_err(|missing| match missing {
                 NoFrame::Closed { cut } => ConnectionError::Closed { address, cut },

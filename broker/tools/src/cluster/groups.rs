@@ -3,13 +3,10 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
-use bytes::Bytes;
 use protocol::codec::Request;
-use protocol::embedded;
 use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
 use protocol::messages::consumer_group_describe_response;
-use protocol::messages::data::consumer_protocol_assignment::ConsumerProtocolAssignment;
 use protocol::messages::delete_groups_request::DeleteGroupsRequest;
 use protocol::messages::describe_groups_request::DescribeGroupsRequest;
 use protocol::messages::find_coordinator_request::FindCoordinatorRequest;
@@ -20,10 +17,20 @@ use protocol::messages::offset_commit_request::{
 };
 use protocol::messages::offset_fetch_request::OffsetFetchRequest;
 
+use crate::cluster::assignment::Assignment;
+use crate::cluster::limits::{MemoryLimit, check_repetition};
 use crate::cluster::offsets::{LATEST, Offsets, Position};
 use crate::cluster::refused::{Refused, check, check_told};
 use crate::cluster::{ANY, Cluster, Place, by_topic};
-use crate::text::numbers;
+use crate::text::{escaped, numbers};
+
+/// What a group takes on its way into a list, beside the copies of its text.
+const LISTED_GROUP_BYTES: usize = 384;
+const LISTED_TEXT_COPIES: usize = 3;
+/// What a partition of a group takes on its way into a table, beside its text.
+const PROGRESS_ROW_BYTES: usize = 768;
+/// Assigned partitions that the cluster does not show to the caller: deleted, unauthorized, or invented by the group's leader.
+const UNKNOWN_PARTITIONS_MAX: usize = 20_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Group {
@@ -41,8 +48,8 @@ pub(crate) struct GroupMember {
     pub(crate) client_id: String,
     pub(crate) host: String,
     pub(crate) epoch: Option<i32>,
-    pub(crate) assigned: Vec<Place>,
-    pub(crate) target: Vec<Place>,
+    pub(crate) assigned: Assignment,
+    pub(crate) target: Assignment,
 }
 
 /// Where a group stands in one partition.
@@ -60,15 +67,17 @@ impl Progress<'_> {
     }
 }
 
-/// What a classic member was assigned; nothing where it is no consumer.
-pub(crate) fn assigned_places(assignment: &Bytes) -> Vec<Place> {
-    let topics = embedded::decode::<ConsumerProtocolAssignment>(assignment)
-        .unwrap_or_default()
-        .assigned_partitions;
-    topics
+/// Each item is a number of partitions, and the length of the text in each of their rows.
+fn check_progress_rows(
+    rows: impl Iterator<Item = (usize, usize)>,
+    memory: MemoryLimit,
+) -> Result<()> {
+    let rows: Vec<_> = rows.collect();
+    check_repetition(rows.iter().copied())?;
+    let bytes = rows
         .iter()
-        .flat_map(|it| it.partitions.iter().map(|index| (it.topic.clone(), *index)))
-        .collect()
+        .map(|(count, text)| count * (PROGRESS_ROW_BYTES + text));
+    memory.check("the group's partitions", bytes.sum())
 }
 
 impl Cluster {
@@ -104,9 +113,15 @@ impl Cluster {
     pub(crate) fn groups(&mut self) -> Result<Vec<ListedGroup>> {
         self.retrying(|cluster| {
             let mut groups = Vec::new();
+            let mut bytes = 0;
             for node in cluster.brokers()?.into_keys() {
                 let answer = cluster.ask(node, &ListGroupsRequest::default())?;
                 check(answer.error_code)?;
+                for group in &answer.groups {
+                    let text = group.group_id.len() + group.protocol_type.len();
+                    bytes += LISTED_GROUP_BYTES + LISTED_TEXT_COPIES * text;
+                }
+                cluster.memory.check("the list of groups", bytes)?;
                 cluster
                     .coordinators
                     .extend(answer.groups.iter().map(|it| (it.group_id.clone(), node)));
@@ -143,14 +158,8 @@ impl Cluster {
             ..Default::default()
         };
         let places = |of: consumer_group_describe_response::Assignment| {
-            of.topic_partitions
-                .iter()
-                .flat_map(|it| {
-                    it.partitions
-                        .iter()
-                        .map(|index| (it.topic_name.clone(), *index))
-                })
-                .collect()
+            let topics = of.topic_partitions.into_iter();
+            Assignment::new(topics.map(|it| (it.topic_name, it.partitions)))
         };
         self.ask_coordinator(group, &request, |mut answer| {
             let it = answer.groups.pop().context("no answer")?;
@@ -178,22 +187,30 @@ impl Cluster {
             groups: vec![group.to_owned()],
             ..Default::default()
         };
+        let memory = self.memory;
         self.ask_coordinator(group, &request, |mut answer| {
             let it = answer.groups.pop().context("no answer")?;
             check_told(it.error_code, it.error_message)?;
-            let members = it.members.into_iter().map(|it| GroupMember {
-                id: it.member_id,
-                instance_id: it.group_instance_id,
-                client_id: it.client_id,
-                host: it.client_host,
-                assigned: assigned_places(&it.member_assignment),
-                ..Default::default()
-            });
+            let mut members = Vec::new();
+            let mut bytes = 0;
+            for member in it.members {
+                let assigned = Assignment::decode(&member.member_assignment, memory)?;
+                bytes += assigned.memory_bytes();
+                memory.check("the group's assignments", bytes)?;
+                members.push(GroupMember {
+                    id: member.member_id,
+                    instance_id: member.group_instance_id,
+                    client_id: member.client_id,
+                    host: member.client_host,
+                    assigned,
+                    ..Default::default()
+                });
+            }
             Ok(Group {
                 state: it.group_state,
                 assignor: it.protocol_data,
                 epochs: None,
-                members: members.collect(),
+                members,
             })
         })
     }
@@ -204,8 +221,12 @@ impl Cluster {
             topics: None,
             ..Default::default()
         };
+        let memory = self.memory;
         self.ask_coordinator(group, &request, |answer| {
             check(answer.error_code)?;
+            let topics = answer.topics.iter();
+            let rows = topics.map(|it| (it.partitions.len(), group.len() + it.name.len()));
+            check_progress_rows(rows, memory)?;
             let mut all = BTreeMap::new();
             for topic in answer.topics {
                 for it in topic
@@ -242,10 +263,11 @@ impl Cluster {
         group: &str,
         members: &'a [GroupMember],
     ) -> Result<BTreeMap<Place, Progress<'a>>> {
+        self.check_assignments(group, members)?;
         let mut all = self.commits(group)?;
         for member in members {
-            for place in &member.assigned {
-                all.entry(place.clone()).or_default().member = Some(member);
+            for place in member.assigned.places()? {
+                all.entry(place).or_default().member = Some(member);
             }
         }
         let places = self.in_service(all.keys().cloned().collect());
@@ -253,6 +275,29 @@ impl Cluster {
             all.entry(place).or_default().end = Some(end);
         }
         Ok(all)
+    }
+
+    /// Refuses assignments that are too large to have a row for each partition.
+    fn check_assignments(&mut self, group: &str, members: &[GroupMember]) -> Result<()> {
+        let rows = members.iter().flat_map(|member| {
+            let text = group.len() + member.id.len() + member.client_id.len() + member.host.len();
+            let topics = member.assigned.topics();
+            topics.map(move |(name, partitions)| (partitions.len(), text + name.len()))
+        });
+        check_progress_rows(rows, self.memory)?;
+        let topics = || members.iter().flat_map(|member| member.assigned.topics());
+        self.load_topics(topics().map(|(name, _)| name.as_str()));
+        let mut unknown = 0;
+        for (name, partitions) in topics() {
+            let known = self.topics.get(name).map_or(0, |it| it.partitions.len());
+            unknown += partitions.len().saturating_sub(known);
+        }
+        ensure!(
+            unknown <= UNKNOWN_PARTITIONS_MAX,
+            "group '{}' is assigned {unknown} partitions that do not exist or may not be described",
+            escaped(group)
+        );
+        Ok(())
     }
 
     /// `member`: its id and its epoch; without one the group must be empty.
@@ -320,7 +365,8 @@ impl Cluster {
         if let Some(Group { state, .. }) = self.group(group)? {
             ensure!(
                 state == "Empty",
-                "group '{group}' is {state}: only an inactive group's offsets can be reset"
+                "group '{}' is {state}: only an inactive group's offsets can be reset",
+                escaped(group)
             );
         }
         let present = self.committed(group)?;

@@ -2,8 +2,10 @@
 //! one subject each. Shell.
 
 pub(crate) mod acls;
+pub(crate) mod assignment;
 pub mod configs;
 pub mod groups;
+pub mod limits;
 pub mod offsets;
 pub(crate) mod refused;
 mod topics;
@@ -24,6 +26,7 @@ use protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResp
 use runtime::ring::{Fallback, Ring, RingOptions};
 use runtime::{clock, tasks};
 
+use crate::cluster::limits::MemoryLimit;
 use crate::cluster::refused::Refused;
 use crate::target::Properties;
 use crate::text::number;
@@ -52,6 +55,7 @@ pub struct Cluster {
     ring: Ring,
     route: Route,
     pub(crate) patience: Duration,
+    pub memory: MemoryLimit,
     pub(crate) properties: Properties,
     connections: BTreeMap<i32, Connection>,
     brokers: BTreeMap<i32, MetadataResponseBroker>,
@@ -71,6 +75,7 @@ impl Cluster {
             ring,
             route,
             patience,
+            memory: MemoryLimit::COMMAND,
             properties: Properties::new(),
             connections: BTreeMap::new(),
             brokers: BTreeMap::new(),
@@ -123,7 +128,7 @@ impl Cluster {
         }
         // after a failure none is kept: answers are still under way on them
         let mut connections = mem::take(&mut self.connections);
-        let answers = tasks::block_on(&ring, exchange(&mut connections, requests))?;
+        let answers = tasks::block_on(&ring, exchange(&mut connections, requests, self.memory))?;
         self.connections = connections;
         Ok(answers)
     }
@@ -212,6 +217,7 @@ impl Cluster {
 async fn exchange<R: Request>(
     connections: &mut BTreeMap<i32, Connection>,
     requests: &[(i32, R)],
+    memory: MemoryLimit,
 ) -> Result<Vec<R::Response>> {
     // the last versions that name topics, and one group
     const NEWEST: [(ApiKey, i16); 6] = [
@@ -233,11 +239,14 @@ async fn exchange<R: Request>(
             .await?;
     }
     let mut answers = Vec::new();
+    let mut frame_bytes_left = memory.bytes;
     for (node, _) in requests {
         let Connection { outlet, inlet, .. } =
             connections.get_mut(node).context("not connected")?;
-        let frame = inlet.frame().await?;
-        answers.push(inlet.decode::<R>(frame, outlet.version::<R>()?.min(newest))?);
+        let version = outlet.version::<R>()?.min(newest);
+        let decoded_bytes_max = memory.bytes / requests.len();
+        let response = inlet.receive_within::<R>(version, &mut frame_bytes_left, decoded_bytes_max);
+        answers.push(response.await?);
     }
     Ok(answers)
 }

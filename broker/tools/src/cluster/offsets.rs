@@ -8,6 +8,7 @@ use protocol::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
 
+use crate::cluster::limits::check_repetition;
 use crate::cluster::refused::check;
 use crate::cluster::{Cluster, Place, TIMEOUT_MS, by_topic};
 use crate::text::time_ms;
@@ -68,11 +69,10 @@ impl Cluster {
                 timeout_ms: TIMEOUT_MS,
             })?;
             let mut offsets = Offsets::new();
-            for topic in cluster
-                .ask_all(&requests)?
-                .into_iter()
-                .flat_map(|it| it.topics)
-            {
+            let responses = cluster.ask_all(&requests)?;
+            let topics = responses.iter().flat_map(|it| &it.topics);
+            check_repetition(topics.map(|it| (it.partitions.len(), it.name.len())))?;
+            for topic in responses.into_iter().flat_map(|it| it.topics) {
                 for it in topic.partitions {
                     check(it.error_code)?;
                     if it.offset >= 0 {

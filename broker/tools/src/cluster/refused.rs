@@ -3,6 +3,8 @@
 use anyhow::Result;
 use protocol::error_code::ErrorCode;
 
+use crate::text::escaped;
+
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub(crate) struct Refused {
@@ -21,7 +23,7 @@ pub(crate) fn check_told(code: i16, message: Option<String>) -> Result<()> {
     }
     let message = message
         .filter(|it| !it.is_empty())
-        .unwrap_or_else(|| code.message().to_owned());
+        .map_or_else(|| code.message().to_owned(), |it| escaped(&it));
     Err(Refused { code, message }.into())
 }
 

@@ -1,6 +1,6 @@
 //! Brokers, topics and where their partitions are. Shell.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use anyhow::{Context as _, Result};
@@ -21,8 +21,13 @@ use protocol::messages::metadata_response::{
     MetadataResponse, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
 
+use crate::cluster::limits::check_repetition;
 use crate::cluster::refused::{check, check_told};
 use crate::cluster::{ANY, Cluster, Place, TIMEOUT_MS};
+
+/// Kafka has no topic with a longer name.
+const TOPIC_NAME_BYTES_MAX: usize = 249;
+const TOPICS_PER_REQUEST: usize = 500;
 
 impl Cluster {
     /// `None` asks for all topics.
@@ -41,6 +46,12 @@ impl Cluster {
             ..Default::default()
         };
         let mut answer = self.ask(ANY, &request)?;
+        check_repetition(answer.topics.iter().map(|topic| {
+            (
+                topic.partitions.len(),
+                topic.name.as_ref().map_or(0, String::len),
+            )
+        }))?;
         self.brokers = answer
             .brokers
             .iter()
@@ -113,9 +124,25 @@ impl Cluster {
         found.with_context(|| format!("there is no partition {topic}-{index}"))
     }
 
+    /// Caches the metadata of these topics, in few requests. One that cannot be described stays out of the cache.
+    pub(crate) fn load_topics<'a>(&mut self, names: impl Iterator<Item = &'a str>) {
+        let missing: BTreeSet<_> = names
+            .filter(|name| name.len() <= TOPIC_NAME_BYTES_MAX && !self.topics.contains_key(*name))
+            .collect();
+        for names in Vec::from_iter(missing).chunks(TOPICS_PER_REQUEST) {
+            if self.metadata(Some(names), false).is_err() {
+                break;
+            }
+        }
+    }
+
     /// Those of them that have a leader now.
     pub fn in_service(&mut self, mut places: Vec<Place>) -> Vec<Place> {
-        places.retain(|place| self.partition(place).is_ok_and(|it| it.leader_id >= 0));
+        self.load_topics(places.iter().map(|(topic, _)| topic.as_str()));
+        places.retain(|place| {
+            self.topics.contains_key(&place.0)
+                && self.partition(place).is_ok_and(|it| it.leader_id >= 0)
+        });
         places
     }
 
@@ -222,6 +249,8 @@ impl Cluster {
 
     pub(crate) fn log_dirs(&mut self, broker: i32) -> Result<Vec<DescribeLogDirsResult>> {
         let answer = self.ask(broker, &DescribeLogDirsRequest { topics: None })?;
+        let topics = answer.results.iter().flat_map(|it| &it.topics);
+        check_repetition(topics.map(|it| (it.partitions.len(), it.name.len())))?;
         check(answer.error_code).map(|()| answer.results)
     }
 
@@ -236,6 +265,12 @@ impl Cluster {
             },
         )?;
         check_told(answer.error_code, answer.error_message)?;
+        check_repetition(
+            answer
+                .topics
+                .iter()
+                .map(|it| (it.partitions.len(), it.name.len())),
+        )?;
         Ok(answer
             .topics
             .into_iter()

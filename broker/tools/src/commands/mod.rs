@@ -27,12 +27,13 @@ use crate::records::consumer::{Consumer, Event, Source};
 use crate::records::lines::LineForm;
 use crate::records::reader::Consumed;
 use crate::target::PropertyReader;
-use crate::text::harmless;
+use crate::text::{escaped, escaped_where};
 use crate::views;
 use crate::views::Table;
 
 const PATIENCE: Duration = Duration::from_secs(10);
 const BUSIEST: usize = 20;
+const CLEAR_SCREEN: &[u8] = b"\x1b[H\x1b[2J\n";
 
 impl ClientCommand {
     pub fn run(self, reader: PropertyReader) -> ExitCode {
@@ -97,7 +98,7 @@ impl<T: Args> Asked<T> {
                 command(&mut cluster, self.what, self.json)
             });
         exit_code(done, |error| {
-            remark!("millrace: {}", harmless(&format!("{error:#}"), &[]));
+            remark!("millrace: {}", escaped(&format!("{error:#}")));
             Ok(())
         })
     }
@@ -214,7 +215,8 @@ pub(crate) fn print_records(
         };
         let mut line = line(record);
         if is_terminal {
-            line = harmless(&String::from_utf8_lossy(&line), &['\t', '\n']).into_bytes();
+            let is_escaped = |it: char| it.is_control() && !matches!(it, '\t' | '\n');
+            line = escaped_where(&String::from_utf8_lossy(&line), is_escaped).into_bytes();
         }
         Ok(out.write_all(&line)?)
     })
@@ -245,7 +247,7 @@ fn top(cluster: &mut Cluster, arguments: &TopArguments, json: bool) -> Result<()
             views::groups(cluster)?,
         ];
         if !json && io::stdout().is_terminal() {
-            say!("\x1b[H\x1b[2J");
+            io::stdout().write_all(CLEAR_SCREEN)?;
         }
         for table in tables {
             table.print(json)?;

@@ -1,6 +1,6 @@
 //! A member of a group, by the classic protocol with the range assignor or by that of KIP-848. Shell.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 use protocol::embedded;
@@ -17,12 +17,14 @@ use protocol::messages::leave_group_request::{LeaveGroupRequest, MemberIdentity}
 use protocol::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
 use protocol::types::Uuid;
 
-use crate::cluster::groups::assigned_places;
+use crate::cluster::assignment::Assignment;
 use crate::cluster::offsets::Offsets;
 use crate::cluster::refused::{Refused, check, check_told};
 use crate::cluster::{Cluster, Place, by_topic};
 
 const REBALANCE_TIMEOUT_MS: i32 = 300_000;
+/// What a consumer keeps for a partition, with the copies of its topic's name.
+const ASSIGNED_PARTITION_BYTES: usize = 2048;
 
 #[derive(Debug)]
 pub(super) struct Membership {
@@ -190,9 +192,14 @@ impl Membership {
             protocol_name: joined.protocol_name,
             assignments,
         };
-        cluster.ask_coordinator(&self.group, &request, |it| {
-            check(it.error_code).map(|()| assigned_places(&it.assignment))
-        })
+        let synced = cluster.ask_coordinator(&self.group, &request, |it| {
+            check(it.error_code).map(|()| it.assignment)
+        })?;
+        let assignment = Assignment::decode(&synced, cluster.memory)?;
+        let bytes = assignment.partition_count() * ASSIGNED_PARTITION_BYTES;
+        cluster.memory.check("the assigned partitions", bytes)?;
+        let places: BTreeSet<_> = assignment.places()?.collect();
+        Ok(places.into_iter().collect())
     }
 
     /// Whatever the group answers, the member is gone.
@@ -221,10 +228,12 @@ fn ranges(
     let wishes = members.into_iter().map(|it| {
         Ok((
             it.member_id,
-            embedded::decode::<ConsumerProtocolSubscription>(&it.metadata)?.topics,
+            BTreeSet::from_iter(
+                embedded::decode::<ConsumerProtocolSubscription>(&it.metadata)?.topics,
+            ),
         ))
     });
-    let wishes: BTreeMap<_, _> = wishes.collect::<Result<_>>()?;
+    let wishes: BTreeMap<String, BTreeSet<String>> = wishes.collect::<Result<_>>()?;
     let assignments = wishes.iter().map(|(id, topics)| {
         let range = |topic: &String| {
             let rivals: Vec<_> = wishes.iter().filter(|it| it.1.contains(topic)).collect();
@@ -251,6 +260,7 @@ fn ranges(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::limits::MemoryLimit;
 
     #[test]
     fn each_partition_goes_to_one_of_its_subscribers() {
@@ -267,10 +277,9 @@ mod tests {
         });
         let assigned = ranges(members.to_vec(), |_| 3).unwrap();
         let indexes = assigned.iter().map(|it| {
-            assigned_places(&it.assignment)
-                .iter()
-                .map(|it| it.1)
-                .collect::<Vec<_>>()
+            let assignment = Assignment::decode(&it.assignment, MemoryLimit::COMMAND).unwrap();
+            let places = assignment.places().unwrap();
+            places.map(|it| it.1).collect::<Vec<_>>()
         });
         assert_eq!(
             indexes.collect::<Vec<_>>(),

@@ -16,6 +16,7 @@ use protocol::records::{
 };
 use serde_json::{Value, json};
 
+use crate::cluster::limits::check_repetition;
 use crate::cluster::offsets::{Offsets, Position};
 use crate::cluster::refused::check;
 use crate::cluster::{Cluster, Place, by_topic};
@@ -65,6 +66,8 @@ pub struct Reader {
     pub positions: Offsets,
     /// What a batch may unpack to.
     pub batch_bytes_max: usize,
+    /// How many leaders one poll fetches from, chosen at random.
+    pub leaders_max: usize,
     /// A leader with nothing must not hold up one with much.
     has_found: bool,
 }
@@ -74,6 +77,7 @@ impl Reader {
         Self {
             positions,
             batch_bytes_max: DECOMPRESSED_BYTES_MAX,
+            leaders_max: usize::MAX,
             has_found: true,
         }
     }
@@ -122,7 +126,7 @@ impl Reader {
                 },
             )
         });
-        let requests = cluster.for_leaders(entries, |mut entries| {
+        let mut requests = cluster.for_leaders(entries, |mut entries| {
             fastrand::shuffle(&mut entries); // the first ones fill the answer
             let mut topics = by_topic(entries, |topic, partitions| FetchTopic {
                 topic,
@@ -139,9 +143,17 @@ impl Reader {
                 ..Default::default()
             }
         })?;
+        fastrand::shuffle(&mut requests);
+        requests.truncate(self.leaders_max);
         let mut found = Vec::new();
         for answer in cluster.ask_all(&requests)? {
             check(answer.error_code)?;
+            check_repetition(
+                answer
+                    .responses
+                    .iter()
+                    .map(|it| (it.partitions.len(), it.topic.len())),
+            )?;
             for topic in answer.responses {
                 for data in topic.partitions {
                     if data.error_code != ErrorCode::OffsetOutOfRange.code() {

@@ -12,7 +12,7 @@ use crate::cluster::Cluster;
 use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, Pattern, RESOURCES};
 use crate::scripts::Script;
 use crate::target::PropertyReader;
-use crate::text::join;
+use crate::text::{escaped, join};
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]
@@ -181,7 +181,7 @@ impl Acls {
         let everybody = self.principal.is_empty().then_some(None);
         for principal in self.principal.iter().map(Some).chain(everybody) {
             if let Some(principal) = principal {
-                say!("ACLs for principal `{principal}`");
+                say!("ACLs for principal `{}`", escaped(principal));
             }
             for mut it in resources.iter().cloned() {
                 it.acls
@@ -201,8 +201,9 @@ impl Acls {
 
 fn pattern_text((kind, name, pattern): &Pattern) -> String {
     format!(
-        "ResourcePattern(resourceType={}, name={name}, patternType={})",
+        "ResourcePattern(resourceType={}, name={}, patternType={})",
         RESOURCES.name(*kind),
+        escaped(name),
         PATTERNS.name(*pattern)
     )
 }
@@ -211,8 +212,8 @@ fn entries_text(entries: &[AclDescription]) -> String {
     let line = |it: &AclDescription| {
         format!(
             "\t(principal={}, host={}, operation={}, permissionType={})",
-            it.principal,
-            it.host,
+            escaped(&it.principal),
+            escaped(&it.host),
             OPERATIONS.name(it.operation),
             PERMISSIONS.name(it.permission_type)
         )

@@ -8,6 +8,7 @@ use crate::cluster::Cluster;
 use crate::cluster::configs::Kind;
 use crate::scripts::Script;
 use crate::target::PropertyReader;
+use crate::text::escaped;
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]
@@ -38,16 +39,21 @@ impl Script for ClientMetrics {
     fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
         let kind = Kind::ClientMetrics;
         if self.list {
-            say!("{}", cluster.names(kind)?.join("\n"));
+            let names: Vec<_> = cluster.names(kind)?.iter().map(|it| escaped(it)).collect();
+            say!("{}", names.join("\n"));
         } else if self.describe {
             for name in cluster
                 .names(kind)?
                 .iter()
                 .filter(|it| self.name.as_ref().is_none_or(|name| name == *it))
             {
-                say!("Client metrics configs for {name} are:");
+                say!("Client metrics configs for {} are:", escaped(name));
                 for it in cluster.configs(kind, name)? {
-                    say!("  {}={}", it.name, it.value.unwrap_or_default());
+                    say!(
+                        "  {}={}",
+                        escaped(&it.name),
+                        escaped(&it.value.unwrap_or_default())
+                    );
                 }
             }
         } else {
@@ -74,8 +80,9 @@ impl Script for ClientMetrics {
             });
             cluster.alter_configs(kind, &name, changes)?;
             say!(
-                "{} client metrics config for {name}.",
-                if self.alter { "Altered" } else { "Deleted" }
+                "{} client metrics config for {}.",
+                if self.alter { "Altered" } else { "Deleted" },
+                escaped(&name)
             );
         }
         Ok(())

@@ -24,7 +24,7 @@ use crate::cluster::refused::check_told;
 use crate::cluster::{ANY, Cluster};
 use crate::scripts::Script;
 use crate::target::PropertyReader;
-use crate::text::{join, number, pairs};
+use crate::text::{escaped, join, number, pairs};
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]
@@ -136,8 +136,9 @@ impl Script for Configs {
             say!("Completed updating default config for {types} in the cluster.");
         } else {
             say!(
-                "Completed updating config for {} {name}.",
-                types.trim_end_matches('s')
+                "Completed updating config for {} {}.",
+                types.trim_end_matches('s'),
+                escaped(name)
             );
         }
         Ok(())
@@ -203,7 +204,10 @@ impl Configs {
         if let Some(name) = name {
             names.retain(|it| it == name);
             if names.is_empty() {
-                say!("The {one} '{name}' doesn't exist and doesn't have dynamic config.");
+                say!(
+                    "The {one} '{}' doesn't exist and doesn't have dynamic config.",
+                    escaped(name)
+                );
             }
         }
         for name in names {
@@ -211,8 +215,9 @@ impl Configs {
                 say!("Default configs for {types} in the cluster are:");
             } else {
                 say!(
-                    "{} configs for {one} {name} are:",
-                    if self.all { "All" } else { "Dynamic" }
+                    "{} configs for {one} {} are:",
+                    if self.all { "All" } else { "Dynamic" },
+                    escaped(&name)
                 );
             }
             for it in cluster
@@ -230,10 +235,10 @@ impl Configs {
                 });
                 say!(
                     "  {}={} sensitive={} synonyms={{{}}}",
-                    it.name,
-                    it.value.as_deref().unwrap_or("null"),
+                    escaped(&it.name),
+                    escaped(it.value.as_deref().unwrap_or("null")),
                     it.is_sensitive,
-                    join(synonyms, ", ")
+                    escaped(&join(synonyms, ", "))
                 );
             }
         }
@@ -303,7 +308,7 @@ fn print_quotas(cluster: &mut Cluster, entities: &[Entity<'_>]) -> Result<()> {
         });
         say!(
             "Quota configs for {} are {}",
-            join(whose, ", "),
+            escaped(&join(whose, ", ")),
             join(
                 entry
                     .values
@@ -341,7 +346,7 @@ fn print_credentials(cluster: &mut Cluster, user: Option<&str>) -> Result<()> {
         };
         say!(
             "SCRAM credential configs for user-principal '{}' are {}",
-            it.user,
+            escaped(&it.user),
             join(it.credential_infos.iter().filter_map(shown), ", ")
         );
     }

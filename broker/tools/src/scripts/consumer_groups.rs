@@ -5,7 +5,7 @@ use std::iter;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use clap::{ArgGroup, Args};
 use protocol::error_code::ErrorCode;
 use protocol::messages::list_groups_response::ListedGroup;
@@ -14,13 +14,14 @@ use protocol::messages::offset_delete_request::{
 };
 use runtime::clock;
 
-use super::group_tables;
+use super::{group_tables, offsets_csv};
+use crate::cluster::limits::check_repetition;
 use crate::cluster::offsets::{Offsets, Position};
 use crate::cluster::refused::{Refused, check};
 use crate::cluster::{Cluster, by_topic};
 use crate::scripts::Script;
 use crate::target::PropertyReader;
-use crate::text::{columns, duration_ms, join, number, time_ms};
+use crate::text::{columns, duration_ms, escaped, join, time_ms};
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]
@@ -133,7 +134,8 @@ impl Script for ConsumerGroups {
         let failure = |name: &String| {
             cluster.delete_group(name).err().map(|it| {
                 format!(
-                    "* Group '{name}' could not be deleted due to: {}",
+                    "* Group '{}' could not be deleted due to: {}",
+                    escaped(name),
                     Refused::in_java(&it)
                 )
             })
@@ -145,7 +147,7 @@ impl Script for ConsumerGroups {
         );
         say!(
             "Deletion of requested consumer groups ('{}') was successful.",
-            self.group.join("', '")
+            escaped(&self.group.join("', '"))
         );
         Ok(())
     }
@@ -166,7 +168,7 @@ impl ConsumerGroups {
         });
         if self.state.is_none() && self.r#type.is_none() {
             for it in groups {
-                say!("{}", crate::text::harmless(&it.group_id, &[]));
+                say!("{}", escaped(&it.group_id));
             }
             return Ok(());
         }
@@ -188,16 +190,16 @@ impl ConsumerGroups {
     fn print_group(&self, cluster: &mut Cluster, name: &str) -> Result<()> {
         let group = cluster
             .group(name)?
-            .with_context(|| format!("Consumer group '{name}' does not exist."))?;
+            .with_context(|| format!("Consumer group '{}' does not exist.", escaped(name)))?;
         match group.state.as_str() {
             "Stable" => {}
             "Empty" => remark!(
                 "\nConsumer group '{}' has no active members.",
-                name.escape_debug()
+                escaped(name)
             ),
             _ => remark!(
                 "\nWarning: Consumer group '{}' is rebalancing.",
-                name.escape_debug()
+                escaped(name)
             ),
         }
         say!("");
@@ -215,6 +217,7 @@ impl ConsumerGroups {
         let mut rows = Vec::new();
         for group in &self.group {
             let plan = self.plan(cluster, group)?;
+            check_repetition([(plan.len(), group.len())])?;
             if self.execute {
                 cluster.commit(group, None, &plan)?;
             }
@@ -223,14 +226,10 @@ impl ConsumerGroups {
             }));
         }
         if self.export {
-            say!(
-                "{}\n",
-                join(
-                    rows.iter()
-                        .map(|it| it[usize::from(self.group.len() == 1)..].join(",")),
-                    "\n"
-                )
-            );
+            let first = usize::from(self.group.len() == 1);
+            let line =
+                |row: &Vec<String>| join(row[first..].iter().map(|it| offsets_csv::field(it)), ",");
+            say!("{}\n", join(rows.iter().map(line), "\n"));
         } else {
             say!(
                 "\n{}",
@@ -277,18 +276,12 @@ impl ConsumerGroups {
             .lines()
             .filter(|it| !it.trim().is_empty())
         {
-            let cells: Vec<_> = line
-                .rsplitn(4, ',')
-                .map(|it| it.trim().trim_matches('"'))
-                .collect();
-            let [offset, index, topic, whose @ ..] = &cells[..] else {
-                bail!("{line:?} is not topic,partition,offset")
-            };
-            if whose.iter().all(|it| *it == group) {
+            let row = offsets_csv::Row::parse(line)?;
+            if row.applies_to(group) {
                 plan.extend(cluster.plan_reset(
                     group,
-                    &[format!("{topic}:{index}")],
-                    Position::Offset(number(offset)?),
+                    &[format!("{}:{}", row.topic, row.partition)],
+                    Position::Offset(row.offset),
                 )?);
             }
         }
@@ -328,7 +321,10 @@ impl ConsumerGroups {
                 .flat_map(|it| iter::repeat(&it.name).zip(&it.partitions))
         };
         if all().all(|it| it.1.error_code == 0) {
-            say!("Request succeeded for deleting offsets from group {group}.");
+            say!(
+                "Request succeeded for deleting offsets from group {}.",
+                escaped(group)
+            );
         } else {
             say!("\nError: some offsets stay.");
         }

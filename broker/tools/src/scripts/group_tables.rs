@@ -4,8 +4,10 @@ use std::iter;
 
 use anyhow::Result;
 
+use crate::cluster::Cluster;
+use crate::cluster::assignment::Assignment;
 use crate::cluster::groups::Group;
-use crate::cluster::{Cluster, Place, by_topic};
+use crate::cluster::limits::check_repetition;
 use crate::text::{columns, join, or_dash};
 
 /// Without the columns of these names.
@@ -79,11 +81,12 @@ pub(super) fn members(name: &str, group: &Group, is_verbose: bool) -> Result<()>
         ("TARGET-EPOCH", 15),
         ("TARGET-ASSIGNMENT", 20),
     ];
-    let places = |all: &[Place]| {
-        let topics = by_topic(all.iter().map(|it| (&it.0, it.1)), |topic, indexes| {
-            format!("{topic}:{}", join(indexes, ","))
-        });
-        or_dash((!all.is_empty()).then(|| topics.join(";")))
+    check_repetition([(group.members.len(), name.len())])?;
+    let places = |assignment: &Assignment| {
+        let topics = assignment
+            .topics()
+            .map(|(topic, indexes)| format!("{topic}:{}", join(indexes, ",")));
+        or_dash(Some(join(topics, ";")).filter(|it| !it.is_empty()))
     };
     let rows = group.members.iter().map(|it| {
         vec![
@@ -92,7 +95,7 @@ pub(super) fn members(name: &str, group: &Group, is_verbose: bool) -> Result<()>
             it.instance_id.clone().unwrap_or_default(),
             it.host.clone(),
             it.client_id.clone(),
-            it.assigned.len().to_string(),
+            it.assigned.partition_count().to_string(),
             or_dash(it.epoch),
             places(&it.assigned),
             or_dash(group.epochs.map(|it| it.1)),

@@ -9,6 +9,7 @@ mod consumer_groups;
 mod features;
 mod group_tables;
 mod nodes;
+mod offsets_csv;
 mod partitions;
 mod performance;
 mod reassignments;

@@ -18,7 +18,7 @@ use crate::cluster::refused::check_told;
 use crate::cluster::{ANY, Cluster};
 use crate::scripts::Script;
 use crate::target::PropertyReader;
-use crate::text::{columns, join};
+use crate::text::{columns, escaped, join};
 
 #[derive(Args, Debug)]
 pub(super) struct ApiVersions {}
@@ -77,12 +77,12 @@ impl Script for ApiVersions {
                 Some(format!("\t{}({}): {range}", key.name(), key.code()))
             };
             let (rack, lines) = (
-                broker.rack.as_deref().unwrap_or("null"),
+                escaped(broker.rack.as_deref().unwrap_or("null")),
                 join(ApiKey::ALL.iter().filter_map(line), ",\n"),
             );
             say!(
                 "{}:{} (id: {id} rack: {rack} isFenced: false) -> (\n{lines}\n)",
-                broker.host,
+                escaped(&broker.host),
                 broker.port
             );
         }
@@ -226,7 +226,7 @@ fn print_status(
         ("CurrentVoters:", list(&quorum.current_voters)),
         ("CurrentObservers:", list(&quorum.observers)),
     ] {
-        say!("{name:24}{value}");
+        say!("{name:24}{}", escaped(&value));
     }
     Ok(())
 }

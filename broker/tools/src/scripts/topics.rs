@@ -16,7 +16,7 @@ use crate::cluster::refused::Refused;
 use crate::cluster::{ANY, Cluster, Place};
 use crate::scripts::Script;
 use crate::target::PropertyReader;
-use crate::text::{join, number, numbers, pair, pattern};
+use crate::text::{escaped, join, number, numbers, pair, pattern};
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]
@@ -173,7 +173,8 @@ impl Topics {
                 partitions.first().map_or(0, factor),
             );
             say!(
-                "Topic: {name}\tTopicId: {id}\tPartitionCount: {count}\tReplicationFactor: {factor}\tConfigs: {configs}"
+                "Topic: {name}\tTopicId: {id}\tPartitionCount: {count}\tReplicationFactor: {factor}\tConfigs: {}",
+                escaped(&configs)
             );
         }
         for it in partitions.iter().filter(|_| !self.topics_with_overrides) {

@@ -1,0 +1,105 @@
+//! The CSV that `kafka-consumer-groups` writes with `--export` and reads with `--from-file`. Pure.
+//!
+//! A row is always one line, and no two names have the same field.
+
+use anyhow::{Result, bail, ensure};
+
+use crate::text::{needs_escape, number};
+
+/// A line of the file.
+#[derive(Debug)]
+pub(super) struct Row<'a> {
+    /// As written; a file for one group has none.
+    group: Option<&'a str>,
+    pub(super) topic: String,
+    pub(super) partition: i32,
+    pub(super) offset: i64,
+}
+
+impl<'a> Row<'a> {
+    pub(super) fn parse(line: &'a str) -> Result<Self> {
+        ensure!(
+            line.matches('"').count().is_multiple_of(2),
+            "{line:?} has a quote that is not closed"
+        );
+        let fields: Vec<_> = line.rsplitn(4, ',').map(str::trim).collect();
+        let [offset, partition, topic, group @ ..] = &fields[..] else {
+            bail!("{line:?} is not topic,partition,offset")
+        };
+        Ok(Self {
+            group: group.first().copied(),
+            topic: unquoted(topic),
+            partition: number(&unquoted(partition))?,
+            offset: number(&unquoted(offset))?,
+        })
+    }
+
+    pub(super) fn applies_to(&self, group: &str) -> bool {
+        self.group.is_none_or(|written| {
+            if written.starts_with("e\"") {
+                written == field(group)
+            } else {
+                unquoted(written) == group
+            }
+        })
+    }
+}
+
+/// An ordinary name as it is; one with commas, quotes or outer spaces quoted as in RFC 4180; one with control characters as
+/// `e"..."`, with escapes for those and for commas, quotes and backslashes.
+pub(super) fn field(name: &str) -> String {
+    if name.contains(needs_escape) {
+        let mut field = String::from("e\"");
+        for character in name.chars() {
+            if needs_escape(character) || matches!(character, ',' | '"' | '\\') {
+                field.extend(character.escape_unicode());
+            } else {
+                field.push(character);
+            }
+        }
+        field + "\""
+    } else if name.contains([',', '"']) || name.trim() != name {
+        format!("\"{}\"", name.replace('"', "\"\""))
+    } else {
+        name.to_owned()
+    }
+}
+
+fn unquoted(field: &str) -> String {
+    let inner = field.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+    inner.map_or_else(|| field.to_owned(), |it| it.replace("\"\"", "\""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_row_applies_to_its_own_group_alone() {
+        let names = [
+            "a",
+            " a",
+            "a\u{a0}",
+            "\"a\"",
+            "a,a",
+            "a\n",
+            "a\\n",
+            "a\\u{a}",
+            "e\"a\\u{a}\"",
+            "\u{feff}a",
+            "",
+        ];
+        for name in names {
+            let line = format!("{},t,1,2", field(name));
+            assert!(!line.contains(needs_escape), "{line:?}");
+            let row = Row::parse(&line).unwrap();
+            let matching: Vec<_> = names.into_iter().filter(|it| row.applies_to(it)).collect();
+            assert_eq!(matching, [name]);
+        }
+    }
+
+    #[test]
+    fn a_field_over_several_lines_is_refused() {
+        assert!(Row::parse("\"x,orders,0,0").is_err());
+    }
+}
