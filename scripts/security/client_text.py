@@ -13,11 +13,12 @@ from collections.abc import Callable
 from contextlib import ExitStack, closing
 
 import paths
-from broker import Broker
 from own_scripts import OwnScripts
 from plain_wire import PlainWire
 from servers import Servers, until
 from transaction_wire import Answer, crc32c, varint
+
+from broker import Broker
 
 HTTP_PORT = paths.FIRST_PORT + 9
 SETTINGS = {"millrace.http.listener": f"127.0.0.1:{HTTP_PORT}", "group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 2}
