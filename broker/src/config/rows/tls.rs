@@ -18,7 +18,7 @@ List "ssl.cipher.suites" = "", ANY, PerBroker, HONOURED,
 List "ssl.enabled.protocols" = "TLSv1.2,TLSv1.3", Range::ListOf(&["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"]), PerBroker, HONOURED,
     "Versions of TLS that are offered.";
 String "ssl.keystore.type" = "JKS", ANY, PerBroker, HONOURED,
-    "Format of the key store: PEM, PKCS12 or JKS.";
+    "Format of the key store: PEM, PKCS12, JKS or JCEKS.";
 String "ssl.keystore.location" = null, ANY, PerBroker, HONOURED,
     "File with this broker's key and certificates.";
 Password "ssl.keystore.password" = null, ANY, PerBroker, HONOURED,
@@ -32,7 +32,7 @@ Password "ssl.keystore.certificate.chain" = null, ANY, PerBroker, HONOURED,
 Password "ssl.truststore.certificates" = null, ANY, PerBroker, HONOURED,
     "Trusted certificates themselves, in PEM.";
 String "ssl.truststore.type" = "JKS", ANY, PerBroker, HONOURED,
-    "Format of the trust store: PEM, PKCS12 or JKS.";
+    "Format of the trust store: PEM, PKCS12, JKS or JCEKS.";
 String "ssl.truststore.location" = null, ANY, PerBroker, HONOURED,
     "File with the certificates to trust.";
 Password "ssl.truststore.password" = null, ANY, PerBroker, HONOURED,

@@ -11,12 +11,13 @@ use rustls::pki_types::CertificateDer;
 use rustls::sign::CertifiedKey;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
+use super::server::client_auth;
 use super::stores::{self, KeyEntry, Store, StoreError};
 use crate::config::of_listener::OfListener;
 
 /// A longer file is no store.
 const FILE_BYTES_MAX: u64 = 10 << 20;
-const FORMATS: [&str; 3] = ["JKS", "PKCS12", "PEM"];
+const FORMATS: [&str; 4] = ["JKS", "JCEKS", "PKCS12", "PEM"];
 
 /// What a listener has of its own, and whom it trusts.
 #[derive(Debug)]
@@ -42,10 +43,24 @@ impl Materials {
             };
             certified.with_context(name).map(Arc::new)
         });
+        let is_used = client_auth(settings, settings.protocol().has_logins()).is_some();
         Ok(Self {
             own: own.collect::<Result<_, _>>()?,
-            trusted: trusted(settings)?,
+            trusted: trusted(settings, is_used)?,
         })
+    }
+
+    /// Whether clients are asked for the certificate that `ssl.client.auth` requests or requires. Without a trust store Java
+    /// trusts every public CA; here an optional certificate is not requested then.
+    pub(crate) fn asks_for_certificates(&self, are_required: bool, listener: &str) -> bool {
+        let asks = are_required || !self.trusted.is_empty();
+        if !asks {
+            tracing::warn!(
+                listener,
+                "ssl.client.auth=requested has no effect without a trust store; set ssl.truststore.location"
+            );
+        }
+        asks
     }
 }
 
@@ -79,14 +94,18 @@ fn own_keys(settings: &OfListener<'_>) -> anyhow::Result<Vec<KeyEntry>> {
 pub(crate) fn trusted_or_system(
     settings: &OfListener<'_>,
 ) -> anyhow::Result<Vec<CertificateDer<'static>>> {
-    let trusted = trusted(settings)?;
+    let trusted = trusted(settings, true)?;
     Ok(match trusted.is_empty() {
         true => rustls_native_certs::load_native_certs().certs,
         false => trusted,
     })
 }
 
-fn trusted(settings: &OfListener<'_>) -> anyhow::Result<Vec<CertificateDer<'static>>> {
+/// A trust store that is not used must open, but may be empty.
+fn trusted(
+    settings: &OfListener<'_>,
+    is_used: bool,
+) -> anyhow::Result<Vec<CertificateDer<'static>>> {
     let (text, location) = ("ssl.truststore.certificates", "ssl.truststore.location");
     let (trusted, name) = match settings.get(text) {
         Some(certificates) => {
@@ -106,7 +125,7 @@ fn trusted(settings: &OfListener<'_>) -> anyhow::Result<Vec<CertificateDer<'stat
     };
     let remedy = "has no certificate that is marked as trusted; \
                   `keytool -importcert` marks them, `openssl pkcs12` does not, and a PEM file needs no mark";
-    ensure!(!trusted.is_empty(), "{name}: {remedy}");
+    ensure!(!is_used || !trusted.is_empty(), "{name}: {remedy}");
     Ok(trusted)
 }
 

@@ -51,7 +51,9 @@ impl TlsServer {
                 let suites = settings.name_of("ssl.cipher.suites");
                 anyhow!("{suites}: has no suite for the versions in ssl.enabled.protocols")
             })?;
-        let verifier: Arc<dyn ClientCertVerifier> = match client_auth(settings, has_logins) {
+        let asks = |it: &bool| materials.asks_for_certificates(*it, settings.listener());
+        let client_auth = client_auth(settings, has_logins).filter(asks);
+        let verifier: Arc<dyn ClientCertVerifier> = match client_auth {
             None => Arc::new(NoClientAuth),
             Some(are_required) => {
                 let verifier = client_certificates(materials.trusted, are_required, &provider);

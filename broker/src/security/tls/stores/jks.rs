@@ -1,17 +1,18 @@
-//! Java's own key stores, the default of `keytool` before Java 9. Pure.
+//! Java's own key stores: JKS, the default of `keytool` before Java 9, and JCEKS, which has the same layout. Pure.
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use x509_parser::asn1_rs::{Any, FromDer as _, OctetString, Sequence};
 
-use super::{KeyEntry, Store, StoreError};
+use super::{KeyEntry, Store, StoreError, jceks};
 
 pub(super) const MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 
 const HASH_BYTES: usize = 20;
 const KEY_ENTRY: u32 = 1;
 const TRUSTED_ENTRY: u32 = 2;
+const SECRET_KEY_ENTRY: u32 = 3;
 /// More entries or certificates than a sound store has.
 const COUNT_MAX: u32 = 100_000;
 const TORN: StoreError = StoreError::Damaged("it ends too early");
@@ -46,6 +47,10 @@ pub(super) fn read(
                 store.keys.push(KeyEntry { key, chain });
             }
             TRUSTED_ENTRY => store.trusted.push(reader.certificate(version)?),
+            SECRET_KEY_ENTRY => {
+                let text = "it has a secret key, which is a serialized Java object; convert it to PKCS12 with `keytool -importkeystore`";
+                return Err(StoreError::Unreadable(text.to_owned()));
+            }
             _ => return Err(StoreError::Damaged("an entry is of unknown kind")),
         }
     }
@@ -90,12 +95,16 @@ impl<'a> Reader<'a> {
 
 /// Salt, then the key and a stream of hashes in one, then a check.
 fn decrypted(info: &[u8], password: Option<&str>) -> Result<PrivateKeyDer<'static>, StoreError> {
-    let password = utf16(password.ok_or(StoreError::NoPassword)?);
+    let password = password.ok_or(StoreError::NoPassword)?;
     let damaged = |_| StoreError::Damaged("a key is not encrypted as Java does it");
     let (_, info) = Sequence::from_der(info).map_err(damaged)?;
-    let (rest, _algorithm) = Any::from_der(&info.content).map_err(damaged)?;
+    let (rest, algorithm) = Any::from_der(&info.content).map_err(damaged)?;
     let (_, octets) = OctetString::from_der(rest).map_err(damaged)?;
     let octets = octets.as_cow();
+    if let Some(parameters) = algorithm.data.strip_prefix(jceks::ALGORITHM) {
+        return jceks::decrypted(parameters, octets, password);
+    }
+    let password = utf16(password);
     let (salt, rest) = octets.split_first_chunk::<HASH_BYTES>().ok_or(TORN)?;
     let (sealed, check) = rest.split_last_chunk::<HASH_BYTES>().ok_or(TORN)?;
     let mut stream = *salt;

@@ -3,6 +3,7 @@
 //! The format is read from the content: `keytool` writes PKCS12 since Java 9 while the setting's default is still JKS, and
 //! Java opens either as the other, so nobody notices that his file's type is wrong.
 
+mod jceks;
 mod jks;
 mod pem;
 mod pkcs12;
@@ -28,7 +29,7 @@ pub(crate) struct KeyEntry {
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StoreError {
-    #[error("is no PEM, PKCS12 or JKS file")]
+    #[error("is no PEM, PKCS12, JKS or JCEKS file")]
     UnknownFormat,
     #[error("does not open with this password")]
     Password,
@@ -52,7 +53,7 @@ pub(crate) fn read(
     key_password: Option<&str>,
 ) -> Result<Store, StoreError> {
     const SEQUENCE: u8 = 0x30;
-    let mut store = if bytes.starts_with(&jks::MAGIC) {
+    let mut store = if bytes.starts_with(&jks::MAGIC) || bytes.starts_with(&jceks::MAGIC) {
         jks::read(bytes, password, key_password.or(password))?
     } else if pem::is_pem(bytes) {
         let text = String::from_utf8_lossy(bytes);

@@ -25,6 +25,7 @@ fn every_store_with_a_key_has_the_same_key_and_chain() {
         ("openssl.p12", sample!("openssl.p12"), None),
         ("openssl-legacy.p12", sample!("openssl-legacy.p12"), None),
         ("java.p12", sample!("java.p12"), None),
+        ("java.jceks", sample!("java.jceks"), None),
         ("java.jks", sample!("java.jks"), Some("otherpass")),
     ] {
         let store = read(bytes, PASSWORD, key_password).unwrap();
