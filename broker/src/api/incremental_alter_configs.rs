@@ -137,7 +137,8 @@ async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Resu
             if !changed.iter().any(|name| name.starts_with(&prefix)) {
                 return Ok(());
             }
-            security::load_one(listener, settings.layers(), Some(before)).map(drop)
+            let layers = crate::config::load::with_current_stores(settings.layers());
+            security::load_one(listener, &layers, Some(before)).map(drop)
         })
     };
     let loaded = shard.computing.run(load).await;

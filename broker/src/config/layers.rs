@@ -78,6 +78,8 @@ pub(crate) struct Value<'a> {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Layers {
     given: BTreeMap<String, Vec<Given>>,
+    /// Settings of key stores and trust stores that refer to a configuration provider, as they were written.
+    pub(super) store_references: Vec<(String, Given)>,
 }
 
 impl Layers {

@@ -98,6 +98,17 @@ pub(crate) fn load(
     Ok((settings, notices))
 }
 
+/// With the key stores and trust stores that configuration providers have now: mounted secrets are renewed in place.
+pub(crate) fn with_current_stores(layers: &Layers) -> Layers {
+    let variables = std::env::vars_os()
+        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    let sources = Sources {
+        variables: &variables.collect::<Vec<_>>(),
+        file: &|path| read_file(path).ok(),
+    };
+    providers::resolve_stores_again(layers, &sources)
+}
+
 /// The directory that has been the first stays so, whatever the order in which they are named: it has the node's identity.
 fn ordered_directories(layers: &Layers) -> Option<(&'static str, Given)> {
     let of = |name| {

@@ -6,7 +6,7 @@
 
 use std::path::{Component, Path};
 
-use super::layers::Layers;
+use super::layers::{Layer, Layers};
 use super::problem::Problem;
 use super::properties;
 use super::setting::{Treatment, list_elements};
@@ -48,9 +48,12 @@ pub(crate) fn resolve(layers: &mut Layers, sources: &Sources<'_>) -> Result<(), 
             )
         })
         .collect();
-    let mut problems = Vec::new();
+    let (mut problems, mut store_references) = (Vec::new(), Vec::new());
     layers.for_each(|name, given| {
         let is_secret = table::find_broker(name).is_some_and(|it| it.is_sensitive() && it.treatment == Treatment::Honoured);
+        if is_of_store(name) && given.text.contains("${") {
+            store_references.push((name.to_owned(), given.clone()));
+        }
         let mut refusal = None;
         given.text = replaced(&given.text, |reference| {
             let (_, provider, allowed) = providers.iter().find(|(name, ..)| name == reference.provider)?;
@@ -65,11 +68,49 @@ pub(crate) fn resolve(layers: &mut Layers, sources: &Sources<'_>) -> Result<(), 
         });
         problems.extend(refusal.map(|reason| Problem { place: Some(given.place.clone()), name: name.to_owned(), value: None, reason }));
     });
+    layers.store_references = store_references;
     if problems.is_empty() {
         Ok(())
     } else {
         Err(problems)
     }
+}
+
+/// The same values, with the references of key stores and trust stores resolved again. One whose value has vanished stays
+/// in the text: the store then fails to load, and the listener keeps the one that it has.
+pub(crate) fn resolve_stores_again(layers: &Layers, sources: &Sources<'_>) -> Layers {
+    let mut written = Layers::default();
+    for (name, values) in layers.iter() {
+        if name.starts_with("config.providers")
+            && let Some(given) = values.iter().find(|it| it.layer < Layer::DynamicCluster)
+        {
+            written.add(name, given.clone());
+        }
+    }
+    for (name, given) in &layers.store_references {
+        written.add(name, given.clone());
+    }
+    drop(resolve(&mut written, sources)); // loading the store reports what is missing
+    let mut current = layers.clone();
+    for (name, reference) in &layers.store_references {
+        let value_in = |layers: &Layers| {
+            let mut values = layers.given(name).iter();
+            values
+                .find(|it| it.layer == reference.layer && !it.text.trim().is_empty())
+                .cloned()
+        };
+        // an emptied file must not read as "no trust store"
+        let vanished = || value_in(layers).map(|_| reference.clone());
+        if let Some(given) = value_in(&written).or_else(vanished) {
+            current.add(name, given);
+        }
+    }
+    current
+}
+
+fn is_of_store(name: &str) -> bool {
+    let parts = ["ssl.keystore.", "ssl.truststore.", "ssl.key.password"];
+    parts.iter().any(|part| name.contains(part))
 }
 
 fn provider(class: Option<String>) -> Provider {
@@ -168,7 +209,7 @@ fn replaced<'a>(text: &'a str, mut value: impl FnMut(Reference<'a>) -> Option<St
 
 #[cfg(test)]
 mod tests {
-    use super::super::layers::{Given, Layer};
+    use super::super::layers::Given;
     use super::super::problem::Place;
     use super::*;
 

@@ -1,37 +1,33 @@
-//! Takes up changed keys and certificates while the broker runs: after `kafka-configs`, and when a file has changed.
-//! Connections that are open keep what they have. Shell; a task of the shard that accepts.
+//! Reloads keys, certificates and PLAIN users while the broker runs: after `kafka-configs`, and when a file has changed.
+//! Open connections keep what they have. Shell; a task of the shard that accepts.
 
 use std::cell::Cell;
+use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_lite::future;
 use runtime::tasks;
 
-use crate::config::Settings;
 use crate::security::Ingredients;
 use crate::shard::Shard;
 
-/// Until the broker stops.
-pub(crate) async fn watch(shard: Rc<Shard>) {
-    if shard
-        .settings
-        .layers()
-        .iter()
-        .all(|(name, _)| !Ingredients::has(name))
-    {
-        return;
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
+
+/// Applies the dynamic settings, which startup could not know, and then watches for changes in the background. No client
+/// may be accepted before this returns: the configuration file may name a user who has been removed since.
+pub(crate) async fn start(shard: &Rc<Shard>) {
+    let layers = shard.settings.layers();
+    if layers.iter().any(|(name, _)| Ingredients::has(name)) {
+        apply_changes(shard).await;
+        tasks::spawn(watch(Rc::clone(shard))).detach();
     }
-    // the start has not seen what was set at run time before it
-    let mut seen = look(&shard, Arc::clone(&shard.settings)).await;
+}
+
+async fn watch(shard: Rc<Shard>) {
     while !shard.stop.is_requested() {
-        let settings = Arc::clone(&shard.settings_now.borrow());
-        let now = look(&shard, settings).await;
-        if now.is_some() && now != seen {
-            seen = now;
-            take_up(&shard).await;
-            continue; // more may have changed meanwhile
-        }
+        apply_changes(&shard).await;
         let has_slept = Cell::new(false);
         let changed = shard
             .clients
@@ -42,22 +38,27 @@ pub(crate) async fn watch(shard: Rc<Shard>) {
     }
 }
 
-/// `None` when the system has no thread for it now.
-async fn look(shard: &Shard, settings: Arc<Settings>) -> Option<Ingredients> {
-    let looked = shard
-        .computing
-        .run(move || Ingredients::look(settings.layers()));
-    looked.await.ok()
+/// Returns when the latest settings are in force, also those that arrive during a reload.
+async fn apply_changes(shard: &Shard) {
+    while !shard.stop.is_requested() {
+        let settings = Arc::clone(&shard.settings_now.borrow());
+        match reload_if_changed(shard).await {
+            Ok(()) if Arc::ptr_eq(&settings, &shard.settings_now.borrow()) => return,
+            Ok(()) => {}
+            Err(_) => tasks::sleep(RETRY_BACKOFF).await,
+        }
+    }
 }
 
-async fn take_up(shard: &Rc<Shard>) {
+/// Fails when the system has no thread to give.
+async fn reload_if_changed(shard: &Shard) -> io::Result<()> {
     let before = shard.clients.security.load_full();
     let fixed = Arc::clone(&shard.settings);
     let now = Arc::clone(&shard.settings_now.borrow());
-    let load = move || before.reloaded(&fixed.listeners, now.layers());
-    let Ok(security) = shard.computing.run(load).await else {
-        return;
-    };
-    shard.clients.security.store(Arc::new(security));
-    tracing::info!("new connections get the keys and certificates as they are now");
+    let reload = move || before.reloaded(&fixed.listeners, now.layers());
+    if let Some(security) = shard.computing.run(reload).await? {
+        shard.clients.security.store(Arc::new(security));
+        tracing::info!("new connections get the keys and certificates as they are now");
+    }
+    Ok(())
 }

@@ -8,9 +8,9 @@ pub(crate) mod outbound;
 pub(crate) mod principal;
 pub(crate) mod tls;
 
-use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
+use std::{fmt, fs};
 
 use anyhow::Context as _;
 use arc_swap::ArcSwap;
@@ -21,6 +21,7 @@ use self::tls::TlsServer;
 use crate::config::effective::Listener;
 use crate::config::layers::{Given, Layers};
 use crate::config::listeners::SecurityProtocol;
+use crate::config::load::with_current_stores;
 use crate::config::of_listener::OfListener;
 use crate::config::{cluster, replication};
 
@@ -31,6 +32,19 @@ pub(crate) struct ListenerSecurity {
     pub(crate) logins: Option<Arc<Logins>>,
 }
 
+impl ListenerSecurity {
+    /// A key store that cannot be loaded must not keep a removed PLAIN user valid.
+    fn with_current_users(&self, settings: &OfListener<'_>) -> Self {
+        let reloaded = |before: &Arc<Logins>| {
+            Logins::load(settings, Some(&**before)).map_or_else(|_| Arc::clone(before), Arc::new)
+        };
+        Self {
+            tls: self.tls.clone(),
+            logins: self.logins.as_ref().map(reloaded),
+        }
+    }
+}
+
 /// What new connections get, in both directions.
 #[derive(Debug)]
 pub(crate) struct Security {
@@ -38,6 +52,8 @@ pub(crate) struct Security {
     pub(crate) listeners: Vec<ListenerSecurity>,
     pub(crate) to_brokers: Outbound,
     pub(crate) to_controllers: Outbound,
+    /// As they were just before the latest load, whether it succeeded or not.
+    ingredients: Ingredients,
 }
 
 /// One for all threads, replaced as a whole.
@@ -48,13 +64,19 @@ pub(crate) type SharedSecurity = Arc<ArcSwap<Security>>;
 /// # Errors
 /// As [`load_one`].
 pub(crate) fn load(listeners: &[Listener], layers: &Layers) -> anyhow::Result<SharedSecurity> {
+    let ingredients = Ingredients::look(layers);
     let loaded = listeners.iter().map(|it| load_one(it, layers, None));
-    let security = Security::new(loaded.collect::<Result<_, _>>()?, layers, None);
+    let security = Security::new(loaded.collect::<Result<_, _>>()?, layers, ingredients, None);
     Ok(Arc::new(ArcSwap::from_pointee(security)))
 }
 
 impl Security {
-    fn new(listeners: Vec<ListenerSecurity>, layers: &Layers, before: Option<&Self>) -> Self {
+    fn new(
+        listeners: Vec<ListenerSecurity>,
+        layers: &Layers,
+        ingredients: Ingredients,
+        before: Option<&Self>,
+    ) -> Self {
         let (brokers, controllers) = (replication::listener(layers), cluster::listener(layers));
         let outbound = |listener, mechanism, before: Option<&Outbound>| {
             let loaded = outbound::of_node(layers, listener, mechanism, before);
@@ -62,6 +84,7 @@ impl Security {
         };
         Self {
             listeners,
+            ingredients,
             to_brokers: outbound(
                 &brokers,
                 "sasl.mechanism.inter.broker.protocol",
@@ -75,8 +98,14 @@ impl Security {
         }
     }
 
-    /// With settings and files as they are now; what is of no use is logged, and stays as it was.
-    pub(crate) fn reloaded(&self, listeners: &[Listener], layers: &Layers) -> Self {
+    /// With settings and files as they are now; what is of no use is logged, and stays as it was. `None` when
+    /// nothing has changed.
+    pub(crate) fn reloaded(&self, listeners: &[Listener], layers: &Layers) -> Option<Self> {
+        let layers = &with_current_stores(layers);
+        let ingredients = Ingredients::look(layers);
+        if ingredients == self.ingredients {
+            return None;
+        }
         let mut is_whole = true;
         let loaded = listeners
             .iter()
@@ -85,19 +114,20 @@ impl Security {
                 load_one(listener, layers, Some(before)).unwrap_or_else(|error| {
                     tracing::error!("changed keys and certificates are not taken up: {error:#}");
                     is_whole = false;
-                    before.clone()
+                    before.with_current_users(&OfListener::new(layers, &listener.endpoint.name))
                 })
             });
         let listeners = loaded.collect();
-        match is_whole {
-            true => Self::new(listeners, layers, Some(self)),
+        Some(match is_whole {
+            true => Self::new(listeners, layers, ingredients, Some(self)),
             // a certificate that is refused for its name would make this node another user
             false => Self {
                 listeners,
                 to_brokers: self.to_brokers.clone(),
                 to_controllers: self.to_controllers.clone(),
+                ingredients,
             },
-        }
+        })
     }
 }
 
@@ -145,6 +175,13 @@ fn load_listener(
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Ingredients(Vec<(String, String, Option<Stamp>)>);
 
+/// The values are secrets.
+impl fmt::Debug for Ingredients {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Ingredients").finish_non_exhaustive()
+    }
+}
+
 /// Of a file: when it was changed, its length, its number.
 type Stamp = (i64, i64, u64, u64);
 
@@ -154,7 +191,7 @@ impl Ingredients {
         name.contains("ssl.") || name.contains("sasl.")
     }
 
-    pub(crate) fn look(layers: &Layers) -> Self {
+    fn look(layers: &Layers) -> Self {
         let of_security = layers.iter().filter(|(name, _)| Self::has(name));
         let ingredient = |(name, given): (&str, &[Given])| {
             let text = given.first()?.text.trim().to_owned();

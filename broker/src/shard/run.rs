@@ -207,10 +207,14 @@ async fn open_stores(
 
 /// Lets clients in; on the shard that accepts for all.
 pub(crate) fn accept(shard: &Rc<Shard>, listeners: Vec<(usize, TcpListener)>) {
-    runtime::tasks::spawn(reload::watch(Rc::clone(shard))).detach();
-    for (index, socket) in listeners {
-        runtime::tasks::spawn(listener::accept(Rc::clone(shard), socket, index)).detach();
-    }
+    let shard = Rc::clone(shard);
+    let accepting = async move {
+        reload::start(&shard).await;
+        for (index, socket) in listeners {
+            runtime::tasks::spawn(listener::accept(Rc::clone(&shard), socket, index)).detach();
+        }
+    };
+    runtime::tasks::spawn(accepting).detach();
 }
 
 /// Until the broker stops; whether everything was flushed then.
