@@ -67,10 +67,22 @@ pub(crate) fn assignments(variables: &[(String, String)]) -> Vec<Assignment> {
 
 /// Among the options for a Java process.
 fn jaas_file(options: &str) -> Option<&str> {
-    let mut options = options
-        .split_whitespace()
-        .map(|option| option.trim_matches(['"', '\'']));
-    options.find_map(|option| option.strip_prefix("-Djava.security.auth.login.config="))
+    system_property(options, "java.security.auth.login.config")
+        .map(|path| path.trim_matches(['"', '\'']))
+}
+
+/// The value of `-Dname=value` among the options for a Java process; the last one counts.
+pub(crate) fn system_property<'a>(options: &'a str, name: &str) -> Option<&'a str> {
+    options.split_whitespace().rev().find_map(|option| {
+        let option = match option.starts_with(['"', '\'']) {
+            true => option.trim_matches(['"', '\'']),
+            false => option,
+        };
+        option
+            .strip_prefix("-D")?
+            .strip_prefix(name)?
+            .strip_prefix('=')
+    })
 }
 
 fn property_name(upper: &str) -> String {

@@ -20,6 +20,11 @@ impl Module {
         self.options.get(name).map(Secret::expose)
     }
 
+    /// For replacing references in the values.
+    pub fn options_mut(&mut self) -> impl Iterator<Item = (&String, &mut Secret)> {
+        self.options.iter_mut()
+    }
+
     /// The options whose names begin so, without that beginning.
     pub fn options_after<'a>(
         &'a self,
@@ -59,6 +64,9 @@ pub fn file(text: &str) -> Result<BTreeMap<String, Vec<Module>>, JaasError> {
     let mut sections = BTreeMap::new();
     while !reader.is_at_end() {
         let name = reader.word("the name of a section")?;
+        if sections.contains_key(&name) {
+            return Err(reader.expected("a section name that is not used twice"));
+        }
         if !reader.take('{') {
             return Err(reader.expected("{"));
         }

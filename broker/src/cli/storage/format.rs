@@ -214,8 +214,7 @@ fn first_records(
         bail!("SCRAM is only supported in metadata.version {name} or later.");
     }
     for user in &arguments.add_scram {
-        let salt = random_id(&mut random_source());
-        let salt = Bytes::copy_from_slice(salt.as_bytes());
+        let salt = Bytes::from(sasl::scram::nonce()); // in the form of the decoy salts
         let credential = scram::credential(user, salt);
         records.extend(credential.map_err(|text| anyhow!("--add-scram: {text}"))?);
     }

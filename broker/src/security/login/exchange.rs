@@ -1,11 +1,12 @@
 //! The messages of one mechanism, from a client's first to the user that it has proved to be. Pure but for nonces.
 
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use sasl::scram::{self, Challenge, Credential, Greeting, Scram};
 use sasl::{Denied, Secret, bearer};
 
-use super::jwt::UNKNOWN_KEY;
+use super::jwks::UNKNOWN_KEY;
 use super::offered::Check;
 use crate::config::access::TokenSettings;
 use crate::metadata::image::ClusterImage;
@@ -64,9 +65,9 @@ impl Exchange {
         };
         match (self, check) {
             (Self::First, Check::Plain(users)) => proved(users.check(message)?, None),
-            (Self::First, Check::Scram(scram, secret)) => {
+            (Self::First, Check::Scram(scram)) => {
                 let greeting = Greeting::read(*scram, message)?;
-                let (credential, claimed) = credential(*scram, secret, &greeting, known);
+                let (credential, claimed) = credential(*scram, &greeting, known);
                 let (challenge, answer) = greeting.challenge(credential, &scram::nonce());
                 Ok((
                     answer,
@@ -105,15 +106,26 @@ impl Exchange {
     }
 }
 
+/// The key of decoy salts: the id of a log directory of the first registered broker. It is random, all nodes know it, and it
+/// survives restarts. No response reveals it to a client that may not list the users anyway. A stored SCRAM key would not do:
+/// the decoys would let anybody test guesses of that user's password offline.
+fn decoy_secret(image: &ClusterImage) -> Secret {
+    /// Before a broker has registered, and in metadata versions without directory ids.
+    static OF_PROCESS: LazyLock<String> = LazyLock::new(scram::nonce);
+    let mut brokers = image.brokers.values();
+    let id = brokers.find_map(|broker| broker.log_dirs.iter().min_by_key(|id| id.as_bytes()));
+    Secret::new(id.map_or_else(|| OF_PROCESS.clone(), ToString::to_string))
+}
+
 /// What the client has to know, and who it is then. Who is unknown gets a decoy, and fails as a wrong password does.
-fn credential(
-    scram: Scram,
-    secret: &Secret,
-    greeting: &Greeting<'_>,
-    known: Known<'_>,
-) -> (Credential, Identity) {
+fn credential(scram: Scram, greeting: &Greeting<'_>, known: Known<'_>) -> (Credential, Identity) {
     let name = greeting.user.as_str();
-    let decoy = scram.decoy(secret.expose(), name);
+    // with one decoy for both, only existing users would have a second salt when they are named as a token
+    let kind = if greeting.is_token { "token" } else { "user" };
+    let decoy = scram.decoy(
+        decoy_secret(known.image).expose(),
+        &format!("{kind}:{name}"),
+    );
     let user = Identity {
         principal: Principal::named(name),
         expires_ms: None,

@@ -1,65 +1,16 @@
 //! What makes a bearer token valid: its signature by a key of the identity provider, and its claims. Pure.
 
-use std::fmt;
+use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use jsonwebtoken::jwk::Jwk;
-use jsonwebtoken::{Algorithm, AlgorithmFamily, DecodingKey, crypto};
 use serde_json::Value;
 
-/// The provider may have a new key.
-pub(super) const UNKNOWN_KEY: &str = "no key of the provider has the token's key id and algorithm";
+use super::jwks::KeySet;
+
 const MALFORMED: &str = "the token is no JWT";
 /// A header is read before anything of the token is known to be true.
 const HEADER_BYTES_MAX: usize = 16 << 10;
-
-/// The public keys of an identity provider (RFC 7517), with their ids.
-pub(super) struct KeySet(Vec<(Option<String>, DecodingKey)>);
-
-impl fmt::Debug for KeySet {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_list()
-            .entries(self.0.iter().map(|(id, _)| id))
-            .finish()
-    }
-}
-
-impl KeySet {
-    /// Keys of other kinds and uses are passed over, shared secrets among them. `None`: the text is no key set.
-    pub(super) fn read(text: &str) -> Option<Self> {
-        let set: Value = serde_json::from_str(text.trim_start_matches('\u{feff}')).ok()?;
-        let keys = set["keys"].as_array()?.iter();
-        let keys = keys
-            .filter(|key| key["use"].is_null() || key["use"] == "sig")
-            .filter_map(|key| {
-                let jwk: Jwk = serde_json::from_value(key.clone()).ok()?;
-                let key = DecodingKey::from_jwk(&jwk).ok()?;
-                (key.family() != AlgorithmFamily::Hmac).then_some((jwk.common.key_id, key))
-            });
-        Some(Self(keys.collect()))
-    }
-
-    fn verify(&self, header: &Value, signed: &str, signature: &str) -> Result<(), &'static str> {
-        let algorithm = header["alg"]
-            .as_str()
-            .and_then(|name| name.parse::<Algorithm>().ok());
-        let algorithm = algorithm.ok_or("the token is not signed")?;
-        let wanted = header["kid"].as_str();
-        let mut refusal = UNKNOWN_KEY;
-        for (id, key) in &self.0 {
-            if (wanted.is_none() || id.as_deref() == wanted)
-                && key.family().algorithms().contains(&algorithm)
-            {
-                if crypto::verify(signature, signed.as_bytes(), key, algorithm).unwrap_or(false) {
-                    return Ok(());
-                }
-                refusal = "the token's signature is wrong";
-            }
-        }
-        Err(refusal)
-    }
-}
 
 /// What the claims of a token have to say.
 #[derive(Debug)]
@@ -97,6 +48,8 @@ impl Expected {
         let claims = json(claims).ok_or(MALFORMED)?;
         if keys.is_some() {
             self.check_origin(&claims)?;
+            check_types(&claims)?;
+            check_scopes(&claims[&self.scope_claim])?;
         }
         let expires_ms = time_ms(&claims["exp"]).ok_or("the token has no exp")?;
         if expires_ms.saturating_add(self.skew_ms) <= now_ms {
@@ -117,7 +70,7 @@ impl Expected {
         }
         let subject = claims[&self.subject_claim]
             .as_str()
-            .map(str::trim)
+            .map(trimmed)
             .filter(|it| !it.is_empty());
         Ok((
             subject.ok_or("the token has no subject")?.to_owned(),
@@ -144,6 +97,49 @@ impl Expected {
             .map(drop)
             .ok_or("the token has no iat")
     }
+}
+
+/// Kafka rejects a registered claim of the wrong type, also one that it does not use.
+fn check_types(claims: &Value) -> Result<(), &'static str> {
+    let is_text = |claim: &Value| claim.is_null() || claim.is_string();
+    let audiences = &claims["aud"];
+    let are_texts = ["sub", "iss", "jti"]
+        .iter()
+        .all(|name| is_text(&claims[*name]))
+        && audiences
+            .as_array()
+            .is_none_or(|all| all.iter().all(Value::is_string));
+    if !are_texts {
+        return Err("the token's sub, iss, jti or aud is not a string");
+    }
+    let expires_ms = time_ms(&claims["exp"]).unwrap_or(i64::MAX);
+    let is_before_expiry =
+        |claim: &Value| claim.is_null() || time_ms(claim).is_some_and(|it| it <= expires_ms);
+    let (issued, starts) = (&claims["iat"], &claims["nbf"]);
+    match is_before_expiry(issued) && is_before_expiry(starts) && time_ms(issued) >= Some(0) {
+        true => Ok(()),
+        false => Err("the token's iat or nbf is not a time before its exp"),
+    }
+}
+
+fn check_scopes(claim: &Value) -> Result<(), &'static str> {
+    let mut seen = BTreeSet::new();
+    let are_texts = claim
+        .as_array()
+        .is_none_or(|all| all.iter().all(Value::is_string));
+    match are_texts
+        && texts(claim)
+            .map(trimmed)
+            .all(|it| !it.is_empty() && seen.insert(it))
+    {
+        true => Ok(()),
+        false => Err("the token has an empty, repeated or malformed scope"),
+    }
+}
+
+/// As Java trims: a name that ends in a no-break space is another principal.
+fn trimmed(text: &str) -> &str {
+    text.trim_matches(|c: char| c <= ' ')
 }
 
 /// When a token says that it expires; nothing is checked.

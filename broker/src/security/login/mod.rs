@@ -2,6 +2,8 @@
 
 pub(super) mod credentials;
 mod exchange;
+mod jaas_file;
+mod jwks;
 mod jwt;
 mod modules;
 mod offered;

@@ -2,12 +2,11 @@
 //!
 //! A class that is not Apache Kafka's own stops the start: a check that is passed over is an open door.
 
-use std::fs;
-
 use anyhow::{Context as _, anyhow, bail, ensure};
+use sasl::Mechanism;
 use sasl::jaas::{self, Module};
-use sasl::{Mechanism, Secret};
 
+use super::jaas_file;
 use crate::config::of_listener::OfListener;
 
 const SETTING: &str = "sasl.jaas.config";
@@ -28,10 +27,20 @@ pub(super) fn mechanism(setting: &str, name: &str) -> anyhow::Result<Mechanism> 
     })
 }
 
-/// From the mechanism's own setting, or else from the JAAS file.
+/// The login module with this process's own credentials.
 pub(super) fn module(settings: &OfListener<'_>, mechanism: Mechanism) -> anyhow::Result<Module> {
+    let (name, class) = (mechanism.name(), mechanism.login_module());
+    let first = modules(settings, mechanism)?.into_iter().next();
+    first.with_context(|| format!("{FILE}: {name} needs the module {class}"))
+}
+
+/// The login modules of a mechanism: from its own setting, or else from the JAAS file, which may have none or several.
+pub(super) fn modules(
+    settings: &OfListener<'_>,
+    mechanism: Mechanism,
+) -> anyhow::Result<Vec<Module>> {
     let (own, class) = (settings.own_name(SETTING), mechanism.login_module());
-    let (name, modules) = match (settings.own(SETTING), settings.get(FILE)) {
+    let (name, mut modules) = match (settings.own(SETTING), settings.get(FILE)) {
         (Some(text), _) => (own.clone(), vec![jaas::setting(text).context(own)?]),
         (None, Some(path)) => {
             let name = format!("{FILE} = {path}");
@@ -48,15 +57,18 @@ pub(super) fn module(settings: &OfListener<'_>, mechanism: Mechanism) -> anyhow:
     if let Some(foreign) = modules.iter().find(|it| !it.class.starts_with(PACKAGE)) {
         bail!("{name}: {} {NO_JAVA}", foreign.class);
     }
-    let module = modules.into_iter().find(|module| module.class == class);
-    module.with_context(|| format!("{name}: {} needs the module {class}", mechanism.name()))
+    modules.retain(|module| module.class == class);
+    ensure!(
+        !modules.is_empty() || settings.own(SETTING).is_none(),
+        "{name}: {} needs the module {class}",
+        mechanism.name()
+    );
+    Ok(modules)
 }
 
 fn section(path: &str, listener: &str) -> anyhow::Result<Vec<Module>> {
-    let mut sections = jaas::file(Secret::new(fs::read_to_string(path)?).expose())?;
-    let own = sections.remove(&format!("{listener}.{SECTION}"));
-    own.or_else(|| sections.remove(SECTION))
-        .with_context(|| format!("has no section {SECTION}"))
+    let modules = jaas_file::section(path, &[&format!("{listener}.{SECTION}"), SECTION])?;
+    modules.with_context(|| format!("has no section {SECTION}"))
 }
 
 /// Which of these classes of Apache Kafka a setting names, if it names any.

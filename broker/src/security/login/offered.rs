@@ -1,16 +1,18 @@
 //! The mechanisms that a listener offers, with what each checks a client against. Shell: it reads files and fetches keys.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::ensure;
+use sasl::Mechanism;
 use sasl::jaas::Module;
 use sasl::plain::Users;
-use sasl::scram::{self, Scram};
-use sasl::{Mechanism, Secret};
+use sasl::scram::Scram;
 
-use super::jwt::{Expected, KeySet};
-use super::modules::{class, mechanism, module};
+use super::jwks::KeySet;
+use super::jwt::Expected;
+use super::modules::{class, mechanism, modules};
 use super::provider;
 use super::refreshed::Refreshed;
 use crate::config::of_listener::OfListener;
@@ -39,8 +41,7 @@ pub(super) struct Offered {
 #[derive(Debug)]
 pub(super) enum Check {
     Plain(Users),
-    /// The secret gives the salts that no user has chosen.
-    Scram(Scram, Secret),
+    Scram(Scram),
     /// Without keys tokens are not signed.
     Bearer(Option<Refreshed<KeySet>>, Expected),
 }
@@ -56,12 +57,15 @@ impl Logins {
         for name in settings.list(enabled) {
             let mechanism = mechanism(&settings.name_of(enabled), name)?;
             let kept = before.and_then(|before| before.find(name));
-            offered.push(match kept.filter(|_| mechanism != Mechanism::Plain) {
-                Some(kept) => Arc::clone(kept),
-                None => Arc::new(Offered::load(&settings.of_mechanism(name), mechanism)?),
+            offered.extend(match kept.filter(|_| mechanism != Mechanism::Plain) {
+                Some(kept) => Some(Arc::clone(kept)),
+                None => Offered::load(&settings.of_mechanism(name), mechanism)?.map(Arc::new),
             });
         }
-        ensure!(!offered.is_empty(), "{enabled}: names no mechanism");
+        ensure!(
+            !offered.is_empty(),
+            "{enabled}: names no mechanism that has a login module"
+        );
         Ok(Self {
             offered,
             message_bytes_max: settings.login_bytes_max(),
@@ -85,8 +89,18 @@ impl Logins {
 }
 
 impl Offered {
-    fn load(settings: &OfListener<'_>, mechanism: Mechanism) -> anyhow::Result<Self> {
-        let module = module(settings, mechanism)?;
+    /// `None` when the JAAS file has no login module for the mechanism: Kafka starts then, and authenticates nobody by it.
+    fn load(settings: &OfListener<'_>, mechanism: Mechanism) -> anyhow::Result<Option<Self>> {
+        let modules = modules(settings, mechanism)?;
+        let Some(module) = modules.first() else {
+            tracing::warn!(
+                listener = settings.listener(),
+                mechanism = mechanism.name(),
+                "SASL mechanism disabled: the JAAS file has no login module for it; add {} required;",
+                mechanism.login_module()
+            );
+            return Ok(None);
+        };
         class(
             settings,
             "sasl.login.class",
@@ -95,11 +109,17 @@ impl Offered {
         let check = match mechanism {
             Mechanism::Plain => {
                 class(settings, HANDLER, &["PlainServerCallbackHandler"])?;
-                Check::Plain(Users::new(module.options_after("user_")))
+                // the first module that names a user has the password
+                let users = modules
+                    .iter()
+                    .rev()
+                    .flat_map(|it| it.options_after("user_"));
+                let users: BTreeMap<_, _> = users.collect();
+                Check::Plain(Users::new(users.into_iter()))
             }
             Mechanism::Scram(scram) => {
                 class(settings, HANDLER, &["ScramServerCallbackHandler"])?;
-                Check::Scram(scram, Secret::new(scram::nonce()))
+                Check::Scram(scram)
             }
             Mechanism::OAuthBearer => {
                 let handlers = [
@@ -107,18 +127,18 @@ impl Offered {
                     "OAuthBearerUnsecuredValidatorCallbackHandler",
                 ];
                 match class(settings, HANDLER, &handlers)? {
-                    Some(VALIDATING_HANDLER) => signed_tokens(settings, &module)?,
-                    _ => unsigned_tokens(settings, &module)?,
+                    Some(VALIDATING_HANDLER) => signed_tokens(settings, module)?,
+                    _ => unsigned_tokens(settings, module)?,
                 }
             }
         };
         let lifetime =
             Some(settings.millis("connections.max.reauth.ms")).filter(|it| !it.is_zero());
-        Ok(Self {
+        Ok(Some(Self {
             mechanism,
             check,
             lifetime,
-        })
+        }))
     }
 }
 

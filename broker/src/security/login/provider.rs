@@ -1,5 +1,6 @@
 //! What an identity provider gives by `https:`, `http:` or `file:`: its keys, and this node's own token. Shell.
 
+use std::cell::RefCell;
 use std::fs::File;
 use std::io::{self, Read};
 use std::sync::Arc;
@@ -16,7 +17,8 @@ use serde_json::Value;
 use ureq::Agent;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
-use super::jwt::{self, KeySet};
+use super::jwks::KeySet;
+use super::jwt;
 use super::refreshed::{Backoff, Refreshed};
 use crate::config::layers::Layers;
 use crate::config::of_listener::OfListener;
@@ -25,6 +27,7 @@ use crate::security::tls::trusted_or_system;
 pub(super) const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
 const ANSWER_BYTES_MAX: u64 = 1 << 20;
+const SKIPPED_KEYS_LOGGED: usize = 20;
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 const FILE_READ_AGAIN: Duration = Duration::from_secs(1);
 
@@ -35,6 +38,7 @@ pub(super) fn key_set(
     let endpoint = Endpoint::new(settings, JWKS_URL, module)?;
     let interval = settings.millis("sasl.oauthbearer.jwks.endpoint.refresh.ms");
     let backoff = backoff(settings, "sasl.oauthbearer.jwks.endpoint");
+    let logged = RefCell::new(Vec::new());
     Refreshed::start(settings.name_of(JWKS_URL), backoff, move || {
         let (text, next) = match &endpoint {
             Endpoint::File(path) => (text_of(File::open(path)?)?, FILE_READ_AGAIN),
@@ -50,10 +54,17 @@ pub(super) fn key_set(
                 interval,
             ),
         };
-        Ok((
-            KeySet::read(&text).context("it is no JSON Web Key Set")?,
-            next,
-        ))
+        let keys = KeySet::read(&text).context("it is no JSON Web Key Set")?;
+        if logged.replace(keys.skipped.clone()) != keys.skipped {
+            for (kid, reason) in keys.skipped.iter().take(SKIPPED_KEYS_LOGGED) {
+                tracing::warn!(
+                    ?kid,
+                    reason = *reason,
+                    "skipped a JWKS key; tokens signed with it are rejected"
+                );
+            }
+        }
+        Ok((keys, next))
     })
 }
 

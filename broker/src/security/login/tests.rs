@@ -16,7 +16,8 @@ use protocol::messages::sasl_handshake_request::SaslHandshakeRequest;
 use sasl::Mechanism;
 use serde_json::{Value, json};
 
-use super::jwt::{self, Expected, KeySet};
+use super::jwks::KeySet;
+use super::jwt::{self, Expected};
 use super::{Known, Logins, Session, Step};
 use crate::config::layers::Layers;
 use crate::config::of_listener::OfListener;

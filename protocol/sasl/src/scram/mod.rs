@@ -113,10 +113,23 @@ pub fn nonce() -> String {
     letters(&bytes)
 }
 
-/// As Kafka's nonces and salts look: 25 digits of base 36.
+/// As Kafka's nonces and salts look: a number of 130 bits in base 36, usually 25 or 26 digits.
 fn letters(bytes: &[u8]) -> String {
-    let digit = |byte: &u8| char::from_digit(u32::from(*byte) % 36, 36);
-    bytes.iter().take(25).filter_map(digit).collect()
+    const RADIX: u32 = 36;
+    let mut number: Vec<u32> = bytes.iter().take(17).copied().map(u32::from).collect();
+    if let Some(highest) = number.first_mut() {
+        *highest &= 0b11;
+    }
+    let mut digits = Vec::new();
+    while number.iter().any(|byte| *byte != 0) {
+        let mut remainder = 0;
+        for byte in &mut number {
+            let value = (remainder << 8) | *byte;
+            (*byte, remainder) = (value / RADIX, value % RADIX);
+        }
+        digits.extend(char::from_digit(remainder, RADIX));
+    }
+    digits.iter().rev().collect()
 }
 
 fn xor(left: &[u8], right: &[u8]) -> Vec<u8> {
