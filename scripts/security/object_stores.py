@@ -1,5 +1,6 @@
 """Settings, credentials and permissions of object stores. Every broker has dummy credentials and only loopback endpoints."""
 import contextlib
+import functools
 import http.server
 import json
 import os
@@ -142,6 +143,10 @@ class Node(Broker):
             return int(caller.must("ListOffsets", 8, request)["topics"][0]["partitions"][0]["offset"])
 
 
+def has_copied(configured: Store, other: Store) -> bool:
+    return bool(configured.keys("manifest") or other.requests)
+
+
 def settings_win(servers: Servers) -> str:
     token_file = servers.directory / "token.json"
     token_file.write_text(json.dumps({"access_token": "first"}))
@@ -159,7 +164,7 @@ def settings_win(servers: Servers) -> str:
             if "storage.gcs.credentials.path" in plugin:
                 token_file.write_text(json.dumps({"access_token": "renewed"}))
             node.write(2)
-            soon("a segment is copied", lambda store=store, other=other: store.keys("manifest") or other.requests)
+            soon("a segment is copied", functools.partial(has_copied, store, other))
             node.kill()
             assert not other.requests, f"{plugin}: the endpoint of the environment got {other.requests[0]}"
             assert store.count(credential) == len(store.requests) and not store.count(FOREIGN), f"{plugin}: {store.requests[0]}"
