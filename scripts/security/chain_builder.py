@@ -1,4 +1,5 @@
 """Builds certificate chains from descriptions, including those that no CA should issue."""
+import base64
 import dataclasses
 import datetime
 import functools
@@ -18,7 +19,8 @@ CURVES = {"P-256": ec.SECP256R1(), "P-384": ec.SECP384R1(), "P-521": ec.SECP521R
 
 @dataclasses.dataclass(frozen=True)
 class Spec:
-    """One certificate. `days` is its validity relative to now; `issuer` replaces the name of the certificate that signs it."""
+    """One certificate. `days` is its validity relative to now; `issuer` replaces the name of the certificate that signs it.
+    `edit` replaces bytes with as many others before signing."""
     extensions: Sequence[x509.ExtensionType] = ()
     critical: Sequence[x509.ExtensionType] = ()
     subject: str | None = None
@@ -28,27 +30,41 @@ class Spec:
     is_version_1: bool = False
     has_sha1: bool = False
     is_forged: bool = False
+    has_wrong_key: bool = False
+    edit: tuple[bytes, bytes] | None = None
 
 
 @dataclasses.dataclass(frozen=True)
 class Issued:
-    certificate: x509.Certificate
+    subject: x509.Name
+    encoded: bytes
     key: Key
+    has_wrong_key: bool = False
 
     @property
     def pem(self) -> bytes:
-        return self.certificate.public_bytes(serialization.Encoding.PEM)
+        return in_pem(b"CERTIFICATE", self.encoded)
 
     @property
     def key_pem(self) -> bytes:
-        return self.key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+        encoded = self.key.private_bytes(serialization.Encoding.DER, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+        if self.has_wrong_key:
+            # OpenSSL compares only the public part of a key with the certificate.
+            assert isinstance(self.key, ec.EllipticCurvePrivateKey)
+            secret = self.key.private_numbers().private_value
+            encoded = encoded.replace(secret.to_bytes(32), (secret ^ 1).to_bytes(32))
+        return in_pem(b"PRIVATE KEY", encoded)
+
+
+def in_pem(label: bytes, encoded: bytes) -> bytes:
+    return b"-----BEGIN %s-----\n%s-----END %s-----\n" % (label, base64.encodebytes(encoded), label)
 
 
 def issue(spec: Spec, default_subject: str, issuer: Issued | None) -> Issued:
     """Self-signed without an issuer."""
     key = new_key(spec.key)
     subject = x509.Name.from_rfc4514_string(default_subject if spec.subject is None else spec.subject)
-    issuer_name = issuer.certificate.subject if issuer else subject
+    issuer_name = issuer.subject if issuer else subject
     not_before, not_after = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=days) for days in spec.days)
     builder = x509.CertificateBuilder(x509.Name.from_rfc4514_string(spec.issuer) if spec.issuer else issuer_name, subject, key.public_key(),
                                       x509.random_serial_number(), not_before, not_after)
@@ -56,9 +72,9 @@ def issue(spec: Spec, default_subject: str, issuer: Issued | None) -> Issued:
         builder = builder.add_extension(extension, critical=extension in spec.critical)
     signer = new_key("P-256") if spec.is_forged else issuer.key if issuer else key
     certificate = builder.sign(signer, None if isinstance(signer, ed25519.Ed25519PrivateKey) else hashes.SHA256())
-    if spec.is_version_1 or spec.has_sha1:
-        certificate = in_legacy_form(certificate, spec, signer)
-    return Issued(certificate, key)
+    is_edited = spec.is_version_1 or spec.has_sha1 or spec.edit
+    encoded = in_legacy_form(certificate, spec, signer) if is_edited else certificate.public_bytes(serialization.Encoding.DER)
+    return Issued(subject, encoded, key, spec.has_wrong_key)
 
 
 def new_key(kind: str) -> Key:
@@ -72,15 +88,18 @@ def rsa_key(bits: int) -> rsa.RSAPrivateKey:
     return rsa.generate_private_key(65537, bits)
 
 
-def in_legacy_form(certificate: x509.Certificate, spec: Spec, signer: Key) -> x509.Certificate:
-    """The library writes neither version 1 nor SHA-1, so the encoding is edited and signed again."""
+def in_legacy_form(certificate: x509.Certificate, spec: Spec, signer: Key) -> bytes:
+    """The library writes neither version 1, SHA-1 nor malformed fields, so the encoding is edited and signed again."""
     assert isinstance(signer, ec.EllipticCurvePrivateKey)
     encoded = certificate.tbs_certificate_bytes
     fields = encoded[encoded.index(VERSION_3):]
+    if spec.edit:
+        assert fields.count(spec.edit[0]) == 1
+        fields = fields.replace(*spec.edit)
     algorithm = ECDSA_SHA1 if spec.has_sha1 else ECDSA_SHA256
     signed = der(SEQUENCE, (fields.removeprefix(VERSION_3) if spec.is_version_1 else fields).replace(ECDSA_SHA256, algorithm, 1))
     signature = signer.sign(signed, ec.ECDSA(hashes.SHA1() if spec.has_sha1 else hashes.SHA256()))
-    return x509.load_der_x509_certificate(der(SEQUENCE, signed + algorithm + der(BIT_STRING, b"\0" + signature)))
+    return der(SEQUENCE, signed + algorithm + der(BIT_STRING, b"\0" + signature))
 
 
 def der(tag: int, content: bytes) -> bytes:

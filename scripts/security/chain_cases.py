@@ -54,7 +54,7 @@ def address(text: str) -> x509.IPAddress:
 
 def chains(role: str) -> list[Case]:
     """For a peer that is a `client` or a `server`."""
-    return [*cryptography(), *leaves(role), *issuers(), *pinned(), *paths(), *name_constraints(), *policy_constraints()]
+    return [*cryptography(), *leaves(role), *issuers(), *pinned(), *paths(), *name_constraints(), *policy_constraints(), *encodings()]
 
 
 def cryptography() -> Iterator[Case]:
@@ -66,6 +66,18 @@ def cryptography() -> Iterator[Case]:
     for key in ("P-384", "P-521", "RSA-2048", "Ed25519"):
         yield Case(f"{key} leaf", [AUTHORITY, Spec([NOT_CA], key=key)], True)
         yield Case(f"{key} intermediate", [AUTHORITY, Spec([CA], key=key), LEAF], True)
+
+
+def encodings() -> Iterator[Case]:
+    yield Case("without the private key", [AUTHORITY, Spec(has_wrong_key=True)], False)
+    yield Case("pinned, without the private key", [Spec([NOT_CA], has_wrong_key=True)], False, sent=[0])
+    constrained = Spec([CA], [x509.NameConstraints([x509.DNSName("example.test")], None)])
+    yield Case("name outside the constraints, beside a URI that is not ASCII", [AUTHORITY, constrained, beside_odd_uri("O=Example")], False)
+
+
+def beside_odd_uri(subject: str) -> Spec:
+    leaf = named(x509.DNSName("other.test"), x509.UniformResourceIdentifier("spiffe://a/zo__"), subject=subject)
+    return dataclasses.replace(leaf, edit=(b"/zo__", "/zoë".encode()))
 
 
 def leaves(role: str) -> Iterator[Case]:
@@ -188,6 +200,7 @@ def host_names() -> Iterator[Case]:
         yield Case(f"{host} by common name {pattern}", [AUTHORITY, named(subject=f"CN={pattern}")], is_accepted, host=host)
     for name, leaf, is_accepted in (("beside a DNS name", named(x509.DNSName("other.test"), subject=f"CN={HOST}"), False),
                                     ("beside an address", named(address("10.0.0.1"), subject=f"CN={HOST}"), True),
+                                    ("beside a DNS name and a URI that is not ASCII", beside_odd_uri(f"CN={HOST}"), False),
                                     ("most specific", named(subject=f"CN={HOST},CN=other"), True),
                                     ("least specific", named(subject=f"CN=other,CN={HOST}"), False),
                                     ("version 1", Spec(subject="CN=*.kafka.example.test", is_version_1=True), True)):

@@ -106,9 +106,19 @@ impl<'a> Certificate<'a> {
 
     /// Empty if one of them is malformed: Java then ignores the whole extension.
     pub(super) fn alternative_names(&self) -> &[GeneralName<'a>] {
+        let names = self.listed_names();
+        if names.iter().all(is_well_formed) {
+            names
+        } else {
+            &[]
+        }
+    }
+
+    /// Also if one is malformed. Java tolerates some of those, so the names still count against the certificate.
+    pub(super) fn listed_names(&self) -> &[GeneralName<'a>] {
         match extension!(self, SubjectAlternativeName) {
-            Some(names) if names.general_names.iter().all(is_well_formed) => &names.general_names,
-            Some(_) | None => &[],
+            Some(names) => &names.general_names,
+            None => &[],
         }
     }
 

@@ -10,6 +10,7 @@ use x509_parser::extensions::GeneralName;
 use super::certificate::Certificate;
 
 const LABEL_BYTES_MAX: usize = 63;
+const DNS_NAME_TAG: u32 = 2;
 
 /// An address must be an alternative name. A host name must match a DNS alternative name, or the common name if there is none.
 ///
@@ -32,16 +33,17 @@ pub(crate) fn check_host_name(
             let reason = format!("cannot match {host}: only letters, digits and hyphens are legal");
             return Err(certificate.error(&reason));
         }
-        if names
-            .iter()
-            .any(|name| matches!(name, GeneralName::DNSName(_)))
-        {
-            names.iter().any(
-                |name| matches!(name, GeneralName::DNSName(pattern) if matches_host(pattern, host)),
-            )
+        let listed = certificate.listed_names();
+        let is_listed = listed.iter().any(
+            |name| matches!(name, GeneralName::DNSName(pattern) if matches_host(pattern, host)),
+        );
+        let common_name = certificate.common_name();
+        let is_common_name = common_name.is_some_and(|pattern| matches_host(&pattern, host));
+        if listed.iter().any(is_dns_name) {
+            // Beside a malformed name, Java uses either the list or the common name.
+            is_listed && (is_common_name || !names.is_empty())
         } else {
-            let common_name = certificate.common_name();
-            common_name.is_some_and(|pattern| matches_host(&pattern, host))
+            is_common_name
         }
     };
     let reason = format!("is not valid for host {host}; add the host to its subjectAltName");
@@ -61,6 +63,11 @@ pub(super) fn matches_host(pattern: &str, host: &str) -> bool {
         }
         _ => pattern == host,
     }
+}
+
+fn is_dns_name(name: &GeneralName<'_>) -> bool {
+    matches!(name, GeneralName::DNSName(_))
+        || matches!(name, GeneralName::Invalid(tag, _) if tag.0 == DNS_NAME_TAG)
 }
 
 fn matches_label(pattern: &str, label: &str) -> bool {

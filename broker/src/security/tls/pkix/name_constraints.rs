@@ -33,8 +33,10 @@ pub(super) fn check(
         "has name constraints that are malformed or have a minimum or maximum",
     )?;
     let subject = certificate.x509.subject();
-    let is_allowed = |name: &GeneralName<'_>| allows(constraints, name);
-    let are_allowed = certificate.alternative_names().iter().all(is_allowed)
+    let is_allowed = |name: &GeneralName<'_>| {
+        !matches!(name, GeneralName::Invalid(..)) && allows(constraints, name)
+    };
+    let are_allowed = certificate.listed_names().iter().all(is_allowed)
         && (certificate.subject.is_empty()
             || allows(constraints, &GeneralName::DirectoryName(subject.clone())))
         && (subject_names == SubjectNames::Ignored || allows_subject(constraints, certificate));
