@@ -1,7 +1,8 @@
-"""Tools and the console decode in bounded memory, and print clients' text as text."""
+"""Tools and the console decode in bounded memory, print clients' text as text, and read client properties as Kafka's tools do."""
 import csv
 import gzip
 import json
+import os
 import pathlib
 import re
 import socket
@@ -13,6 +14,8 @@ from collections.abc import Callable
 from contextlib import ExitStack, closing
 
 import paths
+from certificates import PASSWORD
+from guarded import ADMIN, alone
 from own_scripts import OwnScripts
 from plain_wire import PlainWire
 from servers import Servers, until
@@ -215,9 +218,36 @@ def printed_names(servers: Servers) -> str:
     return f"{len(runs) + 1} outputs escape a name; a record stays raw"
 
 
+def client_properties(servers: Servers) -> str:
+    scene = alone(servers).start()
+    jaas = servers.directory / "jaas.conf"
+    jaas.write_text(f"KafkaClient {{ {ADMIN.jaas()} }};\n")
+    secret = servers.properties("secret.properties", {"password": ADMIN.password})
+    login = {"sasl.jaas.config": ADMIN.jaas()}
+    trust = {"ssl.truststore.type": "PEM", "ssl.truststore.location": str(scene.authority.certificate)}
+    provided = {"config.providers": "file", "config.providers.file.class": "org.apache.kafka.common.config.provider.FileConfigProvider",
+                "sasl.jaas.config": ADMIN.jaas().replace(ADMIN.password, f"${{file:{secret}:password}}")}
+    trust_option = f"-Djavax.net.ssl.trustStore={scene.authority.certificate} -Djavax.net.ssl.trustStorePassword={PASSWORD}"
+    cases = [
+        (trust, f"-Xmx1G -Djava.security.auth.login.config={jaas}", 0),
+        (login, trust_option, 0),
+        (trust | provided, "", 0),
+        (trust | login, "-Djava.security.auth.login.config=missing -Djavax.net.ssl.trustStore=missing", 0),
+        (login, "", 1),
+        (trust, "", 1),
+    ]
+    for properties, options, status in cases:
+        file = servers.properties("tool.properties", {"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN", **properties})
+        command = [str(paths.MILLRACE), "topic", "list", "-b", scene.address("SECURED"), "--command-config", str(file)]
+        done = subprocess.run(command, env=os.environ | {"KAFKA_OPTS": options}, capture_output=True, text=True, timeout=90, check=False)
+        assert done.returncode == status, f"{list(properties)} with {options!r}: {done.stderr}"
+    return "a JAAS file and a trust store from KAFKA_OPTS, and a password from a config provider"
+
+
 PARTS: dict[str, Callable[[Servers], str]] = {
     "large-groups": large_groups,
     "large-responses": large_responses,
     "exported-offsets": exported_offsets,
     "printed-names": printed_names,
+    "client-properties": client_properties,
 }

@@ -46,6 +46,12 @@ const PROPERTY_READER: PropertyReader = PropertyReader {
             .map(|it| (it.name, it.value))
             .collect())
     },
+    complete: |all| {
+        let variables = env::vars_os().filter_map(|(name, value)| {
+            Some((name.into_string().ok()?, value.into_string().ok()?))
+        });
+        crate::config::of_tool::complete(all, &variables.collect::<Vec<_>>())
+    },
     security: |all| {
         outbound::of_tool(&Layers::of(
             all.iter()

@@ -21,6 +21,7 @@ pub(crate) mod monitoring;
 mod notices;
 pub(crate) mod of_group;
 pub(crate) mod of_listener;
+pub(crate) mod of_tool;
 pub(crate) mod problem;
 pub(crate) mod properties;
 mod providers;

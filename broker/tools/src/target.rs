@@ -18,6 +18,8 @@ pub type Properties = BTreeMap<String, String>;
 #[derive(Debug, Clone, Copy)]
 pub struct PropertyReader {
     pub file: fn(&Path) -> Result<Properties>,
+    /// Applies config providers and `KAFKA_OPTS`.
+    pub complete: fn(Properties) -> Result<Properties>,
     pub security: fn(&Properties) -> Result<Security>,
 }
 
@@ -49,6 +51,7 @@ impl Target {
             .transpose()?
             .unwrap_or_default();
         properties.extend(self.command_property.iter().cloned());
+        let properties = (reader.complete)(properties)?;
         let servers = self
             .bootstrap_server
             .as_ref()

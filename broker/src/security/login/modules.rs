@@ -12,6 +12,7 @@ use crate::config::of_listener::OfListener;
 const SETTING: &str = "sasl.jaas.config";
 const FILE: &str = "millrace.jaas.file";
 const SECTION: &str = "KafkaServer";
+const CLIENT_SECTION: &str = "KafkaClient";
 const PACKAGE: &str = "org.apache.kafka.common.security.";
 const NO_JAVA: &str = "is a Java class; Millrace checks PLAIN users in the JAAS configuration, SCRAM users in the \
                        metadata and OAUTHBEARER tokens by JWKS";
@@ -66,7 +67,12 @@ pub(super) fn modules(
     Ok(modules)
 }
 
+/// A command has no listener.
 fn section(path: &str, listener: &str) -> anyhow::Result<Vec<Module>> {
+    if listener.is_empty() {
+        let modules = jaas_file::section(path, &[CLIENT_SECTION])?;
+        return modules.with_context(|| format!("has no section {CLIENT_SECTION}"));
+    }
     let modules = jaas_file::section(path, &[&format!("{listener}.{SECTION}"), SECTION])?;
     modules.with_context(|| format!("has no section {SECTION}"))
 }

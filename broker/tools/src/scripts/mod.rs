@@ -135,6 +135,7 @@ mod tests {
     fn every_grammar_holds_together_and_refuses_an_unknown_option() {
         let reader = PropertyReader {
             file: |_| unreachable!(),
+            complete: |_| unreachable!(),
             security: |_| unreachable!(),
         };
         for (name, run) in SCRIPTS {
