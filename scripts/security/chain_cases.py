@@ -4,7 +4,7 @@ import ipaddress
 import itertools
 from collections.abc import Iterator, Sequence
 
-from chain_builder import Spec
+from chain_builder import Spec, der
 from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
@@ -71,6 +71,14 @@ def cryptography() -> Iterator[Case]:
 def encodings() -> Iterator[Case]:
     yield Case("without the private key", [AUTHORITY, Spec(has_wrong_key=True)], False)
     yield Case("pinned, without the private key", [Spec([NOT_CA], has_wrong_key=True)], False, sent=[0])
+    # Empty sets replace O=x. A parser that stops there reads the subject as CN=admin.
+    gap = Spec(subject="OU=guests,O=x,CN=admin", edit=(bytes.fromhex("310a3008060355040a0c0178"), bytes.fromhex("3100") * 6))
+    yield Case("empty relative names in the subject", [AUTHORITY, gap], True, "BadEncoding")
+    for length, stricter in ((40, ""), (200, "BadEncoding"), (5000, "")):
+        extension = x509.UnrecognizedExtension(x509.ObjectIdentifier("1.2.3.4"), bytes(length))
+        before = der(0x06, bytes.fromhex("2a0304")) + der(0x04, bytes(length))
+        after = der(0x06, b"\x2a" + b"\1" * length) + der(0x04, bytes(2))
+        yield Case(f"object identifier of {length} bytes", [AUTHORITY, Spec([extension], edit=(before, after))], length < 4096, stricter)
     constrained = Spec([CA], [x509.NameConstraints([x509.DNSName("example.test")], None)])
     yield Case("name outside the constraints, beside a URI that is not ASCII", [AUTHORITY, constrained, beside_odd_uri("O=Example")], False)
 

@@ -10,6 +10,7 @@ use x509_parser::prelude::{FromDer as _, X509Certificate, X509Version};
 
 use super::Role;
 use super::distinguished_name::Name;
+use super::encoding;
 use crate::security::tls::subject::{subject_name, text_of};
 
 /// The extensions that path validation processes. Only these may be critical.
@@ -60,6 +61,9 @@ impl<'a> Certificate<'a> {
         let Ok(([], x509)) = X509Certificate::from_der(der) else {
             return Err(CertificateError::BadEncoding.into());
         };
+        if !encoding::is_exact(der, &x509) {
+            return Err(CertificateError::BadEncoding.into());
+        }
         let certificate = Self {
             der,
             subject: Name::new(x509.subject()),

@@ -6,6 +6,7 @@
 
 mod certificate;
 mod distinguished_name;
+mod encoding;
 mod host_names;
 mod name_constraints;
 mod policies;

@@ -4,13 +4,13 @@ use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::{self, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, SignatureVerificationAlgorithm};
 use rustls::{CertificateError, DigitallySignedStruct, Error};
-use x509_parser::prelude::{AlgorithmIdentifier, SubjectPublicKeyInfo};
+use x509_parser::prelude::SubjectPublicKeyInfo;
 use x509_parser::public_key::PublicKey;
 
 use super::certificate::Certificate;
+use super::encoding::encode_algorithm;
 use crate::security::tls::der::{BIT_STRING, SEQUENCE, element};
 
-const OBJECT_IDENTIFIER: u8 = 0x06;
 const RSA_BITS_MIN: usize = 2048;
 const RSA_BITS_MAX: usize = 8192;
 const ED25519: &str = "1.3.101.112";
@@ -52,7 +52,7 @@ pub(super) fn check_signature(
     algorithms: &WebPkiSupportedAlgorithms,
 ) -> Result<(), Error> {
     let x509 = &certificate.x509;
-    let named = encode(&x509.signature_algorithm);
+    let named = encode_algorithm(&x509.signature_algorithm);
     let candidates = algorithms.all.iter().copied();
     let candidates: Vec<_> = candidates
         .filter(|algorithm| algorithm.signature_alg_id()[..] == named[..])
@@ -126,16 +126,4 @@ fn verify(
     } else {
         Err(CertificateError::BadSignature.into())
     }
-}
-
-/// The contents of the identifier's sequence, which is how rustls names an algorithm.
-fn encode(algorithm: &AlgorithmIdentifier<'_>) -> Vec<u8> {
-    const CONSTRUCTED: u8 = 0x20;
-    let mut encoded = element(OBJECT_IDENTIFIER, &[algorithm.algorithm.as_bytes()]);
-    if let Some(parameters) = &algorithm.parameters {
-        let number = u8::try_from(parameters.tag().0).unwrap_or(0);
-        let form = u8::from(parameters.header.is_constructed()) * CONSTRUCTED;
-        encoded.extend(element(number | form, &[parameters.data]));
-    }
-    encoded
 }
