@@ -11,7 +11,7 @@ from collections.abc import Callable
 import usual
 import web_tokens
 from bearer_tokens import takes
-from caller import PATIENCE, Caller, errors, soon
+from caller import PATIENCE, Caller, Fields, errors, soon
 from certificates import PASSWORD
 from guarded import ADMIN, ALICE, BOB, NODE, Guarded, alone
 from logins import PLAIN, SCRAM_256, SCRAM_512, SECRET_MARK, Login, Scram
@@ -29,15 +29,17 @@ def openssl(*arguments: object, data: bytes = b"") -> bytes:
 
 
 def first_response(scene: Guarded, login: Login) -> set[int | str]:
-    """The errors of an authentication on a connection that is opened as soon as the port is bound."""
-    def connect() -> Caller | None:
+    """The errors of the first authentication that gets a response, on a connection that is opened as soon as the port is bound."""
+    def attempt() -> Fields | None:
         caller = scene.caller()
         try:
             caller.connected(PATIENCE)
         except OSError:
             return None
-        return caller
-    return errors(until("the port is bound", connect, PATIENCE, scene.node, pause=0.002).log_in(login))
+        response = caller.log_in(login)
+        # The kernel closes the former process's listener a moment after its exit, and resets what has connected to it.
+        return response if "error_code" in response else None
+    return errors(until("the node responds", attempt, PATIENCE, scene.node, pause=0.002))
 
 
 def removed_users(servers: Servers) -> str:
@@ -51,7 +53,8 @@ def removed_users(servers: Servers) -> str:
     for _ in range(2):
         scene.node.stop()
         scene.node.spawn()
-        assert first_response(scene, BOB) == {58}, "a removed user authenticates just after startup"
+        found = first_response(scene, BOB)
+        assert found == {58}, f"a removed user gets the errors {found} just after startup"
         assert scene.caller(ALICE).is_served()
     return "a PLAIN user removed by kafka-configs is rejected from the first connection on"
 
