@@ -12,6 +12,7 @@ mod refreshed;
 mod session;
 #[cfg(test)]
 mod tests;
+mod token_validation;
 
 pub(crate) use self::exchange::Known;
 pub(crate) use self::offered::Logins;

@@ -6,19 +6,17 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use sasl::Mechanism;
-use sasl::jaas::Module;
 use sasl::plain::Users;
 use sasl::scram::Scram;
 
 use super::jwks::KeySet;
 use super::jwt::Expected;
 use super::modules::{class, mechanism, modules};
-use super::provider;
 use super::refreshed::Refreshed;
+use super::token_validation;
 use crate::config::of_listener::OfListener;
 
-const HANDLER: &str = "sasl.server.callback.handler.class";
-const VALIDATING_HANDLER: &str = "OAuthBearerValidatorCallbackHandler";
+pub(super) const HANDLER: &str = "sasl.server.callback.handler.class";
 
 /// How clients log in at one listener.
 #[derive(Debug)]
@@ -121,16 +119,7 @@ impl Offered {
                 class(settings, HANDLER, &["ScramServerCallbackHandler"])?;
                 Check::Scram(scram)
             }
-            Mechanism::OAuthBearer => {
-                let handlers = [
-                    VALIDATING_HANDLER,
-                    "OAuthBearerUnsecuredValidatorCallbackHandler",
-                ];
-                match class(settings, HANDLER, &handlers)? {
-                    Some(VALIDATING_HANDLER) => signed_tokens(settings, module)?,
-                    _ => unsigned_tokens(settings, module)?,
-                }
-            }
+            Mechanism::OAuthBearer => token_validation::load(settings, module)?,
         };
         let lifetime =
             Some(settings.millis("connections.max.reauth.ms")).filter(|it| !it.is_zero());
@@ -140,64 +129,4 @@ impl Offered {
             lifetime,
         }))
     }
-}
-
-fn signed_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Check> {
-    class(
-        settings,
-        "sasl.oauthbearer.jwt.validator.class",
-        &["DefaultJwtValidator", "BrokerJwtValidator"],
-    )?;
-    let expected = Expected {
-        subject_claim: settings.text("sasl.oauthbearer.sub.claim.name").to_owned(),
-        scope_claim: settings
-            .text("sasl.oauthbearer.scope.claim.name")
-            .to_owned(),
-        scopes: Vec::new(),
-        audiences: settings
-            .list("sasl.oauthbearer.expected.audience")
-            .map(str::to_owned)
-            .collect(),
-        issuer: settings
-            .get("sasl.oauthbearer.expected.issuer")
-            .map(str::to_owned),
-        skew_ms: settings.number::<i64>("sasl.oauthbearer.clock.skew.seconds") * 1000,
-    };
-    Ok(Check::Bearer(
-        Some(provider::key_set(settings, module)?),
-        expected,
-    ))
-}
-
-/// Kafka's default, with which anybody may be anybody: only for who has asked for it by an option.
-fn unsigned_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Check> {
-    ensure!(
-        module.options_after("unsecured").next().is_some()
-            && settings.own(provider::JWKS_URL).is_none(),
-        "OAUTHBEARER would take tokens that nobody has signed: set {} to \
-         org.apache.kafka.common.security.oauthbearer.{VALIDATING_HANDLER}, and {}",
-        settings.own_name(HANDLER),
-        provider::JWKS_URL,
-    );
-    tracing::warn!(
-        "listener {} takes unsigned OAUTHBEARER tokens: anybody may be anybody",
-        settings.listener()
-    );
-    let option = |name: &str, default| {
-        module
-            .option(&format!("unsecuredValidator{name}"))
-            .unwrap_or(default)
-    };
-    let expected = Expected {
-        subject_claim: option("PrincipalClaimName", "sub").to_owned(),
-        scope_claim: option("ScopeClaimName", "scope").to_owned(),
-        scopes: option("RequiredScope", "")
-            .split_whitespace()
-            .map(str::to_owned)
-            .collect(),
-        audiences: Vec::new(),
-        issuer: None,
-        skew_ms: option("AllowableClockSkewMs", "0").parse().unwrap_or(0),
-    };
-    Ok(Check::Bearer(None, expected))
 }
