@@ -6,10 +6,13 @@ import re
 import ssl
 import stat
 import subprocess
+import uuid
 from collections.abc import Callable
 
 import acls
+import anonymous_reads
 import paths
+from anonymous_reads import Planted
 from caller import PATIENCE, Caller, errors
 from certificates import Authority
 from cluster import CLUSTER_ID, VOTERS, Cluster, Node
@@ -24,6 +27,7 @@ ANONYMOUS_SUPER_USER = AUTHORIZER | {"super.users": "User:ANONYMOUS"}
 AUTHORIZATIONS: list[dict[str, object]] = [{}, AUTHORIZER, ANONYMOUS_SUPER_USER, AUTHORIZER | {"allow.everyone.if.no.acl.found": "true"}]
 HTTP_PORT = paths.FIRST_PORT + 9
 READY = "  try  "  # the last line of the banner
+CONSOLE_READS = "console reads"
 NO_AUTHORIZER = "this broker has none"
 
 
@@ -40,12 +44,15 @@ class Configuration:
         return any(protocol not in (None, "PLAINTEXT") for protocol in self.protocols.values())
 
     def is_explicitly_open(self, listener: str) -> bool:
-        """Whether the settings say that anonymous clients may change metadata there."""
+        """Whether the settings say that anonymous clients may read records and change metadata there."""
         protocol = self.protocols[listener]
         client_auth = self.settings.get(f"listener.name.{listener.lower()}.{CLIENT_AUTH}", self.settings.get(CLIENT_AUTH))
         admits = protocol == "PLAINTEXT" or (protocol == "SSL" and client_auth != "required") or not self.is_secured()
         is_allowed = "super.users" in self.settings or "allow.everyone.if.no.acl.found" in self.settings
         return admits and (is_allowed or "authorizer.class.name" not in self.settings)
+
+    def has_open_client_listener(self) -> bool:
+        return any(self.is_explicitly_open(name) for name in self.protocols if name != CONTROLLER)
 
 
 def random_configuration(chance: random.Random) -> Configuration:
@@ -61,18 +68,19 @@ def random_configuration(chance: random.Random) -> Configuration:
     return Configuration(protocols, settings)
 
 
-def node_for(servers: Servers, configuration: Configuration, authority: Authority, number: int) -> Node:
+def node_for(servers: Servers, configuration: Configuration, authority: Authority) -> Node:
     """A node with everything that TLS and SASL need on any listener; not started."""
-    node = Node(Cluster(servers.directory), "millrace", number, {
+    node = Node(Cluster(servers.directory), "millrace", 1, {
         "process.roles": "broker,controller", "controller.listener.names": CONTROLLER,
         "listeners": ",".join(f"{name}://127.0.0.1:{configuration.port(name)}" for name in configuration.protocols),
-        VOTERS: f"{number}@127.0.0.1:{configuration.port(CONTROLLER)}", "inter.broker.listener.name": next(iter(configuration.protocols)),
+        VOTERS: f"1@127.0.0.1:{configuration.port(CONTROLLER)}", "inter.broker.listener.name": next(iter(configuration.protocols)),
         "ssl.keystore.type": "PEM", "ssl.keystore.location": authority.directory / "node.both.pem",
         "ssl.truststore.type": "PEM", "ssl.truststore.location": authority.certificate,
         "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN", "sasl.mechanism.controller.protocol": "PLAIN",
         **{f"listener.name.{name.lower()}.plain.sasl.jaas.config": Login.of("node").jaas(["node"])
            for name, protocol in configuration.protocols.items() if "SASL" in str(protocol)},
-        "millrace.shards": 1, "millrace.http.listener": f"127.0.0.1:{HTTP_PORT}", **configuration.settings})
+        "connection.failed.authentication.delay.ms": 0,
+        "millrace.shards": 2, "millrace.http.listener": f"127.0.0.1:{HTTP_PORT}", **configuration.settings})
     servers.processes.append(node)
     return node
 
@@ -105,11 +113,27 @@ def anonymous_creates_user(port: int, tls: ssl.SSLContext | None) -> bool:
 
 
 def console_creates_topic() -> bool:
+    topic = f"by-console-{uuid.uuid4()}"
     try:
-        ask("POST", f"http://127.0.0.1:{HTTP_PORT}/api", {"call": {"change": {"create-topic": {"topic": "by-console"}}}})
+        ask("POST", f"http://127.0.0.1:{HTTP_PORT}/api", {"call": {"change": {"create-topic": {"topic": topic}}}})
     except OSError:
         return False
     return True
+
+
+def check_reads(configuration: Configuration, planted: Planted, tls: ssl.SSLContext) -> list[str]:
+    """Tries every kind of read on every port without credentials. An open port must serve its own kinds. Returns what was read."""
+    found: list[str] = []
+    for name in configuration.protocols:
+        read = {kind for context in (None, tls) for kind in planted.read_by(Caller(configuration.port(name), tls=context))}
+        served = anonymous_reads.OF_CONTROLLERS if name == CONTROLLER else anonymous_reads.OF_BROKERS
+        assert read == (served if configuration.is_explicitly_open(name) else set()), f"{name} serves {read or 'nothing'}: {configuration}"
+        found += read
+    if anonymous_reads.console_shows_record(HTTP_PORT):
+        assert configuration.has_open_client_listener() and configuration.settings["millrace.console"] != "off", \
+            f"the console shows records: {configuration}"
+        found.append(CONSOLE_READS)
+    return found
 
 
 def check_ports(node: Node, configuration: Configuration, tls: ssl.SSLContext) -> list[str]:
@@ -124,21 +148,31 @@ def check_ports(node: Node, configuration: Configuration, tls: ssl.SSLContext) -
         assert [bool(re.search(r"\] anyone.*: full access", line)) for line in lines] == [is_open], f"{name}: {banner}: {configuration}"
         found.append("open listeners" if is_open else "closed listeners")
     if console_creates_topic():
-        is_open = any(configuration.is_explicitly_open(name) for name in configuration.protocols if name != CONTROLLER)
-        assert is_open and configuration.settings["millrace.console"] == "write", f"the console is open: {configuration}"
+        assert configuration.has_open_client_listener() and configuration.settings["millrace.console"] == "write", \
+            f"the console is open: {configuration}"
         found.append("open consoles")
     assert banner[-1].startswith(f"http://127.0.0.1:{HTTP_PORT} [HTTP] "), banner
     assert re.findall(r"(?m)^# port (.*)$", printed_configuration(node)) == banner, f"`millrace config` differs from {banner}"
     return found
 
 
+def plant_records(servers: Servers, authority: Authority) -> Planted:
+    """Fills the log directory that the nodes of all configurations share."""
+    configuration = Configuration({"PLAINTEXT": "PLAINTEXT", CONTROLLER: None}, {})
+    node, admin = node_for(servers, configuration, authority), Caller(configuration.port("PLAINTEXT"))
+    planted = anonymous_reads.plant(node, admin, starts)
+    servers.processes.remove(node)
+    return planted
+
+
 def random_configurations(servers: Servers) -> str:
     chance, authority = random.Random(SEED), new_authority(servers)
     tls = ssl.create_default_context(cafile=authority.certificate)
     counts: collections.Counter[str] = collections.Counter()
-    for number in range(1, CONFIGURATIONS + 1):
+    planted = plant_records(servers, authority)
+    for _ in range(CONFIGURATIONS):
         configuration = random_configuration(chance)
-        node = node_for(servers, configuration, authority, number)
+        node = node_for(servers, configuration, authority)
         must_refuse = configuration.protocols[CONTROLLER] is None and configuration.is_secured()
         assert starts(node) != must_refuse, f"{'started' if must_refuse else 'did not start'}: {configuration}"
         if must_refuse:
@@ -146,10 +180,11 @@ def random_configurations(servers: Servers) -> str:
             assert suggested and f"{CONTROLLER}:PLAINTEXT" not in suggested[1], f"no secure line is suggested: {configuration}"
             node.settings[MAP] = suggested[1]
             assert f"# port {CONTROLLER}://" in printed_configuration(node), f"{suggested[1]} is refused: {configuration}"
-        counts.update(["refusals"] if must_refuse else check_ports(node, configuration, tls))
+        counts.update(["refusals"] if must_refuse else check_reads(configuration, planted, tls) + check_ports(node, configuration, tls))
         node.kill()
         servers.processes.remove(node)
-    assert counts.keys() == {"refusals", "open listeners", "closed listeners", "open consoles"}, counts
+    reads = {*anonymous_reads.OF_BROKERS, *anonymous_reads.OF_CONTROLLERS, CONSOLE_READS}
+    assert counts.keys() == {"refusals", "open listeners", "closed listeners", "open consoles", *reads}, counts
     return f"{CONFIGURATIONS} configurations of seed {SEED}: " + ", ".join(f"{count} {what}" for what, count in sorted(counts.items()))
 
 
@@ -173,7 +208,7 @@ def weak_settings(servers: Servers) -> str:
     ]
 
     def node_with(settings: dict[str, object]) -> Node:
-        return node_for(servers, Configuration({"CLIENTS": "SASL_SSL", CONTROLLER: "SASL_SSL"}, secure | settings), authority, 1)
+        return node_for(servers, Configuration({"CLIENTS": "SASL_SSL", CONTROLLER: "SASL_SSL"}, secure | settings), authority)
 
     without_fault = printed_configuration(node_with({}))
     for expected, change in cases:
