@@ -1,0 +1,126 @@
+"""Runs the blocks of deploy/securing.md on loopback, with other host names, ports and directories. `Node` stands in for systemd."""
+from __future__ import annotations
+
+import os
+import pathlib
+import re
+import secrets
+import subprocess
+
+import paths
+from process import Process
+from servers import Servers, until
+
+PAGE = paths.ROOT / "deploy" / "securing.md"
+NODE_IDS = (1, 2, 3)
+PLAINTEXT, CONTROLLER, CLIENT, INTERNAL, QUORUM = range(9092, 9097)
+HTTP = 9097  # not on the page: the nodes cannot share the default port
+PORTS_EACH = 10
+TIMEOUT = 120
+READY = "  try  "  # the last line of the banner
+RESTART, START = "systemctl restart millrace\n", "systemctl enable --now --no-block millrace\n"
+
+
+def local_port(node_id: int, port: int) -> int:
+    return paths.FIRST_PORT + PORTS_EACH * node_id + port - PLAINTEXT
+
+
+def blocks(heading: str, language: str) -> list[str]:
+    """The fenced blocks of a section."""
+    section = PAGE.read_text().split(f"\n### {heading}\n")[1].split("\n#")[0]
+    return re.findall(rf"(?ms)^```{language}\n(.*?)^```$", section)
+
+
+class Machine:
+    """A working directory and a shell. Machine 0 is outside the cluster."""
+
+    def __init__(self, site: Site, node_id: int) -> None:
+        self.site, self.node_id = site, node_id
+        root = site.directory / f"machine-{node_id}"
+        self.home, self.etc, self.data = root / "home", root / "etc", root / "data"
+        for directory in (self.home, self.etc, self.data):
+            directory.mkdir(parents=True)
+
+    def port(self, port: int) -> int:
+        return local_port(self.node_id, port)
+
+    def localize(self, text: str) -> str:
+        text = text.replace("$HOST", f"node{self.node_id}.example.com").replace("://:", f"://node{self.node_id}.example.com:")
+        text = re.sub(r"node(\d)\.example\.com:(909\d)", lambda found: f"localhost:{local_port(int(found[1]), int(found[2]))}", text)
+        text = re.sub(r"(?<= :)909\d\b", lambda found: str(self.port(int(found[0]))), text)
+        text = text.replace("node$ID.example.com", "localhost")
+        return text.replace("/etc/millrace", str(self.etc)).replace("/var/lib/millrace", str(self.data))
+
+    def settings(self, block: str) -> dict[str, str]:
+        text = self.localize(block).replace("$ID", str(self.node_id)).replace("$PASSWORD", self.site.password)
+        return dict(line.split("=", 1) for line in text.splitlines())
+
+    def shell(self, commands: str) -> subprocess.CompletedProcess[str]:
+        path = os.pathsep.join([str(self.site.commands), os.environ["PATH"]])
+        environment = {"PATH": path, "ID": str(self.node_id), "PASSWORD": self.site.password}
+        shell = ["timeout", str(TIMEOUT), "bash", "-euc", self.localize(commands)]
+        return subprocess.run(shell, cwd=self.home, env=environment, stdin=subprocess.DEVNULL, text=True, capture_output=True, check=False)
+
+    def run(self, commands: str) -> str:
+        done = self.shell(commands)
+        output = done.stdout[-1500:] + done.stderr[-1500:]
+        assert done.returncode == 0, f"machine {self.node_id}: exit code {done.returncode} of\n{commands}\n{output}"
+        return done.stdout
+
+
+class Node(Machine, Process):
+    """A machine with the service."""
+
+    def __init__(self, site: Site, node_id: int) -> None:
+        Machine.__init__(self, site, node_id)
+        Process.__init__(self, f"node-{node_id}", site.directory / f"node-{node_id}.log")
+        self.file = self.etc / "server.properties"
+        self.configured: dict[str, str] = {}
+
+    def configure(self, settings: dict[str, str]) -> None:
+        self.configured |= settings
+        self.file.write_text("".join(f"{name}={value}\n" for name, value in self.configured.items()))
+
+    def command(self) -> list[str]:
+        http = f"millrace.http.listener=127.0.0.1:{self.port(HTTP)}"
+        return [str(paths.MILLRACE), "start", str(self.file), "--shards", str(self.site.shards), "--default", http]
+
+    def follow(self, block: str) -> None:
+        """Runs a block that may call systemctl."""
+        for part in re.split(f"({RESTART}|{START})", block):
+            if part == START:
+                self.spawn()
+            elif part == RESTART:
+                self.restart()
+            elif part:
+                self.run(part)
+
+    def restart(self) -> None:
+        """Returns when the node serves clients, as systemctl does."""
+        status, _ = self.stop(TIMEOUT)
+        assert status == 0, f"{self.name} stopped with status {status}"
+        starts = self.starts()
+        self.spawn()
+        self.wait_for_start(starts + 1)
+
+    def starts(self) -> int:
+        return self.log.read_text().count(READY)
+
+    def wait_for_start(self, number: int) -> None:
+        until(f"{self.name} serves clients", lambda: self.starts() == number, TIMEOUT, self, pause=0.05)
+
+
+class Site:
+    """The machines of one run."""
+
+    def __init__(self, servers: Servers) -> None:
+        self.directory: pathlib.Path = servers.directory
+        self.shards: int = servers.options.shards
+        self.password = secrets.token_hex(24)
+        self.commands = self.directory / "bin"
+        self.commands.mkdir()
+        subprocess.run([paths.MILLRACE, "generate", "scripts", self.commands], check=True)
+        (self.commands / "millrace").symlink_to(paths.MILLRACE)
+        self.outside = Machine(self, 0)
+        self.nodes = [Node(self, node_id) for node_id in NODE_IDS]
+        servers.processes += self.nodes
