@@ -8,13 +8,14 @@ import ssl
 import struct
 import subprocess
 import threading
+import time
 from collections.abc import Callable
 from unittest import mock
 
 import chain_cases
 import paths
 from caller import PATIENCE, Caller
-from chain_builder import Issued, issue
+from chain_builder import Issued, in_pem, issue
 from chain_cases import Case
 from guarded import Guarded
 from servers import Servers, until
@@ -23,6 +24,9 @@ from broker import Broker
 
 MOCK_PORT = paths.FIRST_PORT + 5
 UNSUPPORTED_VERSION, API_VERSIONS = 35, 18
+# Java rejects some chains with an unchecked exception, after which its client retries until the timeout.
+JAVA_TIMEOUTS = {"request.timeout.ms": 5000, "default.api.timeout.ms": 5000}
+EXPIRED_PIN_WARNING, WARNING_INTERVAL_SECONDS = "accepted a pinned TLS certificate that is expired or not yet valid", 10
 
 
 class Chain:
@@ -70,20 +74,27 @@ def summary(chains: list[Chain], kind: str, wrong: list[str]) -> str:
     return f"{len(chains)} chains: {accepted} accepted, {len(chains) - accepted} rejected"
 
 
-def client_chains(servers: Servers) -> str:
-    chains, trust_store = generate(servers, chain_cases.chains("client"))
+def listener_settings(servers: Servers, trust_store: pathlib.Path) -> dict[str, object]:
+    """For a broker that requires client certificates on its third port."""
     kind, port = servers.options.kind, paths.FIRST_PORT
     own = issue(chain_cases.named(chain_cases.address("127.0.0.1")), "", None)
     key_store = servers.directory / "broker.pem"
     key_store.write_bytes(own.key_pem + own.pem)
     listeners = f"PLAINTEXT://127.0.0.1:{port},SSL://127.0.0.1:{port + 2}"
-    settings = {"listeners": listeners, "advertised.listeners": listeners, "ssl.client.auth": "required", "ssl.keystore.type": "PEM",
-                "ssl.keystore.location": key_store, "ssl.truststore.type": "PEM", "ssl.truststore.location": trust_store}
+    settings: dict[str, object] = {
+        "listeners": listeners, "advertised.listeners": listeners, "ssl.client.auth": "required", "ssl.keystore.type": "PEM",
+        "ssl.keystore.location": key_store, "ssl.truststore.type": "PEM", "ssl.truststore.location": trust_store}
     if kind == "kafka":
         settings |= {"listeners": f"{listeners},CONTROLLER://127.0.0.1:{port + 1}",
                      "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL"}
-    broker = servers.broker(settings=settings)
-    wrong = []
+    return settings
+
+
+def client_chains(servers: Servers) -> str:
+    chains, trust_store = generate(servers, chain_cases.chains("client"))
+    kind, port = servers.options.kind, paths.FIRST_PORT
+    broker = servers.broker(settings=listener_settings(servers, trust_store))
+    wrong, began = [], time.monotonic()
     for chain in chains:
         for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
             context = chain.context(ssl.PROTOCOL_TLS_CLIENT)
@@ -94,8 +105,9 @@ def client_chains(servers: Servers) -> str:
     seen = summary(chains, kind, wrong)
     if kind == "millrace":
         # The first cases, because the log leaves out lines when many connections fail.
-        reasons = [chain.case.stricter for chain in chains[:2]]
+        reasons = [*(chain.case.stricter for chain in chains[:2]), EXPIRED_PIN_WARNING]
         until(f"the log has {reasons}", lambda: all(reason in broker.log.read_text() for reason in reasons), PATIENCE, broker)
+        assert broker.log.read_text().count(EXPIRED_PIN_WARNING) <= 1 + (time.monotonic() - began + 1) // WARNING_INTERVAL_SECONDS
     return f"{seen}, by TLS 1.2 and 1.3"
 
 
@@ -164,7 +176,7 @@ def server_chains(servers: Servers) -> str:
             case = chain.case
             config = servers.properties("client.properties", {
                 "security.protocol": "SSL", "ssl.truststore.type": "PEM", "ssl.truststore.location": trust_store,
-                "ssl.endpoint.identification.algorithm": "https" if case.host else ""})
+                "ssl.endpoint.identification.algorithm": "https" if case.host else "", **(JAVA_TIMEOUTS if kind == "kafka" else {})})
             server.present(chain)
             errors = list_topics(f"{case.host or '127.0.0.1'}:{MOCK_PORT}", config)
             if not server.was_contacted or server.got_request != chain.is_expected(kind):
@@ -173,6 +185,18 @@ def server_chains(servers: Servers) -> str:
                 wrong.append(f"{case.name}: rejected for another reason: {errors[:200]!r}")
         server.shutdown()
     return summary(chains, kind, wrong)
+
+
+def malformed_trust_store(servers: Servers) -> str:
+    kind, trust_store = servers.options.kind, servers.directory / "trusted.pem"
+    trust_store.write_bytes(in_pem(b"CERTIFICATE", issue(chain_cases.AUTHORITY, "CN=Truncated", None).encoded[:-1]))
+    broker = Broker(kind, paths.FIRST_PORT, servers.directory / "data", servers.options.shards, listener_settings(servers, trust_store))
+    servers.processes.append(broker)
+    broker.spawn()
+    until("the broker exits", lambda: not broker.alive(), 2 * PATIENCE)
+    reason = "ssl.truststore.location: has only malformed certificates" if kind == "millrace" else "Invalid PEM"
+    assert reason in broker.log.read_text(), f"the log lacks {reason!r}"
+    return "a trust store without a well-formed certificate stops the start"
 
 
 def wrong_host_between_nodes(servers: Servers) -> str:
@@ -191,5 +215,6 @@ def wrong_host_between_nodes(servers: Servers) -> str:
 PARTS: dict[str, Callable[[Servers], str]] = {
     "client-chains": client_chains,
     "server-chains": server_chains,
+    "malformed-trust-store": malformed_trust_store,
     "wrong-host": wrong_host_between_nodes,
 }

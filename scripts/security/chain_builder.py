@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, padding, rsa
 
 Key: typing.TypeAlias = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey | ed25519.Ed25519PrivateKey
 SEQUENCE, BIT_STRING = 0x30, 0x03
@@ -20,7 +20,8 @@ CURVES = {"P-256": ec.SECP256R1(), "P-384": ec.SECP384R1(), "P-521": ec.SECP521R
 @dataclasses.dataclass(frozen=True)
 class Spec:
     """One certificate. `days` is its validity relative to now; `issuer` replaces the name of the certificate that signs it.
-    `edit` replaces bytes with as many others before signing."""
+    `edit` replaces bytes with as many others before signing.
+    `pss` is the hash, the mask's hash and the salt length of an RSA-PSS signature."""
     extensions: Sequence[x509.ExtensionType] = ()
     critical: Sequence[x509.ExtensionType] = ()
     subject: str | None = None
@@ -32,6 +33,7 @@ class Spec:
     is_forged: bool = False
     has_wrong_key: bool = False
     edit: tuple[bytes, bytes] | None = None
+    pss: tuple[hashes.SHA256 | hashes.SHA384 | hashes.SHA512, hashes.HashAlgorithm, int] | None = None
 
 
 @dataclasses.dataclass(frozen=True)
@@ -70,8 +72,14 @@ def issue(spec: Spec, default_subject: str, issuer: Issued | None) -> Issued:
                                       x509.random_serial_number(), not_before, not_after)
     for extension in [*spec.extensions, *spec.critical]:
         builder = builder.add_extension(extension, critical=extension in spec.critical)
-    signer = new_key("P-256") if spec.is_forged else issuer.key if issuer else key
-    certificate = builder.sign(signer, None if isinstance(signer, ed25519.Ed25519PrivateKey) else hashes.SHA256())
+    signer = issuer.key if issuer else key
+    if spec.is_forged:
+        signer = new_key("RSA-2056" if spec.pss else "P-256")
+    if spec.pss:
+        digest, mask_digest, salt_length = spec.pss
+        certificate = builder.sign(signer, digest, rsa_padding=padding.PSS(padding.MGF1(mask_digest), salt_length))
+    else:
+        certificate = builder.sign(signer, None if isinstance(signer, ed25519.Ed25519PrivateKey) else hashes.SHA256())
     is_edited = spec.is_version_1 or spec.has_sha1 or spec.edit
     encoded = in_legacy_form(certificate, spec, signer) if is_edited else certificate.public_bytes(serialization.Encoding.DER)
     return Issued(subject, encoded, key, spec.has_wrong_key)

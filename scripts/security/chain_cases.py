@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from chain_builder import Spec, der
 from cryptography import x509
+from cryptography.hazmat.primitives import hashes
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 HOST = "b1.kafka.example.test"
@@ -54,7 +55,8 @@ def address(text: str) -> x509.IPAddress:
 
 def chains(role: str) -> list[Case]:
     """For a peer that is a `client` or a `server`."""
-    return [*cryptography(), *leaves(role), *issuers(), *pinned(), *paths(), *name_constraints(), *policy_constraints(), *encodings()]
+    return [*cryptography(), *leaves(role), *issuers(), *pinned(), *paths(), *searched_paths(), *issuer_names(), *name_constraints(),
+            *nested_constraints(), *policy_constraints(), *encodings(), *alternative_names()]
 
 
 def cryptography() -> Iterator[Case]:
@@ -66,6 +68,12 @@ def cryptography() -> Iterator[Case]:
     for key in ("P-384", "P-521", "RSA-2048", "Ed25519"):
         yield Case(f"{key} leaf", [AUTHORITY, Spec([NOT_CA], key=key)], True)
         yield Case(f"{key} intermediate", [AUTHORITY, Spec([CA], key=key), LEAF], True)
+    rsa_root, sha256 = Spec([CA], key="RSA-2048"), hashes.SHA256()
+    for digest in (sha256, hashes.SHA384(), hashes.SHA512()):
+        for salt in (0, 20, digest.digest_size, 2048 // 8 - digest.digest_size - 2):
+            yield Case(f"PSS with {digest.name} and a salt of {salt}", [rsa_root, Spec(pss=(digest, digest, salt))], True)
+    yield Case("forged PSS", [rsa_root, Spec(pss=(sha256, sha256, 20), is_forged=True)], False)
+    yield Case("PSS with two hashes", [rsa_root, Spec(pss=(sha256, hashes.SHA512(), 32))], True, "unsupported algorithm or parameters")
 
 
 def encodings() -> Iterator[Case]:
@@ -79,8 +87,27 @@ def encodings() -> Iterator[Case]:
         before = der(0x06, bytes.fromhex("2a0304")) + der(0x04, bytes(length))
         after = der(0x06, b"\x2a" + b"\1" * length) + der(0x04, bytes(2))
         yield Case(f"object identifier of {length} bytes", [AUTHORITY, Spec([extension], edit=(before, after))], length < 4096, stricter)
-    constrained = Spec([CA], [x509.NameConstraints([x509.DNSName("example.test")], None)])
-    yield Case("name outside the constraints, beside a URI that is not ASCII", [AUTHORITY, constrained, beside_odd_uri("O=Example")], False)
+    ca = constrained([x509.DNSName("example.test")])
+    yield Case("name outside the constraints, beside a URI that is not ASCII", [AUTHORITY, ca, beside_odd_uri("O=Example")], False)
+
+
+def alternative_names() -> Iterator[Case]:
+    """Java rejects a malformed name in a critical extension, and otherwise ignores the extension."""
+    well_formed = ["spiffe://a.test/%41", "urn:a:[b]", "a+b-c.1:d", "a:///b", "a://b/c#d", "a://b/c?[d]", "a://u@[::1]:1/b",
+                   "a://under_score:b/c"]
+    malformed = ["spiffe://a.test/%4", "spiffe://a.test/%zz", "spiffe://a%/b", "urn:a:%", "1a:b", "a_b:c", "a/b:c", "a.test", "a:", "a:#b",
+                 "a://", "a://b/c#d#e", "a://b/[c]", "a://b/c d", "a://[b]/c", "a://[::1]:b"]
+    for uri in [*well_formed, *malformed]:
+        # The library refuses to write some of them.
+        placeholder = "x" * len(uri)
+        names = x509.SubjectAlternativeName([x509.UniformResourceIdentifier(placeholder)])
+        edit = (der(0x86, placeholder.encode()), der(0x86, uri.encode()))
+        yield Case(f"critical URI {uri}", [AUTHORITY, Spec(critical=[names], edit=edit)], uri in well_formed)
+        if "%" in uri:
+            yield Case(f"URI {uri}", [AUTHORITY, Spec([names], edit=edit)], True)
+    for mail in ("a@bc", "abc@", "ab@."):
+        leaf = Spec(critical=[x509.SubjectAlternativeName([x509.RFC822Name("x@yz")])], edit=(b"x@yz", mail.encode()))
+        yield Case(f"critical email address {mail}", [AUTHORITY, leaf], mail == "a@bc")
 
 
 def beside_odd_uri(subject: str) -> Spec:
@@ -132,7 +159,9 @@ def pinned() -> Iterator[Case]:
         yield Case(f"pinned, self-signed: {name}", [leaf], True, sent=[0])
         yield Case(f"pinned, of an unknown CA: {name}", [AUTHORITY, leaf], True, trusted=[1])
         yield Case(f"not pinned, self-signed: {name}", [leaf], False, trusted=[], sent=[0])
-    yield Case("pinned, expired", [Spec([NOT_CA], days=EXPIRED)], True, "Expired", sent=[0])
+    for name, days in (("expired", EXPIRED), ("not yet valid", FUTURE)):
+        yield Case(f"pinned, {name}", [Spec([NOT_CA], days=days)], True, sent=[0])
+        yield Case(f"pinned, of a trusted CA, {name}", [AUTHORITY, Spec([NOT_CA], days=days)], True, trusted=[0, 1])
     yield Case("signed by a pinned leaf of a trusted CA", [AUTHORITY, LEAF, LEAF], False, trusted=[0, 1])
 
 
@@ -143,15 +172,63 @@ def paths() -> Iterator[Case]:
             yield Case(f"sent after the leaf: {others}", four, {1, 2} <= set(others), sent=[3, *others])
     yield Case("trusted intermediate", four, True, trusted=[1])
     yield Case("unknown root", four, False, trusted=[], sent=[3, 2, 1, 0])
-    yield Case("eleven certificates", [*[AUTHORITY] * 11, LEAF], False)
+    for length in range(8, 12):
+        yield Case(f"{length} certificates", [*[AUTHORITY] * length, LEAF], length <= 10)
+    for size in (31_000, 33_000):
+        yield Case(f"certificate of {size} bytes", [AUTHORITY, Spec([x509.UnrecognizedExtension(UNKNOWN.oid, bytes(size))])], size < 32_768)
     for limit, below in itertools.product(range(2), range(3)):
         limited = Spec(critical=[x509.BasicConstraints(True, limit)])
         yield Case(f"path length {limit}, {below} below", [AUTHORITY, limited, *[AUTHORITY] * below, LEAF], below <= limit)
-    for issuer, is_accepted in (("CN=ISSUING  ca", True), ("CN=Other CA", False)):
-        yield Case(f"issuer written {issuer}", [AUTHORITY, Spec([CA], subject="CN=Issuing CA"), Spec(issuer=issuer)], is_accepted)
     for key_id in (b"right", b"wrong"):
-        chain = [Spec([CA, x509.SubjectKeyIdentifier(b"right")]), Spec([x509.AuthorityKeyIdentifier(key_id, None, None)])]
-        yield Case(f"authority key identifier {key_id!r}", chain, key_id == b"right")
+        ca, issued = Spec([CA, x509.SubjectKeyIdentifier(b"right")]), Spec([CA, x509.AuthorityKeyIdentifier(key_id, None, None)])
+        name = f"authority key identifier {key_id!r}"
+        yield Case(name, [ca, issued], key_id == b"right")
+        yield Case(f"{name} of an intermediate", [AUTHORITY, ca, issued], True)
+        yield Case(f"{name}, out of order", [ca, issued, LEAF], True, sent=[2, 0, 1])
+        yield Case(f"{name} of an intermediate, out of order", [AUTHORITY, ca, issued], True, sent=[2, 0, 1])
+    renewed = [Spec([CA], subject="CN=Renewed"), Spec(subject="CN=Renewed", is_version_1=True), LEAF]
+    yield Case("new key of the root in version 1", renewed, True)
+    yield Case("new key of the root in version 1, out of order", renewed, False, sent=[2, 2, 1])
+    yield Case("new key of an intermediate in version 1", [AUTHORITY, *renewed], False)
+
+
+def searched_paths() -> Iterator[Case]:
+    """The leaf is sent twice, so the chain is not in order. Each root has its verdict without and with an intermediate."""
+    def out_of_order(name: str, chain: list[Spec], is_accepted: bool) -> Case:
+        return Case(f"out of order, {name}", chain, is_accepted, sent=[len(chain) - 1, *range(len(chain) - 1, 0, -1)])
+
+    roots = {"valid": (AUTHORITY, True, True), "expired": (Spec([CA], days=EXPIRED), True, False),
+             "not yet valid": (Spec([CA], days=FUTURE), True, False), "short-lived": (Spec([CA], days=(-1, 2)), True, True),
+             "CA:FALSE": (LEAF, False, False), "path length 0": (Spec([x509.BasicConstraints(True, 0)]), True, True)}
+    for days in ((-9, 90), (-9, 2), (0, 90), EXPIRED):
+        roots[f"version 1 for days {days}"] = (Spec(is_version_1=True, days=days), days == (-9, 90), days == (-9, 90))
+    for name, (root, directly, indirectly) in roots.items():
+        yield out_of_order(f"root: {name}", [root, LEAF], directly)
+        yield out_of_order(f"intermediate below root: {name}", [root, AUTHORITY, LEAF], indirectly)
+    renewed = Spec([CA], subject="CN=Renewed intermediate")
+    for count in (5, 6):
+        yield out_of_order(f"{count} intermediates", [AUTHORITY, *[AUTHORITY] * count, LEAF], count == 5)
+    yield out_of_order("5 intermediates and a new key", [*[AUTHORITY] * 5, renewed, renewed, LEAF], True)
+    for count in (1, 2):
+        yield out_of_order(f"{count} new keys of an intermediate", [AUTHORITY, renewed, *[renewed] * count, LEAF], count == 1)
+    yield Case("2 new keys of an intermediate", [AUTHORITY, renewed, renewed, renewed, LEAF], True)
+
+
+def issuer_names() -> Iterator[Case]:
+    """Case and spaces count in the attributes that RFC 2253 has no keyword for."""
+    rows = [("CN=Issuing CA", "CN=ISSUING  ca", True), ("CN=Issuing CA", "CN=Other CA", False), ("CN=Zoë", "CN=ZOË", True),
+            ("CN=Straße", "CN=STRASSE", True), ("CN=a", "CN=a\t", True), ("CN=a b", "CN=a\tb", False), (r"CN=\#a", r"CN=\ #a", False),
+            ("UID=a", "UID=A", True), ("STREET=a", "STREET=A", True), ("DC=a", "DC=A", False)]
+    for serial_number_or_title in ("2.5.4.5", "2.5.4.12"):
+        rows += [(f"{serial_number_or_title}=a b", f"{serial_number_or_title}={value}", value == "a b") for value in ("a b", "A b", "a  b")]
+    for subject, issuer, is_accepted in rows:
+        yield Case(f"issuer {subject!r} written {issuer!r}", [AUTHORITY, Spec([CA], subject=subject), Spec(issuer=issuer)], is_accepted)
+    yield Case("issuer in another Unicode form", [AUTHORITY, Spec([CA], subject="CN=Zoë"), Spec(issuer="CN=Zoe\u0308")], True,
+               "UnknownIssuer")
+
+
+def constrained(permitted: Sequence[x509.GeneralName] = (), excluded: Sequence[x509.GeneralName] = ()) -> Spec:
+    return Spec([CA], [x509.NameConstraints(permitted or None, excluded or None)])
 
 
 def name_constraints() -> Iterator[Case]:
@@ -165,19 +242,60 @@ def name_constraints() -> Iterator[Case]:
         (x509.DNSName(".example.test"), named(x509.DNSName(HOST)), True),
         (x509.DNSName(".example.test"), named(x509.DNSName("example.test")), False),
         (network, named(address("10.1.2.3")), True), (network, named(address("11.1.2.3")), False), (network, named(address("::1")), False),
-        (network, named(subject="CN=11.1.2.3"), False),
+        (network, named(subject="CN=11.1.2.3"), False), (network, named(subject="CN=10.1"), True),
+        (network, named(subject="CN=11.1"), False),
+        (domain, named(x509.DNSName("*.example.test")), True), (x509.DNSName(HOST), named(x509.DNSName("*.kafka.example.test")), False),
+        (uri, named(x509.UniformResourceIdentifier("a://u@a.example.test:1")), True),
+        (uri, named(x509.UniformResourceIdentifier("a://[::1]")), False),
+        (x509.RegisteredID(UNKNOWN.oid), named(x509.RegisteredID(UNKNOWN.oid)), True),
+        (x509.DirectoryName(x509.Name.from_rfc4514_string("2.5.4.5=a")), named(subject="CN=a,2.5.4.5=A"), False),
         (mail, named(x509.RFC822Name("a@example.test")), True), (mail, named(x509.RFC822Name("a@sub.example.test")), False),
         (uri, named(x509.UniformResourceIdentifier("spiffe://a.example.test/b")), True),
         (uri, named(x509.UniformResourceIdentifier("spiffe://other.test/a.example.test")), False),
         (directory, named(subject="CN=a,O=EXAMPLE"), True), (directory, named(subject="CN=a,O=Other"), False)]
     for row, (subtree, leaf, is_inside) in enumerate(rows):
-        yield Case(f"permitted {subtree}, row {row}", [AUTHORITY, Spec([CA], [x509.NameConstraints([subtree], None)]), leaf], is_inside)
-        yield Case(f"excluded {subtree}, row {row}", [AUTHORITY, Spec([CA], [x509.NameConstraints(None, [subtree])]), leaf], not is_inside)
-    constrained, violation = Spec([CA], [x509.NameConstraints([domain], None)]), "violates the name constraints"
-    yield Case("constrained root, inside", [constrained, named(x509.DNSName(HOST))], True)
-    yield Case("constrained root, outside", [constrained, named(x509.DNSName("other.test"))], True, violation)
-    yield Case("wildcard common name, outside", [AUTHORITY, constrained, named(subject="CN=*.other.test")], True, violation)
-    yield Case("one of two names outside", [AUTHORITY, constrained, named(x509.DNSName(HOST), x509.DNSName("other.test"))], False)
+        yield Case(f"permitted {subtree}, row {row}", [AUTHORITY, constrained([subtree]), leaf], is_inside)
+        yield Case(f"excluded {subtree}, row {row}", [AUTHORITY, constrained(excluded=[subtree]), leaf], not is_inside)
+    incomparable: list[tuple[x509.GeneralName, x509.GeneralName]] = [
+        (x509.OtherName(UNKNOWN.oid, UNKNOWN.value), x509.OtherName(x509.ObjectIdentifier("1.2.3.5"), UNKNOWN.value)),
+        (x509.RegisteredID(UNKNOWN.oid), x509.RegisteredID(MAPPING.oid)), (x509.UniformResourceIdentifier("a://example.test"), domain),
+        *((uri, x509.UniformResourceIdentifier(text))
+          for text in ("urn:a", "a://a.example.test:b", "a://a-.example.test", "a://*.example.test"))]
+    for subtree, name in incomparable:
+        yield Case(f"permitted {subtree} and {name}", [AUTHORITY, constrained([subtree]), named(name)], False)
+        yield Case(f"excluded {subtree} and {name}", [AUTHORITY, constrained(excluded=[subtree]), named(name)], False)
+    ca, outside = constrained([domain]), named(x509.DNSName("other.test"))
+    yield Case("constrained root, inside", [ca, named(x509.DNSName(HOST))], True)
+    yield Case("constrained root, outside", [ca, outside], True)
+    yield Case("constrained intermediate in the trust store, outside", [AUTHORITY, ca, outside], True, trusted=[0, 1])
+    yield Case("wildcard common name, outside", [AUTHORITY, ca, named(subject="CN=*.other.test")], True)
+    yield Case("a number as common name", [AUTHORITY, constrained([domain, network]), named(subject="CN=4711")], True)
+    yield Case("one of two names outside", [AUTHORITY, ca, named(x509.DNSName(HOST), x509.DNSName("other.test"))], False)
+
+
+def nested_constraints() -> Iterator[Case]:
+    """What an upper and a lower CA permit, the leaf's names and the verdict. Java's result depends on the order of the subtrees."""
+    a, b, xa, ya = (x509.DNSName(name) for name in ("a.test", "b.test", "x.a.test", "y.a.test"))
+    ten, eleven, subnet = address("10.0.0.0/8"), address("11.0.0.0/8"), address("10.1.0.0/16")
+    rows: list[tuple[Sequence[x509.GeneralName], Sequence[x509.GeneralName], Sequence[x509.GeneralName], bool]] = [
+        ([a], [a], [xa], True), ([a], [xa], [xa], True), ([xa], [a], [xa], True), ([a], [xa], [ya], False), ([xa], [a], [ya], False),
+        ([a], [b], [], False), ([a], [b], [a], False), ([a], [xa, ya], [xa], True), ([a], [xa, ya], [ya], False),
+        ([a], [xa, a], [ya], True), ([a, b], [xa], [xa], False), ([b, a], [xa], [xa], True), ([a, b], [a], [xa], True),
+        ([a], [b, a], [xa], True), ([a, b], [a], [b], False),
+        ([a], [ten, eleven], [address("10.0.0.1")], True), ([a], [ten, eleven], [address("11.0.0.1")], False),
+        ([ten], [subnet], [address("10.1.0.1")], True), ([subnet], [ten], [address("10.1.0.1")], True), ([ten], [eleven], [], False),
+        ([a, ten], [a, eleven], [a], False)]
+    for kind in (x509.RFC822Name, x509.UniformResourceIdentifier):
+        rows += [([kind(".a.test")], [kind(lower)], [], lower != "b.test") for lower in (".a.test", "x.a.test", "b.test")]
+    for row, (upper, lower, names, is_accepted) in enumerate(rows):
+        cas = [dataclasses.replace(constrained(subtrees), subject=f"O=CA {depth}") for depth, subtrees in enumerate((upper, lower))]
+        yield Case(f"nested constraints, row {row}", [AUTHORITY, *cas, named(*names)], is_accepted)
+    yield Case("the leaf's own constraints do not overlap", [AUTHORITY, constrained([a]), constrained([b])], False)
+    yield Case("nested, excluded above", [AUTHORITY, constrained(excluded=[xa]), constrained([a], [ya]), named(xa)], False)
+    yield Case("nested, excluded below", [AUTHORITY, constrained([a], [ya]), constrained(excluded=[xa]), named(xa)], False)
+    yield Case("nested, not excluded", [AUTHORITY, constrained([a], [ya]), constrained(excluded=[xa]), named(a)], True)
+    yield Case("a CA excludes all that it is permitted", [AUTHORITY, constrained([a]), constrained(excluded=[a]), named(b)], True,
+               "violates the name constraints")
 
 
 def policy_constraints() -> Iterator[Case]:

@@ -2,7 +2,6 @@
 //! does. Shell: it reads files, by `materials`.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -13,10 +12,8 @@ use rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 use super::materials::{Materials, trusted_or_system};
 use super::pkix::{self, Role, TrustStore};
 use super::server::{provider, trust_store, versions};
+use super::warnings::Warnings;
 use crate::config::of_listener::OfListener;
-
-/// Nodes reconnect several times a second.
-const WARNING_INTERVAL_SECONDS: u64 = 10;
 
 /// # Errors
 /// Names the setting that is of no use.
@@ -40,11 +37,11 @@ fn config(settings: &OfListener<'_>, is_console: bool) -> anyhow::Result<ClientC
         trusted.extend_from_slice(&own.cert);
     }
     let verifier = ServerCertificates {
-        trusted: trust_store(trusted, &provider),
+        trusted: trust_store(trusted, settings, &provider)?,
         checks_name: settings
             .get("ssl.endpoint.identification.algorithm")
             .is_some(),
-        warned_at: AtomicU64::new(0),
+        warnings: Warnings::default(),
     };
     let builder = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&versions(settings)?)?;
@@ -65,21 +62,7 @@ fn config(settings: &OfListener<'_>, is_console: bool) -> anyhow::Result<ClientC
 struct ServerCertificates {
     trusted: TrustStore,
     checks_name: bool,
-    /// In seconds since the epoch.
-    warned_at: AtomicU64,
-}
-
-impl ServerCertificates {
-    /// Callers retry a failed connection quietly, but this failure lasts until an operator acts.
-    fn warn(&self, server: &ServerName<'_>, error: &Error, now: UnixTime) {
-        let now = now.as_secs();
-        if now.abs_diff(self.warned_at.load(Ordering::Relaxed)) >= WARNING_INTERVAL_SECONDS {
-            self.warned_at.store(now, Ordering::Relaxed);
-            let host = server.to_str();
-            let error = tls::describe(error);
-            tracing::warn!(%host, %error, "rejected the TLS certificate of a server");
-        }
-    }
+    warnings: Warnings,
 }
 
 impl ServerCertVerifier for ServerCertificates {
@@ -91,13 +74,15 @@ impl ServerCertVerifier for ServerCertificates {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let mut result = self
+        let rejected = |error: &Error| self.warnings.rejected_server(name, error, now);
+        let trust = self
             .trusted
             .verify(certificate, intermediates, Role::Server, now);
-        if result.is_ok() && self.checks_name {
-            result = pkix::check_host_name(certificate, name);
+        let trust = trust.inspect_err(rejected)?;
+        if self.checks_name {
+            pkix::check_host_name(certificate, name).inspect_err(rejected)?;
         }
-        result.inspect_err(|error| self.warn(name, error, now))?;
+        self.warnings.accepted(certificate, trust, now);
         Ok(ServerCertVerified::assertion())
     }
 

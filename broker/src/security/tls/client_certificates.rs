@@ -1,4 +1,4 @@
-//! Connects rustls to `pkix` for the certificates of clients. Pure.
+//! Connects rustls to `pkix` for the certificates of clients. Shell: it logs.
 
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::{CertificateDer, UnixTime};
@@ -6,12 +6,14 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
 use super::pkix::{self, Role, TrustStore};
+use super::warnings::Warnings;
 
 /// The verifier of a listener with `ssl.client.auth`.
 #[derive(Debug)]
 pub(super) struct ClientCertificates {
     pub(super) trusted: TrustStore,
     pub(super) are_required: bool,
+    pub(super) warnings: Warnings,
 }
 
 impl ClientCertVerifier for ClientCertificates {
@@ -29,8 +31,10 @@ impl ClientCertVerifier for ClientCertificates {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.trusted
+        let trust = self
+            .trusted
             .verify(certificate, intermediates, Role::Client, now)?;
+        self.warnings.accepted(certificate, trust, now);
         Ok(ClientCertVerified::assertion())
     }
 

@@ -11,6 +11,7 @@ mod principal_rules;
 pub(crate) mod server;
 mod stores;
 mod subject;
+mod warnings;
 
 pub(super) use self::client::client_config;
 pub(super) use self::materials::trusted_or_system;

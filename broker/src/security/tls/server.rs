@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use anyhow::{Context as _, anyhow, bail, ensure};
+use anyhow::{anyhow, bail, ensure};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::CertificateDer;
 use rustls::server::danger::ClientCertVerifier;
@@ -18,6 +18,7 @@ use super::materials::Materials;
 use super::pkix::TrustStore;
 use super::principal_rules::PrincipalRules;
 use super::subject::{alternative_names, subject_name};
+use super::warnings::Warnings;
 use crate::config::of_listener::OfListener;
 use crate::security::principal::Principal;
 
@@ -56,9 +57,16 @@ impl TlsServer {
         let verifier: Arc<dyn ClientCertVerifier> = match client_auth {
             None => Arc::new(NoClientAuth),
             Some(are_required) => {
-                let verifier = client_certificates(materials.trusted, are_required, &provider);
                 let name = settings.name_of("ssl.client.auth");
-                Arc::new(verifier.context(name)?)
+                ensure!(
+                    !materials.trusted.is_empty(),
+                    "{name}: needs ssl.truststore.location"
+                );
+                Arc::new(ClientCertificates {
+                    trusted: trust_store(materials.trusted, settings, &provider)?,
+                    are_required,
+                    warnings: Warnings::default(),
+                })
             }
         };
         let builder = builder.with_client_cert_verifier(Arc::clone(&verifier));
@@ -159,28 +167,30 @@ pub(crate) fn client_auth(settings: &OfListener<'_>, has_logins: bool) -> Option
     }
 }
 
-fn client_certificates(
-    trusted: Vec<CertificateDer<'static>>,
-    are_required: bool,
-    provider: &CryptoProvider,
-) -> anyhow::Result<ClientCertificates> {
-    ensure!(!trusted.is_empty(), "needs ssl.truststore.location");
-    Ok(ClientCertificates {
-        trusted: trust_store(trusted, provider),
-        are_required,
-    })
-}
-
 /// Malformed certificates are left out; the others count.
+///
+/// # Errors
+/// All of them are malformed.
 pub(super) fn trust_store(
     trusted: Vec<CertificateDer<'static>>,
+    settings: &OfListener<'_>,
     provider: &CryptoProvider,
-) -> TrustStore {
+) -> anyhow::Result<TrustStore> {
     let (store, errors) = TrustStore::new(trusted, provider.signature_verification_algorithms);
+    if let Some(error) = errors.first().filter(|_| store.subjects.is_empty()) {
+        let name = match settings.get("ssl.truststore.certificates") {
+            Some(_) => settings.name_of("ssl.truststore.certificates"),
+            None => settings.name_of("ssl.truststore.location"),
+        };
+        bail!(
+            "{name}: has only malformed certificates: {}",
+            tls::describe(error)
+        );
+    }
     for error in errors.iter().map(tls::describe) {
         tracing::warn!(%error, "ignored a certificate in the trust store");
     }
-    store
+    Ok(store)
 }
 
 /// A listener may have keys of several kinds: the first one that the client can check is shown.

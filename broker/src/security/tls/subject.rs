@@ -9,7 +9,7 @@ use x509_parser::prelude::{AttributeTypeAndValue, FromDer as _, X509Certificate}
 use super::der::element;
 
 /// The attributes that have a word; all others are written by number, with their value in hexadecimal.
-const KEYWORDS: [(&str, &str); 9] = [
+pub(super) const KEYWORDS: [(&str, &str); 9] = [
     ("2.5.4.3", "CN"),
     ("2.5.4.6", "C"),
     ("2.5.4.7", "L"),

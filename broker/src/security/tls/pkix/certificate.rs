@@ -11,6 +11,7 @@ use x509_parser::prelude::{FromDer as _, X509Certificate, X509Version};
 use super::Role;
 use super::distinguished_name::Name;
 use super::encoding;
+use super::general_names::is_well_formed;
 use crate::security::tls::subject::{subject_name, text_of};
 
 /// The extensions that path validation processes. Only these may be critical.
@@ -132,11 +133,8 @@ impl<'a> Certificate<'a> {
         text_of(attribute.attr_value())
     }
 
-    /// Whether the issuer's name and the authority key identifier point to `ca`.
-    pub(super) fn names_as_issuer(&self, ca: &Certificate<'_>) -> bool {
-        if self.issuer != ca.subject {
-            return false;
-        }
+    /// Whether the authority key identifier, if any, points to `ca`.
+    pub(super) fn identifies_issuer(&self, ca: &Certificate<'_>) -> bool {
         let Some(authority) = extension!(self, AuthorityKeyIdentifier) else {
             return true;
         };
@@ -252,24 +250,5 @@ impl<'a> Certificate<'a> {
             has_critical_names || !self.subject.is_empty(),
             "has neither a subject nor a critical subjectAltName",
         )
-    }
-}
-
-fn is_well_formed(name: &GeneralName<'_>) -> bool {
-    match name {
-        GeneralName::IPAddress(address) => matches!(address.len(), 4 | 16),
-        GeneralName::RFC822Name(address) => !address.is_empty(),
-        GeneralName::URI(uri) => {
-            let is_legal = |c: char| c.is_ascii_graphic() && !"\"<>\\^`{|}".contains(c);
-            let parts = uri.split_once(':');
-            uri.chars().all(is_legal)
-                && parts.is_some_and(|(scheme, rest)| !scheme.is_empty() && !rest.is_empty())
-        }
-        GeneralName::Invalid(..) | GeneralName::X400Address(_) => false,
-        GeneralName::DNSName(_)
-        | GeneralName::OtherName(..)
-        | GeneralName::DirectoryName(_)
-        | GeneralName::EDIPartyName(_)
-        | GeneralName::RegisteredID(_) => true,
     }
 }

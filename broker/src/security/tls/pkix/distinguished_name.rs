@@ -3,8 +3,10 @@
 use x509_parser::asn1_rs::Tag;
 use x509_parser::prelude::{AttributeTypeAndValue, X509Name};
 
+use crate::security::tls::subject::{KEYWORDS, text_of};
+
 /// Relative names from the most general one on. As in Java, case and extra spaces do not count in a `PrintableString` or
-/// `UTF8String`, and other values are compared as they are encoded.
+/// `UTF8String` of an attribute that has a keyword, and other values are compared as they are encoded.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Name(Vec<Vec<Attribute>>);
 
@@ -45,19 +47,21 @@ impl Attribute {
     fn new(attribute: &AttributeTypeAndValue<'_>) -> Self {
         let id = attribute.attr_type().as_bytes().to_vec();
         let encoded = attribute.attr_value();
-        if ![Tag::PrintableString, Tag::Utf8String].contains(&encoded.tag()) {
-            return Self {
-                id,
-                tag: encoded.tag().0,
-                value: encoded.data.to_vec(),
-            };
-        }
-        let words = encoded.data.split(|byte| *byte == b' ');
-        let words: Vec<&[u8]> = words.filter(|word| !word.is_empty()).collect();
-        Self {
-            id,
-            tag: Tag::Utf8String.0,
-            value: words.join(&b' ').to_ascii_lowercase(),
-        }
+        let dotted = attribute.attr_type().to_id_string();
+        let is_text = [Tag::PrintableString, Tag::Utf8String].contains(&encoded.tag())
+            && KEYWORDS.iter().any(|(known, _)| *known == dotted);
+        let (tag, value) = match text_of(encoded).filter(|_| is_text) {
+            Some(text) => (Tag::Utf8String.0, canonical(&text).into_bytes()),
+            None => (encoded.tag().0, encoded.data.to_vec()),
+        };
+        Self { id, tag, value }
     }
+}
+
+fn canonical(text: &str) -> String {
+    // Java escapes a leading number sign before it trims, so a space in front of one counts.
+    let escape = if text.starts_with('#') { " " } else { "" };
+    let words = text.trim_matches(|c| c <= ' ').split(' ');
+    let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+    format!("{escape}{}", words.join(" ").to_uppercase().to_lowercase())
 }

@@ -3,7 +3,7 @@
 //! The parser ignores what follows the last field that it understands, and the class of a tag. It would read a subject with
 //! a malformed part as a shorter one, which is another principal.
 
-use x509_parser::asn1_rs::{Any, Oid};
+use x509_parser::asn1_rs::{Any, FromDer as _, Oid};
 use x509_parser::extensions::ParsedExtension;
 use x509_parser::prelude::{AlgorithmIdentifier, AttributeTypeAndValue, X509Certificate, X509Name};
 
@@ -38,6 +38,19 @@ pub(super) fn encode_algorithm(algorithm: &AlgorithmIdentifier<'_>) -> Vec<u8> {
         encoded.extend(encode_universal(parameters));
     }
     encoded
+}
+
+/// The contents of all DER elements in `encodings`: one level of nesting down.
+pub(super) fn contents<'a>(encodings: &[&'a [u8]]) -> Option<Vec<&'a [u8]>> {
+    let mut contents = Vec::new();
+    for mut remaining in encodings.iter().copied() {
+        while !remaining.is_empty() {
+            let (rest, element) = Any::from_der(remaining).ok()?;
+            contents.push(element.data);
+            remaining = rest;
+        }
+    }
+    Some(contents)
 }
 
 fn has_valid_identifiers(extension: &ParsedExtension<'_>) -> bool {

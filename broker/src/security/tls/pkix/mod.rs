@@ -7,10 +7,12 @@
 mod certificate;
 mod distinguished_name;
 mod encoding;
+mod general_names;
 mod host_names;
 mod name_constraints;
 mod policies;
 mod signatures;
+mod subtrees;
 
 use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{CertificateDer, UnixTime};
@@ -19,9 +21,14 @@ use rustls::{CertificateError, DistinguishedName, Error};
 use self::certificate::Certificate;
 use self::distinguished_name::Name;
 pub(super) use self::host_names::check_host_name;
-use self::name_constraints::SubjectNames;
 pub(super) use self::signatures::{verify_tls12_signature, verify_tls13_signature};
 
+/// The limit of Java 17. Java 25 allows a client only 8.
+const CHAIN_LENGTH_MAX: usize = 10;
+/// Java's limit for a handshake message, less the header of the certificate list.
+const CHAIN_BYTES_MAX: usize = (32 << 10) - 4;
+/// What TLS 1.3 adds to each certificate in the list.
+const ENTRY_OVERHEAD_BYTES: usize = 5;
 /// Java's limit when it has to search for the path.
 const SEARCHED_INTERMEDIATES_MAX: usize = 5;
 /// Bounds the work for a chain whose certificates all name each other as issuer.
@@ -34,14 +41,12 @@ pub(super) enum Role {
     Server,
 }
 
-impl Role {
-    /// The defaults of current Java versions.
-    const fn chain_length_max(self) -> usize {
-        match self {
-            Self::Client => 8,
-            Self::Server => 10,
-        }
-    }
+/// How a chain was accepted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Trust {
+    Valid,
+    /// Java does not check the dates of a certificate that is in the trust store.
+    PinnedOutsideValidity,
 }
 
 /// Trusted certificates. Each authenticates itself; only a CA also authenticates those that it has signed.
@@ -87,32 +92,39 @@ impl TrustStore {
         others: &[CertificateDer<'_>],
         role: Role,
         now: UnixTime,
-    ) -> Result<(), Error> {
+    ) -> Result<Trust, Error> {
         let is_pinned = self.entries.iter().any(|(_, der)| der[..] == leaf[..]);
         let leaf = Certificate::parse(leaf)?;
-        let limit = role.chain_length_max();
-        if others.len() >= limit {
-            return Err(leaf.error(&format!("has a chain of more than {limit} certificates")));
+        if others.len() >= CHAIN_LENGTH_MAX {
+            return Err(leaf.error(&format!(
+                "has a chain of more than {CHAIN_LENGTH_MAX} certificates"
+            )));
         }
+        let sizes = others.iter().map(|der| der.len()).chain([leaf.der.len()]);
+        let bytes: usize = sizes.map(|size| size + ENTRY_OVERHEAD_BYTES).sum();
+        leaf.require(bytes <= CHAIN_BYTES_MAX, "has a chain of more than 32 KiB")?;
         let others = others.iter().map(|der| Certificate::parse(der));
         let others = others.collect::<Result<Vec<_>, _>>()?;
         signatures::check_key(&leaf)?;
         if is_pinned {
-            return leaf.check_validity(now);
+            return Ok(match leaf.check_validity(now) {
+                Ok(()) => Trust::Valid,
+                Err(_) => Trust::PinnedOutsideValidity,
+            });
         }
         leaf.check_purpose(role)?;
+        let ordered = self.ordered_path(&leaf, &others);
         let validation = Validation {
             store: self,
-            role,
             now,
+            is_ordered: ordered.is_some(),
         };
-        match self.ordered_path(&leaf, &others) {
-            Some(path) => validation.check_path(&path),
-            None => {
-                let mut steps_left = SEARCH_STEPS_MAX;
-                validation.search(&[&leaf], &others, &mut steps_left)
-            }
+        let mut steps_left = SEARCH_STEPS_MAX;
+        match ordered {
+            Some(path) => validation.check_path(&path)?,
+            None => validation.search(&[&leaf], &others, &mut steps_left)?,
         }
+        Ok(Trust::Valid)
     }
 
     fn with_subject(&self, name: &Name) -> Vec<Certificate<'_>> {
@@ -149,8 +161,9 @@ impl TrustStore {
 /// One chain's validation. A path begins with the leaf and does not include the trust anchor.
 struct Validation<'s> {
     store: &'s TrustStore,
-    role: Role,
     now: UnixTime,
+    /// Java's rules differ slightly between a chain that is sent in order and one whose path it has to search for.
+    is_ordered: bool,
 }
 
 impl Validation<'_> {
@@ -164,11 +177,15 @@ impl Validation<'_> {
         let Err(mut error) = self.check_path(path) else {
             return Ok(());
         };
-        if path.len() > SEARCHED_INTERMEDIATES_MAX {
+        let intermediates = path.iter().skip(1).filter(|ca| !ca.is_self_issued());
+        if intermediates.count() >= SEARCHED_INTERMEDIATES_MAX {
             return Err(error);
         }
         for next in others {
-            let is_issuer = path.last().is_some_and(|last| last.names_as_issuer(next));
+            // Java does not search past two self-issued certificates in a row.
+            let is_issuer = path.last().is_some_and(|last| {
+                last.issuer == next.subject && !(last.is_self_issued() && next.is_self_issued())
+            });
             let is_used = path.iter().any(|used| used.der == next.der);
             if !is_issuer || is_used || *steps_left == 0 {
                 continue;
@@ -191,7 +208,7 @@ impl Validation<'_> {
             return result;
         };
         for anchor in self.store.with_subject(&last.issuer) {
-            if result.is_err() && last.names_as_issuer(&anchor) {
+            if result.is_err() && (!self.is_ordered || last.identifies_issuer(&anchor)) {
                 result = self.check_anchored(path, &anchor);
             }
         }
@@ -216,25 +233,42 @@ impl Validation<'_> {
         if anchor.has_version_3() {
             anchor.check_may_sign()?;
         }
-        for (index, certificate) in path.iter().enumerate() {
-            if index > 0 {
-                certificate.check_may_sign()?;
-                certificate.check_path_length(&path[1..index])?;
-                if certificate.is_self_issued() {
-                    continue;
-                }
-            }
-            for ca in &path[index + 1..] {
-                name_constraints::check(ca, certificate, SubjectNames::Included)?;
-            }
-            // Java ignores an anchor's constraints. Here they apply, to a common name only if it can stand for a host.
-            let subject_names = if index == 0 && self.role == Role::Server {
-                SubjectNames::Included
-            } else {
-                SubjectNames::Ignored
-            };
-            name_constraints::check(anchor, certificate, subject_names)?;
+        if !self.is_ordered {
+            self.check_searched_anchor(path, anchor)?;
         }
+        for (index, ca) in path.iter().enumerate().skip(1) {
+            // Before version 3 there is no other way to certify a new key of the anchor.
+            let is_new_anchor_key = self.is_ordered
+                && index + 1 == path.len()
+                && !ca.has_version_3()
+                && ca.is_self_issued();
+            if !is_new_anchor_key {
+                ca.check_may_sign()?;
+            }
+            ca.check_path_length(&path[1..index])?;
+        }
+        name_constraints::check(path)?;
         policies::check(path)
+    }
+
+    /// The only cases in which Java looks at the dates of an anchor.
+    fn check_searched_anchor(
+        &self,
+        path: &[&Certificate<'_>],
+        anchor: &Certificate<'_>,
+    ) -> Result<(), Error> {
+        anchor.require(
+            path.len() == 1 || anchor.check_validity(self.now).is_ok(),
+            "is expired or not yet valid, and the chain below it is not sent in order",
+        )?;
+        let own = anchor.x509.validity();
+        let covers_issued = path.last().is_some_and(|last| {
+            let issued = last.x509.validity();
+            own.not_before <= issued.not_before && issued.not_after <= own.not_after
+        });
+        anchor.require(
+            anchor.has_version_3() || covers_issued,
+            "is not of version 3 and valid for less time than a certificate that it has signed, and the chain is not sent in order",
+        )
     }
 }
