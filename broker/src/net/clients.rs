@@ -10,7 +10,7 @@ use crate::config::Settings;
 use crate::net::connection::Connection;
 use crate::net::connection_rates::ConnectionRates;
 use crate::net::outlet::SealedBuffers;
-use crate::net::partial_logins::PartialLogins;
+use crate::net::partial_authentications::PartialAuthentications;
 use crate::net::request_class::RequestClass;
 use crate::security::SharedSecurity;
 use crate::shard::budget::Budget;
@@ -19,7 +19,7 @@ use crate::shard::request_memory::RequestMemory;
 
 const LOGIN_MEMORY_BYTES: usize = 16 << 20;
 /// Less than `RequestMemory` has for partly received requests, so that none of them waits for a stalled one.
-const PARTIAL_LOGINS_BYTES: usize = LOGIN_MEMORY_BYTES / 4 * 3;
+const PARTIAL_AUTHENTICATIONS_BYTES: usize = LOGIN_MEMORY_BYTES / 4 * 3;
 /// Of each request class that only nodes send. Limits, not allocations: these requests are few and small.
 const RESERVED_MEMORY_BYTES: usize = 8 << 20;
 
@@ -32,7 +32,7 @@ pub(crate) struct Clients {
     replication_memory: RequestMemory,
     /// Of connections that have not logged in: they take nothing from those that have.
     pub(crate) login_memory: RequestMemory,
-    pub(super) partial_logins: PartialLogins,
+    pub(super) partial_authentications: PartialAuthentications,
     pub(crate) rates: ConnectionRates,
     pub(crate) sealed_buffers: SealedBuffers,
 
@@ -57,7 +57,7 @@ impl Clients {
             controller_memory: RequestMemory::new(RESERVED_MEMORY_BYTES),
             replication_memory: RequestMemory::new(RESERVED_MEMORY_BYTES),
             login_memory: RequestMemory::new(LOGIN_MEMORY_BYTES),
-            partial_logins: PartialLogins::new(PARTIAL_LOGINS_BYTES),
+            partial_authentications: PartialAuthentications::new(PARTIAL_AUTHENTICATIONS_BYTES),
             rates: ConnectionRates::new(settings),
             sealed_buffers: SealedBuffers::default(),
             security,

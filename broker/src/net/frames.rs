@@ -125,7 +125,7 @@ impl FrameReader {
         let frame = if length < LARGE_BYTES && self.available() >= missing {
             self.whole_body(head).await
         } else if self.login_bytes_max.is_some() {
-            Box::pin(self.login_body(head, &awaits)).await?
+            Box::pin(self.authentication_body(head, &awaits)).await?
         } else {
             self.partial_body(head, &awaits).await?
         };
@@ -153,13 +153,13 @@ impl FrameReader {
     }
 
     /// The body of an unauthenticated connection, unless it is evicted before it is complete.
-    async fn login_body(
+    async fn authentication_body(
         &mut self,
         head: Head,
         awaits: &impl Fn(usize),
     ) -> Result<Frame, FrameError> {
         let shard = Rc::clone(&self.shard);
-        let reservation = shard.clients.partial_logins.reserve(head.length);
+        let reservation = shard.clients.partial_authentications.reserve(head.length);
         let evicted = async {
             reservation.evicted().await;
             Err(FrameError::Evicted)

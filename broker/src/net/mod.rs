@@ -11,7 +11,7 @@ pub(crate) mod listener;
 mod login;
 pub(crate) mod outbox;
 pub(crate) mod outlet;
-mod partial_logins;
+mod partial_authentications;
 pub(crate) mod reload;
 pub(crate) mod request_class;
 pub(crate) mod response;

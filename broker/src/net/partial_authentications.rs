@@ -10,7 +10,7 @@ use std::rc::Rc;
 use runtime::event::Event;
 use runtime::extent::PAGE_BYTES;
 
-pub(crate) struct PartialLogins {
+pub(crate) struct PartialAuthentications {
     bytes_max: usize,
     bytes_reserved: Cell<usize>,
     next_ticket: Cell<u64>,
@@ -20,12 +20,12 @@ pub(crate) struct PartialLogins {
 
 /// The room for one request; released on drop.
 pub(super) struct Reservation<'a> {
-    logins: &'a PartialLogins,
+    authentications: &'a PartialAuthentications,
     ticket: u64,
     eviction: Rc<Event>,
 }
 
-impl PartialLogins {
+impl PartialAuthentications {
     pub(super) fn new(bytes_max: usize) -> Self {
         Self {
             bytes_max,
@@ -53,7 +53,7 @@ impl PartialLogins {
             .insert(ticket, (bytes, Rc::clone(&eviction)));
         self.bytes_reserved.set(self.bytes_reserved.get() + bytes);
         Reservation {
-            logins: self,
+            authentications: self,
             ticket,
             eviction,
         }
@@ -79,13 +79,19 @@ impl PartialLogins {
 impl Reservation<'_> {
     /// Resolves when a newer request has taken the room.
     pub(super) async fn evicted(&self) {
-        let is_evicted = || !self.logins.requests.borrow().contains_key(&self.ticket);
+        let is_evicted = || {
+            !self
+                .authentications
+                .requests
+                .borrow()
+                .contains_key(&self.ticket)
+        };
         self.eviction.until(is_evicted).await;
     }
 }
 
 impl Drop for Reservation<'_> {
     fn drop(&mut self) {
-        self.logins.release(self.ticket);
+        self.authentications.release(self.ticket);
     }
 }
