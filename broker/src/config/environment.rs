@@ -65,10 +65,19 @@ pub(crate) fn assignments(variables: &[(String, String)]) -> Vec<Assignment> {
         .collect()
 }
 
-/// Among the options for a Java process.
-fn jaas_file(options: &str) -> Option<&str> {
-    system_property(options, "java.security.auth.login.config")
-        .map(|path| path.trim_matches(['"', '\'']))
+/// The JAAS file among the options for a Java process.
+pub(super) fn jaas_file(options: &str) -> Option<&str> {
+    path_property(options, "java.security.auth.login.config")
+}
+
+/// The Kerberos configuration among the options for a Java process.
+pub(crate) fn krb5_conf(options: &str) -> Option<&str> {
+    path_property(options, "java.security.krb5.conf")
+}
+
+/// A system property that names a file, without the quotes that a shell would remove.
+pub(super) fn path_property<'a>(options: &'a str, name: &str) -> Option<&'a str> {
+    system_property(options, name).map(|path| path.trim_matches(['"', '\'']))
 }
 
 /// The value of `-Dname=value` among the options for a Java process; the last one counts.
@@ -138,7 +147,7 @@ pub(crate) fn notice(variables: &[(String, String)]) -> Option<Notice> {
     let is_log_filter = log_filter(variables).is_some();
     let unused = variables
         .iter()
-        .filter(|(_, value)| jaas_file(value).is_none());
+        .filter(|(_, value)| jaas_file(value).or_else(|| krb5_conf(value)).is_none());
     let names = unused.map(|(variable, _)| variable);
     let names = names
         .filter(|variable| is_for_java(variable))
@@ -313,6 +322,17 @@ mod tests {
                         effect here";
         assert_eq!(told(&variables).as_deref(), Some(expected));
         assert_eq!(told(&variables[4..]), None);
+    }
+
+    #[test]
+    fn files_in_java_options_may_be_quoted() {
+        let options =
+            "-Xmx1g -Djava.security.krb5.conf='/k' \"-Djava.security.auth.login.config=/j\"";
+        assert_eq!(
+            (krb5_conf(options), jaas_file(options)),
+            (Some("/k"), Some("/j"))
+        );
+        assert!(notice(&[pair("KAFKA_OPTS", "-Djava.security.krb5.conf=/k")]).is_none());
     }
 
     #[test]

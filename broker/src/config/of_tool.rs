@@ -4,7 +4,7 @@
 use anyhow::anyhow;
 use tools::Properties;
 
-use super::environment::system_property;
+use super::environment::{jaas_file, path_property, system_property};
 use super::layers::Layers;
 use super::load::read_file;
 use super::problem::ConfigError;
@@ -41,19 +41,18 @@ pub(crate) fn complete(
 
 /// The client's own properties take precedence.
 fn add_java_options(properties: &mut Properties, options: &str) {
-    let option = |name: &str| system_property(options, name).map(str::to_owned);
-    if let Some(path) = option("java.security.auth.login.config") {
+    if let Some(path) = jaas_file(options) {
         properties
             .entry("millrace.jaas.file".to_owned())
-            .or_insert(path);
+            .or_insert_with(|| path.to_owned());
     }
     let has_trust_store = ["ssl.truststore.location", "ssl.truststore.certificates"]
         .iter()
         .any(|name| properties.contains_key(*name));
-    if !has_trust_store && let Some(path) = option("javax.net.ssl.trustStore") {
-        properties.insert("ssl.truststore.location".to_owned(), path);
-        if let Some(password) = option("javax.net.ssl.trustStorePassword") {
-            properties.insert("ssl.truststore.password".to_owned(), password);
+    if !has_trust_store && let Some(path) = path_property(options, "javax.net.ssl.trustStore") {
+        properties.insert("ssl.truststore.location".to_owned(), path.to_owned());
+        if let Some(password) = system_property(options, "javax.net.ssl.trustStorePassword") {
+            properties.insert("ssl.truststore.password".to_owned(), password.to_owned());
         }
     }
 }
