@@ -36,7 +36,18 @@ mod txn;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
+    export_krb5_conf();
     // before any other thread exists, when it costs nothing
     quorum::membarrier::register();
     cli::run(startup::run)
+}
+
+/// The Kerberos library takes the path of `krb5.conf` from the environment only. Call it before any thread is started.
+#[expect(unsafe_code, reason = "changes the environment")]
+fn export_krb5_conf() {
+    let options = std::env::var("KAFKA_OPTS").unwrap_or_default();
+    if let Some(path) = config::environment::krb5_conf(&options) {
+        // SAFETY: no other thread exists that could read the environment
+        unsafe { std::env::set_var("KRB5_CONFIG", path) };
+    }
 }

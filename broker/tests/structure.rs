@@ -96,6 +96,7 @@ fn sources() -> impl Iterator<Item = (PathBuf, String)> {
         "broker/tools/src",
         "protocol/src",
         "protocol/client/src",
+        "protocol/gssapi/src",
         "protocol/sasl/src",
         "protocol/tls/src",
         "raft/src",

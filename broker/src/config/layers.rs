@@ -83,6 +83,11 @@ pub(crate) struct Layers {
 }
 
 impl Layers {
+    /// Whether a key store or trust store setting comes from a config provider.
+    pub(crate) fn has_store_references(&self) -> bool {
+        !self.store_references.is_empty()
+    }
+
     /// Values that are not the broker's own: the properties of a tool, the options of a JAAS module.
     pub(crate) fn of<'a>(values: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
         let mut layers = Self::default();

@@ -6,7 +6,7 @@
 
 use std::ffi::{CStr, c_char};
 use std::fs;
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::OnceLock;
 
 use socket2::SockAddr;
@@ -22,6 +22,12 @@ pub(crate) fn canonical() -> String {
         chosen(own, found)
     });
     name.clone()
+}
+
+/// As Java's `getHostName`: a name stays as it is, and an address becomes its name if it has one. May block.
+pub(crate) fn of_peer(host: &str) -> String {
+    let name = host.parse::<IpAddr>().ok().and_then(|_| looked_up(host));
+    name.unwrap_or_else(|| host.to_owned())
 }
 
 fn of_kernel() -> String {

@@ -106,6 +106,9 @@ impl FrameReader {
             0 => return Ok(None),
             _ => return Err(FrameError::Torn),
         }
+        if prefix == [0; 4] && self.login_bytes_max.is_some() {
+            return Ok(Some(self.empty_message().await));
+        }
         let length = request_length(prefix, self.login_bytes_max.unwrap_or(self.bytes_max))?;
         let mut bytes = [0; HEAD_BYTES];
         if self.fill(&mut bytes[..], 0).await? < HEAD_BYTES {
@@ -137,6 +140,15 @@ impl FrameReader {
         match self.login_bytes_max {
             Some(_) => &shard.clients.login_memory,
             None => shard.clients.request_memory(head.class),
+        }
+    }
+
+    /// GSSAPI has an empty message, which is a frame of its own after `SaslHandshake` version 0.
+    async fn empty_message(&self) -> Frame {
+        Frame {
+            bytes: Bytes::new(),
+            memory: self.shard.clients.login_memory.small(0).await,
+            class: RequestClass::Client,
         }
     }
 

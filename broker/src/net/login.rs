@@ -1,6 +1,7 @@
 //! The login of a connection, before its first request and whenever it logs in again. Shell around `Session`.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use runtime::{clock, tasks};
@@ -11,6 +12,10 @@ use crate::net::frames::Frame;
 use crate::net::outbox::Outbox;
 use crate::net::response::{Part, Response};
 use crate::security::login::{Failure, Known, Logins, Session, Step};
+use crate::shard::Shard;
+
+/// For the verification of a Kerberos ticket, including its wait for the listener's thread.
+const TICKET_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct Login {
     logins: Arc<Logins>,
@@ -42,17 +47,22 @@ impl Login {
         outbox: &Outbox,
     ) -> Result<Option<Frame>, Failure> {
         let shard = &connection.shard;
-        let turn = shard.clients.handshake_turn.acquire(1).await;
-        let (image, tokens) = (shard.image(), shard.settings.access.tokens.as_ref());
-        let known = Known {
-            image: &image,
-            tokens,
-            wall_ms: clock::now_ms(),
-            now: clock::monotonic(),
-        };
-        let step = self.session.take(&frame.bytes, &self.logins, known);
-        tasks::turn_end().await;
-        drop(turn);
+        let mut step = in_turn(shard, |known| {
+            self.session.take(&frame.bytes, &self.logins, known)
+        })
+        .await;
+        if let Ok(Step::VerifyTicket(acceptor, token)) = &step {
+            let verified = tasks::timeout(TICKET_TIMEOUT, acceptor.accept(token.clone())).await;
+            step = match verified {
+                Ok(result) => {
+                    in_turn(shard, |known| self.session.ticket_verified(result, known)).await
+                }
+                Err(_) => Err(Failure::at_once(
+                    "GSSAPI authentication timed out: too many clients authenticate at once, or the keytab or the \
+                     replay cache is on a slow disk",
+                )),
+            };
+        }
         match step {
             Ok(Step::Serve) => return Ok(Some(frame)),
             Ok(Step::Reply(reply)) => {
@@ -61,8 +71,11 @@ impl Login {
             }
             Ok(Step::Welcome(reply, principal)) => {
                 connection.belongs_to(principal);
-                send(outbox, reply);
+                if let Some(reply) = reply {
+                    send(outbox, reply);
+                }
             }
+            Ok(Step::VerifyTicket(..)) => unreachable!("a frame has one ticket"),
             Err(failure) => {
                 drop(frame);
                 return Err(self.refuse(failure, outbox).await);
@@ -81,6 +94,19 @@ impl Login {
         }
         failure
     }
+}
+
+/// Runs one step of a session in the shard's turn for authentication.
+async fn in_turn<T>(shard: &Shard, step: impl FnOnce(Known<'_>) -> T) -> T {
+    let _turn = shard.clients.handshake_turn.acquire(1).await;
+    let result = step(Known {
+        image: &shard.image(),
+        tokens: shard.settings.access.tokens.as_ref(),
+        wall_ms: clock::now_ms(),
+        now: clock::monotonic(),
+    });
+    tasks::turn_end().await;
+    result
 }
 
 fn send(outbox: &Outbox, reply: Bytes) {

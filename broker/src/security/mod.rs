@@ -3,6 +3,8 @@
 pub(crate) mod audit;
 pub(crate) mod authorizer;
 pub(crate) mod delegation_token;
+mod java_regex;
+mod kerberos;
 pub(crate) mod login;
 pub(crate) mod outbound;
 pub(crate) mod principal;
@@ -67,6 +69,13 @@ pub(crate) fn load(listeners: &[Listener], layers: &Layers) -> anyhow::Result<Sh
     let ingredients = Ingredients::look(layers);
     let loaded = listeners.iter().map(|it| load_one(it, layers, None));
     let security = Security::new(loaded.collect::<Result<_, _>>()?, layers, ingredients, None);
+    for (listener, loaded) in listeners.iter().zip(&security.listeners) {
+        if let Some(kerberos) = loaded.logins.as_deref().and_then(Logins::kerberos)
+            && !listener.controller
+        {
+            kerberos.warn_of_other_host(&listener.endpoint.name, &listener.advertised_host);
+        }
+    }
     Ok(Arc::new(ArcSwap::from_pointee(security)))
 }
 
@@ -101,7 +110,10 @@ impl Security {
     /// With settings and files as they are now; what is of no use is logged, and stays as it was. `None` when
     /// nothing has changed.
     pub(crate) fn reloaded(&self, listeners: &[Listener], layers: &Layers) -> Option<Self> {
-        let layers = &with_current_stores(layers);
+        let resolved = layers
+            .has_store_references()
+            .then(|| with_current_stores(layers));
+        let layers = resolved.as_ref().unwrap_or(layers);
         let ingredients = Ingredients::look(layers);
         if ingredients == self.ingredients {
             return None;

@@ -1,13 +1,16 @@
 //! Logs a connection in by SASL, and again before its session ends (KIP-368). Shell.
 
 use std::fmt;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use gssapi::Initiator;
 use protocol::messages::sasl_authenticate_request::SaslAuthenticateRequest;
 use protocol::messages::sasl_authenticate_response::SaslAuthenticateResponse;
 use protocol::messages::sasl_handshake_request::SaslHandshakeRequest;
-use runtime::clock;
+use runtime::{clock, tasks};
 use sasl::scram::{self, Scram};
 use sasl::{Mechanism, Secret, bearer, plain};
 
@@ -17,6 +20,8 @@ use crate::{Connection, ConnectionError};
 const RENEWED_AFTER: f64 = 0.8;
 /// Brokers take a login that follows another one sooner for a mistake.
 const RENEWED_AFTER_MIN: Duration = Duration::from_secs(1);
+/// For a ticket from the KDC. Brokers close a connection that takes much longer to authenticate.
+const TICKET_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Who a client is.
 pub enum Credentials {
@@ -31,6 +36,7 @@ pub enum Credentials {
     },
     /// Gives a token that is valid now.
     Bearer(Box<dyn Fn() -> Secret + Send + Sync>),
+    Kerberos(Initiator),
 }
 
 impl fmt::Debug for Credentials {
@@ -45,6 +51,7 @@ impl Credentials {
             Self::Plain { .. } => Mechanism::Plain,
             Self::Scram { scram, .. } => Mechanism::Scram(*scram),
             Self::Bearer(_) => Mechanism::OAuthBearer,
+            Self::Kerberos(_) => Mechanism::Gssapi,
         }
     }
 }
@@ -70,11 +77,17 @@ pub(crate) async fn log_in(
             "{credentials:?} is not among its mechanisms {:?}",
             offered.mechanisms
         );
-        return Err(refused(connection, &reason));
+        return Err(refused(connection.address(), &reason));
     }
     let (last, expected) = match &*credentials {
-        Credentials::Plain { user, password } => (plain::message(user, password), String::new()),
-        Credentials::Bearer(token) => (bearer::message(&token()), String::new()),
+        Credentials::Plain { user, password } => {
+            (plain::message(user, password).into_bytes(), String::new())
+        }
+        Credentials::Bearer(token) => (bearer::message(&token()).into_bytes(), String::new()),
+        Credentials::Kerberos(initiator) => (
+            exchange_tickets(connection, initiator).await?,
+            String::new(),
+        ),
         Credentials::Scram {
             scram,
             user,
@@ -83,13 +96,17 @@ pub(crate) async fn log_in(
             let client = scram::Client::new(*scram, user, scram::nonce());
             let challenge = send(connection, client.greeting()).await?;
             let proof = client.prove(&challenge.auth_bytes, password);
-            let proof = proof.ok_or_else(|| refused(connection, "its challenge is of no use"))?;
-            (proof.message, proof.expected)
+            let proof =
+                proof.ok_or_else(|| refused(connection.address(), "its challenge is of no use"))?;
+            (proof.message.into_bytes(), proof.expected)
         }
     };
     let answer = send(connection, last).await?;
     if answer.auth_bytes != expected {
-        return Err(refused(connection, "it does not confirm the credentials"));
+        return Err(refused(
+            connection.address(),
+            "it does not confirm the credentials",
+        ));
     }
     let lifetime = u64::try_from(answer.session_lifetime_ms)
         .ok()
@@ -105,9 +122,27 @@ pub(crate) async fn log_in(
     }))
 }
 
+/// All of GSSAPI but its last message, which it returns.
+async fn exchange_tickets(
+    connection: &mut Connection,
+    initiator: &Initiator,
+) -> Result<Vec<u8>, ConnectionError> {
+    let (address, host) = (connection.address(), connection.host().to_owned());
+    let failed = |error: gssapi::Error| refused(address, &format!("Kerberos: {error}"));
+    let late = |_| refused(address, "Kerberos: timed out waiting for the KDC");
+    let started = tasks::timeout(TICKET_TIMEOUT, initiator.start(&host)).await;
+    let (ticket, exchange) = started.map_err(late)?.map_err(failed)?;
+    let proof = send(connection, ticket).await?.auth_bytes;
+    let verifying = initiator.verify_server(exchange, proof.to_vec());
+    let verified = tasks::timeout(TICKET_TIMEOUT, verifying).await;
+    let exchange = verified.map_err(late)?.map_err(failed)?;
+    let offer = send(connection, Bytes::new()).await?.auth_bytes;
+    exchange.finish(&offer).map_err(failed)
+}
+
 async fn send(
     connection: &mut Connection,
-    message: String,
+    message: impl Into<Bytes>,
 ) -> Result<SaslAuthenticateResponse, ConnectionError> {
     let request = SaslAuthenticateRequest {
         auth_bytes: message.into(),
@@ -116,15 +151,15 @@ async fn send(
     match answer.error_code {
         0 => Ok(answer),
         _ => Err(refused(
-            connection,
+            connection.address(),
             &answer.error_message.unwrap_or_default(),
         )),
     }
 }
 
-fn refused(connection: &Connection, reason: &str) -> ConnectionError {
+fn refused(address: SocketAddr, reason: &str) -> ConnectionError {
     ConnectionError::Login {
-        address: connection.address(),
+        address,
         reason: reason.replace(char::is_control, " "),
     }
 }

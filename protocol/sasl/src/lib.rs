@@ -6,6 +6,8 @@ pub mod plain;
 pub mod scram;
 mod secret;
 
+use std::borrow::Cow;
+
 use self::scram::Scram;
 pub use self::secret::Secret;
 
@@ -15,6 +17,8 @@ pub enum Mechanism {
     Plain,
     Scram(Scram),
     OAuthBearer,
+    /// Kerberos; its messages are in the crate `gssapi`.
+    Gssapi,
 }
 
 impl Mechanism {
@@ -24,6 +28,7 @@ impl Mechanism {
             Self::Scram(Scram::Sha256),
             Self::Scram(Scram::Sha512),
             Self::OAuthBearer,
+            Self::Gssapi,
         ];
         all.into_iter().find(|known| known.name() == name)
     }
@@ -34,6 +39,7 @@ impl Mechanism {
             Self::Scram(Scram::Sha256) => "SCRAM-SHA-256",
             Self::Scram(Scram::Sha512) => "SCRAM-SHA-512",
             Self::OAuthBearer => "OAUTHBEARER",
+            Self::Gssapi => "GSSAPI",
         }
     }
 
@@ -45,33 +51,45 @@ impl Mechanism {
             Self::OAuthBearer => {
                 "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
             }
+            Self::Gssapi => "com.sun.security.auth.module.Krb5LoginModule",
         }
     }
 
     /// Kafka's answer that tells a client nothing, with the cause for the log.
-    pub fn denied(self, cause: &'static str) -> Denied {
+    pub fn denied(self, cause: impl Into<Cow<'static, str>>) -> Denied {
         let told = format!(
             "Authentication failed during authentication due to invalid credentials with SASL mechanism {}",
             self.name()
         );
-        Denied { told, cause }
+        Denied::new(told, cause)
     }
 }
 
-/// Why a login has failed. Nothing that the client has sent is in it.
+/// Why a login has failed. No secret is in it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{told} ({cause})")]
 pub struct Denied {
     /// For the client, in Kafka's words.
     pub told: String,
     /// For the broker's log alone.
-    pub cause: &'static str,
+    pub cause: Cow<'static, str>,
 }
 
 impl Denied {
-    pub fn new(told: impl Into<String>, cause: &'static str) -> Self {
-        let told = told.into();
-        Self { told, cause }
+    pub fn new(told: impl Into<String>, cause: impl Into<Cow<'static, str>>) -> Self {
+        Self {
+            told: told.into(),
+            cause: cause.into(),
+        }
+    }
+
+    /// Kafka's message says whether the connection was authenticated before.
+    #[must_use]
+    pub fn during_reauthentication(self) -> Self {
+        let told = self
+            .told
+            .replacen("during authentication", "during re-authentication", 1);
+        Self { told, ..self }
     }
 
     /// The client wants to act as somebody else than it has proved to be.

@@ -55,7 +55,8 @@ fn scram_takes_the_right_proof_alone() {
         challenge
             .check(change(proof.message).as_bytes())
             .err()
-            .map_or("", |it| it.cause)
+            .map(|denied| denied.cause)
+            .unwrap_or_default()
     };
     assert_eq!(cause("pencil", credential(scram), |it| it), "");
     assert_eq!(cause("pen", credential(scram), |it| it), "wrong password");

@@ -3,7 +3,9 @@
 use super::{ANY, HONOURED, JVM_PLUGIN, ZERO, settings};
 use crate::config::setting::{Range, Treatment};
 
-const KERBEROS: Treatment = Treatment::Ignored("Kerberos is not offered");
+const KERBEROS: Treatment = Treatment::Ignored(
+    "the Kerberos library renews tickets from the keytab at half of their lifetime",
+);
 const LOGIN: Treatment = Treatment::Ignored(
     "a node gets its own token by client credentials or from a file, and renews it at half of its life",
 );
@@ -77,8 +79,8 @@ Class "sasl.login.callback.handler.class" = null, ANY, ReadOnly, HONOURED,
     "Java class that answers login questions.";
 Class "sasl.login.class" = null, ANY, ReadOnly, HONOURED,
     "Java class that logs in.";
-String "sasl.kerberos.service.name" = null, ANY, PerBroker, KERBEROS,
-    "Kerberos name of the service.";
+String "sasl.kerberos.service.name" = null, ANY, PerBroker, HONOURED,
+    "First component of the Kerberos principals of the nodes that this node connects to.";
 String "sasl.kerberos.kinit.cmd" = "/usr/bin/kinit", ANY, PerBroker, KERBEROS,
     "Program that gets Kerberos tickets.";
 Double "sasl.kerberos.ticket.renew.window.factor" = "0.8", ANY, PerBroker, KERBEROS,
@@ -87,7 +89,7 @@ Double "sasl.kerberos.ticket.renew.jitter" = "0.05", ANY, PerBroker, KERBEROS,
     "Randomness of that time.";
 Long "sasl.kerberos.min.time.before.relogin" = "60000", ANY, PerBroker, KERBEROS,
     "Least time between two Kerberos logins.";
-List "sasl.kerberos.principal.to.local.rules" = "DEFAULT", ANY, PerBroker, KERBEROS,
+List "sasl.kerberos.principal.to.local.rules" = "DEFAULT", ANY, PerBroker, HONOURED,
     "How a Kerberos principal becomes a user.";
 Double "sasl.login.refresh.window.factor" = "0.8", Range::Ratio(0.5, 1.0), PerBroker, LOGIN,
     "When a login is refreshed.";

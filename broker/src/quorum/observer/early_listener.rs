@@ -31,6 +31,7 @@ use super::controllers::submit_for_node;
 use super::view::View;
 use crate::config::access::AccessSettings;
 use crate::controller::features::SUPPORTED;
+use crate::logging::line_limit::LineLimit;
 use crate::metadata::acls::{CLUSTER_NAME, Operation, Resource};
 use crate::metadata::image::ClusterImage;
 use crate::quorum::AskedOfController;
@@ -58,6 +59,9 @@ const SERVED: [ApiKey; 8] = [
 
 /// For the handshake and the login of a connection.
 const ADMISSION_LIMIT: Duration = Duration::from_secs(5);
+
+/// Log lines a second about failed authentications.
+static FAILURE_LINES: LineLimit = LineLimit::new(10);
 
 pub(super) struct EarlyListener {
     pub(super) ring: Ring,
@@ -132,8 +136,12 @@ impl EarlyListener {
             Step::Reply(reply) => reply,
             Step::Welcome(reply, principal) => {
                 peer.caller.principal = principal;
+                let Some(reply) = reply else {
+                    return Some(());
+                };
                 reply
             }
+            Step::VerifyTicket(..) => unreachable!("a frame has one ticket"),
         };
         peer.wire.outgoing.send(vec![reply.into()]).await.ok()
     }
@@ -151,9 +159,18 @@ impl EarlyListener {
             wall_ms: clock::now_ms(),
             now: clock::monotonic(),
         };
-        match peer.session.take(frame, logins, known) {
+        let mut step = peer.session.take(frame, logins, known);
+        if let Ok(Step::VerifyTicket(acceptor, token)) = &step {
+            let verified = acceptor.accept(token.clone()).await;
+            step = peer.session.ticket_verified(verified, known);
+        }
+        match step {
             Ok(step) => Some(step),
             Err(failure) => {
+                if FAILURE_LINES.takes_line(clock::monotonic().as_secs()) {
+                    let cause = audit::one_line(&failure);
+                    tracing::warn!(peer = %peer.caller.address, "connection closed: {cause}");
+                }
                 tasks::sleep(logins.failure_delay).await;
                 drop(peer.wire.outgoing.send(vec![failure.reply?.into()]).await);
                 None

@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::modules::{class, mechanism, module};
 use super::{jwt, provider};
 use crate::config::of_listener::OfListener;
+use crate::security::kerberos;
 
 const HANDLER: &str = "sasl.login.callback.handler.class";
 const FETCHING_HANDLER: &str = "OAuthBearerLoginCallbackHandler";
@@ -25,6 +26,7 @@ pub(crate) fn load(settings: &OfListener<'_>, chosen_by: &str) -> anyhow::Result
         "sasl.client.callback.handler.class",
         &[
             "SaslClientCallbackHandler",
+            "KerberosClientCallbackHandler",
             "OAuthBearerSaslClientCallbackHandler",
         ],
     )?;
@@ -52,6 +54,7 @@ pub(crate) fn load(settings: &OfListener<'_>, chosen_by: &str) -> anyhow::Result
             user: option("username")?,
             password: Secret::new(option("password")?),
         },
+        Mechanism::Gssapi => Credentials::Kerberos(kerberos::initiator(settings, &module)?),
         Mechanism::OAuthBearer if handler == Some(FETCHING_HANDLER) => {
             let retrievers = [
                 "DefaultJwtRetriever",

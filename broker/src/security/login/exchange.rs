@@ -3,14 +3,16 @@
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use gssapi::{ServerExchange, ServerStep};
 use sasl::scram::{self, Challenge, Credential, Greeting, Scram};
-use sasl::{Denied, Secret, bearer};
+use sasl::{Denied, Mechanism, Secret, bearer};
 
 use super::jwks::UNKNOWN_KEY;
 use super::offered::Check;
 use crate::config::access::TokenSettings;
 use crate::metadata::image::ClusterImage;
 use crate::security::delegation_token::is_expired;
+use crate::security::kerberos::KerberosServer;
 use crate::security::principal::{Principal, kind_and_name};
 
 /// What a login depends on beside its listener.
@@ -38,6 +40,8 @@ pub(super) enum Exchange {
     Proof(Box<Challenge>, Identity),
     /// That it has heard of its invalid token.
     Acknowledgement(&'static str),
+    /// The messages that follow a verified Kerberos ticket.
+    Kerberos(ServerExchange),
 }
 
 #[derive(Debug)]
@@ -53,10 +57,10 @@ impl Exchange {
         check: &Check,
         message: &[u8],
         known: Known<'_>,
-    ) -> Result<(String, Progress), Denied> {
+    ) -> Result<(Vec<u8>, Progress), Denied> {
         let proved = |user: &str, expires_ms| {
             Ok((
-                String::new(),
+                Vec::new(),
                 Progress::Proved(Identity {
                     principal: Principal::named(user),
                     expires_ms,
@@ -70,13 +74,14 @@ impl Exchange {
                 let (credential, claimed) = credential(*scram, &greeting, known);
                 let (challenge, answer) = greeting.challenge(credential, &scram::nonce());
                 Ok((
-                    answer,
+                    answer.into_bytes(),
                     Progress::GoesOn(Self::Proof(Box::new(challenge), claimed)),
                 ))
             }
-            (Self::Proof(challenge, claimed), _) => {
-                Ok((challenge.check(message)?, Progress::Proved(claimed)))
-            }
+            (Self::Proof(challenge, claimed), _) => Ok((
+                challenge.check(message)?.into_bytes(),
+                Progress::Proved(claimed),
+            )),
             (Self::First, Check::Bearer(source, expected)) => {
                 let (identity, token) = bearer::read(message)?;
                 let keys = source.as_ref().map(|source| source.get());
@@ -95,13 +100,41 @@ impl Exchange {
                             source.refresh_early();
                         }
                         Ok((
-                            bearer::INVALID_TOKEN.to_owned(),
+                            bearer::INVALID_TOKEN.into(),
                             Progress::GoesOn(Self::Acknowledgement(cause)),
                         ))
                     }
                 }
             }
             (Self::Acknowledgement(cause), _) => Err(Denied::new(bearer::INVALID_TOKEN, cause)),
+            (Self::Kerberos(exchange), Check::Kerberos(server)) => {
+                kerberos_progress(server, exchange.step(message))
+            }
+            // the session has the ticket verified off the shard, and continues with `kerberos_progress`
+            (Self::First, Check::Kerberos(_)) | (Self::Kerberos(_), _) => {
+                Err(Mechanism::Gssapi.denied("the message is out of order"))
+            }
+        }
+    }
+}
+
+/// The response to a GSSAPI message, from the Kerberos library's result for it.
+pub(super) fn kerberos_progress(
+    server: &KerberosServer,
+    step: Result<ServerStep, gssapi::Error>,
+) -> Result<(Vec<u8>, Progress), Denied> {
+    let denied = |cause: String| Mechanism::Gssapi.denied(cause);
+    match step.map_err(|error| denied(error.to_string()))? {
+        ServerStep::Challenge(challenge, exchange) => {
+            Ok((challenge, Progress::GoesOn(Exchange::Kerberos(exchange))))
+        }
+        ServerStep::Authenticated(principal) => {
+            // as in Kafka, the session outlives the ticket
+            let identity = Identity {
+                principal: Principal::named(&server.short_name(&principal).map_err(denied)?),
+                expires_ms: None,
+            };
+            Ok((Vec::new(), Progress::Proved(identity)))
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A class that is not Apache Kafka's own stops the start: a check that is passed over is an open door.
 
-use anyhow::{Context as _, anyhow, bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use sasl::Mechanism;
 use sasl::jaas::{self, Module};
 
@@ -19,12 +19,8 @@ const NO_JAVA: &str = "is a Java class; Millrace checks PLAIN users in the JAAS 
 
 /// The mechanism that a setting names.
 pub(super) fn mechanism(setting: &str, name: &str) -> anyhow::Result<Mechanism> {
-    Mechanism::named(name).ok_or_else(|| match name {
-        "GSSAPI" => anyhow!(
-            "{setting}: GSSAPI, which is the default, needs Kerberos, and Kerberos is not offered; enable SCRAM or \
-             OAUTHBEARER beside it and move the clients"
-        ),
-        _ => anyhow!("{setting}: {name:?} is not one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER"),
+    Mechanism::named(name).with_context(|| {
+        format!("{setting}: {name:?} is not one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI")
     })
 }
 
@@ -50,12 +46,15 @@ pub(super) fn modules(
                 section(path, settings.listener()).context(name)?,
             )
         }
+        (None, None) if mechanism == Mechanism::Gssapi => bail!(no_kerberos_entry(settings)),
         (None, None) => bail!(
             "{} needs {own}, such as: {class} required;",
             mechanism.name()
         ),
     };
-    if let Some(foreign) = modules.iter().find(|it| !it.class.starts_with(PACKAGE)) {
+    let is_built_in =
+        |class: &str| class.starts_with(PACKAGE) || class == Mechanism::Gssapi.login_module();
+    if let Some(foreign) = modules.iter().find(|module| !is_built_in(&module.class)) {
         bail!("{name}: {} {NO_JAVA}", foreign.class);
     }
     modules.retain(|module| module.class == class);
@@ -64,7 +63,27 @@ pub(super) fn modules(
         "{name}: {} needs the module {class}",
         mechanism.name()
     );
+    ensure!(
+        !modules.is_empty() || mechanism != Mechanism::Gssapi,
+        no_kerberos_entry(settings)
+    );
     Ok(modules)
+}
+
+/// Usually the mechanism was not meant to be GSSAPI at all.
+fn no_kerberos_entry(settings: &OfListener<'_>) -> String {
+    let choice = match settings.listener() {
+        "" => "sasl.mechanism",
+        _ => {
+            "sasl.enabled.mechanisms, sasl.mechanism.inter.broker.protocol and sasl.mechanism.controller.protocol"
+        }
+    };
+    format!(
+        "GSSAPI (Kerberos), the default SASL mechanism, has no {} entry in {} or in the JAAS file; add one, or name \
+         another mechanism in {choice}",
+        Mechanism::Gssapi.login_module(),
+        settings.own_name(SETTING)
+    )
 }
 
 /// A command has no listener.

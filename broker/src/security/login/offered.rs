@@ -15,6 +15,7 @@ use super::modules::{class, mechanism, modules};
 use super::refreshed::Refreshed;
 use super::token_validation;
 use crate::config::of_listener::OfListener;
+use crate::security::kerberos::KerberosServer;
 
 pub(super) const HANDLER: &str = "sasl.server.callback.handler.class";
 
@@ -42,6 +43,7 @@ pub(super) enum Check {
     Scram(Scram),
     /// Without keys tokens are not signed.
     Bearer(Option<Refreshed<KeySet>>, Expected),
+    Kerberos(KerberosServer),
 }
 
 impl Logins {
@@ -75,8 +77,32 @@ impl Logins {
         self.find(mechanism).is_some()
     }
 
-    pub(crate) fn mechanisms(&self) -> impl Iterator<Item = Mechanism> {
-        self.offered.iter().map(|it| it.mechanism)
+    /// The mechanisms whose credentials a user can type into the console.
+    ///
+    /// # Errors
+    /// There is none. An empty list would mean that the listener needs no authentication.
+    pub(crate) fn console_mechanisms(&self) -> anyhow::Result<Vec<Mechanism>> {
+        let all = self.offered.iter().map(|offered| offered.mechanism);
+        let typed = all.filter(|mechanism| match mechanism {
+            Mechanism::Plain | Mechanism::Scram(_) | Mechanism::OAuthBearer => true,
+            Mechanism::Gssapi => false,
+        });
+        let typed: Vec<_> = typed.collect();
+        ensure!(
+            !typed.is_empty(),
+            "the console cannot authenticate by GSSAPI, the only mechanism of its listener: name a listener with \
+             another one in millrace.console.listener"
+        );
+        Ok(typed)
+    }
+
+    pub(in crate::security) fn kerberos(&self) -> Option<&KerberosServer> {
+        self.offered
+            .iter()
+            .find_map(|offered| match &offered.check {
+                Check::Kerberos(server) => Some(server),
+                Check::Plain(_) | Check::Scram(_) | Check::Bearer(..) => None,
+            })
     }
 
     pub(super) fn find(&self, mechanism: &str) -> Option<&Arc<Offered>> {
@@ -102,7 +128,11 @@ impl Offered {
         class(
             settings,
             "sasl.login.class",
-            &["DefaultLogin", "OAuthBearerRefreshingLogin"],
+            &[
+                "DefaultLogin",
+                "KerberosLogin",
+                "OAuthBearerRefreshingLogin",
+            ],
         )?;
         let check = match mechanism {
             Mechanism::Plain => {
@@ -118,6 +148,10 @@ impl Offered {
             Mechanism::Scram(scram) => {
                 class(settings, HANDLER, &["ScramServerCallbackHandler"])?;
                 Check::Scram(scram)
+            }
+            Mechanism::Gssapi => {
+                class(settings, HANDLER, &["SaslServerCallbackHandler"])?;
+                Check::Kerberos(KerberosServer::load(settings, module)?)
             }
             Mechanism::OAuthBearer => token_validation::load(settings, module)?,
         };

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use gssapi::{Acceptor, ServerStep};
 use protocol::api_key::ApiKey;
 use protocol::codec::{Message as _, Reader, Request, Writer};
 use protocol::error_code::ErrorCode;
@@ -20,8 +21,8 @@ use protocol::messages::sasl_handshake_request::SaslHandshakeRequest;
 use protocol::messages::sasl_handshake_response::SaslHandshakeResponse;
 use sasl::{Denied, Mechanism};
 
-use super::exchange::{Exchange, Identity, Known, Progress};
-use super::offered::{Logins, Offered};
+use super::exchange::{Exchange, Identity, Known, Progress, kerberos_progress};
+use super::offered::{Check, Logins, Offered};
 use crate::client_metrics::software::names_its_software;
 use crate::security::principal::Principal;
 
@@ -29,14 +30,16 @@ use crate::security::principal::Principal;
 const RENEWALS_APART: Duration = Duration::from_secs(1);
 
 /// What is done with a frame.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub(crate) enum Step {
     /// It is a request like any other.
     Serve,
     /// This is sent, and the login goes on.
     Reply(Bytes),
-    /// This is sent, and the connection is this user's.
-    Welcome(Bytes, Principal),
+    /// This is sent, if the mechanism has a last response, and the connection is this user's.
+    Welcome(Option<Bytes>, Principal),
+    /// This Kerberos token is verified, which may block; [`Session::ticket_verified`] takes the result.
+    VerifyTicket(Arc<Acceptor>, Bytes),
 }
 
 /// The end of a connection.
@@ -50,7 +53,7 @@ pub(crate) struct Failure {
 }
 
 impl Failure {
-    fn at_once(reason: &str) -> Self {
+    pub(crate) fn at_once(reason: &str) -> Self {
         Self {
             reason: reason.to_owned(),
             reply: None,
@@ -77,6 +80,11 @@ enum State {
         offered: Arc<Offered>,
         exchange: Exchange,
         is_raw: bool,
+    },
+    /// `header`: of the request with the ticket, unless it came raw.
+    VerifyingTicket {
+        offered: Arc<Offered>,
+        header: Option<RequestHeader>,
     },
     Open,
     Failed,
@@ -151,9 +159,11 @@ impl Session {
                 self.state = State::New { knows_versions };
                 Ok(Step::Serve)
             }
-            (State::New { .. } | State::Failed, _) => Err(Failure::at_once(
-                "a request came before its login: is its security.protocol one with SASL?",
-            )),
+            (State::New { .. } | State::VerifyingTicket { .. } | State::Failed, _) => {
+                Err(Failure::at_once(
+                    "a request came before its login: is its security.protocol one with SASL?",
+                ))
+            }
             (State::Open, Some(handshake)) if known.now >= self.renewable_from => {
                 self.renewable_from = known.now + RENEWALS_APART;
                 self.shake_hands(logins, &handshake)
@@ -227,35 +237,73 @@ impl Session {
                 ));
             }
         };
-        let refused = |denied: Denied| {
+        if let (Exchange::First, Check::Kerberos(server)) = (&exchange, &offered.check) {
+            let acceptor = Arc::clone(&server.acceptor);
+            self.state = State::VerifyingTicket { offered, header };
+            return Ok(Step::VerifyTicket(acceptor, message));
+        }
+        let outcome = exchange.take(&offered.check, &message, known);
+        self.respond(offered, header.as_ref(), outcome, known)
+    }
+
+    /// Continues after [`Step::VerifyTicket`].
+    ///
+    /// # Errors
+    /// As [`Self::take`].
+    pub(crate) fn ticket_verified(
+        &mut self,
+        result: Result<ServerStep, gssapi::Error>,
+        known: Known<'_>,
+    ) -> Result<Step, Failure> {
+        let State::VerifyingTicket { offered, header } =
+            mem::replace(&mut self.state, State::Failed)
+        else {
+            unreachable!("only a session that has asked gets a result");
+        };
+        let Check::Kerberos(server) = &offered.check else {
+            unreachable!("only GSSAPI has tickets");
+        };
+        let outcome = kerberos_progress(server, result);
+        self.respond(offered, header.as_ref(), outcome, known)
+    }
+
+    /// `header`: of the request, unless the message came raw.
+    fn respond(
+        &mut self,
+        offered: Arc<Offered>,
+        header: Option<&RequestHeader>,
+        outcome: Result<(Vec<u8>, Progress), Denied>,
+        known: Known<'_>,
+    ) -> Result<Step, Failure> {
+        let is_reauthentication = self.first.is_some();
+        let refused = |mut denied: Denied| {
+            if is_reauthentication {
+                denied = denied.during_reauthentication();
+            }
             let response = SaslAuthenticateResponse {
                 error_code: ErrorCode::SaslAuthenticationFailed.code(),
                 error_message: Some(denied.told.clone()),
                 ..Default::default()
             };
-            let reply = header
-                .as_ref()
-                .map(|header| framed::<SaslAuthenticateRequest>(header, &response));
+            let reply = header.map(|header| framed::<SaslAuthenticateRequest>(header, &response));
             Failure::delayed(&denied.to_string(), reply)
         };
-        let (answer, progress) = exchange
-            .take(&offered.check, &message, known)
-            .map_err(refused)?;
+        let (answer, progress) = outcome.map_err(refused)?;
         match progress {
             Progress::GoesOn(exchange) => {
                 self.state = State::LoggingIn {
                     offered,
                     exchange,
-                    is_raw,
+                    is_raw: header.is_none(),
                 };
-                Ok(Step::Reply(reply(header.as_ref(), answer, None)))
+                Ok(Step::Reply(reply(header, answer, None)))
             }
             Progress::Proved(identity) => {
                 let lifetime = self.open(&offered, &identity, known).map_err(refused)?;
-                Ok(Step::Welcome(
-                    reply(header.as_ref(), answer, lifetime),
-                    identity.principal,
-                ))
+                // a raw GSSAPI exchange ends with the client's message
+                let has_reply = header.is_some() || offered.mechanism != Mechanism::Gssapi;
+                let reply = has_reply.then(|| reply(header, answer, lifetime));
+                Ok(Step::Welcome(reply, identity.principal))
             }
         }
     }
@@ -303,12 +351,12 @@ fn read<R: Request>(frame: &Bytes) -> Option<(RequestHeader, R)> {
 }
 
 /// A mechanism's answer, in the form that its question came in.
-fn reply(header: Option<&RequestHeader>, answer: String, lifetime: Option<Duration>) -> Bytes {
+fn reply(header: Option<&RequestHeader>, answer: Vec<u8>, lifetime: Option<Duration>) -> Bytes {
     let Some(header) = header else {
         let length = i32::try_from(answer.len())
             .unwrap_or(i32::MAX)
             .to_be_bytes();
-        return [&length, answer.as_bytes()].concat().into();
+        return [&length, answer.as_slice()].concat().into();
     };
     let response = SaslAuthenticateResponse {
         auth_bytes: answer.into(),

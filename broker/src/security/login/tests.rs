@@ -90,6 +90,7 @@ fn run(script: &str) -> String {
             Ok(Step::Serve) => String::from("served"),
             Ok(Step::Reply(_)) => String::from("ok"),
             Ok(Step::Welcome(_, user)) => user.to_string(),
+            Ok(Step::VerifyTicket(..)) => String::from("ticket"),
             Err(failure) if failure.reply.is_some() => String::from("told"),
             Err(_) => String::from("closed"),
         });

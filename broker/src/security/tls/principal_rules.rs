@@ -1,6 +1,8 @@
 //! `ssl.principal.mapping.rules`: how the name in a certificate becomes a user's name. Pure.
 
-use regex::{Captures, Regex, RegexBuilder};
+use regex::Regex;
+
+use crate::security::java_regex::{self, Case};
 
 /// The rules in their order.
 #[derive(Clone, Debug)]
@@ -15,13 +17,6 @@ enum Rule {
         replacement: String,
         case: Case,
     },
-}
-
-#[derive(Clone, Copy, Debug)]
-enum Case {
-    AsItIs,
-    Lower,
-    Upper,
 }
 
 impl PrincipalRules {
@@ -61,12 +56,9 @@ impl PrincipalRules {
                 replacement,
                 case,
             } => {
-                let replaced = expanded(replacement, &pattern.captures(name)?);
-                Some(match case {
-                    Case::AsItIs => replaced,
-                    Case::Lower => replaced.to_lowercase(),
-                    Case::Upper => replaced.to_uppercase(),
-                })
+                // as in Kafka, a reference to a group that does not exist stays text
+                let expansion = java_regex::expand(replacement, &pattern.captures(name)?);
+                Some(case.apply(expansion.text))
             }
         })
     }
@@ -78,19 +70,8 @@ fn replacing(text: &str) -> Result<(Rule, &str), String> {
     let rest = text.strip_prefix("RULE:").ok_or_else(wrong)?;
     let (pattern, rest) = upto_slash(rest).ok_or_else(wrong)?;
     let (replacement, rest) = upto_slash(rest).ok_or_else(wrong)?;
-    let (case, rest) = match rest.as_bytes().first() {
-        Some(b'L') => (Case::Lower, &rest[1..]),
-        Some(b'U') => (Case::Upper, &rest[1..]),
-        Some(_) | None => (Case::AsItIs, rest),
-    };
-    let compiled = RegexBuilder::new(&format!(r"\A(?:{})\z", in_ascii(pattern)))
-        .crlf(true)
-        .build();
-    let pattern = compiled.map_err(|_| {
-        format!(
-            "{pattern:?} is no pattern that is known here; look-around and back references are not"
-        )
-    })?;
+    let (case, rest) = Case::parse(rest);
+    let pattern = java_regex::matching_whole(pattern)?;
     let rule = Rule::Replace {
         pattern,
         replacement: replacement.to_owned(),
@@ -108,54 +89,6 @@ fn upto_slash(text: &str) -> Option<(&str, &str)> {
         is_end
     })?;
     Some((&text[..end], &text[end + 1..]))
-}
-
-/// `\w` and the like mean ASCII in Java.
-fn in_ascii(pattern: &str) -> String {
-    let mut translated = String::new();
-    let mut characters = pattern.chars();
-    while let Some(character) = characters.next() {
-        if character != '\\' {
-            translated.push(character);
-            continue;
-        }
-        match characters.next() {
-            Some('w') => translated.push_str("[0-9A-Za-z_]"),
-            Some('W') => translated.push_str("[^0-9A-Za-z_]"),
-            Some('d') => translated.push_str("[0-9]"),
-            Some('D') => translated.push_str("[^0-9]"),
-            Some('s') => translated.push_str(r"[ \t\n\x0B\f\r]"),
-            Some('S') => translated.push_str(r"[^ \t\n\x0B\f\r]"),
-            other => {
-                translated.push('\\');
-                translated.extend(other);
-            }
-        }
-    }
-    translated
-}
-
-/// `$1` is what the first group has matched. Of a group that there is not it stays text.
-fn expanded(replacement: &str, captures: &Captures<'_>) -> String {
-    let mut expanded = String::new();
-    let mut characters = replacement.chars();
-    while let Some(character) = characters.next() {
-        let digit = characters
-            .as_str()
-            .chars()
-            .next()
-            .and_then(|it| it.to_digit(10));
-        match (character, digit) {
-            ('\\', _) => expanded.extend(characters.next()),
-            ('$', Some(group)) if (group as usize) < captures.len() => {
-                characters.next();
-                let matched = captures.get(group as usize);
-                expanded.push_str(matched.map_or("", |matched| matched.as_str()));
-            }
-            _ => expanded.push(character),
-        }
-    }
-    expanded
 }
 
 #[cfg(test)]
