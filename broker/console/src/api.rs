@@ -135,7 +135,7 @@ fn admit(
         Some(Credentials::Plain { user, .. } | Credentials::Scram { user, .. }) => {
             User::Named(user.clone())
         }
-        Some(Credentials::Bearer(_)) => User::OfToken,
+        Some(Credentials::Bearer(_) | Credentials::Kerberos(_)) => User::OfToken,
     };
     route.security.credentials = credentials.map(Arc::new);
     let failed = |error: anyhow::Error| match error.downcast_ref() {
@@ -166,6 +166,7 @@ impl Login {
                     password,
                 },
                 Mechanism::OAuthBearer => Credentials::Bearer(Box::new(move || password.clone())),
+                Mechanism::Gssapi => return None,
             },
         )
     }

@@ -76,7 +76,10 @@ pub(super) fn entrance(
     };
     Ok(Entrance {
         route,
-        mechanisms: logins.iter().flat_map(|it| it.mechanisms()).collect(),
+        mechanisms: match logins {
+            Some(logins) => logins.console_mechanisms()?,
+            None => Vec::new(),
+        },
         may_write: monitoring.console == ConsoleMode::Write,
     })
 }
