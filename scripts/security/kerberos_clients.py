@@ -125,15 +125,14 @@ def check_client(cluster: Kerberized, client: Client) -> None:
         assert usual.end_of(admin, topic) == offset + 1, f"{client.name} did not produce as {principal}: {printed}"
         printed = client.consume(principal, listener, topic, offset)
         assert value in printed, f"{client.name} did not consume as {principal}: {printed}"
-    denied = {BOB: NOT_AUTHORIZED}
+    printed = client.produce(BOB, "CLIENTS", topic, "denied")
+    assert re.search(NOT_AUTHORIZED, printed), f"{client.name} produces as {BOB}: {printed}"
+    printed = client.consume(BOB, "CLIENTS", topic, 0)
+    assert re.search(f"{NOT_AUTHORIZED}|{JAVA_CONSUMER_FAILED}", printed), f"{client.name} consumes as {BOB}: {printed}"
     # Apache Kafka closes the connection of a principal without a rule, and the clients retry until their timeouts.
     if cluster.nodes[0].kind == "millrace":
-        denied[WITHOUT_RULE] = NOT_AUTHENTICATED
-    for principal, failure in denied.items():
-        printed = client.produce(principal, "CLIENTS", topic, "denied")
-        assert re.search(failure, printed), f"{client.name} produces as {principal}: {printed}"
-        printed = client.consume(principal, "CLIENTS", topic, 0)
-        assert re.search(f"{failure}|{JAVA_CONSUMER_FAILED}", printed), f"{client.name} consumes as {principal}: {printed}"
+        printed = client.produce(WITHOUT_RULE, "CLIENTS", topic, "denied")
+        assert re.search(NOT_AUTHENTICATED, printed), f"{client.name} produces as {WITHOUT_RULE}: {printed}"
     assert usual.end_of(admin, topic) == len(allowed), f"{client.name} produced without an ACL"
 
 

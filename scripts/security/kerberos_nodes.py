@@ -115,7 +115,7 @@ class Kerberized(Cluster):
         if TLS_LISTENER in self.protocols:
             settings |= {"ssl.keystore.type": "PEM", "ssl.keystore.location": self.authority.sign(node.name, "/O=Test/CN=node")}
         if node.kind == "millrace":
-            settings["millrace.shards"] = self.servers.options.shards
+            settings |= {"millrace.shards": self.servers.options.shards, "millrace.http.listener": "off"}
         return settings
 
 

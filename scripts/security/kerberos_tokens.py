@@ -67,6 +67,8 @@ def tokens(servers: Servers) -> str:
     malformed_tokens(cluster, rejections)
     invalid_choices(cluster, rejections)
     rejections.conclude()
+    # The library's text for a failure that has no mechanism-specific status.
+    assert not cluster.nodes[0].said("(Success)"), "the log gives `Success` as the cause of a failed authentication"
     assert accepted_user(cluster, Initiator(kdc, ALICE)) == "alice"
     return f"{rejections.count} invalid exchanges get Kafka's response; an authorization id does not change the user"
 
