@@ -1,17 +1,24 @@
 //! JAAS configurations: `module flag key="value" ...;` in a setting, and sections of those in a file. Pure.
 //!
+//! Kafka parses settings and Java parses files. They use the same tokenizer, but a file has no single quotes, and `*` is a
+//! letter in it.
+//!
 //! An error never quotes the text: behind a forgotten quote any word may be a password.
 
 use std::collections::BTreeMap;
 
 use crate::Secret;
 
-const FLAGS: [&str; 4] = ["required", "requisite", "sufficient", "optional"];
+const MANDATORY_FLAGS: [&str; 2] = ["required", "requisite"];
+const OTHER_FLAGS: [&str; 2] = ["sufficient", "optional"];
+const LINE_ENDS: [char; 2] = ['\n', '\r'];
 
 /// A login module with its options.
 #[derive(Clone, Debug)]
 pub struct Module {
     pub class: String,
+    /// Whether its flag is `required` or `requisite`.
+    pub is_mandatory: bool,
     options: BTreeMap<String, Secret>,
 }
 
@@ -36,9 +43,10 @@ impl Module {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("at character {at}: expected {expected}")]
+#[error("at line {line}, character {column}: expected {expected}")]
 pub struct JaasError {
-    at: usize,
+    line: usize,
+    column: usize,
     expected: &'static str,
 }
 
@@ -47,7 +55,11 @@ pub struct JaasError {
 /// # Errors
 /// Where the text goes wrong.
 pub fn setting(text: &str) -> Result<Module, JaasError> {
-    let mut reader = Reader { text, rest: text };
+    let mut reader = Reader {
+        text,
+        rest: text,
+        is_file: false,
+    };
     let module = reader.module()?;
     match reader.is_at_end() {
         true => Ok(module),
@@ -60,10 +72,15 @@ pub fn setting(text: &str) -> Result<Module, JaasError> {
 /// # Errors
 /// Where the text goes wrong.
 pub fn file(text: &str) -> Result<BTreeMap<String, Vec<Module>>, JaasError> {
-    let mut reader = Reader { text, rest: text };
+    let rest = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let mut reader = Reader {
+        text,
+        rest,
+        is_file: true,
+    };
     let mut sections = BTreeMap::new();
     while !reader.is_at_end() {
-        let name = reader.word("the name of a section")?;
+        let name = reader.token().into_text();
         if sections.contains_key(&name) {
             return Err(reader.expected("a section name that is not used twice"));
         }
@@ -74,7 +91,9 @@ pub fn file(text: &str) -> Result<BTreeMap<String, Vec<Module>>, JaasError> {
         while !reader.take('}') {
             modules.push(reader.module()?);
         }
-        reader.take(';');
+        if !reader.take(';') {
+            return Err(reader.expected("the semi-colon that ends the section"));
+        }
         sections.insert(name, modules);
     }
     Ok(sections)
@@ -83,41 +102,78 @@ pub fn file(text: &str) -> Result<BTreeMap<String, Vec<Module>>, JaasError> {
 struct Reader<'a> {
     text: &'a str,
     rest: &'a str,
+    is_file: bool,
+}
+
+enum Token {
+    /// A word, or what stands in double quotes.
+    Text(String),
+    SingleQuoted(String),
+    /// A number, a sign or the end.
+    Other,
+}
+
+impl Token {
+    /// For the places where Java accepts any token.
+    fn into_text(self) -> String {
+        match self {
+            Self::Text(text) | Self::SingleQuoted(text) => text,
+            Self::Other => String::new(),
+        }
+    }
 }
 
 impl Reader<'_> {
     fn module(&mut self) -> Result<Module, JaasError> {
         const FLAG: &str = "required, requisite, sufficient or optional";
         let class = self.word("the class of a login module")?;
-        if !FLAGS.contains(&self.word(FLAG)?.to_ascii_lowercase().as_str()) {
+        let flag = self.word(FLAG)?.to_ascii_lowercase();
+        let is_mandatory = MANDATORY_FLAGS.contains(&flag.as_str());
+        if !is_mandatory && !OTHER_FLAGS.contains(&flag.as_str()) {
             return Err(self.expected(FLAG));
         }
         let mut options = BTreeMap::new();
         while !self.take(';') {
-            let name = self.word("an option, or the semi-colon that ends the module")?;
+            let name = if self.is_file || self.is_at_end() {
+                self.word("an option, or the semi-colon that ends the module")?
+            } else {
+                self.token().into_text()
+            };
             if !self.take('=') {
                 return Err(self.expected("= and a value"));
             }
-            options.insert(name, Secret::new(self.word("a value in quotes")?));
+            options.insert(name, Secret::new(self.word("a value in double quotes")?));
         }
-        Ok(Module { class, options })
+        Ok(Module {
+            class,
+            is_mandatory,
+            options,
+        })
     }
 
     fn expected(&self, expected: &'static str) -> JaasError {
-        let at = self.text.chars().count() - self.rest.chars().count() + 1;
-        JaasError { at, expected }
+        let read = &self.text[..self.text.len() - self.rest.len()];
+        let line_start = read.rfind('\n').map_or(0, |end| end + 1);
+        let is_hash_comment = self.text[line_start..].trim_start().starts_with('#');
+        JaasError {
+            line: read.matches('\n').count() + 1,
+            column: read[line_start..].chars().count() + 1,
+            expected: if is_hash_comment {
+                "// before a comment, not #"
+            } else {
+                expected
+            },
+        }
     }
 
-    /// Passes over white space and comments.
+    /// Passes over white space and comments. A single slash starts a comment too.
     fn skip(&mut self) {
         loop {
-            self.rest = self
-                .rest
-                .trim_start_matches(|c| c <= ' ' || c == '\u{feff}');
-            let end = match self.rest.get(..2) {
-                Some("/*") => self.rest[2..].split_once("*/"),
-                Some("//") => self.rest.split_once(['\n', '\r']),
-                _ => return,
+            self.rest = self.rest.trim_start_matches(|c| c <= ' ');
+            let end = match self.rest.strip_prefix("/*") {
+                Some(comment) => comment.split_once("*/"),
+                None if self.rest.starts_with('/') => self.rest.split_once(LINE_ENDS),
+                None => return,
             };
             self.rest = end.map_or("", |(_, behind)| behind);
         }
@@ -140,31 +196,48 @@ impl Reader<'_> {
     }
 
     fn word(&mut self, expected: &'static str) -> Result<String, JaasError> {
-        for quote in ['"', '\''] {
-            if self.take(quote) {
-                return self
-                    .quoted(quote)
-                    .ok_or_else(|| self.expected("a closing quote"));
+        self.skip();
+        let start = self.rest;
+        match self.token() {
+            Token::Text(text) => Ok(text),
+            Token::SingleQuoted(text) if !self.is_file => Ok(text),
+            Token::SingleQuoted(_) | Token::Other => {
+                self.rest = start;
+                Err(self.expected(expected))
             }
-        }
-        let is_part = |c: char| c.is_ascii_alphanumeric() || ".-_$".contains(c) || c >= '\u{a0}';
-        let end = self.rest.find(|c| !is_part(c)).unwrap_or(self.rest.len());
-        let (word, rest) = self.rest.split_at(end);
-        self.rest = rest;
-        match word {
-            "" => Err(self.expected(expected)),
-            word => Ok(word.to_owned()),
         }
     }
 
-    fn quoted(&mut self, quote: char) -> Option<String> {
+    fn token(&mut self) -> Token {
+        self.skip();
+        let (start, is_file) = (self.rest, self.is_file);
+        let is_letter = |c: char| {
+            c.is_ascii_alphabetic() || "_$".contains(c) || c >= '\u{a0}' || (is_file && c == '*')
+        };
+        let is_digit = |c: char| c.is_ascii_digit() || c == '.';
+        match self.next() {
+            Some('"') => Token::Text(self.quoted('"')),
+            Some('\'') => Token::SingleQuoted(self.quoted('\'')),
+            Some(first) if is_letter(first) => {
+                self.rest = start.trim_start_matches(|c| is_letter(c) || is_digit(c) || c == '-');
+                Token::Text(start[..start.len() - self.rest.len()].to_owned())
+            }
+            Some(first) if is_digit(first) || first == '-' => {
+                self.rest = self.rest.trim_start_matches(is_digit);
+                Token::Other
+            }
+            Some(_) | None => Token::Other,
+        }
+    }
+
+    /// The end of the line closes a quote too.
+    fn quoted(&mut self, quote: char) -> String {
         let mut text = String::new();
         loop {
-            match self.next()? {
-                '\n' | '\r' => return None,
-                '\\' => text.push(self.escaped()?),
-                c if c == quote => return Some(text),
-                c => text.push(c),
+            match self.next() {
+                Some('\\') => text.extend(self.escaped()),
+                Some(c) if c != quote && !LINE_ENDS.contains(&c) => text.push(c),
+                Some(_) | None => return text,
             }
         }
     }

@@ -4,23 +4,62 @@
 use std::{env, fs};
 
 use anyhow::{Context as _, ensure};
-use sasl::Secret;
 use sasl::jaas::{self, Module};
+use sasl::scram::Scram;
+use sasl::{Mechanism, Secret};
+use zeroize::Zeroizing;
 
 use crate::config::environment::system_property;
 
 /// The login modules of the first of these sections that has any.
 pub(super) fn section(location: &str, names: &[&str]) -> anyhow::Result<Option<Vec<Module>>> {
-    let text = Secret::new(fs::read_to_string(path_of(location)?)?);
+    let bytes = Zeroizing::new(fs::read(path_of(location)?)?);
+    let text = Secret::new(String::from_utf8_lossy(&bytes));
     let mut sections = jaas::file(text.expose())?;
-    let mut named = names.iter().filter_map(|name| sections.remove(*name));
-    let Some(mut modules) = named.find(|modules| !modules.is_empty()) else {
-        return Ok(None);
-    };
-    for (name, value) in modules.iter_mut().flat_map(Module::options_mut) {
+    check_byte_order_mark(text.expose(), names)?;
+    // Java expands every section, used or not.
+    let options = sections
+        .values_mut()
+        .flatten()
+        .flat_map(Module::options_mut);
+    for (name, value) in options {
         *value = Secret::new(expand(value.expose()).with_context(|| format!("option {name}"))?);
     }
-    Ok(Some(modules))
+    let mut named = names.iter().filter_map(|name| sections.remove(*name));
+    let modules = named.find(|modules| !modules.is_empty());
+    modules.iter().flatten().try_for_each(check_class)?;
+    Ok(modules)
+}
+
+/// Java reads the mark as the first letter of a section name, which is harmless only in a section that is not used.
+fn check_byte_order_mark(text: &str, names: &[&str]) -> anyhow::Result<()> {
+    let is_harmless = |rest: &str| {
+        rest.starts_with(char::is_alphabetic) && !names.iter().any(|name| rest.starts_with(name))
+    };
+    ensure!(
+        text.strip_prefix('\u{feff}').is_none_or(is_harmless),
+        "begins with a byte order mark; save it as UTF-8 without one"
+    );
+    Ok(())
+}
+
+/// A misspelled class of Kafka's would otherwise pass for the module of a mechanism that is not enabled.
+fn check_class(module: &Module) -> anyhow::Result<()> {
+    let class = &module.class;
+    let known = [
+        Mechanism::Plain,
+        Mechanism::Scram(Scram::Sha256),
+        Mechanism::OAuthBearer,
+    ];
+    let is_misspelled = class.starts_with("org.apache.kafka.")
+        && !known
+            .iter()
+            .any(|mechanism| mechanism.login_module() == class);
+    ensure!(
+        !(is_misspelled && module.is_mandatory),
+        "{class} is not a login module of Apache Kafka"
+    );
+    Ok(())
 }
 
 /// A leading `=` tells Java to read no other JAAS file.
@@ -76,6 +115,8 @@ fn property(name: &str) -> Option<String> {
     let given = system_property(options.expose(), name).map(str::to_owned);
     given.or_else(|| match name {
         "/" | "file.separator" => Some(String::from("/")),
+        "java.io.tmpdir" => Some(String::from("/tmp")),
+        "java.home" => env::var("JAVA_HOME").ok(),
         "user.home" => env::var("HOME").ok(),
         "user.name" => env::var("USER").ok(),
         "user.dir" => env::current_dir().ok()?.to_str().map(str::to_owned),
