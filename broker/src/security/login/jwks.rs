@@ -12,8 +12,11 @@ use serde_json::Value;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 use x509_parser::public_key::PublicKey;
 
+use super::jwt::{encoding, is_optional_text};
+
 /// The provider may have a new key.
 pub(super) const UNKNOWN_KEY: &str = "no key of the provider has the token's key id and algorithm";
+const UNSUPPORTED_TYPE: &str = "only RSA, P-256, P-384, P-521 and Ed25519 keys are supported";
 const RSA_BITS: std::ops::RangeInclusive<usize> = 2048..=8192;
 const UNCOMPRESSED_POINT: u8 = 4;
 /// Header parameters that identify a key by the hash of its certificate.
@@ -36,8 +39,13 @@ struct Key {
 
 #[derive(Debug)]
 enum Material {
-    Rsa { n: Vec<u8>, e: Vec<u8> },
+    Rsa {
+        n: Vec<u8>,
+        e: Vec<u8>,
+    },
     Point(Vec<u8>),
+    /// With the reason. Kafka may select such a key, so it hides later keys with the same id.
+    Unsupported(&'static str),
 }
 
 #[derive(Clone, Copy)]
@@ -79,15 +87,22 @@ impl Algorithm {
 impl KeySet {
     /// `None`: the text is no key set.
     pub(super) fn read(text: &str) -> Option<Self> {
-        let set: Value = serde_json::from_str(text.trim_start_matches('\u{feff}')).ok()?;
+        let set = encoding::json_object(text)?;
         let (mut keys, mut skipped) = (Vec::new(), Vec::new());
         for jwk in set["keys"].as_array()? {
-            match Key::read(jwk) {
-                Ok(key) => keys.push(key),
-                Err(reason) => {
-                    skipped.push((jwk["kid"].as_str().unwrap_or_default().to_owned(), reason))
-                }
+            if !jwk.is_object() && !jwk.is_null() {
+                return None;
             }
+            let key = Key::read(jwk);
+            if let Err(reason)
+            | Ok(Key {
+                material: Material::Unsupported(reason),
+                ..
+            }) = key
+            {
+                skipped.push((jwk["kid"].as_str().unwrap_or_default().to_owned(), reason));
+            }
+            keys.extend(key.ok());
         }
         Some(Self { keys, skipped })
     }
@@ -103,7 +118,7 @@ impl KeySet {
         let algorithm =
             algorithm.ok_or("the token is not signed, or its algorithm is not supported")?;
         let key = self.select(header, algorithm).ok_or(UNKNOWN_KEY)?;
-        let signature = URL_SAFE_NO_PAD.decode(signature).map_err(|_| WRONG)?;
+        let signature = encoding::base64(signature).ok_or(WRONG)?;
         let signed = signed.as_bytes();
         let is_valid = match (algorithm, &key.material) {
             (Algorithm::Rsa(parameters), Material::Rsa { n, e }) => {
@@ -114,6 +129,7 @@ impl KeySet {
                 let public = UnparsedPublicKey::new(parameters, point);
                 key.jwk["crv"] == curve && public.verify(signed, &signature).is_ok()
             }
+            (_, Material::Unsupported(reason)) => return Err(reason),
             (Algorithm::Rsa(_), Material::Point(_))
             | (Algorithm::Curve(..), Material::Rsa { .. }) => false,
         };
@@ -134,7 +150,7 @@ impl KeySet {
         if fitting.len() > 1 {
             fitting.retain(|key| agrees(key, "alg"));
         }
-        if let Algorithm::Curve(_, curve, _) = algorithm {
+        if let Algorithm::Curve("EC", curve, _) = algorithm {
             fitting.retain(|key| key.jwk["crv"] == curve);
         }
         fitting.first().copied()
@@ -151,20 +167,19 @@ impl Key {
         if !(jwk["use"].is_null() || jwk["use"] == "sig") || !(operations.is_null() || may_verify) {
             return Err("its use or key_ops excludes verifying signatures");
         }
-        if ["kid", "alg"]
-            .iter()
-            .any(|name| !jwk[*name].is_null() && !jwk[*name].is_string())
-        {
-            return Err("its kid or alg is not a string");
+        let texts = ["kid", "alg", "x5t", "x5t#S256", "x5u", "d"];
+        if !texts.iter().all(|name| is_optional_text(&jwk[*name])) {
+            return Err("its kid, alg, x5t, x5t#S256, x5u or d is not a string");
         }
         let mut jwk = jwk.clone();
-        if !jwk["x5c"][0].is_null() {
-            let certificate = bytes(&jwk["x5c"][0]).filter(|it| material.is_in(it));
-            let certificate = certificate.ok_or("its x5c is not a certificate for this key")?;
+        if let Some(certificate) = certificates(&jwk["x5c"])?.first() {
+            if !material.is_in(certificate) {
+                return Err("its x5c is not a certificate for this key");
+            }
             for (name, hash) in THUMBPRINTS {
                 if jwk[name].is_null() {
                     jwk[name] = URL_SAFE_NO_PAD
-                        .encode(digest::digest(hash, &certificate))
+                        .encode(digest::digest(hash, certificate))
                         .into();
                 }
             }
@@ -196,14 +211,17 @@ impl Material {
                 let unused = n.first().map_or(0, |byte| byte.leading_zeros() as usize);
                 match RSA_BITS.contains(&(n.len() * 8 - unused)) {
                     true => Ok(Self::Rsa { n, e }),
-                    false => Err("an RSA key must have 2048 to 8192 bits"),
+                    false => Ok(Self::Unsupported("an RSA key must have 2048 to 8192 bits")),
                 }
             }
             (Some("EC"), Some("P-256")) => point(32),
             (Some("EC"), Some("P-384")) => point(48),
             (Some("EC"), Some("P-521")) => point(66),
             (Some("OKP"), Some("Ed25519")) => bytes(&jwk["x"]).map(Self::Point).ok_or(MALFORMED),
-            _ => Err("only RSA, P-256, P-384, P-521 and Ed25519 keys are supported"),
+            (Some("EC"), Some("secp256k1")) | (Some("OKP"), Some("Ed448" | "X25519" | "X448")) => {
+                Ok(Self::Unsupported(UNSUPPORTED_TYPE))
+            }
+            _ => Err(UNSUPPORTED_TYPE),
         }
     }
 
@@ -216,15 +234,28 @@ impl Material {
             Self::Rsa { n, e } => matches!(public.parsed(), Ok(PublicKey::RSA(key))
                 if magnitude(key.modulus) == n.as_slice() && magnitude(key.exponent) == e.as_slice()),
             Self::Point(point) => public.subject_public_key.data[..] == point[..],
+            Self::Unsupported(_) => true,
         }
     }
 }
 
-/// Base64 in either alphabet, with or without padding and line breaks.
+fn certificates(x5c: &Value) -> Result<Vec<Vec<u8>>, &'static str> {
+    const MALFORMED: &str = "its x5c is not a list of certificates";
+    if x5c.is_null() {
+        return Ok(Vec::new());
+    }
+    let certificate = |text| bytes(text).filter(|der| X509Certificate::from_der(der).is_ok());
+    let all: Option<_> = x5c
+        .as_array()
+        .ok_or(MALFORMED)?
+        .iter()
+        .map(certificate)
+        .collect();
+    all.ok_or(MALFORMED)
+}
+
 fn bytes(text: &Value) -> Option<Vec<u8>> {
-    let mut text = text.as_str()?.replace('+', "-").replace('/', "_");
-    text.retain(|c| !c.is_ascii_whitespace());
-    URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()
+    encoding::base64(text.as_str()?)
 }
 
 /// A big-endian number without its leading zeros.

@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use runtime::clock;
@@ -54,7 +54,13 @@ pub(super) fn key_set(
                 interval,
             ),
         };
-        let keys = KeySet::read(&text).context("it is no JSON Web Key Set")?;
+        ensure!(
+            !text.starts_with('\u{feff}'),
+            "it begins with a byte order mark; save it as UTF-8 without one"
+        );
+        let keys = KeySet::read(&text).context(
+            "it is not a JSON Web Key Set: expected valid JSON without repeated names, with an array \"keys\" of objects",
+        )?;
         if logged.replace(keys.skipped.clone()) != keys.skipped {
             for (kid, reason) in keys.skipped.iter().take(SKIPPED_KEYS_LOGGED) {
                 tracing::warn!(

@@ -10,6 +10,8 @@ use super::provider;
 use crate::config::of_listener::OfListener;
 
 const VALIDATING_HANDLER: &str = "OAuthBearerValidatorCallbackHandler";
+const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
+const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
 
 pub(super) fn load(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Check> {
     let handlers = [
@@ -34,15 +36,22 @@ fn signed_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<C
             .text("sasl.oauthbearer.scope.claim.name")
             .to_owned(),
         scopes: Vec::new(),
-        audiences: settings
-            .list("sasl.oauthbearer.expected.audience")
-            .map(str::to_owned)
-            .collect(),
-        issuer: settings
-            .get("sasl.oauthbearer.expected.issuer")
-            .map(str::to_owned),
+        audiences: settings.list(AUDIENCE).map(str::to_owned).collect(),
+        issuer: settings.get(ISSUER).map(str::to_owned),
         skew_ms: settings.number::<i64>("sasl.oauthbearer.clock.skew.seconds") * 1000,
     };
+    if expected.audiences.is_empty() {
+        tracing::warn!(
+            listener = settings.listener(),
+            "{AUDIENCE} is not set: tokens without aud are accepted whichever service they are for, and tokens with aud are rejected"
+        );
+    }
+    if expected.issuer.is_none() {
+        tracing::warn!(
+            listener = settings.listener(),
+            "{ISSUER} is not set: tokens of every issuer that uses the provider's keys are accepted"
+        );
+    }
     Ok(Check::Bearer(
         Some(provider::key_set(settings, module)?),
         expected,
