@@ -12,12 +12,30 @@ use rustls::sign::CertifiedKey;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use super::server::client_auth;
-use super::stores::{self, KeyEntry, Store, StoreError};
+use super::stores::{self, Format, KeyEntry, Store, StoreError};
 use crate::config::of_listener::OfListener;
 
 /// A longer file is no store.
 const FILE_BYTES_MAX: u64 = 10 << 20;
 const FORMATS: [&str; 4] = ["JKS", "JCEKS", "PKCS12", "PEM"];
+
+/// The names of a store's settings.
+struct StoreSettings {
+    location: &'static str,
+    password: &'static str,
+    format: &'static str,
+}
+
+const KEY_STORE: StoreSettings = StoreSettings {
+    location: "ssl.keystore.location",
+    password: "ssl.keystore.password",
+    format: "ssl.keystore.type",
+};
+const TRUST_STORE: StoreSettings = StoreSettings {
+    location: "ssl.truststore.location",
+    password: "ssl.truststore.password",
+    format: "ssl.truststore.type",
+};
 
 /// What a listener has of its own, and whom it trusts.
 #[derive(Debug)]
@@ -66,24 +84,42 @@ impl Materials {
 
 fn own_keys(settings: &OfListener<'_>) -> anyhow::Result<Vec<KeyEntry>> {
     let [key, chain] = ["ssl.keystore.key", "ssl.keystore.certificate.chain"];
+    let key_password = settings.get("ssl.key.password");
     match (settings.get(key), settings.get(chain)) {
         (None, None) => {
-            let names = ["ssl.keystore.location", "ssl.keystore.password"];
-            let Some(store) = read_store(settings, names, "ssl.keystore.type")? else {
+            let open = |bytes: &[u8], password: Option<&str>| {
+                let mut store = stores::key_store(bytes, password, key_password)?;
+                if password.is_none() && Format::of(bytes)? != Format::Pem {
+                    store.warnings.push("Apache Kafka rejects this store unless its password is empty: it has no store password");
+                }
+                Ok(store)
+            };
+            let Some(keys) = read_store(settings, &KEY_STORE, open)? else {
                 return Ok(Vec::new());
             };
-            let name = settings.name_of("ssl.keystore.location");
-            ensure!(!store.keys.is_empty(), "{name}: has no private key");
-            Ok(store.keys)
+            let name = settings.name_of(KEY_STORE.location);
+            ensure!(!keys.is_empty(), "{name}: has no private key");
+            Ok(keys)
         }
         (Some(key_text), Some(chain_text)) => {
-            check_text_alone(settings, key, "ssl.keystore.location")?;
-            let password = settings.get("ssl.key.password");
-            let key = stores::key_of(key_text, password)
-                .map_err(|error| anyhow!("{}: {error}", settings.name_of(key)))?;
-            let chain = stores::certificates_of(chain_text)
-                .map_err(|error| anyhow!("{}: {error}", settings.name_of(chain)))?;
-            Ok(vec![KeyEntry { key, chain }])
+            check_text_alone(settings, key, KEY_STORE.location)?;
+            let name = settings.name_of(key);
+            let store = stores::pem_key_store(key_text, chain_text, key_password);
+            let store = store.map_err(|error| match error {
+                StoreError::Damaged(_) => anyhow!("{name} or {chain}: {error}"),
+                StoreError::UnknownFormat
+                | StoreError::Password
+                | StoreError::NoPassword
+                | StoreError::Unreadable(_)
+                | StoreError::SeveralKeys(_) => anyhow!("{name}: {error}"),
+            })?;
+            Ok(with_warnings_logged(
+                settings,
+                &KEY_STORE,
+                &name,
+                Format::Pem,
+                store,
+            ))
         }
         (Some(_), None) => bail!("{}: needs {chain} too", settings.name_of(key)),
         (None, Some(_)) => bail!("{}: needs {key} too", settings.name_of(chain)),
@@ -106,21 +142,21 @@ fn trusted(
     settings: &OfListener<'_>,
     is_used: bool,
 ) -> anyhow::Result<Vec<CertificateDer<'static>>> {
-    let (text, location) = ("ssl.truststore.certificates", "ssl.truststore.location");
+    let (text, location) = ("ssl.truststore.certificates", TRUST_STORE.location);
     let (trusted, name) = match settings.get(text) {
         Some(certificates) => {
             check_text_alone(settings, text, location)?;
-            let certificates = stores::certificates_of(certificates);
             let name = settings.name_of(text);
-            let certificates = certificates.map_err(|error| anyhow!("{name}: {error}"))?;
-            (certificates, name)
+            let store = stores::pem_trust_store(certificates);
+            let store = store.map_err(|error| anyhow!("{name}: {error}"))?;
+            let trusted = with_warnings_logged(settings, &TRUST_STORE, &name, Format::Pem, store);
+            (trusted, name)
         }
         None => {
-            let names = [location, "ssl.truststore.password"];
-            let Some(store) = read_store(settings, names, "ssl.truststore.type")? else {
+            let Some(trusted) = read_store(settings, &TRUST_STORE, stores::trust_store)? else {
                 return Ok(Vec::new());
             };
-            (store.trusted, settings.name_of(location))
+            (trusted, settings.name_of(location))
         }
     };
     let remedy = "has no certificate that is marked as trusted; \
@@ -136,11 +172,16 @@ fn check_text_alone(settings: &OfListener<'_>, text: &str, location: &str) -> an
     Ok(())
 }
 
-fn read_store(
+fn read_store<Entry>(
     settings: &OfListener<'_>,
-    [location, password]: [&'static str; 2],
-    format: &str,
-) -> anyhow::Result<Option<Store>> {
+    names: &StoreSettings,
+    open: impl FnOnce(&[u8], Option<&str>) -> Result<Store<Entry>, StoreError>,
+) -> anyhow::Result<Option<Vec<Entry>>> {
+    let StoreSettings {
+        location,
+        password,
+        format,
+    } = *names;
     let Some(path) = settings.get(location) else {
         return Ok(None);
     };
@@ -152,8 +193,7 @@ fn read_store(
     ensure!(is_known, "{format}: {given} is not one of {known}");
     let name = format!("{} = {path}", settings.name_of(location));
     let bytes = read_file(Path::new(path)).with_context(|| name.clone())?;
-    let key_password = settings.get("ssl.key.password");
-    let store = stores::read(&bytes, settings.get(password), key_password);
+    let store = open(&bytes, settings.get(password));
     let store = store.map_err(|error| {
         let remedy = match error {
             StoreError::Password => {
@@ -168,7 +208,36 @@ fn read_store(
         };
         anyhow!("{name}: {error}{remedy}")
     })?;
-    Ok(Some(store))
+    let format = Format::of(&bytes)?;
+    Ok(Some(with_warnings_logged(
+        settings, names, &name, format, store,
+    )))
+}
+
+/// The entries of a store. The warnings tell an administrator what would stop a Kafka broker with the same configuration.
+fn with_warnings_logged<Entry>(
+    settings: &OfListener<'_>,
+    names: &StoreSettings,
+    setting: &str,
+    format: Format,
+    store: Store<Entry>,
+) -> Vec<Entry> {
+    let Store {
+        entries,
+        mut warnings,
+    } = store;
+    if !format.opens_as(settings.text(names.format)) {
+        warnings.push(
+            "Apache Kafka rejects this store: the configured type is not the format of the store",
+        );
+    }
+    if format == Format::Pem && settings.get(names.password).is_some() {
+        warnings.push("Apache Kafka rejects this store: a PEM store takes no store password");
+    }
+    for warning in warnings {
+        tracing::warn!(listener = settings.listener(), setting, "{warning}");
+    }
+    entries
 }
 
 fn read_file(path: &Path) -> anyhow::Result<Vec<u8>> {

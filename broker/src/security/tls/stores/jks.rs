@@ -5,7 +5,7 @@ use aws_lc_rs::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use x509_parser::asn1_rs::{Any, FromDer as _, OctetString, Sequence};
 
-use super::{KeyEntry, Store, StoreError, jceks};
+use super::{KeyEntry, StoreError, certificate, jceks};
 
 pub(super) const MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 
@@ -17,23 +17,44 @@ const SECRET_KEY_ENTRY: u32 = 3;
 const COUNT_MAX: u32 = 100_000;
 const TORN: StoreError = StoreError::Damaged("it ends too early");
 
-/// A trust store opens without a password; then nobody knows whether it was changed.
-pub(super) fn read(
+/// A key, still encrypted, with its chain; or a trusted certificate alone.
+struct Entry<'a> {
+    key: Option<&'a [u8]>,
+    chain: Vec<CertificateDer<'static>>,
+}
+
+pub(super) fn keys(
     bytes: &[u8],
     password: Option<&str>,
     key_password: Option<&str>,
-) -> Result<Store, StoreError> {
-    let (content, check) = bytes.split_last_chunk::<HASH_BYTES>().ok_or(TORN)?;
-    if let Some(password) = password {
-        let hash = sha1(&[&utf16(password), b"Mighty Aphrodite", content]);
-        verify_slices_are_equal(&hash, check).map_err(|_| StoreError::Password)?;
+) -> Result<Vec<KeyEntry>, StoreError> {
+    let mut keys = Vec::new();
+    for Entry { key, chain } in entries(bytes, password)? {
+        if let Some(key) = key {
+            let key = decrypted(key, key_password)?;
+            keys.push(KeyEntry { key, chain });
+        }
     }
-    let mut reader = Reader(content.get(MAGIC.len()..).ok_or(TORN)?);
+    Ok(keys)
+}
+
+pub(super) fn trusted(
+    bytes: &[u8],
+    password: Option<&str>,
+) -> Result<Vec<CertificateDer<'static>>, StoreError> {
+    let entries = entries(bytes, password)?.into_iter();
+    let first_of_each = entries.filter_map(|entry| entry.chain.into_iter().next());
+    Ok(first_of_each.collect())
+}
+
+/// A store opens without a password; then nobody knows whether it was changed.
+fn entries<'a>(bytes: &'a [u8], password: Option<&str>) -> Result<Vec<Entry<'a>>, StoreError> {
+    let mut reader = Reader(bytes.get(MAGIC.len()..).ok_or(TORN)?);
     let version = reader.u32()?;
     if !(1..=2).contains(&version) {
         return Err(StoreError::Damaged("its version is unknown"));
     }
-    let mut store = Store::default();
+    let mut entries = Vec::new();
     for _ in 0..reader.count()? {
         let tag = reader.u32()?;
         reader.text()?; // the alias
@@ -41,12 +62,15 @@ pub(super) fn read(
         match tag {
             KEY_ENTRY => {
                 let length = reader.u32()? as usize;
-                let key = decrypted(reader.take(length)?, key_password)?;
+                let key = Some(reader.take(length)?);
                 let chain = (0..reader.count()?).map(|_| reader.certificate(version));
                 let chain = chain.collect::<Result<_, _>>()?;
-                store.keys.push(KeyEntry { key, chain });
+                entries.push(Entry { key, chain });
             }
-            TRUSTED_ENTRY => store.trusted.push(reader.certificate(version)?),
+            TRUSTED_ENTRY => entries.push(Entry {
+                key: None,
+                chain: vec![reader.certificate(version)?],
+            }),
             SECRET_KEY_ENTRY => {
                 let text = "it has a secret key, which is a serialized Java object; convert it to PKCS12 with `keytool -importkeystore`";
                 return Err(StoreError::Unreadable(text.to_owned()));
@@ -54,7 +78,13 @@ pub(super) fn read(
             _ => return Err(StoreError::Damaged("an entry is of unknown kind")),
         }
     }
-    Ok(store)
+    let content = &bytes[..bytes.len() - reader.0.len()];
+    let check = reader.take(HASH_BYTES)?;
+    if let Some(password) = password {
+        let hash = sha1(&[&utf16(password), b"Mighty Aphrodite", content]);
+        verify_slices_are_equal(&hash, check).map_err(|_| StoreError::Password)?;
+    }
+    Ok(entries)
 }
 
 struct Reader<'a>(&'a [u8]);
@@ -89,7 +119,7 @@ impl<'a> Reader<'a> {
             return Err(StoreError::Damaged("a certificate is not X.509"));
         }
         let length = self.u32()? as usize;
-        Ok(CertificateDer::from(self.take(length)?.to_vec()))
+        certificate(self.take(length)?)
     }
 }
 

@@ -1,109 +1,159 @@
-//! PEM: keys and certificates in any order with any text between them, also in one line as settings have them. Pure.
+//! PEM: keys and certificates with any text between them, also in one line as settings have them. Pure.
+//!
+//! A trust store has exactly the certificates that Kafka finds in it. A key store admits nobody, so it may also have the
+//! forms that OpenSSL and certificate managers write.
+
+use std::sync::LazyLock;
 
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use base64::alphabet::STANDARD;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use regex::Regex;
 use rustls::pki_types::{
     CertificateDer, PrivateKeyDer, PrivatePkcs1KeyDer, PrivatePkcs8KeyDer, PrivateSec1KeyDer,
 };
 use zeroize::Zeroizing;
 
-use super::super::der::{CONTEXT_0, OCTET_STRING, SEQUENCE, element};
-use super::{KeyEntry, Store, StoreError, pkcs12};
+use super::super::der::{CONTEXT_0, SEQUENCE, element};
+use super::{
+    KeyEntry, KeyStore, Names, Store, StoreError, TrustedCertificates, UNUSED_KEY_PASSWORD,
+    certificate, children, pkcs12,
+};
 
-const BEGIN: &str = "-----BEGIN ";
-const DASHES: &str = "-----";
+const BEGIN: &str = "-BEGIN ";
+const CERTIFICATE: &str = "CERTIFICATE";
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &STANDARD,
+    GeneralPurposeConfig::new()
+        .with_decode_padding_mode(DecodePaddingMode::Indifferent)
+        .with_decode_allow_trailing_bits(true),
+);
+/// 1.3.101.112
+const ED25519: &[u8] = b"\x06\x03\x2b\x65\x70";
+/// 1.2.840.113549.1.5.13
+const PBES2: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x05\x0d";
+
+static CERTIFICATES: LazyLock<Regex> = LazyLock::new(|| block_pattern(CERTIFICATE));
+static KEYS: LazyLock<Regex> = LazyLock::new(|| block_pattern("PRIVATE KEY"));
+
+/// As in Kafka, a boundary extends to the last `kind` of its line, so a line yields at most one block.
+#[expect(clippy::expect_used, reason = "the pattern is constant")]
+fn block_pattern(kind: &str) -> Regex {
+    let boundary_end = format!(r"{kind}[^-]*-+(?:[[:space:]]+|\z)");
+    let begin = format!(r"-BEGIN(?<label>[^\r\n]*){boundary_end}");
+    let headers = r"(?<headers>(?:[^\r\n]*:[^\r\n]*[\r\n][[:space:]]*)*)";
+    let body = "(?<body>[[:alnum:][:space:]+/=]*)";
+    let pattern = format!(r"{begin}{headers}{body}-+END[^\r\n]*{boundary_end}");
+    Regex::new(&pattern).expect("a valid pattern")
+}
 
 pub(super) fn is_pem(bytes: &[u8]) -> bool {
     let mut places = bytes.windows(BEGIN.len());
     places.any(|place| place == BEGIN.as_bytes())
 }
 
-/// A file with a key and its chain, or with certificates that are trusted.
-pub(super) fn read(text: &str, password: Option<&str>) -> Result<Store, StoreError> {
-    let certificates = certificates_of(text)?;
-    if !parts(text).any(|(label, _)| is_key(label)) {
-        return Ok(Store {
-            trusted: certificates,
-            ..Store::default()
-        });
-    }
-    let key = key_of(text, password)?;
-    let chain = certificates;
-    Ok(Store {
-        keys: vec![KeyEntry { key, chain }],
-        ..Store::default()
-    })
+/// # Errors
+/// A certificate is malformed.
+pub(crate) fn trust_store(text: &str) -> Result<TrustedCertificates, StoreError> {
+    let entries = certificates(text)?;
+    let labels = text.split(BEGIN).skip(1);
+    let begun = labels.filter(|rest| rest.starts_with(CERTIFICATE)).count();
+    let ignored = "a certificate is ignored, as in Apache Kafka: it is incomplete, commented out, or on one line with another";
+    let warnings = Vec::from_iter((begun > entries.len()).then_some(ignored));
+    Ok(Store { entries, warnings })
 }
 
-/// Every certificate of a text, in its order.
-pub(crate) fn certificates_of(text: &str) -> Result<Vec<CertificateDer<'static>>, StoreError> {
-    let is_certificate = |label: &str| matches!(label, "CERTIFICATE" | "X509 CERTIFICATE");
-    let certificates = parts(text).filter(|(label, _)| is_certificate(label));
-    certificates
-        .map(|(_, body)| Ok(CertificateDer::from(decoded(body)?.to_vec())))
+/// The one private key of `key_text` with the certificates of `chain_text`.
+///
+/// # Errors
+/// What is wrong with either.
+pub(crate) fn key_store(
+    key_text: &str,
+    chain_text: &str,
+    password: Option<&str>,
+) -> Result<KeyStore, StoreError> {
+    let mut warnings = Vec::new();
+    let key = private_key(&on_own_lines(key_text), password, &mut warnings)?;
+    let chain = certificates(&on_own_lines(chain_text))?;
+    if CERTIFICATES.find_iter(chain_text).count() < chain.len() {
+        warnings.push(
+            "Apache Kafka reads only a part of this chain: it has several certificates on one line",
+        );
+    }
+    let names: Vec<_> = chain.iter().filter_map(|link| Names::of(link)).collect();
+    let mut links = names.iter().zip(names.iter().skip(1));
+    if links.any(|(signed, signer)| signed.issuer != signer.subject) {
+        warnings.push("Apache Kafka rejects this store: the certificates are not in the order from the key's own to its CA");
+    }
+    let entries = vec![KeyEntry { key, chain }];
+    Ok(Store { entries, warnings })
+}
+
+/// Each block begins a line.
+fn on_own_lines(text: &str) -> Zeroizing<String> {
+    Zeroizing::new(text.replace("-----BEGIN ", "\n-----BEGIN "))
+}
+
+fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, StoreError> {
+    let blocks = CERTIFICATES.captures_iter(text);
+    blocks
+        .map(|block| certificate(&decoded(&block["body"])?))
         .collect()
 }
 
-/// The one private key of a text.
-pub(crate) fn key_of(
+fn private_key(
     text: &str,
     password: Option<&str>,
+    warnings: &mut Vec<&'static str>,
 ) -> Result<PrivateKeyDer<'static>, StoreError> {
-    let keys: Vec<_> = parts(text).filter(|(label, _)| is_key(label)).collect();
-    let [(label, body)] = keys[..] else {
-        return Err(StoreError::SeveralKeys(keys.len()));
+    let blocks: Vec<_> = KEYS.captures_iter(text).collect();
+    let [block] = &blocks[..] else {
+        return Err(StoreError::SeveralKeys(blocks.len()));
     };
-    let der = decoded(body)?;
-    match label {
-        "PRIVATE KEY" => Ok(PrivatePkcs8KeyDer::from(der.to_vec()).into()),
-        "RSA PRIVATE KEY" => Ok(PrivatePkcs1KeyDer::from(der.to_vec()).into()),
-        "EC PRIVATE KEY" => Ok(PrivateSec1KeyDer::from(der.to_vec()).into()),
-        _ => decrypted(&der, password.ok_or(StoreError::NoPassword)?),
-    }
-}
-
-fn is_key(label: &str) -> bool {
-    label.ends_with("PRIVATE KEY")
-}
-
-/// The labels, each with the text up to its end.
-fn parts(text: &str) -> impl Iterator<Item = (&str, &str)> {
-    text.split(BEGIN).skip(1).filter_map(|part| {
-        let (label, rest) = part.split_once(DASHES)?;
-        let (body, _) = rest.split_once("-----END ")?;
-        Some((label, body))
-    })
-}
-
-fn decoded(body: &str) -> Result<Zeroizing<Vec<u8>>, StoreError> {
-    if body.contains("Proc-Type:") {
+    if block["headers"].contains("Proc-Type:") {
         let text = "a key in OpenSSL's old encryption; convert it with `openssl pkcs8 -topk8`";
         return Err(StoreError::Unreadable(text.to_owned()));
     }
-    let bytes = body.bytes().filter(|byte| !byte.is_ascii_whitespace());
+    let (label, der) = (block["label"].trim(), decoded(&block["body"])?);
+    let key: PrivateKeyDer<'static> = match label {
+        "" => PrivatePkcs8KeyDer::from(der.to_vec()).into(),
+        "RSA" => PrivatePkcs1KeyDer::from(der.to_vec()).into(),
+        "EC" => PrivateSec1KeyDer::from(der.to_vec()).into(),
+        _ => decrypted(&der, password.ok_or(StoreError::NoPassword)?)?,
+    };
+    if label != "ENCRYPTED" && password.is_some() {
+        warnings.push(UNUSED_KEY_PASSWORD);
+    }
+    if names_algorithm(&der, PBES2) {
+        warnings
+            .push("Apache Kafka on Java 17 rejects this store: the key is encrypted with PBES2");
+    }
+    if !matches!(key, PrivateKeyDer::Pkcs8(_)) || names_algorithm(key.secret_der(), ED25519) {
+        warnings.push("Apache Kafka rejects this store: the key is not an RSA or EC key in PKCS#8");
+    }
+    Ok(key)
+}
+
+/// Whether a plain or an encrypted PKCS#8 key has this algorithm identifier.
+fn names_algorithm(key: &[u8], identifier: &[u8]) -> bool {
+    let mut fields = children(key).into_iter();
+    let algorithm = fields.find(|field| field.first() == Some(&SEQUENCE));
+    algorithm.is_some_and(|algorithm| children(algorithm).first() == Some(&identifier))
+}
+
+fn decoded(body: &str) -> Result<Zeroizing<Vec<u8>>, StoreError> {
+    let bytes = body.bytes().filter(|byte| *byte > b' ');
     let compact: Zeroizing<Vec<u8>> = Zeroizing::new(bytes.collect());
-    let decoded = STANDARD.decode(&*compact);
+    let decoded = BASE64.decode(&*compact);
     let decoded = decoded.map_err(|_| StoreError::Damaged("its text is no Base64"))?;
     Ok(Zeroizing::new(decoded))
 }
 
 /// An encrypted key is what a PKCS12 store has in it, in the same encryptions: it is opened as such a store.
 fn decrypted(key: &[u8], password: &str) -> Result<PrivateKeyDer<'static>, StoreError> {
-    const VERSION_3: &[u8] = &[2, 1, 3];
-    /// 1.2.840.113549.1.7.1
-    const DATA: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01";
     /// 1.2.840.113549.1.12.10.1.2
     const SHROUDED_KEY: &[u8] = b"\x06\x0b\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x0a\x01\x02";
-    let content = |bytes: &[u8]| {
-        let octets = element(OCTET_STRING, &[bytes]);
-        element(SEQUENCE, &[DATA, &element(CONTEXT_0, &[&octets])])
-    };
     let bag = element(SEQUENCE, &[SHROUDED_KEY, &element(CONTEXT_0, &[key])]);
-    let safe = content(&element(SEQUENCE, &[&bag]));
-    let store = element(
-        SEQUENCE,
-        &[VERSION_3, &content(&element(SEQUENCE, &[&safe]))],
-    );
-    let key = pkcs12::keys(&store, password)?.pop();
+    let key = pkcs12::keys(&bag, password)?.pop();
     key.ok_or(StoreError::Damaged("its key is empty"))
 }

@@ -3,57 +3,144 @@
 use p12_keystore::error::Error;
 use p12_keystore::{CertificateBag, Pkcs12Archive, PrivateKeyBag};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
-use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use super::{KeyEntry, Store, StoreError};
+use super::super::der::{CONTEXT_0, OCTET_STRING, SEQUENCE, element};
+use super::{
+    KeyEntry, KeyStore, Names, Store, StoreError, TrustedCertificates, UNUSED_KEY_PASSWORD,
+    children, first_element,
+};
 
 /// Longer chains are cut off.
 const CHAIN_MAX: usize = 16;
+const VERSION_3: &[u8] = &[2, 1, 3];
+/// 1.2.840.113549.1.7.1
+const DATA: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01";
 
-pub(super) fn read(
+pub(super) fn key_store(
     bytes: &[u8],
     password: Option<&str>,
     key_password: Option<&str>,
-) -> Result<Store, StoreError> {
-    let password = password.or(key_password);
-    let archive = open(bytes, password.unwrap_or_default()).map_err(|error| {
-        let is_locked = password.is_none() && matches!(error, StoreError::Password);
-        if is_locked {
-            StoreError::NoPassword
-        } else {
-            error
+) -> Result<KeyStore, StoreError> {
+    let mut warnings = Vec::new();
+    let other_password = key_password.filter(|_| key_password != password);
+    let opened = open(bytes, password);
+    let archive = match (opened, other_password) {
+        (Ok(archive), _) => {
+            warnings.extend(other_password.map(|_| UNUSED_KEY_PASSWORD));
+            archive
         }
-    })?;
-    let trusted = archive
-        .certs
-        .iter()
-        .filter(|certificate| certificate.trusted);
-    Ok(Store {
-        trusted: trusted.map(der_of).collect(),
-        keys: archive
-            .keys
-            .iter()
-            .map(|key| entry(key, &archive.certs))
-            .collect(),
-    })
+        (Err(error), Some(key_password)) if is_decryption_error(&error) => {
+            let keys = open_parts(bytes, key_password).0.keys;
+            if keys.is_empty() {
+                return Err(store_error(&error, password));
+            }
+            let (mut archive, _) = open_parts(bytes, password.unwrap_or_default());
+            archive.keys = keys;
+            archive
+        }
+        (Err(error), _) => return Err(store_error(&error, password)),
+    };
+    let entries = archive.keys.iter().map(|key| entry(key, &archive.certs));
+    let entries = entries.collect();
+    Ok(Store { entries, warnings })
 }
 
-fn open(bytes: &[u8], password: &str) -> Result<Pkcs12Archive, StoreError> {
-    Pkcs12Archive::from_pkcs12(bytes, password).map_err(|error| {
-        if let Error::MacError(_) | Error::UnpadError | Error::Pkcs5Error(_) = error {
-            StoreError::Password
-        } else {
-            StoreError::Unreadable(error.to_string())
-        }
-    })
-}
-
-/// The private keys that a store without any protection of its own has: PEM keys are opened as one.
-pub(super) fn keys(
+/// Without a password Java skips the integrity check and reads what is not encrypted.
+pub(super) fn trusted(
     bytes: &[u8],
-    password: &str,
-) -> Result<Vec<PrivateKeyDer<'static>>, StoreError> {
-    Ok(open(bytes, password)?.keys.iter().map(key_of).collect())
+    password: Option<&str>,
+) -> Result<TrustedCertificates, StoreError> {
+    let (archive, locked) = match open(bytes, password) {
+        Ok(archive) => (archive, Vec::new()),
+        Err(error) => {
+            let (archive, locked) = open_parts(bytes, password.unwrap_or_default());
+            let is_unverified = password.is_some() && !is_decryption_error(&error);
+            if is_unverified || archive.certs.is_empty() {
+                return Err(store_error(&error, password));
+            }
+            (archive, locked)
+        }
+    };
+    // The local id of an encrypted key is not encrypted.
+    let has_locked_key = |id: &[u8]| {
+        let id = element(OCTET_STRING, &[id]);
+        let mut places = locked.iter().flat_map(|part| part.windows(id.len()));
+        places.any(|place| place == id)
+    };
+    let is_trusted = |bag: &&CertificateBag| {
+        bag.trusted || bag.local_key_id.as_deref().is_some_and(has_locked_key)
+    };
+    let marked = archive.certs.iter().filter(is_trusted).map(der_of);
+    let keys = archive.keys.iter();
+    let of_keys = keys.filter_map(|key| entry(key, &archive.certs).chain.into_iter().next());
+    let entries = marked.chain(of_keys).collect();
+    let mut warnings = Vec::new();
+    if password.is_none() && open_parts(bytes, "any other").0.certs.len() < archive.certs.len() {
+        warnings.push("Apache Kafka ignores these certificates unless the password is set and empty: they are encrypted, and the configuration has no store password");
+    }
+    Ok(Store { entries, warnings })
+}
+
+/// The private keys of a single bag: PEM keys are opened as one.
+pub(super) fn keys(bag: &[u8], password: &str) -> Result<Vec<PrivateKeyDer<'static>>, StoreError> {
+    let archive = open_part(&data(bag), password);
+    let archive = archive.map_err(|error| store_error(&error, Some(password)))?;
+    Ok(archive.keys.iter().map(key_of).collect())
+}
+
+/// Java ignores what follows the store, such as a line break.
+fn open(bytes: &[u8], password: Option<&str>) -> Result<Pkcs12Archive, Error> {
+    let store = first_element(bytes).map_or(bytes, |(whole, _)| whole);
+    Pkcs12Archive::from_pkcs12(store, password.unwrap_or_default())
+}
+
+/// These errors occur only after the integrity check has passed.
+fn is_decryption_error(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::UnpadError | Error::Pkcs5Error(_) | Error::InvalidPrivateKey
+    )
+}
+
+/// What the password decrypts, without the integrity check, and the parts that stay locked. Java stores keys and
+/// certificates in separate parts, whose passwords may differ.
+fn open_parts<'a>(bytes: &'a [u8], password: &str) -> (Pkcs12Archive, Vec<&'a [u8]>) {
+    let parts = || {
+        let content_info = *children(bytes).get(1)?;
+        let (_, octet_string) = first_element(children(content_info).get(1)?)?;
+        let (_, sequence) = first_element(octet_string)?;
+        Some(children(sequence))
+    };
+    let mut archive = Pkcs12Archive::default();
+    let mut locked = Vec::new();
+    for part in parts().unwrap_or_default() {
+        if let Ok(opened) = open_part(part, password) {
+            archive.keys.extend(opened.keys);
+            archive.certs.extend(opened.certs);
+        } else {
+            locked.push(part);
+        }
+    }
+    (archive, locked)
+}
+
+/// The library opens only whole stores, so the part is wrapped in one.
+fn open_part(part: &[u8], password: &str) -> Result<Pkcs12Archive, Error> {
+    Pkcs12Archive::from_pkcs12(&element(SEQUENCE, &[VERSION_3, &data(part)]), password)
+}
+
+/// Unencrypted content that is a sequence of this one element.
+fn data(only: &[u8]) -> Vec<u8> {
+    let octets = element(OCTET_STRING, &[&element(SEQUENCE, &[only])]);
+    element(SEQUENCE, &[DATA, &element(CONTEXT_0, &[&octets])])
+}
+
+fn store_error(error: &Error, password: Option<&str>) -> StoreError {
+    if let Error::MacError(_) | Error::UnpadError | Error::Pkcs5Error(_) = error {
+        password.map_or(StoreError::NoPassword, |_| StoreError::Password)
+    } else {
+        StoreError::Unreadable(error.to_string())
+    }
 }
 
 fn der_of(certificate: &CertificateBag) -> CertificateDer<'static> {
@@ -74,29 +161,15 @@ fn entry(key: &PrivateKeyBag, all: &[CertificateBag]) -> KeyEntry {
         && chain.len() < CHAIN_MAX
     {
         chain.push(der_of(certificate));
-        let names = Names::of(certificate).filter(|names| names.issuer != names.subject);
+        let names =
+            Names::of(certificate.cert.as_der()).filter(|names| names.issuer != names.subject);
         next = names.and_then(|names| {
-            let is_issuer =
-                |bag: &&CertificateBag| Names::of(bag).is_some_and(|it| it.subject == names.issuer);
+            let is_issuer = |bag: &&CertificateBag| {
+                Names::of(bag.cert.as_der()).is_some_and(|it| it.subject == names.issuer)
+            };
             all.iter().find(is_issuer)
         });
     }
     let key = key_of(key);
     KeyEntry { key, chain }
-}
-
-/// Of a certificate, as they are encoded.
-struct Names {
-    subject: Vec<u8>,
-    issuer: Vec<u8>,
-}
-
-impl Names {
-    fn of(bag: &CertificateBag) -> Option<Self> {
-        let (_, certificate) = X509Certificate::from_der(bag.cert.as_der()).ok()?;
-        Some(Self {
-            subject: certificate.subject().as_raw().to_vec(),
-            issuer: certificate.issuer().as_raw().to_vec(),
-        })
-    }
 }

@@ -14,13 +14,17 @@ fn text(bytes: &[u8]) -> &str {
     std::str::from_utf8(bytes).unwrap()
 }
 
+fn key_of(pem: &[u8], password: Option<&str>) -> Result<PrivateKeyDer<'static>, StoreError> {
+    Ok(key_store(pem, None, password)?.entries.remove(0).key)
+}
+
 #[test]
 fn every_store_with_a_key_has_the_same_key_and_chain() {
-    let plain = read(sample!("plain.pem"), None, None).unwrap();
-    let [expected] = &plain.keys[..] else {
+    let plain = key_store(sample!("plain.pem"), None, None).unwrap();
+    let [expected] = &plain.entries[..] else {
         panic!("one key")
     };
-    assert_eq!((expected.chain.len(), plain.trusted.len()), (2, 1));
+    assert_eq!(expected.chain.len(), 2);
     for (name, bytes, key_password) in [
         ("openssl.p12", sample!("openssl.p12"), None),
         ("openssl-legacy.p12", sample!("openssl-legacy.p12"), None),
@@ -28,59 +32,55 @@ fn every_store_with_a_key_has_the_same_key_and_chain() {
         ("java.jceks", sample!("java.jceks"), None),
         ("java.jks", sample!("java.jks"), Some("otherpass")),
     ] {
-        let store = read(bytes, PASSWORD, key_password).unwrap();
-        assert_eq!(store.keys.len(), 1, "{name}");
-        let entry = &store.keys[0];
+        let store = key_store(bytes, PASSWORD, key_password).unwrap();
+        assert_eq!(
+            (store.entries.len(), store.warnings.len()),
+            (1, 0),
+            "{name}"
+        );
+        let entry = &store.entries[0];
         assert_eq!(entry.chain, expected.chain, "{name}");
         assert_eq!(entry.key.secret_der(), expected.key.secret_der(), "{name}");
-        assert_eq!(store.trusted, expected.chain[..1], "{name}");
+        let trusted = trust_store(bytes, PASSWORD).unwrap();
+        assert_eq!(trusted.entries, expected.chain[..1], "{name}");
     }
 }
 
 #[test]
 fn a_trust_store_has_what_is_marked_as_trusted() {
-    let authority = certificates_of(text(sample!("ca.pem"))).unwrap();
+    let authority = pem_trust_store(text(sample!("ca.pem"))).unwrap().entries;
+    assert_eq!(authority.len(), 1);
     for (bytes, password) in [
         (sample!("ca.pem"), None),
         (sample!("java-trust.p12"), PASSWORD),
         (sample!("java-trust.jks"), PASSWORD),
         (sample!("java-trust.jks"), None),
     ] {
-        let store = read(bytes, password, None).unwrap();
-        assert_eq!((store.trusted, store.keys.len()), (authority.clone(), 0));
+        assert_eq!(trust_store(bytes, password).unwrap().entries, authority);
     }
     // Java sees no entry in it either
-    let unmarked = read(sample!("openssl-certificates.p12"), PASSWORD, None).unwrap();
-    assert_eq!(unmarked.trusted, []);
+    let unmarked = trust_store(sample!("openssl-certificates.p12"), PASSWORD).unwrap();
+    assert_eq!(unmarked.entries, []);
 }
 
 #[test]
 fn an_encrypted_key_opens_in_either_generation_of_encryption() {
-    let plain = key_of(text(sample!("plain.pem")), None).unwrap();
+    let plain = key_of(sample!("plain.pem"), None).unwrap();
     for key in [sample!("pbes1.key"), sample!("pbes2.key")] {
-        let opened = key_of(text(key), PASSWORD).unwrap();
+        let opened = key_of(key, PASSWORD).unwrap();
         assert_eq!(opened.secret_der(), plain.secret_der());
-        assert!(matches!(
-            key_of(text(key), Some("no")),
-            Err(StoreError::Password)
-        ));
-        assert!(matches!(
-            key_of(text(key), None),
-            Err(StoreError::NoPassword)
-        ));
+        assert!(matches!(key_of(key, Some("no")), Err(StoreError::Password)));
+        assert!(matches!(key_of(key, None), Err(StoreError::NoPassword)));
     }
-    key_of(text(sample!("sec1.key")), None).unwrap();
+    key_of(sample!("sec1.key"), None).unwrap();
 }
 
 #[test]
 fn a_key_in_one_line_is_read_too() {
     let pem = text(sample!("plain.pem"));
     let line = pem.replace('\n', " ");
-    assert_eq!(
-        certificates_of(&line).unwrap(),
-        certificates_of(pem).unwrap()
-    );
-    key_of(&line, None).unwrap();
+    let [in_lines, in_one] = [pem, &line].map(|text| pem_key_store(text, text, None).unwrap());
+    assert_eq!(in_one.entries[0].chain, in_lines.entries[0].chain);
 }
 
 #[test]
@@ -92,12 +92,12 @@ fn a_wrong_password_is_told_from_damage() {
         sample!("openssl-legacy.p12"),
         sample!("java.p12"),
     ] {
-        let refused = read(bytes, Some("wrong"), None).unwrap_err();
+        let refused = key_store(bytes, Some("wrong"), None).unwrap_err();
         assert!(matches!(refused, StoreError::Password), "{refused}");
     }
-    let refused = read(sample!("java.p12"), None, None).unwrap_err();
+    let refused = key_store(sample!("java.p12"), None, None).unwrap_err();
     assert!(matches!(refused, StoreError::NoPassword), "{refused}");
-    let refused = read(b"#!/bin/sh", None, None).unwrap_err();
+    let refused = key_store(b"#!/bin/sh", None, None).unwrap_err();
     assert!(matches!(refused, StoreError::UnknownFormat), "{refused}");
 }
 
@@ -105,7 +105,7 @@ fn a_wrong_password_is_told_from_damage() {
 fn no_torn_store_is_read_and_none_panics() {
     for bytes in [sample!("java.jks"), sample!("openssl.p12")] {
         for end in (0..bytes.len()).step_by(7) {
-            read(&bytes[..end], None, Some("otherpass")).unwrap_err();
+            key_store(&bytes[..end], None, Some("otherpass")).unwrap_err();
         }
     }
 }
