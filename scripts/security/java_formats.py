@@ -1,27 +1,19 @@
-"""JAAS files, stores and key sets that work with Apache Kafka, and credentials that change while a node runs or is down."""
-import base64
-import hashlib
-import json
+"""JAAS files and stores that work with Apache Kafka, and credentials that change while a node runs or is down."""
 import pathlib
 import ssl
 import subprocess
-import time
 from collections.abc import Callable
 
 import usual
-import web_tokens
-from bearer_tokens import takes
 from caller import PATIENCE, Caller, Fields, errors, soon
 from certificates import PASSWORD
 from guarded import ADMIN, ALICE, BOB, NODE, Guarded, alone
 from logins import PLAIN, SCRAM_256, SCRAM_512, SECRET_MARK, Login, Scram
 from servers import Servers, until
-from web_tokens import Issuer, encoded
 
 # Written by keytool, so that this test needs no JVM.
 JCEKS = pathlib.Path(__file__).resolve().parents[2] / "broker/src/security/tls/stores/samples/java.jceks"
 PLAIN_LINE = "listener.name.{}.plain.sasl.jaas.config"
-P521_BYTES = 66
 
 
 def openssl(*arguments: object, data: bytes = b"") -> bytes:
@@ -110,47 +102,6 @@ def mounted_secret(servers: Servers) -> str:
     return "a secret that is read through a provider is reloaded; a missing one leaves the current certificate in use"
 
 
-def es512(directory: pathlib.Path) -> tuple[dict[str, str], str]:
-    """A public key on P-521, and a token that it verifies."""
-    key = directory / "p521.key"
-    openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-521", "-out", key)
-    point = openssl("pkey", "-in", key, "-pubout", "-outform", "DER")[-2 * P521_BYTES:]
-    x, y = (encoded(half.lstrip(b"\0")) for half in (point[:P521_BYTES], point[P521_BYTES:]))
-    content = web_tokens.unsigned("alice", {"alg": "ES512", "kid": "p521"})
-    parsed = openssl("asn1parse", "-inform", "DER", data=openssl("dgst", "-sha512", "-sign", key, data=content.encode()))
-    signature = b"".join(int(line.rpartition(b":")[2], 16).to_bytes(P521_BYTES) for line in parsed.splitlines()[1:])
-    return {"kty": "EC", "crv": "P-521", "kid": "p521", "x": x, "y": y}, f"{content}.{encoded(signature)}"
-
-
-def key_sets(servers: Servers) -> str:
-    scene = alone(servers)
-    issuer, second, now = scene.issuer, Issuer(scene.directory, "second"), int(time.time())
-    modulus = base64.urlsafe_b64decode(f"{issuer.public['n']}==")
-    own, foreign = (openssl("req", "-x509", "-key", it.key, "-subj", "/CN=issuer", "-outform", "DER") for it in (issuer, second))
-    usable: dict[str, dict[str, object]] = {
-        "leading zero": {"n": encoded(b"\0" + modulus)}, "padded": {"n": encoded(modulus) + "=="},
-        "plain base64": {"n": base64.b64encode(modulus).decode()}, "certified": {"x5c": [base64.b64encode(own).decode()]}}
-    skipped: dict[str, dict[str, object]] = {
-        "encrypts": {"key_ops": ["encrypt"]}, "short": {"n": encoded(modulus[:128])}, "x5c": {"x5c": [base64.b64encode(foreign).decode()]}}
-    p521, p521_token = es512(scene.directory)
-    keys = [issuer.public, *({**issuer.public, "kid": kid, **change} for kid, change in (usable | skipped).items()), second.public, p521]
-    issuer.key_set.write_text(json.dumps({"keys": keys}))
-    scene.start()
-    good = {**{kid: issuer.token("alice", {"kid": kid}) for kid in usable}, "ES512": p521_token,
-            "no kid, first key": issuer.token("alice", {"kid": None}),
-            "thumbprint": issuer.token("alice", {"kid": "certified", "x5t#S256": encoded(hashlib.sha256(own).digest())})}
-    claims: list[dict[str, object]] = [{"scope": ""}, {"scope": ["a", "a "]}, {"scope": [1]}, {"nbf": "soon"}, {"jti": 1}, {"iat": -1},
-                                       {"aud": [web_tokens.AUDIENCE, 1]}, {"iat": now + 9, "exp": now + 5}]
-    bad = {**{kid: issuer.token("alice", {"kid": kid}) for kid in skipped}, **{str(it): issuer.token("alice", None, **it) for it in claims},
-           "no kid, later key": second.token("alice", {"kid": None}),
-           "wrong thumbprint": issuer.token("alice", {"kid": "certified", "x5t#S256": encoded(hashlib.sha256(foreign).digest())})}
-    wrong = [name for name, token in (good | bad).items() if takes(scene, token) != (name in good)]
-    assert not wrong, f"not Kafka's result: {wrong}"
-    log = scene.node.log.read_text()
-    assert all(f'kid="{kid}"' in log for kid in skipped), "a skipped key is not logged"
-    return f"{len(good)} tokens accepted, {len(bad)} rejected; skipped keys are logged"
-
-
 def jaas_files(servers: Servers) -> str:
     scene, file = alone(servers), servers.directory / "the jaas.conf"
     carl, module = Login.of("carl"), "org.apache.kafka.common.security.plain.PlainLoginModule required"
@@ -200,7 +151,6 @@ PARTS: dict[str, Callable[[Servers], str]] = {
     "removed-users": removed_users,
     "decoy-salts": decoy_salts,
     "mounted-secret": mounted_secret,
-    "key-sets": key_sets,
     "jaas-files": jaas_files,
     "key-stores": key_stores,
 }

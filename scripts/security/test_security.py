@@ -6,6 +6,7 @@ import certificate_chains
 import client_text
 import clusters
 import connections
+import format_comparison
 import http_port
 import identities
 import in_force
@@ -47,6 +48,7 @@ PARTS = {
     "cluster-mixed": clusters.mixed,
     **certificate_chains.PARTS,
     **client_text.PARTS,
+    **format_comparison.PARTS,
     **http_port.PARTS,
     **java_formats.PARTS,
     **object_stores.PARTS,
