@@ -14,11 +14,14 @@ use crate::security::kerberos;
 
 const HANDLER: &str = "sasl.login.callback.handler.class";
 const FETCHING_HANDLER: &str = "OAuthBearerLoginCallbackHandler";
+/// As in the Java client.
+const DEFAULT_MECHANISM: &str = "GSSAPI";
 const UNSIGNED_SECONDS: i64 = 3600;
 
 /// `chosen_by` is the setting that names the mechanism.
 pub(crate) fn load(settings: &OfListener<'_>, chosen_by: &str) -> anyhow::Result<Credentials> {
-    let mechanism = mechanism(chosen_by, settings.text(chosen_by))?;
+    let name = settings.get(chosen_by).unwrap_or(DEFAULT_MECHANISM);
+    let mechanism = mechanism(chosen_by, name)?;
     let settings = &settings.of_mechanism(mechanism.name());
     let module = module(settings, mechanism)?;
     class(

@@ -12,6 +12,8 @@ const FILE: &str = "libgssapi_krb5.so.2";
 
 /// The other bits of a major status are supplementary information.
 const ERROR_BITS: u32 = 0xFFFF_0000;
+/// The text of a minor status of 0, which the library may have mapped to another number.
+const NO_DETAILS: &str = "Success";
 const MAJOR_STATUS: c_int = 1;
 const MINOR_STATUS: c_int = 2;
 
@@ -181,12 +183,13 @@ impl Api {
         if major & ERROR_BITS == 0 {
             return Ok(());
         }
-        // the minor status is the specific one
-        let message = match minor {
-            0 => self.describe(major, MAJOR_STATUS),
-            _ => self.describe(minor, MINOR_STATUS),
-        };
-        Err(Error::new(message))
+        let general = self.describe(major, MAJOR_STATUS);
+        let specific = self.describe(minor, MINOR_STATUS);
+        Err(Error::new(if minor == 0 || specific == NO_DETAILS {
+            general
+        } else {
+            specific
+        }))
     }
 
     fn describe(&self, status: u32, kind: c_int) -> String {

@@ -19,6 +19,7 @@ use crate::Error;
 
 const COMPLETE: u32 = 0;
 const CONTINUE_NEEDED: u32 = 1;
+const NO_CREDENTIAL_FOR_MECHANISM: u32 = 7 << 16;
 const INDEFINITE_LIFETIME: u32 = u32::MAX;
 const DEFAULT_PROTECTION: u32 = 0;
 const WITHOUT_ENCRYPTION: c_int = 0;
@@ -234,6 +235,10 @@ impl Context {
             )
         };
         let response = response.into_vec(api);
+        // the library's text would suggest a fault of the keytab
+        if major == NO_CREDENTIAL_FOR_MECHANISM {
+            return Err(Error::new("the token is not a Kerberos token"));
+        }
         api.check(major, minor)?;
         if major != COMPLETE {
             return Err(Error::new("the token is not a complete Kerberos request"));
