@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use client::{ConnectionError, Credentials};
 use hyper::StatusCode;
+use runtime::clock;
 use sasl::{Mechanism, Secret};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -21,6 +22,10 @@ use crate::sent_memory::to_json;
 use crate::{Entrance, Node, Peer, User};
 
 const PATIENCE: Duration = Duration::from_secs(5);
+/// For all requests of a call that only reads.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
+/// Longer than the timeout that the brokers get, so that their response tells the outcome.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Deserialize)]
 struct Asked {
@@ -123,7 +128,8 @@ fn admit(
         mechanisms,
         may_write,
     } = node.entrance(peer).map_err(forbidden)?;
-    if matches!(call, Call::Change(_)) && !may_write {
+    let is_change = matches!(call, Call::Change(_));
+    if is_change && !may_write {
         return Err(forbidden(anyhow!("changes need millrace.console=write")));
     }
     let about = json!({"mechanisms": mechanisms.iter().map(|it| it.name()).collect::<Vec<_>>(), "mayWrite": may_write});
@@ -146,6 +152,13 @@ fn admit(
         Some(_) | None => (StatusCode::UNPROCESSABLE_ENTITY, error),
     };
     let mut cluster = Cluster::new(route, PATIENCE).map_err(failed)?;
+    let timeout = if is_change {
+        CHANGE_TIMEOUT
+    } else {
+        READ_TIMEOUT
+    };
+    cluster.deadline = Some(clock::monotonic() + timeout);
+    cluster.memory = MemoryLimit::CONSOLE;
     if needs_user {
         // first, so that only an authenticated user learns something about its ACLs
         cluster.log_in().map_err(failed)?;
@@ -178,7 +191,6 @@ fn carry_out(
     call: Call,
     about: Value,
 ) -> anyhow::Result<Value> {
-    cluster.memory = MemoryLimit::CONSOLE;
     let table = match call {
         Call::About => return Ok(about),
         Call::History => return Ok(node.history()),

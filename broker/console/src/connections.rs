@@ -1,4 +1,4 @@
-//! The open HTTP connections, and which one is closed to make room for a new one. Shell.
+//! The open HTTP connections, and which one is closed to make room for a new connection or a new response. Shell.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -8,36 +8,86 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::task::JoinHandle;
 
 const CONNECTIONS_MAX: usize = 128;
+/// The limit on connections bounds responses up to this size.
+const SMALL_BYTES: usize = 128 << 10;
+
+/// Shared with the task of a connection, and its identity.
+pub(crate) type HasRequest = Arc<AtomicBool>;
 
 pub(crate) struct Connection {
     pub(crate) address: IpAddr,
     /// Set when the head of its request has arrived.
-    pub(crate) has_request: Arc<AtomicBool>,
+    pub(crate) has_request: HasRequest,
+    /// Of a large response. A connection ends when its response is sent.
+    pub(crate) unread_bytes: usize,
     pub(crate) task: JoinHandle<()>,
 }
 
-/// Oldest first.
-#[derive(Default)]
-pub(crate) struct Connections(Vec<Connection>);
+pub(crate) struct Connections {
+    /// Oldest first; one with a large response is as old as that response.
+    open: Vec<Connection>,
+    unread_bytes_max: usize,
+}
 
 impl Connections {
+    pub(crate) fn new(unread_bytes_max: usize) -> Self {
+        Self {
+            open: Vec::new(),
+            unread_bytes_max,
+        }
+    }
+
+    /// A new response is always sent, so slow readers block nobody: the oldest unread ones give way.
+    pub(crate) fn admit_response(&mut self, has_request: &HasRequest, bytes: usize) {
+        if bytes <= SMALL_BYTES {
+            return;
+        }
+        self.open.retain(|open| !open.task.is_finished());
+        let is_own = |open: &Connection| Arc::ptr_eq(&open.has_request, has_request);
+        let Some(index) = self.open.iter().position(is_own) else {
+            return;
+        };
+        let mut own = self.open.remove(index);
+        own.unread_bytes = bytes;
+        let mut unread = bytes
+            + self
+                .open
+                .iter()
+                .map(|open| open.unread_bytes)
+                .sum::<usize>();
+        self.open.retain(|open| {
+            let is_kept = open.unread_bytes == 0 || unread <= self.unread_bytes_max;
+            if !is_kept {
+                tracing::info!(
+                    peer = %open.address,
+                    bytes = open.unread_bytes,
+                    "closed HTTP connection with an unread response: newer ones need the memory"
+                );
+                unread -= open.unread_bytes;
+                open.task.abort();
+            }
+            is_kept
+        });
+        self.open.push(own);
+    }
+
     /// A new connection is always admitted, because it may be a health probe.
     pub(crate) fn admit(&mut self, connection: Connection) {
-        self.0.retain(|open| !open.task.is_finished());
-        if self.0.len() >= CONNECTIONS_MAX
+        self.open.retain(|open| !open.task.is_finished());
+        if self.open.len() >= CONNECTIONS_MAX
             && let Some(index) = self.oldest_of_largest_group()
         {
-            let evicted = self.0.remove(index);
+            let evicted = self.open.remove(index);
             tracing::debug!(peer = %evicted.address, "closed HTTP connection to admit a new one");
             evicted.task.abort();
         }
-        self.0.push(connection);
+        self.open.push(connection);
     }
 
     /// Connections are grouped by address and by whether they are idle, so a flood displaces only its own kind.
     fn oldest_of_largest_group(&self) -> Option<usize> {
         let mut groups = BTreeMap::new();
-        for (index, open) in self.0.iter().enumerate() {
+        for (index, open) in self.open.iter().enumerate() {
             let key = (open.address, open.has_request.load(Ordering::Relaxed));
             let (size, _oldest) = groups.entry(key).or_insert((0_usize, index));
             *size += 1;

@@ -2,6 +2,7 @@
 //! cluster as any client does, with its user's login and rights.
 
 mod api;
+mod capacity;
 mod connections;
 mod messages;
 mod rebinding;
@@ -41,6 +42,8 @@ pub trait Node: Send + Sync + 'static {
     /// # Errors
     /// The console would let the user bypass an ACL that names a host.
     fn check_host_acls(&self, peer: Peer, user: &User) -> anyhow::Result<()>;
+    /// Returns it to the system.
+    fn release_freed_memory(&self);
     fn log_failed_authentication(&self, peer: Peer, reason: &str);
 }
 

@@ -44,7 +44,7 @@ impl Search {
     pub(crate) fn run(self, cluster: &mut Cluster) -> anyhow::Result<Value> {
         let mut places = cluster.places(&self.topic.0)?;
         places.retain(|it| self.partition.is_none_or(|wanted| wanted == it.1));
-        let places = cluster.in_service(places);
+        let places = cluster.in_service(places)?;
         ensure!(!places.is_empty(), "no such partition is in service");
         let mut next = match self.next {
             Some(next) => next,

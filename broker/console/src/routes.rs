@@ -1,21 +1,24 @@
 //! From a request's path to its answer. Shell.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, Request, Response, StatusCode};
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
 use tokio::time::timeout;
 
-use crate::sent_memory::Unread;
+use crate::capacity::Capacity;
+use crate::connections::{Connections, HasRequest};
 use crate::server::READ_TIME;
 use crate::{Node, Peer, api, rebinding};
 
 pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
 pub(crate) const JSON: &str = "application/json";
+const METRICS: &str = "text/plain; version=0.0.4; charset=utf-8";
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 const FILES: [(&str, &str, &str); 7] = [
     (
@@ -34,6 +37,10 @@ const FILES: [(&str, &str, &str); 7] = [
 const POLICY: &str = "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
 const BODY_BYTES_MAX: usize = 256 << 10;
 const PROBES: [&str; 2] = ["/healthz", "/readyz"];
+const CHECK_THREADS: usize = 2;
+const SCRAPE_THREADS: usize = 1;
+/// How long a request waits for a thread before it gets status 503.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What the connection tells about the sender of a request.
 #[derive(Clone, Copy)]
@@ -52,18 +59,21 @@ pub(crate) struct Routes {
     checks: Arc<Semaphore>,
     scrapes: Arc<Semaphore>,
     calls: Arc<Semaphore>,
-    unread: Unread,
+    is_memory_scarce: bool,
+    pub(crate) connections: Mutex<Connections>,
 }
 
 impl Routes {
-    pub(crate) fn new(node: Arc<dyn Node>) -> Self {
-        let [checks, scrapes, calls] = [2, 1, 4].map(|threads| Arc::new(Semaphore::new(threads)));
+    pub(crate) fn new(node: Arc<dyn Node>, capacity: Capacity) -> Self {
+        let [checks, scrapes, calls] = [CHECK_THREADS, SCRAPE_THREADS, capacity.calls]
+            .map(|threads| Arc::new(Semaphore::new(threads)));
         Self {
             node,
             checks,
             scrapes,
             calls,
-            unread: Unread::new(),
+            is_memory_scarce: capacity.is_memory_scarce,
+            connections: Mutex::new(Connections::new(capacity.unread_bytes)),
         }
     }
 
@@ -71,6 +81,7 @@ impl Routes {
         &self,
         request: Request<Incoming>,
         client: Client,
+        has_request: &HasRequest,
     ) -> anyhow::Result<Response<Full<Bytes>>> {
         let refusal = self.refusal(&request, client);
         let (status, kind, body) = match (refusal, request.method(), request.uri().path()) {
@@ -79,19 +90,8 @@ impl Routes {
             (None, &Method::GET | &Method::HEAD, path) => self.get(path).await?,
             _ => plain(StatusCode::METHOD_NOT_ALLOWED),
         };
-        let body = if kind == JSON {
-            self.unread.reserve(body)
-        } else {
-            Some(body.into())
-        };
-        let (status, kind, body) = match body {
-            Some(body) => (status, kind, body),
-            None => (
-                StatusCode::SERVICE_UNAVAILABLE,
-                TEXT,
-                Bytes::from_static(b"too many large responses are in flight; retry"),
-            ),
-        };
+        let mut connections = self.connections.lock().await;
+        connections.admit_response(has_request, body.capacity());
         let response = Response::builder()
             .status(status)
             .header(CONTENT_TYPE, kind)
@@ -120,22 +120,28 @@ impl Routes {
                 |it| (StatusCode::SERVICE_UNAVAILABLE, TEXT, format!("{it}\n")),
             )
         };
-        Ok(match path {
-            "/healthz" => verdict(self.work(&self.checks, |node| node.illness()).await?),
-            "/readyz" => verdict(self.work(&self.checks, |node| node.hindrance()).await?),
-            "/metrics" => match self.work(&self.scrapes, |node| node.metrics()).await? {
-                Some(text) => (
-                    StatusCode::OK,
-                    "text/plain; version=0.0.4; charset=utf-8",
-                    text,
-                ),
-                None => plain(StatusCode::SERVICE_UNAVAILABLE),
-            },
-            _ => FILES.iter().find(|it| it.0 == path).map_or_else(
+        let metrics = |node: &dyn Node| match node.metrics() {
+            Some(mut text) => {
+                text.shrink_to_fit();
+                (StatusCode::OK, METRICS, text)
+            }
+            None => plain(StatusCode::SERVICE_UNAVAILABLE),
+        };
+        match path {
+            "/healthz" => {
+                self.work(&self.checks, move |node| verdict(node.illness()))
+                    .await
+            }
+            "/readyz" => {
+                self.work(&self.checks, move |node| verdict(node.hindrance()))
+                    .await
+            }
+            "/metrics" => self.large_work(&self.scrapes, metrics).await,
+            _ => Ok(FILES.iter().find(|it| it.0 == path).map_or_else(
                 || plain(StatusCode::NOT_FOUND),
                 |it| (StatusCode::OK, it.1, it.2.into()),
-            ),
-        })
+            )),
+        }
     }
 
     async fn call(&self, request: Request<Incoming>, peer: Peer) -> anyhow::Result<Reply> {
@@ -148,30 +154,55 @@ impl Routes {
         {
             return Ok(plain(StatusCode::UNSUPPORTED_MEDIA_TYPE));
         }
-        let Ok(body) = timeout(READ_TIME, Limited::new(body, BODY_BYTES_MAX).collect()).await?
-        else {
+        let Some(body) = timeout(READ_TIME, read_body(body)).await? else {
             return Ok(plain(StatusCode::PAYLOAD_TOO_LARGE));
         };
-        self.work(&self.calls, move |node| {
-            api::answer(node, peer, &body.to_bytes())
-        })
-        .await
+        self.large_work(&self.calls, move |node| api::answer(node, peer, &body))
+            .await
     }
 
-    async fn work<T: Send + 'static>(
+    async fn large_work(
         &self,
         threads: &Arc<Semaphore>,
-        work: impl FnOnce(&dyn Node) -> T + Send + 'static,
-    ) -> anyhow::Result<T> {
-        let (node, permit) = (
-            Arc::clone(&self.node),
-            Arc::clone(threads).acquire_owned().await?,
-        );
+        work: impl FnOnce(&dyn Node) -> Reply + Send + 'static,
+    ) -> anyhow::Result<Reply> {
+        let is_memory_scarce = self.is_memory_scarce;
+        let releasing = move |node: &dyn Node| {
+            let reply = work(node);
+            if is_memory_scarce {
+                node.release_freed_memory();
+            }
+            reply
+        };
+        self.work(threads, releasing).await
+    }
+
+    async fn work(
+        &self,
+        threads: &Arc<Semaphore>,
+        work: impl FnOnce(&dyn Node) -> Reply + Send + 'static,
+    ) -> anyhow::Result<Reply> {
+        let Ok(permit) = timeout(QUEUE_TIMEOUT, Arc::clone(threads).acquire_owned()).await else {
+            let reason = "too many requests are in progress; retry\n";
+            return Ok((StatusCode::SERVICE_UNAVAILABLE, TEXT, reason.to_owned()));
+        };
+        let (node, permit) = (Arc::clone(&self.node), permit?);
         // the work keeps its permit when the client goes away
         Ok(tokio::task::spawn_blocking(move || (work(&*node), permit))
             .await?
             .0)
     }
+}
+
+/// `None` if it is too large or incomplete. The frames are copied, because one of a single byte keeps its whole read buffer.
+async fn read_body(body: Incoming) -> Option<Vec<u8>> {
+    let (mut frames, mut bytes) = (Limited::new(body, BODY_BYTES_MAX), Vec::new());
+    while let Some(frame) = frames.frame().await {
+        if let Some(data) = frame.ok()?.data_ref() {
+            bytes.extend_from_slice(data);
+        }
+    }
+    Some(bytes)
 }
 
 fn plain(status: StatusCode) -> Reply {

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use hyper::server::conn::http1;
@@ -14,7 +14,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
-use crate::connections::{Connection, Connections};
+use crate::capacity::Capacity;
+use crate::connections::{Connection, HasRequest};
 use crate::routes::{Client, Routes};
 use crate::{Node, Peer};
 
@@ -27,11 +28,15 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
 /// After a lack of descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
-/// Serves until the process ends.
+/// Serves until the process ends. `memory_bytes` is what the process may use, if known.
 ///
 /// # Errors
 /// It could not begin.
-pub fn serve(listener: std::net::TcpListener, node: Arc<dyn Node>) -> io::Result<()> {
+pub fn serve(
+    listener: std::net::TcpListener,
+    node: Arc<dyn Node>,
+    memory_bytes: Option<u64>,
+) -> io::Result<()> {
     listener.set_nonblocking(true)?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -41,15 +46,16 @@ pub fn serve(listener: std::net::TcpListener, node: Arc<dyn Node>) -> io::Result
         tokio::spawn(sample(Arc::clone(&node)));
         let (listener, routes) = (
             TcpListener::from_std(listener)?,
-            Arc::new(Routes::new(node)),
+            Arc::new(Routes::new(node, Capacity::of(memory_bytes))),
         );
-        let mut connections = Connections::default();
         loop {
             let Ok((stream, peer)) = listener.accept().await else {
                 sleep(ACCEPT_PAUSE).await;
                 continue;
             };
+            let mut connections = routes.connections.lock().await;
             connections.admit(spawn(Arc::clone(&routes), stream, peer));
+            drop(connections);
             // the open connections make progress before further ones can displace them
             tokio::task::yield_now().await;
         }
@@ -59,7 +65,7 @@ pub fn serve(listener: std::net::TcpListener, node: Arc<dyn Node>) -> io::Result
 fn spawn(routes: Arc<Routes>, stream: TcpStream, peer: SocketAddr) -> Connection {
     // a socket for both IP versions reports IPv4 addresses in their IPv6 form
     let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
-    let has_request = Arc::new(AtomicBool::new(false));
+    let has_request = HasRequest::default();
     let shared = Arc::clone(&has_request);
     let task = tokio::spawn(async move {
         let served = timeout(CONNECTION_TIME, secure(&routes, stream, peer, &shared));
@@ -70,6 +76,7 @@ fn spawn(routes: Arc<Routes>, stream: TcpStream, peer: SocketAddr) -> Connection
     Connection {
         address: peer.ip(),
         has_request,
+        unread_bytes: 0,
         task,
     }
 }
@@ -86,7 +93,7 @@ async fn secure(
     routes: &Routes,
     stream: TcpStream,
     address: SocketAddr,
-    has_request: &AtomicBool,
+    has_request: &HasRequest,
 ) -> anyhow::Result<()> {
     stream.set_nodelay(true)?;
     let mut client = Client {
@@ -109,7 +116,7 @@ async fn speak(
     routes: &Routes,
     stream: impl AsyncRead + AsyncWrite + Unpin,
     client: Client,
-    has_request: &AtomicBool,
+    has_request: &HasRequest,
 ) -> anyhow::Result<()> {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new())
@@ -121,7 +128,7 @@ async fn speak(
             TokioIo::new(stream),
             service_fn(|request| {
                 has_request.store(true, Ordering::Relaxed);
-                routes.answer(request, client)
+                routes.answer(request, client, has_request)
             }),
         )
         .await?)

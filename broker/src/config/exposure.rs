@@ -17,16 +17,17 @@ const VALIDATING_HANDLER: &str = ".OAuthBearerValidatorCallbackHandler";
 
 /// What a client has to present before a listener serves it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Authentication {
+pub(crate) enum Authentication {
     None,
     OptionalCertificate,
     Certificate,
     Sasl,
+    SaslAndOptionalCertificate,
     SaslAndCertificate,
 }
 
 impl Authentication {
-    fn of(settings: &Settings, listener: &Listener) -> Self {
+    pub(crate) fn of(settings: &Settings, listener: &Listener) -> Self {
         let has_sasl = listener.protocol.has_logins();
         let requires_certificate = client_auth(&of_listener(settings, listener), has_sasl)
             .filter(|_| listener.protocol.has_tls());
@@ -34,9 +35,18 @@ impl Authentication {
             (false, None) => Self::None,
             (false, Some(false)) => Self::OptionalCertificate,
             (false, Some(true)) => Self::Certificate,
-            (true, None | Some(false)) => Self::Sasl,
+            (true, None) => Self::Sasl,
+            (true, Some(false)) => Self::SaslAndOptionalCertificate,
             (true, Some(true)) => Self::SaslAndCertificate,
         }
+    }
+
+    pub(crate) fn asks_for_certificate(self) -> bool {
+        !matches!(self, Self::None | Self::Sasl)
+    }
+
+    pub(crate) fn requires_certificate(self) -> bool {
+        matches!(self, Self::Certificate | Self::SaslAndCertificate)
     }
 
     fn admits_anonymous(self) -> bool {
@@ -90,7 +100,9 @@ fn describe_listener(settings: &Settings, listener: &Listener) -> String {
         Authentication::None => anyone.to_owned(),
         Authentication::OptionalCertificate => format!("{anyone} (client certificate optional)"),
         Authentication::Certificate => "clients with a trusted certificate".to_owned(),
-        Authentication::Sasl => format!("SASL users ({mechanisms})"),
+        Authentication::Sasl | Authentication::SaslAndOptionalCertificate => {
+            format!("SASL users ({mechanisms})")
+        }
         Authentication::SaslAndCertificate => {
             format!("SASL users ({mechanisms}) with a trusted certificate")
         }

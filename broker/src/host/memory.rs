@@ -8,6 +8,19 @@ pub(crate) fn bytes() -> Option<u64> {
     bytes_below(Path::new("/"))
 }
 
+/// Returns freed memory to the system now. The allocator would keep it for a second or longer.
+#[expect(
+    unsafe_code,
+    reason = "the allocator's crate does not export this function"
+)]
+pub(crate) fn release_freed() {
+    // SAFETY: this is the signature in `mimalloc.h`, and any thread may call the function at any time.
+    unsafe extern "C" {
+        safe fn mi_collect(force: bool);
+    }
+    mi_collect(true);
+}
+
 fn bytes_below(root: &Path) -> Option<u64> {
     let read = |path: &Path| fs::read_to_string(root.join(path)).ok();
     let machine = read(Path::new("proc/meminfo")).and_then(|text| total(&text));

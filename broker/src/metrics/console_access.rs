@@ -1,26 +1,60 @@
 //! Which listener the console uses for a caller, and when it refuses: it must not grant more than the listeners would. Shell.
 
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _, UdpSocket};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use anyhow::{Context as _, ensure};
+use arc_swap::ArcSwap;
 use console::{Entrance, Peer, User};
+use rustls::ClientConfig;
 use tools::cluster::Route;
 
 use crate::config::Settings;
 use crate::config::access::Authorizer;
 use crate::config::effective::Listener;
-use crate::config::layers::Layers;
+use crate::config::exposure::Authentication;
+use crate::config::load::with_current_stores;
 use crate::config::monitoring::ConsoleMode;
 use crate::config::of_listener::OfListener;
 use crate::metadata::acls::{ALLOW, Acl, AclsImage};
 use crate::security::authorizer::EVERY_USER;
 use crate::security::principal::Principal;
+use crate::security::tls::TlsServer;
 use crate::security::tls::client::console_config;
-use crate::security::tls::server::client_auth;
 use crate::security::{ListenerSecurity, Security};
 
 type Candidate<'a> = (&'a Listener, &'a ListenerSecurity);
+
+/// The console's TLS configuration for each listener that it has used. A reload of the security settings replaces a
+/// listener's `TlsServer`, and only then are the stores read again.
+#[derive(Default)]
+pub(super) struct TlsClients(ArcSwap<Vec<(Weak<TlsServer>, Arc<ClientConfig>)>>);
+
+impl TlsClients {
+    fn get(
+        &self,
+        now: &Settings,
+        listener: &Listener,
+        server: &Arc<TlsServer>,
+    ) -> anyhow::Result<Arc<ClientConfig>> {
+        let (server, known) = (Arc::downgrade(server), self.0.load_full());
+        if let Some((_, config)) = known.iter().find(|(of, _)| of.ptr_eq(&server)) {
+            return Ok(Arc::clone(config));
+        }
+        let layers = with_current_stores(now.layers());
+        let config = Arc::new(console_config(&OfListener::new(
+            &layers,
+            &listener.endpoint.name,
+        ))?);
+        let current = known
+            .iter()
+            .filter(|(of, _)| of.strong_count() > 0)
+            .cloned();
+        let all = current.chain([(server, Arc::clone(&config))]);
+        self.0.store(Arc::new(all.collect()));
+        Ok(config)
+    }
+}
 
 /// The listener that `millrace.console.listener` names, or else all listeners for clients.
 pub(super) fn candidates<'a>(
@@ -41,12 +75,15 @@ pub(super) fn weakness(security: &ListenerSecurity) -> (bool, bool) {
     (security.logins.is_none(), security.tls.is_none())
 }
 
+/// `settings` are those of the startup; `now` includes the dynamic ones.
+///
 /// # Errors
 /// Why this caller gets no console, with the setting that changes that.
 pub(super) fn entrance(
     settings: &Settings,
-    layers: &Layers,
+    now: &Settings,
     security: &Security,
+    tls_clients: &TlsClients,
     peer: Peer,
 ) -> anyhow::Result<Entrance> {
     let monitoring = &settings.monitoring;
@@ -54,16 +91,15 @@ pub(super) fn entrance(
         monitoring.console != ConsoleMode::Off,
         "the console is off: see millrace.console"
     );
-    let (listener, ListenerSecurity { tls, logins }) = choose(settings, layers, security, peer)?;
+    let (listener, ListenerSecurity { tls, logins }) = choose(settings, now, security, peer)?;
     ensure!(
         tls.is_none() || monitoring.has_tls || monitoring.allows_plaintext || peer.is_local(),
         "the console's listener uses TLS, so other hosts need HTTPS: set millrace.http.tls=true, \
          or millrace.console.allow.plaintext=true behind a proxy that terminates TLS"
     );
-    let of_listener = OfListener::new(layers, &listener.endpoint.name);
     let tls = tls
         .as_ref()
-        .map(|_| console_config(&of_listener).map(Arc::new))
+        .map(|server| tls_clients.get(now, listener, server))
         .transpose()?;
     let route = Route {
         servers: vec![(listener.advertised_host.clone(), listener.advertised_port)],
@@ -86,30 +122,25 @@ pub(super) fn entrance(
 
 fn choose<'a>(
     settings: &'a Settings,
-    layers: &Layers,
+    now: &Settings,
     security: &'a Security,
     peer: Peer,
 ) -> anyhow::Result<Candidate<'a>> {
-    let certificates = |(listener, secured): Candidate<'_>| {
-        let of_listener = OfListener::new(layers, &listener.endpoint.name);
-        secured
-            .tls
-            .as_ref()
-            .and_then(|_| client_auth(&of_listener, secured.logins.is_some()))
-    };
+    let authentication = |(listener, _): Candidate<'_>| Authentication::of(now, listener);
     let chosen = candidates(settings, security)
         .filter(|(listener, _)| !listener.controller)
         .min_by_key(|(listener, secured)| (weakness(secured), !can_reach(peer, listener)))
         .context("the console has no listener for clients: see millrace.console.listener")?;
     let (listener, secured) = chosen;
     ensure!(
-        certificates(chosen).is_none(),
+        !authentication(chosen).asks_for_certificate(),
         "the console cannot use a listener that asks for certificates: see millrace.console.listener"
     );
     let name = &listener.endpoint.name;
     ensure!(
         secured.logins.is_some()
-            || candidates(settings, security).all(|other| certificates(other) != Some(true)),
+            || candidates(settings, security)
+                .all(|other| !authentication(other).requires_certificate()),
         "a listener requires client certificates, and the console would bypass it: \
          millrace.console.listener={name} allows that"
     );

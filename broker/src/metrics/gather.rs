@@ -1,6 +1,7 @@
 //! What a shard copies for a scrape: plain numbers, and long lists in pieces between its requests. Shell.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -32,6 +33,7 @@ pub(super) struct Listed {
     pub(super) errors: HashMap<(ApiKey, i16), u64>,
     /// With their bytes.
     pub(super) logs: Vec<(PartitionId, (Bounds, u64))>,
+    /// With shortened ids, and without protocol types: clients choose both.
     pub(super) groups: Vec<GroupSummary>,
     /// Of partitions that its groups read and other brokers lead.
     pub(super) other_ends: BTreeMap<PartitionId, i64>,
@@ -100,30 +102,30 @@ pub(super) async fn listed(shard: Rc<Shard>) -> Listed {
             .and_then(|it| it.partition(id.1))
             .is_some_and(|it| it.leader != shard.settings.node_id)
     };
+    let mut share_groups = Vec::new();
     for coordinator in shard.groups.coordinators.all_active() {
         let mut last = None;
-        while let Some(group) =
+        while let Some(mut group) =
             coordinator.look(|it: &Groups| it.summary_after(last.as_deref(), room))
         {
             room -= group.offsets.len();
             elsewhere.extend(group.offsets.iter().map(|it| it.0).filter(is_elsewhere));
             pieces.spend(2 + group.offsets.len()).await;
-            last = Some(group.listed.group_id.clone());
+            let id = mem::take(&mut group.listed.group_id);
+            group.listed.group_id = short(&id).to_owned();
+            group.listed.protocol_type = String::new();
+            if group.listed.group_type == "share" {
+                share_groups.push(id.clone());
+            }
+            last = Some(id);
             listed.groups.push(group);
         }
     }
     let from_others = async {
         listed.other_ends = high_watermarks(&shard, elsewhere.into_iter()).await;
-        for group in listed
-            .groups
-            .iter()
-            .map(|it| &it.listed)
-            .filter(|it| it.group_type == "share")
-        {
-            listed.share_lags.push((
-                group.group_id.clone(),
-                share_group_lag::lags(&shard, &group.group_id).await,
-            ));
+        for id in share_groups {
+            let lags = share_group_lag::lags(&shard, &id).await;
+            listed.share_lags.push((short(&id).to_owned(), lags));
         }
     };
     let (Ok(()) | Err(_)) = tasks::timeout(PATIENCE, Box::pin(from_others)).await;

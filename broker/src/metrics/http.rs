@@ -6,6 +6,7 @@ use std::thread;
 
 use anyhow::{Context as _, ensure};
 use console::Https;
+use socket2::SockRef;
 
 use crate::config::Settings;
 use crate::config::listeners::Endpoint;
@@ -18,6 +19,8 @@ use crate::security::Security;
 
 /// Beside busy shards it still gets a tenth of a core.
 const NICENESS: i32 = 10;
+/// What the kernel queues for a client that does not read. Its default of megabytes counts against the process's cgroup.
+const UNSENT_BYTES_MAX: u32 = 64 << 10;
 
 /// The server's socket, if there is to be one.
 ///
@@ -59,9 +62,13 @@ pub(crate) fn start(
         if has_tls { "https" } else { "http" },
         socket.local_addr()?
     );
+    // accepted sockets inherit it
+    if let Err(error) = SockRef::from(&socket).set_tcp_notsent_lowat(UNSENT_BYTES_MAX) {
+        tracing::warn!(%error, "cannot limit the send queues of HTTP connections");
+    }
     thread::Builder::new().name("http".into()).spawn(move || {
         host::give_way(NICENESS);
-        if let Err(error) = console::serve(socket, monitor) {
+        if let Err(error) = console::serve(socket, monitor, host::memory::bytes()) {
             tracing::error!("no metrics and no console: {error}");
         }
     })?;

@@ -17,9 +17,10 @@ use serde_json::{Value, json};
 use crate::config::Settings;
 use crate::host::directory::volume;
 use crate::host::log_dir::LogDirs;
-use crate::host::systemd;
 use crate::host::usage::ProcessUsage;
+use crate::host::{memory, systemd};
 use crate::metadata::image::ClusterImage;
+use crate::metrics::console_access::TlsClients;
 use crate::metrics::exposition::Exposition;
 use crate::metrics::meters::OfTopic;
 use crate::metrics::pushed::Pushed;
@@ -55,6 +56,7 @@ pub(crate) struct Monitor {
     dirs: LogDirs,
     stage: ArcSwap<Stage>,
     past: Mutex<Past>,
+    tls_clients: TlsClients,
 }
 
 #[derive(Default)]
@@ -82,6 +84,7 @@ impl Monitor {
             dirs,
             stage: ArcSwap::from_pointee(Stage::Starting),
             past: Mutex::default(),
+            tls_clients: TlsClients::default(),
         }
     }
 
@@ -249,8 +252,10 @@ impl Node for Monitor {
     }
 
     fn entrance(&self, peer: Peer) -> anyhow::Result<Entrance> {
+        // in this order the settings are at least as new as the security that was loaded from them
+        let security = self.security.load_full();
         let (_, now) = self.present().context(NOT_SERVING)?;
-        console_access::entrance(&self.settings, now.layers(), &self.security.load(), peer)
+        console_access::entrance(&self.settings, &now, &security, &self.tls_clients, peer)
     }
 
     fn check_host_acls(&self, peer: Peer, user: &User) -> anyhow::Result<()> {
@@ -263,6 +268,10 @@ impl Node for Monitor {
             "the console would bypass an ACL that names a host: use a Kafka client"
         );
         Ok(())
+    }
+
+    fn release_freed_memory(&self) {
+        memory::release_freed();
     }
 
     fn log_failed_authentication(&self, peer: Peer, reason: &str) {

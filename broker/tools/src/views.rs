@@ -1,18 +1,23 @@
 //! What a cluster has, as tables: the same for the command line and the console. Shell.
 
+use std::time::Duration;
+
 use anyhow::{Result, ensure};
+use runtime::clock;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES};
 use crate::cluster::configs::{DEFAULT_SOURCE, Kind, source_name};
 use crate::cluster::groups::Progress;
-use crate::cluster::limits::check_repetition;
+use crate::cluster::limits::{MemoryLimit, check_repetition, row_bytes};
 use crate::cluster::offsets::{EARLIEST, LATEST, Offsets};
 use crate::text::{columns, join};
 
 /// Each of their lags takes two requests; of more groups the list leaves them out.
 const GROUPS_WITH_LAG_MAX: usize = 200;
+/// A call with a deadline lists the groups without the lags that it has not got after this time.
+const LAGS_TIME: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
 pub struct Table {
@@ -27,6 +32,21 @@ impl Table {
             columns,
             rows: rows.into_iter().collect(),
         }
+    }
+
+    /// Fails at the row that exceeds the limit.
+    fn within(
+        memory: MemoryLimit,
+        columns: &'static [&'static str],
+        rows: impl IntoIterator<Item = Value>,
+    ) -> Result<Self> {
+        let mut bytes = 0;
+        let rows = rows.into_iter().map(|row| {
+            bytes += row_bytes(&row);
+            memory.check("the table", bytes).map(|()| row)
+        });
+        let rows = rows.collect::<Result<_>>()?;
+        Ok(Self { columns, rows })
     }
 
     /// In columns, or one JSON object a line.
@@ -112,7 +132,8 @@ pub fn topics(cluster: &mut Cluster) -> Result<Table> {
             offline
         ])
     });
-    Ok(Table::new(
+    Table::within(
+        cluster.memory,
         &[
             "topic",
             "partitions",
@@ -121,17 +142,18 @@ pub fn topics(cluster: &mut Cluster) -> Result<Table> {
             "offline",
         ],
         rows,
-    ))
+    )
 }
 
 pub fn partitions(cluster: &mut Cluster, name: &str) -> Result<Table> {
     let (topic, places) = (cluster.topic(name)?, cluster.places(name)?);
-    let served = cluster.in_service(places.clone());
+    let served = cluster.in_service(places)?;
     let (starts, ends) = (
         cluster.offsets_at(&served, EARLIEST)?,
         cluster.offsets_at(&served, LATEST)?,
     );
-    let rows = topic.partitions.iter().zip(&places).map(|(it, place)| {
+    let rows = topic.partitions.iter().map(|it| {
+        let place = &(name.to_owned(), it.partition_index);
         let leader = (it.leader_id >= 0).then_some(it.leader_id);
         json!([
             place.1,
@@ -142,10 +164,11 @@ pub fn partitions(cluster: &mut Cluster, name: &str) -> Result<Table> {
             ends.get(place)
         ])
     });
-    Ok(Table::new(
+    Table::within(
+        cluster.memory,
         &["partition", "leader", "replicas", "in_sync", "start", "end"],
         rows,
-    ))
+    )
 }
 
 /// Those that are not the default come first.
@@ -173,6 +196,8 @@ pub fn configs(
 
 pub fn groups(cluster: &mut Cluster) -> Result<Table> {
     let groups = cluster.groups()?;
+    let deadline = cluster.deadline;
+    cluster.deadline = deadline.map(|end| end.min(clock::monotonic() + LAGS_TIME));
     let rows = groups.iter().map(|it| {
         // who may list a group need not have the right to its offsets
         let progress = (groups.len() <= GROUPS_WITH_LAG_MAX)
@@ -185,7 +210,9 @@ pub fn groups(cluster: &mut Cluster) -> Result<Table> {
         });
         json!([it.group_id, it.group_type, it.group_state, lag])
     });
-    Ok(Table::new(&["group", "type", "state", "lag"], rows))
+    let table = Table::new(&["group", "type", "state", "lag"], rows);
+    cluster.deadline = deadline;
+    Ok(table)
 }
 
 pub fn group(cluster: &mut Cluster, name: &str) -> Result<Table> {
@@ -223,19 +250,18 @@ pub fn offsets(offsets: &Offsets) -> Table {
 }
 
 pub fn acls(cluster: &mut Cluster) -> Result<Table> {
-    let mut rows = Vec::new();
     let resources = cluster.acls(None)?;
     check_repetition(
         resources
             .iter()
             .map(|it| (it.acls.len(), it.resource_name.len())),
     )?;
-    for of in resources {
+    let rows = resources.iter().flat_map(|of| {
         let (kind, pattern) = (
             RESOURCES.name(of.resource_type),
             PATTERNS.name(of.pattern_type),
         );
-        rows.extend(of.acls.iter().map(|it| {
+        of.acls.iter().map(move |it| {
             json!([
                 it.principal,
                 PERMISSIONS.name(it.permission_type),
@@ -245,9 +271,10 @@ pub fn acls(cluster: &mut Cluster) -> Result<Table> {
                 pattern,
                 it.host
             ])
-        }));
-    }
-    Ok(Table::new(
+        })
+    });
+    Table::within(
+        cluster.memory,
         &[
             "principal",
             "permission",
@@ -258,20 +285,20 @@ pub fn acls(cluster: &mut Cluster) -> Result<Table> {
             "host",
         ],
         rows,
-    ))
+    )
 }
 
 pub fn quotas(cluster: &mut Cluster) -> Result<Table> {
-    let mut rows = Vec::new();
-    for entry in cluster.quotas(Vec::new())? {
-        let name = |kind| {
+    let entries = cluster.quotas(Vec::new())?;
+    let rows = entries.iter().flat_map(|entry| {
+        let name = move |kind: &str| {
             entry
                 .entity
                 .iter()
                 .find(|it| it.entity_type == kind)
                 .map(|it| it.entity_name.as_deref().unwrap_or("(default)"))
         };
-        rows.extend(entry.values.iter().map(|it| {
+        entry.values.iter().map(move |it| {
             json!([
                 name("user"),
                 name("client-id"),
@@ -279,12 +306,13 @@ pub fn quotas(cluster: &mut Cluster) -> Result<Table> {
                 it.key,
                 it.value
             ])
-        }));
-    }
-    Ok(Table::new(
+        })
+    });
+    Table::within(
+        cluster.memory,
         &["user", "client", "address", "quota", "limit"],
         rows,
-    ))
+    )
 }
 
 pub fn log_dirs(cluster: &mut Cluster) -> Result<Table> {

@@ -2,7 +2,6 @@
 
 use super::partition_label;
 use crate::metrics::exposition::{Exposition, Labels};
-use crate::metrics::meters::short;
 use crate::metrics::series::Scrape;
 use crate::metrics::tally::Tally;
 use crate::partition::table::PartitionId;
@@ -31,10 +30,7 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     out.many("kafka_consumergroup_members", "Its members.", |family| {
         for it in &groups {
             if let Some(count) = it.members {
-                family.add(
-                    &[("consumergroup", &short(&it.listed.group_id))],
-                    count as f64,
-                );
+                family.add(&[("consumergroup", &it.listed.group_id)], count as f64);
             }
         }
     });
@@ -93,7 +89,7 @@ fn by_partition(
                         continue;
                     };
                     let all: Labels<'_> = &[
-                        (kind, &short(group)),
+                        (kind, group),
                         ("topic", &topic.name),
                         ("partition", partition_label(&index, is_summed)),
                     ];

@@ -1,17 +1,48 @@
-//! The partitions of a group member. A classic group's leader writes them, and no broker validates them. Pure.
+//! The partitions and subscriptions of group members. In a classic group clients write them, and no broker validates them. Pure.
 
 use std::collections::BTreeMap;
 
 use anyhow::Result;
 use bytes::Bytes;
-use protocol::codec::{DecodeError, Message as _, Reader};
+use protocol::codec::{DecodeError, Message, Reader};
 use protocol::messages::data::consumer_protocol_assignment::ConsumerProtocolAssignment;
+use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSubscription;
 
 use crate::cluster::Place;
 use crate::cluster::limits::{MemoryLimit, check_repetition};
 
 /// What a topic's entry takes beside its name and its partitions.
 const ENTRY_BYTES: usize = 128;
+/// What a group's leader keeps for a topic of a subscription, beside its name.
+const SUBSCRIBED_TOPIC_BYTES: usize = 320;
+
+/// The topics of a classic member. `bytes_used` counts the memory of all subscriptions of a group.
+pub(crate) fn subscribed_topics(
+    metadata: &Bytes,
+    limit: MemoryLimit,
+    bytes_used: &mut usize,
+) -> Result<Vec<String>> {
+    // while it is decoded a topic takes a fraction of what its entries will
+    let room = limit.bytes.saturating_sub(*bytes_used) / 4;
+    let decoded = decode_within::<ConsumerProtocolSubscription>(metadata, room);
+    *bytes_used += match &decoded {
+        Ok(subscription) => {
+            let topics = subscription.topics.iter();
+            topics.map(|name| SUBSCRIBED_TOPIC_BYTES + name.len()).sum()
+        }
+        Err(DecodeError::TooMuchMemory) => limit.bytes + 1,
+        Err(_) => 0,
+    };
+    limit.check("the group's subscriptions", *bytes_used)?;
+    Ok(decoded?.topics)
+}
+
+fn decode_within<M: Message>(bytes: &Bytes, bytes_max: usize) -> Result<M, DecodeError> {
+    let mut reader = Reader::with_memory(bytes.clone(), bytes_max);
+    // newer versions only append fields
+    let version = reader.i16()?.min(M::VERSIONS.max);
+    M::decode(&mut reader, version)
+}
 
 /// Partitions by topic, so that a topic's name is stored once. No topic is without partitions.
 #[derive(Debug, Default)]
@@ -30,12 +61,7 @@ impl Assignment {
 
     /// That of a classic member; empty if the member is no consumer.
     pub(crate) fn decode(bytes: &Bytes, limit: MemoryLimit) -> Result<Self> {
-        let mut reader = Reader::with_memory(bytes.clone(), limit.bytes);
-        let decoded = reader.i16().and_then(|version| {
-            // newer versions only append fields
-            let version = version.min(ConsumerProtocolAssignment::VERSIONS.max);
-            ConsumerProtocolAssignment::decode(&mut reader, version)
-        });
+        let decoded = decode_within::<ConsumerProtocolAssignment>(bytes, limit.bytes);
         let bytes = match &decoded {
             Ok(assignment) => assignment.assigned_partitions.len() * ENTRY_BYTES,
             Err(DecodeError::TooMuchMemory) => usize::MAX,

@@ -270,7 +270,7 @@ impl Cluster {
                 all.entry(place).or_default().member = Some(member);
             }
         }
-        let places = self.in_service(all.keys().cloned().collect());
+        let places = self.in_service(all.keys().cloned().collect())?;
         for (place, end) in self.offsets_at(&places, LATEST)? {
             all.entry(place).or_default().end = Some(end);
         }
@@ -286,10 +286,10 @@ impl Cluster {
         });
         check_progress_rows(rows, self.memory)?;
         let topics = || members.iter().flat_map(|member| member.assigned.topics());
-        self.load_topics(topics().map(|(name, _)| name.as_str()));
+        self.load_topics(topics().map(|(name, _)| name.as_str()))?;
         let mut unknown = 0;
         for (name, partitions) in topics() {
-            let known = self.topics.get(name).map_or(0, |it| it.partitions.len());
+            let known = self.cached_partition_count(name);
             unknown += partitions.len().saturating_sub(known);
         }
         ensure!(

@@ -1,12 +1,15 @@
 //! Limits on the memory that responses, and the rows made of them, may take. Pure.
 
 use anyhow::{Result, ensure};
+use serde_json::Value;
 
 const MIB: usize = 1 << 20;
 /// Text that a row may repeat: a topic, a group, a member and its host, with names of ordinary length.
 const ROW_TEXT_BYTES: usize = 1024;
 /// Text that all rows together may repeat beyond that.
 const EXTRA_TEXT_BYTES: usize = 8 * MIB;
+/// What the allocator adds to a string or an array.
+const ALLOCATION_BYTES: usize = 16;
 
 /// The most that one step may take: the responses to one round of requests, their decoded form, or one table.
 #[derive(Debug, Clone, Copy)]
@@ -29,6 +32,22 @@ impl MemoryLimit {
         );
         Ok(())
     }
+}
+
+/// About the memory that a table's row takes.
+pub(crate) fn row_bytes(value: &Value) -> usize {
+    let own = match value {
+        Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+        Value::String(text) => ALLOCATION_BYTES + text.len(),
+        Value::Array(values) => ALLOCATION_BYTES + values.iter().map(row_bytes).sum::<usize>(),
+        Value::Object(fields) => {
+            let fields = fields.iter();
+            fields
+                .map(|(key, field)| key.len() + row_bytes(field))
+                .sum()
+        }
+    };
+    size_of::<Value>() + own
 }
 
 /// A response has a name once, where a table has it in every row. Refuses rows that would multiply very long names.

@@ -17,7 +17,7 @@ use std::rc::Rc;
 use std::str::FromStr;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use client::{Connection, ConnectionError, Security};
 use protocol::api_key::ApiKey;
 use protocol::codec::Request;
@@ -36,6 +36,7 @@ pub(crate) const ANY: i32 = -1;
 /// What a broker is given for a change; less than a connection waits for the answer.
 pub(crate) const TIMEOUT_MS: i32 = 25_000;
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
+const TIMED_OUT: &str = "the call timed out; use the command line";
 
 /// A topic and one of its partitions.
 pub type Place = (String, i32);
@@ -56,6 +57,8 @@ pub struct Cluster {
     route: Route,
     pub(crate) patience: Duration,
     pub memory: MemoryLimit,
+    /// On the monotonic clock. Every request fails from then on. Commands have none.
+    pub deadline: Option<Duration>,
     pub(crate) properties: Properties,
     connections: BTreeMap<i32, Connection>,
     brokers: BTreeMap<i32, MetadataResponseBroker>,
@@ -76,6 +79,7 @@ impl Cluster {
             route,
             patience,
             memory: MemoryLimit::COMMAND,
+            deadline: None,
             properties: Properties::new(),
             connections: BTreeMap::new(),
             brokers: BTreeMap::new(),
@@ -122,13 +126,14 @@ impl Cluster {
         &mut self,
         requests: &[(i32, R)],
     ) -> Result<Vec<R::Response>> {
-        let ring = self.ring.clone();
+        let (ring, deadline) = (self.ring.clone(), self.deadline);
         for (node, _) in requests {
-            tasks::block_on(&ring, self.connection(*node)?.renew_login())?;
+            run_until(&ring, deadline, self.connection(*node)?.renew_login())??;
         }
         // after a failure none is kept: answers are still under way on them
         let mut connections = mem::take(&mut self.connections);
-        let answers = tasks::block_on(&ring, exchange(&mut connections, requests, self.memory))?;
+        let exchanging = exchange(&mut connections, requests, self.memory);
+        let answers = run_until(&ring, deadline, exchanging)??;
         self.connections = connections;
         Ok(answers)
     }
@@ -204,7 +209,7 @@ impl Cluster {
                     &route.client_id,
                     &route.security,
                 );
-                match tasks::block_on(&self.ring, opening) {
+                match run_until(&self.ring, self.deadline, opening)? {
                     Err(error) if error.may_pass() => failure = error.into(),
                     opened => return Ok(opened?),
                 }
@@ -212,6 +217,14 @@ impl Cluster {
         }
         Err(failure)
     }
+}
+
+fn run_until<F: Future>(ring: &Ring, deadline: Option<Duration>, future: F) -> Result<F::Output> {
+    let Some(deadline) = deadline else {
+        return Ok(tasks::block_on(ring, future));
+    };
+    ensure!(clock::monotonic() < deadline, TIMED_OUT);
+    tasks::block_on(ring, tasks::until(deadline, Box::pin(future))).map_err(|_| anyhow!(TIMED_OUT))
 }
 
 async fn exchange<R: Request>(

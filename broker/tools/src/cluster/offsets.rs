@@ -17,6 +17,10 @@ use crate::text::time_ms;
 pub const LATEST: i64 = -1;
 pub const EARLIEST: i64 = -2;
 
+/// What callers keep for a partition whose offsets they look up, beside the copies of its topic's name.
+const PARTITION_BYTES: usize = 512;
+const TOPIC_NAME_COPIES: usize = 4;
+
 pub type Offsets = BTreeMap<Place, i64>;
 
 /// A position in each of some partitions.
@@ -48,6 +52,11 @@ impl FromStr for Position {
 impl Cluster {
     /// A partition that has nothing of this time is left out.
     pub fn offsets_at(&mut self, places: &[Place], timestamp: i64) -> Result<Offsets> {
+        let bytes = places
+            .iter()
+            .map(|(topic, _)| PARTITION_BYTES + TOPIC_NAME_COPIES * topic.len());
+        self.memory
+            .check("the offsets of the partitions", bytes.sum())?;
         self.retrying(|cluster| {
             let entries = places.iter().map(|place| {
                 (

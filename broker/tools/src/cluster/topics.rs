@@ -28,9 +28,11 @@ use crate::cluster::{ANY, Cluster, Place, TIMEOUT_MS};
 /// Kafka has no topic with a longer name.
 const TOPIC_NAME_BYTES_MAX: usize = 249;
 const TOPICS_PER_REQUEST: usize = 500;
+/// What the cache of topics takes for a partition.
+const CACHED_PARTITION_BYTES: usize = 192;
 
 impl Cluster {
-    /// `None` asks for all topics.
+    /// `None` asks for all topics. The described topics go to the cache; the result keeps only those with an error.
     pub(crate) fn metadata(
         &mut self,
         topics: Option<&[&str]>,
@@ -57,12 +59,10 @@ impl Cluster {
             .iter()
             .map(|it| (it.node_id, it.clone()))
             .collect();
-        for topic in answer.topics.iter_mut().filter(|it| it.error_code == 0) {
+        for mut topic in answer.topics.extract_if(.., |it| it.error_code == 0) {
             topic.partitions.sort_by_key(|it| it.partition_index);
-            self.topics.insert(
-                topic.name.clone().unwrap_or_default(),
-                Rc::new(topic.clone()),
-            );
+            let name = topic.name.clone().unwrap_or_default();
+            self.topics.insert(name, Rc::new(topic));
         }
         Ok(answer)
     }
@@ -125,25 +125,32 @@ impl Cluster {
     }
 
     /// Caches the metadata of these topics, in few requests. One that cannot be described stays out of the cache.
-    pub(crate) fn load_topics<'a>(&mut self, names: impl Iterator<Item = &'a str>) {
+    pub(crate) fn load_topics<'a>(&mut self, names: impl Iterator<Item = &'a str>) -> Result<()> {
         let missing: BTreeSet<_> = names
             .filter(|name| name.len() <= TOPIC_NAME_BYTES_MAX && !self.topics.contains_key(*name))
             .collect();
         for names in Vec::from_iter(missing).chunks(TOPICS_PER_REQUEST) {
-            if self.metadata(Some(names), false).is_err() {
-                break;
-            }
+            self.metadata(Some(names), false)?;
+            let cached: usize = self.topics.values().map(|it| it.partitions.len()).sum();
+            let bytes = cached * CACHED_PARTITION_BYTES;
+            self.memory.check("the metadata of the topics", bytes)?;
         }
+        Ok(())
+    }
+
+    /// 0 for a topic that is not in the cache.
+    pub(crate) fn cached_partition_count(&self, topic: &str) -> usize {
+        self.topics.get(topic).map_or(0, |it| it.partitions.len())
     }
 
     /// Those of them that have a leader now.
-    pub fn in_service(&mut self, mut places: Vec<Place>) -> Vec<Place> {
-        self.load_topics(places.iter().map(|(topic, _)| topic.as_str()));
+    pub fn in_service(&mut self, mut places: Vec<Place>) -> Result<Vec<Place>> {
+        self.load_topics(places.iter().map(|(topic, _)| topic.as_str()))?;
         places.retain(|place| {
             self.topics.contains_key(&place.0)
                 && self.partition(place).is_ok_and(|it| it.leader_id >= 0)
         });
-        places
+        Ok(places)
     }
 
     /// A request for each leader, made of the entries of its partitions.

@@ -33,6 +33,8 @@ use crate::views::Table;
 
 const PATIENCE: Duration = Duration::from_secs(10);
 const BUSIEST: usize = 20;
+/// What a header, which may have two bytes, takes at most as a JSON value beside its text.
+const JSON_HEADER_BYTES: usize = 2048;
 const CLEAR_SCREEN: &[u8] = b"\x1b[H\x1b[2J\n";
 
 impl ClientCommand {
@@ -188,14 +190,17 @@ fn consume(cluster: &mut Cluster, arguments: ConsumeArguments, json: bool) -> Re
     let mut consumer = Consumer::new(source, arguments.from);
     consumer.count_max = arguments.count;
     consumer.silence_max = arguments.idle.map(|it| Duration::from_secs(it.into()));
+    let memory = cluster.memory;
     print_records(cluster, &mut consumer, |it| {
         let mut line = if json {
+            let bytes = it.record.headers.len() * JSON_HEADER_BYTES;
+            memory.check("the headers of a record", bytes)?;
             it.json(usize::MAX).to_string().into_bytes()
         } else {
             it.record.value.unwrap_or_default().to_vec()
         };
         line.push(b'\n');
-        line
+        Ok(line)
     })
 }
 
@@ -203,7 +208,7 @@ fn consume(cluster: &mut Cluster, arguments: ConsumeArguments, json: bool) -> Re
 pub(crate) fn print_records(
     cluster: &mut Cluster,
     consumer: &mut Consumer,
-    line: impl Fn(&Consumed<'_>) -> Vec<u8>,
+    line: impl Fn(&Consumed<'_>) -> Result<Vec<u8>>,
 ) -> Result<()> {
     let (mut out, is_terminal) = (
         io::BufWriter::new(io::stdout().lock()),
@@ -213,7 +218,7 @@ pub(crate) fn print_records(
         let Event::Record(record) = event else {
             return Ok(out.flush()?);
         };
-        let mut line = line(record);
+        let mut line = line(record)?;
         if is_terminal {
             let is_escaped = |it: char| it.is_control() && !matches!(it, '\t' | '\n');
             line = escaped_where(&String::from_utf8_lossy(&line), is_escaped).into_bytes();
@@ -264,6 +269,6 @@ fn top(cluster: &mut Cluster, arguments: &TopArguments, json: bool) -> Result<()
 fn written(cluster: &mut Cluster) -> Result<Offsets> {
     let names = cluster.names(Kind::Topic)?;
     let places = cluster.named_places(&names)?;
-    let places = cluster.in_service(places);
+    let places = cluster.in_service(places)?;
     cluster.offsets_at(&places, LATEST)
 }

@@ -17,7 +17,8 @@ use protocol::messages::leave_group_request::{LeaveGroupRequest, MemberIdentity}
 use protocol::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
 use protocol::types::Uuid;
 
-use crate::cluster::assignment::Assignment;
+use crate::cluster::assignment::{Assignment, subscribed_topics};
+use crate::cluster::limits::MemoryLimit;
 use crate::cluster::offsets::Offsets;
 use crate::cluster::refused::{Refused, check, check_told};
 use crate::cluster::{Cluster, Place, by_topic};
@@ -119,9 +120,8 @@ impl Membership {
                 |(id, name)| consumer_group_heartbeat_request::TopicPartitions {
                     topic_id: *id,
                     partitions: owned
-                        .keys()
-                        .filter(|it| it.0 == **name)
-                        .map(|it| it.1)
+                        .range(((*name).clone(), 0)..=((*name).clone(), i32::MAX))
+                        .map(|((_, index), _)| *index)
                         .collect(),
                 },
             );
@@ -180,9 +180,11 @@ impl Membership {
             check(it.error_code).map(|()| it)
         })?;
         self.epoch = joined.generation_id;
-        let assignments = ranges(joined.members, |topic| {
-            cluster.places(topic).map_or(0, |it| it.len())
-        })?;
+        let subscribers = subscribers(&joined.members, cluster.memory)?;
+        cluster.load_topics(subscribers.keys().map(String::as_str))?;
+        let assignments = ranges(&joined.members, subscribers, |topic| {
+            cluster.cached_partition_count(topic)
+        });
         let request = SyncGroupRequest {
             group_id: self.group.clone(),
             generation_id: self.epoch,
@@ -220,47 +222,54 @@ impl Membership {
     }
 }
 
+/// The member ids of each topic.
+type Subscribers<'a> = BTreeMap<String, BTreeSet<&'a str>>;
+
+fn subscribers(members: &[JoinGroupResponseMember], limit: MemoryLimit) -> Result<Subscribers<'_>> {
+    let (mut subscribers, mut bytes_used) = (Subscribers::new(), 0);
+    for member in members {
+        for topic in subscribed_topics(&member.metadata, limit, &mut bytes_used)? {
+            let ids = subscribers.entry(topic).or_default();
+            ids.insert(&member.member_id);
+        }
+    }
+    Ok(subscribers)
+}
+
 /// Each topic is cut into as many ranges as it has subscribers.
 fn ranges(
-    members: Vec<JoinGroupResponseMember>,
-    mut count_of: impl FnMut(&str) -> usize,
-) -> Result<Vec<SyncGroupRequestAssignment>> {
-    let wishes = members.into_iter().map(|it| {
-        Ok((
-            it.member_id,
-            BTreeSet::from_iter(
-                embedded::decode::<ConsumerProtocolSubscription>(&it.metadata)?.topics,
-            ),
-        ))
-    });
-    let wishes: BTreeMap<String, BTreeSet<String>> = wishes.collect::<Result<_>>()?;
-    let assignments = wishes.iter().map(|(id, topics)| {
-        let range = |topic: &String| {
-            let rivals: Vec<_> = wishes.iter().filter(|it| it.1.contains(topic)).collect();
-            let (rank, count) = (rivals.partition_point(|it| it.0 < id), count_of(topic));
-            let start =
-                |rank: usize| rank * (count / rivals.len()) + rank.min(count % rivals.len());
-            TopicPartition {
+    members: &[JoinGroupResponseMember],
+    subscribers: Subscribers<'_>,
+    count_of: impl Fn(&str) -> usize,
+) -> Vec<SyncGroupRequestAssignment> {
+    let ids = members.iter().map(|member| member.member_id.as_str());
+    let mut assigned: BTreeMap<_, _> = ids.map(|id| (id, Vec::new())).collect();
+    for (topic, ids) in subscribers {
+        let (count, mut indexes) = (count_of(&topic), 0..);
+        for (rank, id) in ids.iter().enumerate().take(count) {
+            let length = count / ids.len() + usize::from(rank < count % ids.len());
+            assigned.entry(id).or_default().push(TopicPartition {
                 topic: topic.clone(),
-                partitions: (0..).take(start(rank + 1)).skip(start(rank)).collect(),
-            }
-        };
+                partitions: indexes.by_ref().take(length).collect(),
+            });
+        }
+    }
+    let assignments = assigned.into_iter().map(|(id, assigned_partitions)| {
         let assignment = ConsumerProtocolAssignment {
-            assigned_partitions: topics.iter().map(range).collect(),
+            assigned_partitions,
             user_data: None,
         };
         SyncGroupRequestAssignment {
-            member_id: id.clone(),
+            member_id: id.to_owned(),
             assignment: embedded::encode(&assignment, 0),
         }
     });
-    Ok(assignments.collect())
+    assignments.collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::limits::MemoryLimit;
 
     #[test]
     fn each_partition_goes_to_one_of_its_subscribers() {
@@ -275,7 +284,8 @@ mod tests {
                 metadata: embedded::encode(&wish, 3),
             }
         });
-        let assigned = ranges(members.to_vec(), |_| 3).unwrap();
+        let subscribers = subscribers(&members, MemoryLimit::COMMAND).unwrap();
+        let assigned = ranges(&members, subscribers, |_| 3);
         let indexes = assigned.iter().map(|it| {
             let assignment = Assignment::decode(&it.assignment, MemoryLimit::COMMAND).unwrap();
             let places = assignment.places().unwrap();

@@ -3,7 +3,7 @@
 use std::mem;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use protocol::error_code::ErrorCode;
@@ -187,7 +187,13 @@ impl Reader {
             if header.is_control() {
                 aborted.retain(|it| !has_it(it));
             } else if !(header.is_transactional() && aborted.iter().any(has_it)) {
-                for record in RecordIter::new(&records_of(batch, &header, self.batch_bytes_max)?) {
+                let payload =
+                    records_of(batch, &header, self.batch_bytes_max).with_context(|| {
+                        let (index, first, last) =
+                            (place.1, header.base_offset, header.last_offset());
+                        format!("cannot read offsets {first} to {last} of partition {index}")
+                    })?;
+                for record in RecordIter::new(&payload) {
                     let record = record?;
                     let offset = header.base_offset + i64::from(record.offset_delta);
                     if offset < *position {

@@ -110,17 +110,19 @@ impl Form {
 
     fn line(&self, it: &Consumed<'_>) -> Vec<u8> {
         let headers = || {
-            let all: Vec<_> = it
-                .record
-                .headers
-                .into_iter()
-                .map(|it| [it.key, b":", &self.shown(it.value, "headers.deserializer")].concat())
-                .collect();
-            if all.is_empty() {
-                "NO_HEADERS".into()
-            } else {
-                all.join(self.text("headers.separator", ",").as_bytes())
+            if it.record.headers.is_empty() {
+                return "NO_HEADERS".into();
             }
+            let (mut all, separator) = (Vec::new(), self.text("headers.separator", ","));
+            for header in it.record.headers {
+                if !all.is_empty() {
+                    all.extend_from_slice(separator.as_bytes());
+                }
+                all.extend_from_slice(header.key);
+                all.push(b':');
+                all.append(&mut self.shown(header.value, "headers.deserializer"));
+            }
+            all
         };
         let parts = [
             self.has("print.timestamp")
@@ -198,7 +200,7 @@ impl Script for ConsoleConsumer {
         let mut consumer = Consumer::new(source, self.offset.map_or_else(|| reset.parse(), Ok)?);
         consumer.count_max = self.max_messages;
         consumer.silence_max = self.timeout_ms.map(Duration::from_millis);
-        let read = print_records(cluster, &mut consumer, |it| form.line(it));
+        let read = print_records(cluster, &mut consumer, |it| Ok(form.line(it)));
         remark!("Processed a total of {} messages", consumer.count);
         read
     }

@@ -1,0 +1,34 @@
+//! How much the server does at once, by the memory of the process that it shares with the broker. Pure.
+
+const MIB: usize = 1 << 20;
+/// A call may take several times its `MemoryLimit`, and the broker builds the responses to it.
+const MEMORY_BYTES_PER_CALL: usize = 512 * MIB;
+const CALLS_MAX: usize = 4;
+/// Unread responses get this part of the memory, within the two bounds.
+const UNREAD_PART: usize = 16;
+const UNREAD_BYTES_MIN: usize = 32 * MIB;
+const UNREAD_BYTES_MAX: usize = 512 * MIB;
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Capacity {
+    /// Concurrent console calls.
+    pub(crate) calls: usize,
+    /// For the large responses that clients have not read yet.
+    pub(crate) unread_bytes: usize,
+    /// The process cannot afford that the allocator keeps what successive calls have freed.
+    pub(crate) is_memory_scarce: bool,
+}
+
+impl Capacity {
+    /// An unknown amount of memory counts as a large one.
+    pub(crate) fn of(memory_bytes: Option<u64>) -> Self {
+        let bytes = memory_bytes
+            .and_then(|bytes| usize::try_from(bytes).ok())
+            .unwrap_or(usize::MAX);
+        Self {
+            calls: (bytes / MEMORY_BYTES_PER_CALL).clamp(1, CALLS_MAX),
+            unread_bytes: (bytes / UNREAD_PART).clamp(UNREAD_BYTES_MIN, UNREAD_BYTES_MAX),
+            is_memory_scarce: bytes < CALLS_MAX * MEMORY_BYTES_PER_CALL,
+        }
+    }
+}
