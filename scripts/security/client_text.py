@@ -5,15 +5,18 @@ import json
 import os
 import pathlib
 import re
-import socket
 import struct
 import subprocess
 import urllib.error
 import urllib.request
 from collections.abc import Callable
-from contextlib import ExitStack, closing
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
+import hostile_data
 import paths
+import usual
+from caller import KEYS, Caller, soon
 from certificates import PASSWORD
 from guarded import ADMIN, alone
 from own_scripts import OwnScripts
@@ -142,24 +145,62 @@ def large_responses(servers: Servers) -> str:
     assert offsets == list(range(100)), offsets
     for number in range(290):
         groups.commit(f"{number}" + "g" * 32_000, 0)
-    with ExitStack() as stack:
-        statuses = [unread_call(stack, "groups") for _ in range(9)]
-    assert statuses[0] == 200 and statuses[-1] == 503, f"responses of 9 MB that are not read: {statuses}"
-    until("their memory is released", lambda: console("groups")[0] == 200, 60, broker)
+    assert console("groups")[0] == 200
     for number in range(45):
         groups.commit(f"{number}" + "\x01" * 32_000, 0)
     status, body = console("groups")
     assert status == 422 and b"larger than" in body, f"{status} {body[:200]!r}"
-    return "pages of records, single responses and unread responses are bounded"
+    hostile_data.quotas(Caller(broker.port), 270)
+    until("the table of quotas is refused", lambda: b"the table would take more" in console("quotas")[1], 60, broker)
+    return "pages of records, tables and responses are bounded"
 
 
-def unread_call(stack: ExitStack, call: object) -> int:
-    """The status of a call whose body stays unread while the stack is open."""
-    body = json.dumps({"call": call})
-    connection = stack.enter_context(socket.create_connection(("127.0.0.1", HTTP_PORT), 90))
-    head = f"POST /api HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n"
-    connection.sendall((head + body).encode())
-    return int(connection.recv(64).split()[1])
+def stalled_calls(servers: Servers) -> str:
+    """A quota makes the broker stop reading the console's connections."""
+    broker, _ = with_orders(servers, {})
+    admin = Caller(broker.port)
+    hostile_data.write(admin, "large", hostile_data.batch("none", hostile_data.record(bytes(900_000))), 3)
+    admin.must("AlterClientQuotas", 1, usual.quota("client-id", "millrace-console", "consumer_byte_rate", 100))
+    soon("the quota applies", lambda: b"millrace-console" in console("quotas")[1])
+    search = {"messages": {"topic": "large", "from": "start", "text": "absent", "live": False}}
+    with ThreadPoolExecutor(12) as callers:
+        responses = set(callers.map(console, [search] * 12))
+    expected = {(422, b"the call timed out; use the command line"), (503, b"too many requests are in progress; retry\n")}
+    assert responses >= expected, responses
+    assert console("topics")[0] == 200
+    return "calls that a broker does not respond to time out, and those behind them get status 503"
+
+
+def many_headers(servers: Servers) -> str:
+    broker, _ = with_orders(servers, {})
+    count = 400_000
+    hostile_data.write(Caller(broker.port), "headers", hostile_data.batch("zstd", hostile_data.record(b"", empty_headers=10 * count)))
+    hostile_data.write(Caller(broker.port), "fewer", hostile_data.batch("zstd", hostile_data.record(b"", empty_headers=count)))
+    refused = millrace(broker, "consume", "headers", "--from", "start", "--count", "1", "--json")
+    assert refused.returncode == 1 and "the headers of a record would take more" in refused.stderr, refused.stderr[:200]
+    with closing(OwnScripts(broker.bootstrap)) as scripts:
+        line = scripts.run("ConsoleConsumer", "--topic", "fewer", "--from-beginning", "--max-messages", "1",
+                           "--formatter-property", "print.headers=true")
+    assert line == ",".join([":"] * count) + "\t\n", line[:100]
+    return "a record with millions of headers is not inflated to JSON"
+
+
+def large_subscriptions(servers: Servers) -> str:
+    """The command is the group's leader, and the other members subscribe to millions of topics."""
+    broker, _ = with_orders(servers, {"message.max.bytes": str(12 << 20)})
+    admin = Caller(broker.port)
+    subscription = hostile_data.embedded([text("")] * hostile_data.ARRAY_ELEMENTS_MAX)
+    join = usual.join("shared") | {"protocol_type": "consumer", "protocols": [{"name": "range", "metadata": subscription}]}
+    with closing(OwnScripts(broker.bootstrap)) as scripts, ThreadPoolExecutor() as pool:
+        leader = pool.submit(scripts.outcome, "ConsoleConsumer", "--bootstrap-server", broker.bootstrap, "--topic", "orders",
+                             "--group", "shared", "--command-property", "group.protocol=classic", "--timeout-ms", "60000", status=None)
+        soon("the command leads", lambda: admin.call("DescribeGroups", 4, {"groups": ["shared"]})["groups"][0]["group_state"] == "Stable")
+        members = [Caller(broker.port) for _ in range(4)]
+        ids = [member.call("JoinGroup", 5, join)["member_id"] for member in members]  # the rebalance waits for these
+        for member, member_id in zip(members, ids, strict=True):
+            member.connection.sendall(member.frame(KEYS["JoinGroup"], 5, join | {"member_id": member_id}))
+        assert "the group's subscriptions would take more" in leader.result()[1], leader.result()[1][:300]
+    return "a group's leader refuses subscriptions that would inflate"
 
 
 def exported_offsets(servers: Servers) -> str:
@@ -247,6 +288,9 @@ def client_properties(servers: Servers) -> str:
 PARTS: dict[str, Callable[[Servers], str]] = {
     "large-groups": large_groups,
     "large-responses": large_responses,
+    "stalled-calls": stalled_calls,
+    "many-headers": many_headers,
+    "large-subscriptions": large_subscriptions,
     "exported-offsets": exported_offsets,
     "printed-names": printed_names,
     "client-properties": client_properties,

@@ -4,6 +4,8 @@ import ctypes
 import http.client
 import json
 import os
+import pathlib
+import re
 import socket
 import ssl
 import struct
@@ -123,6 +125,32 @@ def private_ca(servers: Servers) -> str:
     return "users authenticate at the console of a SASL_SSL broker that has no trust store"
 
 
+def replaced_key_store(servers: Servers) -> str:
+    settings = key_store(Authority(servers.directory / "certificates")) | sasl("SASL_SSL")
+    store = pathlib.Path(str(settings["ssl.keystore.location"]))
+    renewed = Authority(servers.directory / "renewed", "Other CA")
+    tls = ssl.create_default_context(cafile=renewed.certificate)
+    with running(servers, settings | {"millrace.tls.files.check.interval.ms": 100}):
+        expect(topics(ALICE), OK)
+        store.write_text("not a key store")
+        expect(topics(ALICE), OK)
+        pathlib.Path(str(key_store(renewed)["ssl.keystore.location"])).replace(store)
+        soon("the listener has the new certificate", lambda: Caller(PORT, ALICE, tls).is_served())
+        expect(topics(ALICE), OK)
+    return "the console reads the key store when the listener does, not for each call"
+
+
+def json_banner(servers: Servers) -> str:
+    with running(servers, sasl("SASL_PLAINTEXT") | {"millrace.log.format": "json"}) as node:
+        ready = until("the banner is logged", lambda: re.search(r'.*"ready".*\n', node.log.read_text()), PATIENCE, node)
+    ports = json.loads(ready[0])["ports"].split(" | ")
+    assert ports == [
+        f"SASL_PLAINTEXT://{LOOPBACK}:{PORT} [SASL_PLAINTEXT] SASL users (PLAIN): full access (no authorizer)",
+        f"http://{LOOPBACK}:{HTTP_PORT} [HTTP] anyone on this machine: metrics and health checks; "
+        "read-only console, with the authentication and ACLs of a client listener"], ports
+    return "the JSON banner has each port with its protocol and who may use it"
+
+
 def other_hosts(servers: Servers) -> str:
     authority = Authority(servers.directory / "certificates")
     exposed: dict[str, object] = {"millrace.http.listener": f":{HTTP_PORT}"}
@@ -226,6 +254,8 @@ def padded(frame: bytes, size: int) -> bytes:
 PARTS: dict[str, Callable[[Servers], str]] = {
     "http-certificates": certificates,
     "http-private-ca": private_ca,
+    "http-replaced-key-store": replaced_key_store,
+    "json-banner": json_banner,
     "http-other-hosts": other_hosts,
     "http-host-acls": host_acls,
     "http-rebinding": rebinding,
