@@ -1,4 +1,7 @@
-"""Kerberos (SASL/GSSAPI) from outside, with an MIT KDC on loopback. Every part also passes with `kafka`, which is the control."""
+"""Kerberos (SASL/GSSAPI) from outside, with an MIT KDC on loopback.
+
+With `kafka` the parts are the control, except for jaas-file, invalid-settings and commands, which apply only to Millrace."""
+import gssapi_setups
 import kerberos_clients
 import kerberos_clusters
 import kerberos_rules
@@ -13,6 +16,7 @@ PARTS = {
     "rules": kerberos_rules.rules,
     "joins-kafka": kerberos_clusters.joins_kafka,
     "ticket-expiry": kerberos_clusters.ticket_expiry,
+    **gssapi_setups.PARTS,
 }
 
 if __name__ == "__main__":
