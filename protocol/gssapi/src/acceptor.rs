@@ -10,6 +10,8 @@ use crate::{Error, security_layer};
 
 /// RFC 8062; the realm varies.
 const ANONYMOUS_PRINCIPAL: &str = "WELLKNOWN/ANONYMOUS@";
+/// In the library's message when the keytab lacks the ticket's key version. Its minor status codes are not stable.
+const KEY_VERSION: &str = "kvno";
 
 /// A principal and the file that has its keys.
 #[derive(Clone, Debug)]
@@ -34,13 +36,28 @@ impl Keytab {
 
     /// Accepts tickets for this principal only, whatever else the file has.
     fn acceptor_credential(&self) -> Result<Credential, Error> {
-        let name = Name::principal(&self.principal)?;
+        self.keys_of(Some(&Name::principal(&self.principal)?))
+    }
+
+    fn keys_of(&self, principal: Option<&Name>) -> Result<Credential, Error> {
         let location = self.location();
-        Credential::acquire(
-            Some(&name),
-            Usage::Accept,
-            &[(c"keytab", location.as_str())],
-        )
+        Credential::acquire(principal, Usage::Accept, &[(c"keytab", location.as_str())])
+    }
+
+    /// As [`Context::accept`]. Like Java, it accepts the right key under a wrong version number, which is common in keytabs
+    /// that `ktutil` has made for Active Directory. The library ignores versions only when it tries all keys of the file.
+    fn verify(&self, token: &[u8]) -> Result<(Context, Name, Vec<u8>), Error> {
+        match Context::accept(&self.acceptor_credential()?, token) {
+            Err(error) if error.to_string().contains(KEY_VERSION) => {
+                let (context, client, response) = Context::accept(&self.keys_of(None)?, token)?;
+                if context.is_accepted_by(&Name::principal(&self.principal)?)? {
+                    Ok((context, client, response))
+                } else {
+                    Err(error)
+                }
+            }
+            result => result,
+        }
     }
 }
 
@@ -78,7 +95,7 @@ impl Acceptor {
 }
 
 fn accept(keytab: &Keytab, token: &[u8]) -> Result<ServerStep, Error> {
-    let (context, client, response) = Context::accept(&keytab.acceptor_credential()?, token)?;
+    let (context, client, response) = keytab.verify(token)?;
     let principal = client.text()?;
     if principal.starts_with(ANONYMOUS_PRINCIPAL) {
         return Err(Error::new("anonymous tickets are not accepted"));

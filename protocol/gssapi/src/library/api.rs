@@ -145,6 +145,7 @@ macro_rules! functions {
 functions! {
     gss_import_name(&mut u32, &Input<'_>, &Oid, &mut Handle) -> u32;
     gss_display_name(&mut u32, Handle, &mut Output, *mut *const Oid) -> u32;
+    gss_compare_name(&mut u32, Handle, Handle, &mut c_int) -> u32;
     gss_release_name(&mut u32, &mut Handle) -> u32;
     gss_acquire_cred_from(&mut u32, Handle, u32, &OidSet, c_int, *const Store, &mut Handle, *mut *mut OidSet, *mut u32) -> u32;
     gss_release_cred(&mut u32, &mut Handle) -> u32;
@@ -155,6 +156,9 @@ functions! {
     gss_init_sec_context(
         &mut u32, Handle, &mut Handle, Handle, &Oid, u32, u32, *const c_void, &Input<'_>, *mut *const Oid, &mut Output,
         *mut u32, *mut u32
+    ) -> u32;
+    gss_inquire_context(
+        &mut u32, Handle, *mut Handle, &mut Handle, *mut u32, *mut *const Oid, *mut u32, *mut c_int, *mut c_int
     ) -> u32;
     gss_delete_sec_context(&mut u32, &mut Handle, *mut Output) -> u32;
     gss_wrap(&mut u32, Handle, c_int, u32, &Input<'_>, *mut c_int, &mut Output) -> u32;

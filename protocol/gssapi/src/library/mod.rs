@@ -246,6 +246,33 @@ impl Context {
         Ok((context, Name(client), response))
     }
 
+    /// Whether the key that decrypted the client's ticket belongs to this principal.
+    pub(crate) fn is_accepted_by(&self, principal: &Name) -> Result<bool, Error> {
+        let Owned { api, handle, .. } = self.0;
+        let (mut acceptor, mut minor) = (Owned::null(Kind::Name)?, 0);
+        // SAFETY: the context is live, or null, which the library reports; the null outputs are optional
+        let major = unsafe {
+            (api.gss_inquire_context)(
+                &mut minor,
+                handle,
+                null_mut(),
+                &mut acceptor.handle,
+                null_mut(),
+                null_mut(),
+                null_mut(),
+                null_mut(),
+                null_mut(),
+            )
+        };
+        api.check(major, minor)?;
+        let mut equal = 0;
+        // SAFETY: the names are live, or null, which the library reports
+        let major = unsafe {
+            (api.gss_compare_name)(&mut minor, acceptor.handle, principal.0.handle, &mut equal)
+        };
+        api.check(major, minor).map(|()| equal != 0)
+    }
+
     /// Takes the server's token, or an empty one at first. Returns a token to send, or `None` when the context is established.
     pub(crate) fn initiate(
         &mut self,
