@@ -2,6 +2,7 @@
 //! as the shards need the metadata first. Shell. It answers what the quorum asks and nothing else; once the shards serve,
 //! its connections end, and the others come again.
 
+use std::cell::Cell;
 use std::net::TcpListener;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
@@ -43,8 +44,8 @@ use crate::security::{ListenerSecurity, audit};
 
 /// What controllers ask each other has some hundred bytes.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
-/// More connections are closed at once.
-const CONNECTIONS_MAX: usize = 64;
+/// A further connection evicts the oldest that has not made an authorized request, and is closed if there is none.
+const CONNECTIONS_MAX: usize = 256;
 
 const SERVED: [ApiKey; 8] = [
     ApiKey::Fetch,
@@ -60,7 +61,7 @@ const SERVED: [ApiKey; 8] = [
 /// For the handshake and the login of a connection.
 const ADMISSION_LIMIT: Duration = Duration::from_secs(5);
 
-/// Log lines a second about failed authentications.
+/// Log lines a second about failed authentications and evictions.
 static FAILURE_LINES: LineLimit = LineLimit::new(10);
 
 pub(super) struct EarlyListener {
@@ -78,6 +79,8 @@ struct Peer {
     wire: Wire,
     session: Session,
     caller: Caller,
+    /// It has made an authorized request.
+    is_node: Rc<Cell<bool>>,
 }
 
 impl EarlyListener {
@@ -85,27 +88,40 @@ impl EarlyListener {
     pub(super) async fn serve(self: Rc<Self>, listener: TcpListener) {
         let listener = Listener::from_std(listener);
         let mut stream = self.ring.accept_multi(&listener);
-        let mut connections: Vec<Task<_>> = Vec::new();
+        let mut connections: Vec<(Task<_>, Rc<Cell<bool>>)> = Vec::new();
         loop {
             // the stream itself waits before it tries again
             let Ok(socket) = stream.next().await else {
                 continue;
             };
-            connections.retain(|connection| !connection.is_finished());
-            if connections.len() < CONNECTIONS_MAX {
-                connections.push(tasks::spawn(Rc::clone(&self).run(socket)));
+            connections.retain(|(task, _)| !task.is_finished());
+            if connections.len() == CONNECTIONS_MAX {
+                if FAILURE_LINES.takes_line(clock::monotonic().as_secs()) {
+                    tracing::warn!(
+                        "connection closed: a starting controller keeps at most {CONNECTIONS_MAX} open"
+                    );
+                }
+                let Some(oldest) = connections.iter().position(|(_, is_node)| !is_node.get())
+                else {
+                    continue;
+                };
+                drop(connections.remove(oldest));
             }
+            let is_node = Rc::new(Cell::new(false));
+            let task = tasks::spawn(Rc::clone(&self).run(socket, Rc::clone(&is_node)));
+            connections.push((task, is_node));
         }
     }
 
     /// Here and below `None` ends the connection.
-    async fn run(self: Rc<Self>, socket: Socket) -> Option<()> {
+    async fn run(self: Rc<Self>, socket: Socket, is_node: Rc<Cell<bool>>) -> Option<()> {
         drop(socket.set_nodelay()); // slower, if it fails
         let address = socket.stream()?.peer_addr().ok()?.ip();
         let mut peer = Peer {
             wire: Wire::clear(self.ring.clone(), socket),
             session: Session::new(),
             caller: Caller::new(Principal::anonymous(), address),
+            is_node,
         };
         tasks::timeout(ADMISSION_LIMIT, Box::pin(self.admit(&mut peer)))
             .await
@@ -132,7 +148,7 @@ impl EarlyListener {
     async fn take_request(&self, peer: &mut Peer) -> Option<()> {
         let frame = peer.wire.incoming.frame(REQUEST_BYTES_MAX).await.ok()?;
         let reply = match self.pass_login(peer, &frame).await? {
-            Step::Serve => self.answer(frame, &peer.caller).await?,
+            Step::Serve => self.answer(frame, peer).await?,
             Step::Reply(reply) => reply,
             Step::Welcome(reply, principal) => {
                 peer.caller.principal = principal;
@@ -206,7 +222,7 @@ impl EarlyListener {
         rule.allows()
     }
 
-    async fn answer(&self, frame: Bytes, caller: &Caller) -> Option<Bytes> {
+    async fn answer(&self, frame: Bytes, peer: &Peer) -> Option<Bytes> {
         let mut reader = Reader::new(frame);
         let header = RequestHeader::decode(&mut reader).ok()?;
         let key = ApiKey::from_code(header.api_key)?;
@@ -223,9 +239,10 @@ impl EarlyListener {
             let served = versions(ErrorCode::None);
             return Some(framed::<ApiVersionsRequest>(&header, &served));
         }
-        if !self.is_node(caller, key) {
+        if !self.is_node(&peer.caller, key) {
             return None;
         }
+        peer.is_node.set(true);
         macro_rules! ask_if_served {
             ($($request:ty),*) => {
                 $(if key == <$request>::KEY {
