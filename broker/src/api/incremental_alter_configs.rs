@@ -105,7 +105,9 @@ fn answered(resource: &AlterConfigsResource, refusal: Refusal) -> AlterConfigsRe
 async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Result<(), Refusal> {
     let is_own = resource.resource_type == ResourceType::Broker.code()
         && resource.resource_name.parse() == Ok(shard.settings.node_id);
-    let of_listener = |config: &&AlterableConfig| config.name.starts_with(LISTENER_PREFIX);
+    let of_listener = |config: &&AlterableConfig| {
+        config.name.starts_with(LISTENER_PREFIX) || config.name == security::kerberos::RULES
+    };
     let changes: Vec<_> = resource.configs.iter().filter(of_listener).collect();
     if !is_own || changes.is_empty() {
         return Ok(());
@@ -134,7 +136,9 @@ async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Resu
         let mut listeners = fixed.listeners.iter().zip(&before.listeners);
         listeners.try_for_each(|(listener, before)| {
             let prefix = OfListener::new(settings.layers(), &listener.endpoint.name).own_name("");
-            if !changed.iter().any(|name| name.starts_with(&prefix)) {
+            let applies =
+                |name: &String| name.starts_with(&prefix) || name == security::kerberos::RULES;
+            if !changed.iter().any(applies) {
                 return Ok(());
             }
             let layers = crate::config::load::with_current_stores(settings.layers());

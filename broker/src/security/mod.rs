@@ -4,7 +4,7 @@ pub(crate) mod audit;
 pub(crate) mod authorizer;
 pub(crate) mod delegation_token;
 mod java_regex;
-mod kerberos;
+pub(crate) mod kerberos;
 pub(crate) mod login;
 pub(crate) mod outbound;
 pub(crate) mod principal;

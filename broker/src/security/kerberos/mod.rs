@@ -3,24 +3,29 @@
 mod short_names;
 
 use std::net::IpAddr;
+use std::path::Path;
 use std::sync::Arc;
+use std::{env, fs, process};
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use gssapi::{Acceptor, Initiator, Keytab, TicketSource};
+use runtime::clock;
 use sasl::jaas::Module;
 
 use self::short_names::ShortNames;
 use crate::config::of_listener::OfListener;
 use crate::host::host_name;
 
-const RULES: &str = "sasl.kerberos.principal.to.local.rules";
+pub(crate) const RULES: &str = "sasl.kerberos.principal.to.local.rules";
 const SERVICE_NAME: &str = "sasl.kerberos.service.name";
 const FILE_PREFIX: &str = "FILE:";
+const DEFAULT_REPLAY_CACHE_DIRECTORY: &str = "/var/tmp";
 
 /// How a listener authenticates clients by GSSAPI.
 #[derive(Debug)]
 pub(crate) struct KerberosServer {
     pub(super) acceptor: Arc<Acceptor>,
+    default_realm: Option<String>,
     short_names: ShortNames,
 }
 
@@ -36,10 +41,32 @@ impl KerberosServer {
                 "the Kerberos rule DEFAULT matches no principal: krb5.conf is missing or has no default_realm"
             );
         }
-        let short_names = ShortNames::parse(settings.list(RULES), default_realm)
+        warn_of_unwritable_replay_cache(settings.listener());
+        Self::new(settings, Arc::new(Acceptor::new(keytab)?), default_realm)
+    }
+
+    /// For a running node, which keeps its principal.
+    ///
+    /// # Errors
+    /// Names the invalid rule.
+    pub(super) fn with_current_rules(&self, settings: &OfListener<'_>) -> anyhow::Result<Self> {
+        Self::new(
+            settings,
+            Arc::clone(&self.acceptor),
+            self.default_realm.clone(),
+        )
+    }
+
+    fn new(
+        settings: &OfListener<'_>,
+        acceptor: Arc<Acceptor>,
+        default_realm: Option<String>,
+    ) -> anyhow::Result<Self> {
+        let short_names = ShortNames::parse(settings.list(RULES), default_realm.clone())
             .map_err(|reason| anyhow!("{}: {reason}", settings.name_of(RULES)))?;
         Ok(Self {
-            acceptor: Arc::new(Acceptor::new(keytab)?),
+            acceptor,
+            default_realm,
             short_names,
         })
     }
@@ -64,6 +91,27 @@ impl KerberosServer {
                 "the Kerberos principal is not for the advertised host; clients request tickets for that host"
             );
         }
+    }
+}
+
+/// The library opens its replay cache only for the first valid ticket, and Kafka needs none. It is not an error, because
+/// `default_rcache_name` in `krb5.conf` may name another place.
+fn warn_of_unwritable_replay_cache(listener: &str) {
+    let first_set = |names: [&str; 2]| names.into_iter().find_map(env::var_os);
+    if first_set(["KRB5RCACHENAME", "KRB5RCACHETYPE"]).is_some() {
+        return;
+    }
+    let directory = first_set(["KRB5RCACHEDIR", "TMPDIR"]);
+    let directory = directory.unwrap_or_else(|| DEFAULT_REPLAY_CACHE_DIRECTORY.into());
+    let name = format!(".millrace-{}-{}", process::id(), clock::now_ms());
+    let probe = Path::new(&directory).join(name);
+    if let Err(error) = fs::File::create_new(&probe).and_then(|_| fs::remove_file(&probe)) {
+        tracing::warn!(
+            listener,
+            ?directory,
+            %error,
+            "the directory of the Kerberos replay cache is not writable, so GSSAPI authentication will fail; set KRB5RCACHEDIR"
+        );
     }
 }
 

@@ -47,7 +47,8 @@ pub(super) enum Check {
 }
 
 impl Logins {
-    /// `before`: what the listener has, when the broker runs already; only the users of PLAIN can change then.
+    /// `before`: what the listener has, when the broker runs already; only the users of PLAIN and the rules of GSSAPI can
+    /// change then.
     ///
     /// # Errors
     /// Names the setting that is of no use.
@@ -58,7 +59,7 @@ impl Logins {
             let mechanism = mechanism(&settings.name_of(enabled), name)?;
             let kept = before.and_then(|before| before.find(name));
             offered.extend(match kept.filter(|_| mechanism != Mechanism::Plain) {
-                Some(kept) => Some(Arc::clone(kept)),
+                Some(kept) => Some(Offered::reloaded(kept, &settings.of_mechanism(name))?),
                 None => Offered::load(&settings.of_mechanism(name), mechanism)?.map(Arc::new),
             });
         }
@@ -113,6 +114,17 @@ impl Logins {
 }
 
 impl Offered {
+    fn reloaded(before: &Arc<Self>, settings: &OfListener<'_>) -> anyhow::Result<Arc<Self>> {
+        let Check::Kerberos(server) = &before.check else {
+            return Ok(Arc::clone(before));
+        };
+        Ok(Arc::new(Self {
+            mechanism: before.mechanism,
+            check: Check::Kerberos(server.with_current_rules(settings)?),
+            lifetime: before.lifetime,
+        }))
+    }
+
     /// `None` when the JAAS file has no login module for the mechanism: Kafka starts then, and authenticates nobody by it.
     fn load(settings: &OfListener<'_>, mechanism: Mechanism) -> anyhow::Result<Option<Self>> {
         let modules = modules(settings, mechanism)?;
