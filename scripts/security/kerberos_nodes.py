@@ -53,12 +53,15 @@ class Kerberized(Cluster):
         return self
 
     def start(self, nodes: list[Node], settings: dict[str, object] | None = None) -> None:
+        self.spawn(nodes, settings)
+        for node in nodes:
+            self.wait_for(node)
+
+    def spawn(self, nodes: list[Node], settings: dict[str, object] | None = None) -> None:
         for node in nodes:
             node.settings |= self._settings(node) | (settings or {})
             self.servers.processes.append(node)
             node.spawn()
-        for node in nodes:
-            self.wait_for(node)
 
     def wait_for(self, node: Node) -> None:
         admin = self.caller(ADMIN, node=node)

@@ -1,10 +1,12 @@
 """Kerberos (SASL/GSSAPI) from outside, with an MIT KDC on loopback.
 
-With `kafka` the parts are the control, except for jaas-file, invalid-settings and commands, which apply only to Millrace."""
+With `kafka` the parts are the control, except for those that apply only to Millrace: jaas-file, invalid-settings, commands,
+dynamic-rules, replay-cache and idle-connections."""
 import gssapi_setups
 import kerberos_clients
 import kerberos_clusters
 import kerberos_rules
+import kerberos_sites
 import kerberos_tokens
 import servers
 
@@ -17,6 +19,7 @@ PARTS = {
     "joins-kafka": kerberos_clusters.joins_kafka,
     "ticket-expiry": kerberos_clusters.ticket_expiry,
     **gssapi_setups.PARTS,
+    **kerberos_sites.PARTS,
 }
 
 if __name__ == "__main__":
