@@ -29,6 +29,7 @@ from broker import Broker
 HTTP_PORT = paths.FIRST_PORT + 9
 SETTINGS = {"millrace.http.listener": f"127.0.0.1:{HTTP_PORT}", "group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 2}
 OFFSET_COMMIT, FIND_COORDINATOR, JOIN_GROUP, SYNC_GROUP = 8, 10, 11, 14
+BROKER_RESOURCE = 4
 FORGED = "forged,orders,0,0"
 # Line breaks, a title sequence, the one-character CSI and a right-to-left override.
 HOSTILE = f"x,orders,0,0\nbilling,orders,0,0\n{FORGED}\n\x1b]0;title\x07\x9b2J\u202e"
@@ -259,6 +260,18 @@ def printed_names(servers: Servers) -> str:
     return f"{len(runs) + 1} outputs escape a name; a record stays raw"
 
 
+def logged_text(servers: Servers) -> str:
+    """The broker logs a host name that it cannot resolve; with a NUL it does not ask the resolver."""
+    broker = servers.broker(settings=SETTINGS)
+    change = {"name": "max.connections.per.ip.overrides", "config_operation": 0, "value": "x\0\nforged\r\x1b[2Jy:1"}
+    resource = {"resource_type": BROKER_RESOURCE, "resource_name": "", "configs": [change]}
+    Caller(broker.port).must("IncrementalAlterConfigs", 1, {"resources": [resource]})
+    until("the name is logged", lambda: "is not found" in broker.log.read_text(), 60, broker)
+    log = broker.log.read_bytes().decode()
+    assert "\\nforged\\r" in log and not UNPRINTABLE.search(log), repr(log[-300:])
+    return "a client's text cannot start a line of the log"
+
+
 def client_properties(servers: Servers) -> str:
     scene = alone(servers).start()
     jaas = servers.directory / "jaas.conf"
@@ -293,5 +306,6 @@ PARTS: dict[str, Callable[[Servers], str]] = {
     "large-subscriptions": large_subscriptions,
     "exported-offsets": exported_offsets,
     "printed-names": printed_names,
+    "logged-text": logged_text,
     "client-properties": client_properties,
 }

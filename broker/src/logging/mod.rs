@@ -151,7 +151,7 @@ fn writer(output: impl Write + Send + 'static) -> io::Result<(LogQueue, LogGuard
 fn write_lines(receiver: &Receiver<Message>, dropped: &AtomicU64, mut output: impl Write) {
     while let Ok(message) = receiver.recv() {
         match message {
-            Message::Line(line) => drop(output.write_all(&line)),
+            Message::Line(line) => drop(output.write_all(escaped_line(&line).as_bytes())),
             Message::End(done) => {
                 drop(output.flush());
                 let _ = done.try_send(());
@@ -167,6 +167,21 @@ fn write_lines(receiver: &Receiver<Message>, dropped: &AtomicU64, mut output: im
         }
         drop(output.flush());
     }
+}
+
+/// An event stays one line, whichever client's text its message or fields have. A JSON line has no control characters.
+fn escaped_line(event: &[u8]) -> String {
+    let event = String::from_utf8_lossy(event);
+    let mut line = String::with_capacity(event.len());
+    for character in event.trim_end_matches('\n').chars() {
+        if character.is_control() {
+            line.extend(character.escape_default());
+        } else {
+            line.push(character);
+        }
+    }
+    line.push('\n');
+    line
 }
 
 impl Drop for LogGuard {
