@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import re
+import select
 import socket
 import ssl
 import struct
@@ -31,6 +32,7 @@ LOOPBACK = "127.0.0.1"
 # Both exist only in the test's own network namespace.
 THIS_HOST, OTHER_HOST = network.address_of(1), network.address_of(2)
 CLONE_NEWNET = 0x40000000
+BROKER_RESOURCE = 4
 OK, UNAUTHORIZED, FORBIDDEN = 200, 401, 403
 HTTP = {"millrace.http.listener": f"{LOOPBACK}:{HTTP_PORT}"}
 # Below the broker's timeouts for stalled connections (10 s for HTTP, 25 s for SASL), which would end a blockage too.
@@ -190,6 +192,36 @@ def host_acls(servers: Servers) -> str:
     return "the console does not bypass ACLs that name hosts"
 
 
+def blocked_addresses(servers: Servers) -> str:
+    listed, unlisted = "127.0.0.77", "127.0.0.78"
+    overrides = "max.connections.per.ip.overrides"
+    with running(servers, {"max.connections.per.ip": 0, overrides: f"{LOOPBACK}:100,{listed}:100"}):
+        expect(topics(source=listed), OK)
+        expect(topics(source=unlisted), FORBIDDEN, overrides)
+        for path in ("/healthz", "/metrics"):
+            expect(request(path, source=unlisted), OK)
+        change = {"name": overrides, "config_operation": 0, "value": f"{LOOPBACK}:100,{listed}:0"}
+        resource = {"resource_type": BROKER_RESOURCE, "resource_name": "", "configs": [change]}
+        Caller(PORT).must("IncrementalAlterConfigs", 1, {"resources": [resource]})
+        soon("the console follows the dynamic setting", lambda: topics(source=listed)[0] == FORBIDDEN)
+    return "the console refuses addresses that may have no connection to the listeners"
+
+
+def turns(servers: Servers) -> str:
+    """Each failed authentication holds a thread of the console for the broker's delay."""
+    wrong = {"call": "topics", "login": {"mechanism": PLAIN, "user": ALICE.user, "secret": "wrong"}}
+    with running(servers, sasl("SASL_PLAINTEXT") | {"connection.failed.authentication.delay.ms": 500}), contextlib.ExitStack() as stack:
+        flood = [http.client.HTTPConnection(LOOPBACK, HTTP_PORT, PATIENCE, ("127.0.0.77", 0)) for _ in range(120)]
+        for connection in flood:
+            stack.callback(connection.close)
+            connection.request("POST", "/api", json.dumps(wrong).encode(), {"Content-Type": "application/json"})
+        expect(topics(ALICE), OK)
+        answered, _, _ = select.select([connection.sock for connection in flood], [], [], 0)
+        assert len(answered) < len(flood) / 2, f"the user waited behind {len(answered)} calls"
+        assert flood[0].getresponse().status == UNAUTHORIZED
+    return f"a user waited behind {len(answered)} of {len(flood)} failing authentications from another address"
+
+
 def rebinding(servers: Servers) -> str:
     with running(servers, {"millrace.console.hosts": "known.example"}):
         for mark in ({"User-Agent": "Mozilla/5.0"}, {"User-Agent": "disguised", "Accept-Language": "*"}):
@@ -258,6 +290,8 @@ PARTS: dict[str, Callable[[Servers], str]] = {
     "json-banner": json_banner,
     "http-other-hosts": other_hosts,
     "http-host-acls": host_acls,
+    "http-blocked-addresses": blocked_addresses,
+    "http-turns": turns,
     "http-rebinding": rebinding,
     "http-failed-authentication": failed_authentication,
     "http-probes": probes,

@@ -1,5 +1,6 @@
 //! The open HTTP connections, and which one is closed to make room for a new connection or a new response. Shell.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -37,7 +38,7 @@ impl Connections {
         }
     }
 
-    /// A new response is always sent, so slow readers block nobody: the oldest unread ones give way.
+    /// A new response is always sent, so slow readers block nobody: older unread ones give way.
     pub(crate) fn admit_response(&mut self, has_request: &HasRequest, bytes: usize) {
         if bytes <= SMALL_BYTES {
             return;
@@ -49,26 +50,31 @@ impl Connections {
         };
         let mut own = self.open.remove(index);
         own.unread_bytes = bytes;
-        let mut unread = bytes
-            + self
-                .open
-                .iter()
-                .map(|open| open.unread_bytes)
-                .sum::<usize>();
-        self.open.retain(|open| {
-            let is_kept = open.unread_bytes == 0 || unread <= self.unread_bytes_max;
-            if !is_kept {
-                tracing::info!(
-                    peer = %open.address,
-                    bytes = open.unread_bytes,
-                    "closed HTTP connection with an unread response: newer ones need the memory"
-                );
-                unread -= open.unread_bytes;
-                open.task.abort();
-            }
-            is_kept
-        });
+        while let Some(index) = self.response_to_drop(&own) {
+            let evicted = self.open.remove(index);
+            tracing::info!(
+                peer = %evicted.address,
+                bytes = evicted.unread_bytes,
+                "closed HTTP connection with an unread response: newer ones need the memory"
+            );
+            evicted.task.abort();
+        }
         self.open.push(own);
+    }
+
+    /// The oldest of the address with the most unread bytes, so a flood displaces its own responses. `None` if `new` fits.
+    fn response_to_drop(&self, new: &Connection) -> Option<usize> {
+        let mut unread_bytes = BTreeMap::<IpAddr, usize>::new();
+        for open in self.open.iter().chain([new]) {
+            *unread_bytes.entry(open.address).or_default() += open.unread_bytes;
+        }
+        if unread_bytes.values().sum::<usize>() <= self.unread_bytes_max {
+            return None;
+        }
+        let all = self.open.iter().enumerate();
+        all.filter(|(_, open)| open.unread_bytes > 0)
+            .min_by_key(|(_, open)| Reverse(unread_bytes[&open.address]))
+            .map(|(index, _)| index)
     }
 
     /// A new connection is always admitted, because it may be a health probe.
@@ -94,7 +100,7 @@ impl Connections {
         }
         let largest = groups
             .into_values()
-            .max_by_key(|&(size, oldest)| (size, std::cmp::Reverse(oldest)));
+            .max_by_key(|&(size, oldest)| (size, Reverse(oldest)));
         largest.map(|(_, oldest)| oldest)
     }
 }

@@ -9,6 +9,7 @@ mod rebinding;
 mod routes;
 mod sent_memory;
 mod server;
+mod threads;
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;

@@ -1,5 +1,6 @@
 //! From a request's path to its answer. Shell.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,12 +9,13 @@ use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, Request, Response, StatusCode};
-use tokio::sync::{Mutex, Semaphore};
+use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use crate::capacity::Capacity;
 use crate::connections::{Connections, HasRequest};
 use crate::server::READ_TIME;
+use crate::threads::Threads;
 use crate::{Node, Peer, api, rebinding};
 
 pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
@@ -56,22 +58,20 @@ pub(crate) type Reply = (StatusCode, &'static str, String);
 /// Each kind of work has its own threads: a busy console holds up no health check.
 pub(crate) struct Routes {
     pub(crate) node: Arc<dyn Node>,
-    checks: Arc<Semaphore>,
-    scrapes: Arc<Semaphore>,
-    calls: Arc<Semaphore>,
+    checks: Threads,
+    scrapes: Threads,
+    calls: Threads,
     is_memory_scarce: bool,
     pub(crate) connections: Mutex<Connections>,
 }
 
 impl Routes {
     pub(crate) fn new(node: Arc<dyn Node>, capacity: Capacity) -> Self {
-        let [checks, scrapes, calls] = [CHECK_THREADS, SCRAPE_THREADS, capacity.calls]
-            .map(|threads| Arc::new(Semaphore::new(threads)));
         Self {
             node,
-            checks,
-            scrapes,
-            calls,
+            checks: Threads::new(CHECK_THREADS),
+            scrapes: Threads::new(SCRAPE_THREADS),
+            calls: Threads::new(capacity.calls),
             is_memory_scarce: capacity.is_memory_scarce,
             connections: Mutex::new(Connections::new(capacity.unread_bytes)),
         }
@@ -87,7 +87,7 @@ impl Routes {
         let (status, kind, body) = match (refusal, request.method(), request.uri().path()) {
             (Some(reason), _, _) => (StatusCode::FORBIDDEN, TEXT, reason.to_owned()),
             (None, &Method::POST, "/api") => self.call(request, client.peer).await?,
-            (None, &Method::GET | &Method::HEAD, path) => self.get(path).await?,
+            (None, &Method::GET | &Method::HEAD, path) => self.get(path, client.peer).await?,
             _ => plain(StatusCode::METHOD_NOT_ALLOWED),
         };
         let mut connections = self.connections.lock().await;
@@ -113,7 +113,8 @@ impl Routes {
             .then_some("this name is not in millrace.console.hosts")
     }
 
-    async fn get(&self, path: &str) -> anyhow::Result<Reply> {
+    async fn get(&self, path: &str, peer: Peer) -> anyhow::Result<Reply> {
+        let address = peer.address.ip();
         let verdict = |reason: Option<&str>| {
             reason.map_or_else(
                 || plain(StatusCode::OK),
@@ -129,14 +130,14 @@ impl Routes {
         };
         match path {
             "/healthz" => {
-                self.work(&self.checks, move |node| verdict(node.illness()))
+                self.work(&self.checks, address, move |node| verdict(node.illness()))
                     .await
             }
             "/readyz" => {
-                self.work(&self.checks, move |node| verdict(node.hindrance()))
+                self.work(&self.checks, address, move |node| verdict(node.hindrance()))
                     .await
             }
-            "/metrics" => self.large_work(&self.scrapes, metrics).await,
+            "/metrics" => self.large_work(&self.scrapes, address, metrics).await,
             _ => Ok(FILES.iter().find(|it| it.0 == path).map_or_else(
                 || plain(StatusCode::NOT_FOUND),
                 |it| (StatusCode::OK, it.1, it.2.into()),
@@ -157,13 +158,15 @@ impl Routes {
         let Some(body) = timeout(READ_TIME, read_body(body)).await? else {
             return Ok(plain(StatusCode::PAYLOAD_TOO_LARGE));
         };
-        self.large_work(&self.calls, move |node| api::answer(node, peer, &body))
+        let answer = move |node: &dyn Node| api::answer(node, peer, &body);
+        self.large_work(&self.calls, peer.address.ip(), answer)
             .await
     }
 
     async fn large_work(
         &self,
-        threads: &Arc<Semaphore>,
+        threads: &Threads,
+        address: IpAddr,
         work: impl FnOnce(&dyn Node) -> Reply + Send + 'static,
     ) -> anyhow::Result<Reply> {
         let is_memory_scarce = self.is_memory_scarce;
@@ -174,15 +177,16 @@ impl Routes {
             }
             reply
         };
-        self.work(threads, releasing).await
+        self.work(threads, address, releasing).await
     }
 
     async fn work(
         &self,
-        threads: &Arc<Semaphore>,
+        threads: &Threads,
+        address: IpAddr,
         work: impl FnOnce(&dyn Node) -> Reply + Send + 'static,
     ) -> anyhow::Result<Reply> {
-        let Ok(permit) = timeout(QUEUE_TIMEOUT, Arc::clone(threads).acquire_owned()).await else {
+        let Ok(permit) = timeout(QUEUE_TIMEOUT, threads.acquire(address)).await else {
             let reason = "too many requests are in progress; retry\n";
             return Ok((StatusCode::SERVICE_UNAVAILABLE, TEXT, reason.to_owned()));
         };

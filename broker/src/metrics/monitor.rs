@@ -255,6 +255,13 @@ impl Node for Monitor {
         // in this order the settings are at least as new as the security that was loaded from them
         let security = self.security.load_full();
         let (_, now) = self.present().context(NOT_SERVING)?;
+        let limits = self.ask(|shard| ready(shard.clients.counts.limits()));
+        // the first shard accepts the connections
+        let limits = limits.as_deref().and_then(<[_]>::first);
+        ensure!(
+            !limits.context(NOT_SERVING)?.blocks(peer.address.ip()),
+            "the listeners accept no connection from this address: see max.connections.per.ip.overrides"
+        );
         console_access::entrance(&self.settings, &now, &security, &self.tls_clients, peer)
     }
 

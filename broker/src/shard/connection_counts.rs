@@ -58,6 +58,11 @@ impl ConnectionLimits {
         }
     }
 
+    /// Whether the address may have no connection at all, as in a deny list or outside an allow list.
+    pub(crate) fn blocks(&self, address: IpAddr) -> bool {
+        self.of(address) == 0
+    }
+
     fn of(&self, address: IpAddr) -> usize {
         self.overrides
             .get(&address)
@@ -116,6 +121,10 @@ impl ConnectionCounts {
             by_address,
             waiting: Vec::new(),
         }))
+    }
+
+    pub(crate) fn limits(&self) -> ConnectionLimits {
+        self.0.borrow().limits.clone()
     }
 
     /// Other limits from now on; connections that there are already stay.
