@@ -154,7 +154,7 @@ def groups(admin: Caller) -> list[str]:
 
 
 def many_groups(admin: Caller) -> None:
-    names = [f"group-{number}" for number in range(5000)] + [str(number).ljust(NAME_BYTES, "g") for number in range(150)]
+    names = [f"group-{number}" for number in range(10_000)] + [str(number).ljust(NAME_BYTES, "g") for number in range(150)]
     concurrently(admin.port, "OffsetCommit", 8, (commit(name, CONFIGURED) for name in names))
 
 

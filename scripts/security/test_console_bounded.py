@@ -31,7 +31,8 @@ CALLERS = 16
 UNREAD_BYTES_MAX = (CAP_MIB << 20) // 16
 OK, BAD_REQUEST, REFUSED, BUSY = 200, 400, 422, 503
 # A refusal has to name a limit: any other error would leave the call untested.
-LIMITS = re.compile("would take more than|larger than|too many rows|bytes come out|timed out|too many requests")
+TIME_LIMITS = re.compile("timed out|too many requests")
+LIMITS = re.compile(f"would take more than|larger than|too many rows|bytes come out|{TIME_LIMITS.pattern}")
 PROBES = ("/healthz", "/readyz")
 ORDINARY = "ordinary"
 
@@ -40,7 +41,8 @@ ORDINARY = "ordinary"
 class Request:
     path: str
     call: str | Fields | None = None
-    refusal: re.Pattern[str] = LIMITS
+    # By default the data is what a large cluster has, and no limit on memory may refuse it.
+    refusal: re.Pattern[str] = TIME_LIMITS
 
     def __str__(self) -> str:
         return re.sub(r"(.)\1{9,}", r"\1...", json.dumps(self.call))[:90] if self.call else self.path
@@ -51,20 +53,20 @@ class Request:
         ((name, argument),) = self.call.items()
         return f"change {next(iter(argument))}" if name == "change" else name
 
-    def send(self) -> http.client.HTTPResponse:
+    def send(self, source: str = "127.0.0.1") -> http.client.HTTPResponse:
         """Returns when the head of the response has arrived."""
-        connection = http.client.HTTPConnection(*HTTP_ADDRESS, timeout=CALL_SECONDS_MAX)
+        connection = http.client.HTTPConnection(*HTTP_ADDRESS, timeout=CALL_SECONDS_MAX, source_address=(source, 0))
         body = json.dumps({"call": self.call}) if self.call else None
         connection.request("POST" if body else "GET", self.path, body, {"Content-Type": "application/json"})
         return connection.getresponse()
 
 
-def api(call: str | Fields, refusal: re.Pattern[str] = LIMITS) -> Request:
+def api(call: str | Fields, refusal: re.Pattern[str] = TIME_LIMITS) -> Request:
     return Request("/api", call, refusal)
 
 
-def search(topic: str, text: str = "", start: str = "start") -> Request:
-    return api({"messages": {"topic": topic, "text": text, "from": start, "live": False}})
+def search(topic: str, text: str = "", start: str = "start", refusal: re.Pattern[str] = LIMITS) -> Request:
+    return api({"messages": {"topic": topic, "text": text, "from": start, "live": False}}, refusal)
 
 
 def served_paths() -> set[str]:
@@ -88,7 +90,8 @@ def lists() -> list[Request]:
 
 def of_topic_and_group(topic: str, group: str) -> list[Request]:
     reset = {"group": group, "topic": topic, "to": "end"}
-    return [api({"partitions": topic}), api({"configs": ["topic", topic]}), search(topic, start="1970-01-01T00:00:00"),
+    return [api({"partitions": topic}), api({"configs": ["topic", topic]}),
+            search(topic, start="1970-01-01T00:00:00", refusal=TIME_LIMITS),
             api({"group": group}), api({"plan-reset": reset}), api({"change": {"reset": reset}}),
             api({"change": {"write": {"topic": topic, "key": "k", "value": "v" * 200_000}}}),
             api({"change": {"set-config": {"topic": topic, "name": "cleanup.policy", "value": "delete" + " " * 30_000}}})]
@@ -156,6 +159,18 @@ def slow_readers(run: Run, request: Request) -> None:
         response.close()
 
 
+@contextlib.contextmanager
+def bystander(request: Request) -> Iterator[None]:
+    """A client on another address reads its response only after the block."""
+    response = request.send("127.0.0.77")
+    assert response.status == OK, f"{request}: status {response.status}"
+    yield
+    try:
+        response.read()
+    except (http.client.IncompleteRead, ConnectionError):
+        raise AssertionError(f"{request}: the response to another address is dropped") from None
+
+
 def slow_writers(run: Run) -> None:
     """Bodies that arrive a byte at a time."""
     head = b"POST /api HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 200000\r\n\r\n"
@@ -186,19 +201,22 @@ def exercise(run: Run, admin: Caller) -> None:
     no_consumers = re.compile(f"{LIMITS.pattern}|there is no consumer group")
     requests = [*lists(), *of_topic_and_group(WIDE, "many-offsets-1"), api({"configs": ["topic", CONFIGURED]}),
                 *(api({"group": group}, no_consumers if group in ("share", "streams") else LIMITS) for group in groups),
-                *(search(topic, "absent") for topic in topics), *map(search, topics), search(topics[0], "i" * 200_000)]
+                *map(search, topics), search(topics[0], "i" * 200_000)]
+    # these decompress the same batches as the searches without text, but go on until their time limit
+    fruitless = [search(topic, "absent") for topic in topics]
     once = creation_and_deletion("brief".ljust(hostile_data.TOPIC_NAME_BYTES, "b"), 1000)
     missing = routes - {request.route() for request in requests + once}
     assert not missing, f"routes that this test does not call with hostile data: {sorted(missing)}"
     with run.phase("singly"):
-        run.singly(requests + once)
+        run.singly(requests + fruitless + once)
     with run.phase("loading many groups"):
         hostile_data.many_groups(admin)
     with run.phase("many at once"):
         # twice in a row, so that each runs beside its own kind
         run.at_once([request for request in requests for _ in range(2)])
     with run.phase("slow clients"):
-        slow_readers(run, api("groups"))
+        with bystander(api("groups")):
+            slow_readers(run, api("groups"))
         slow_readers(run, Request("/metrics"))
         slow_writers(run)
 
