@@ -9,6 +9,7 @@ mod check;
 mod cluster;
 mod generate;
 mod log;
+mod preflight;
 mod row;
 mod show;
 mod storage;
@@ -172,10 +173,13 @@ fn print_config(arguments: &ConfigArguments) -> ExitCode {
         return complain(&text, WRONG_CONFIGURATION);
     }
     if arguments.json {
-        print(&show::json(settings.layers()))
-    } else {
-        let values = show::text(settings.layers(), &notices, arguments.all);
-        print(&format!("{values}{}", show::ports(&settings)))
+        return print(&show::json(settings.layers()));
+    }
+    let values = show::text(settings.layers(), &notices, arguments.all);
+    let printed = print(&format!("{values}{}", show::ports(&settings)));
+    match preflight::check_stores(&settings) {
+        Ok(()) => printed,
+        Err(error) => complain(&format!("{error:#}"), WRONG_CONFIGURATION),
     }
 }
 

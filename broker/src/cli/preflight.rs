@@ -1,0 +1,32 @@
+//! What `millrace config` checks besides the values. Shell: reads key and trust stores, and opens no connection.
+
+use anyhow::Context as _;
+
+use crate::config::of_listener::OfListener;
+use crate::config::{Settings, cluster};
+use crate::security::tls::TlsServer;
+use crate::security::tls::client::client_config;
+
+/// Loads the stores without which the node would not start.
+pub(super) fn check_stores(settings: &Settings) -> anyhow::Result<()> {
+    let layers = settings.layers();
+    let needs_others = settings.cluster.needs_others();
+    // a standalone node starts without its controller listener
+    let needs_controller_listeners = settings.cluster.has_controller && needs_others;
+    for listener in &settings.listeners {
+        if listener.protocol.has_tls() && (!listener.controller || needs_controller_listeners) {
+            let name = &listener.endpoint.name;
+            TlsServer::load(
+                &OfListener::new(layers, name),
+                listener.protocol.has_logins(),
+            )
+            .with_context(|| format!("listener {name}"))?;
+        }
+    }
+    let name = cluster::listener(layers);
+    let to_controllers = OfListener::new(layers, &name);
+    if needs_others && to_controllers.protocol().has_tls() {
+        client_config(&to_controllers).with_context(|| format!("listener {name}"))?;
+    }
+    Ok(())
+}
