@@ -484,7 +484,7 @@ fn rings(
 fn link_to_cluster(
     settings: &Settings,
     options: ObserverOptions,
-    controller_sockets: Vec<(usize, TcpListener)>,
+    controller_sockets: Vec<(usize, String, TcpListener)>,
     shards: &Shards,
     is_to_stop: impl FnMut() -> bool,
 ) -> anyhow::Result<Option<ClusterLink>> {
@@ -542,11 +542,14 @@ fn observer_options(
 fn controller_sockets(
     settings: &Settings,
     sockets: &[(usize, TcpListener)],
-) -> std::io::Result<Vec<(usize, TcpListener)>> {
+) -> std::io::Result<Vec<(usize, String, TcpListener)>> {
     sockets
         .iter()
         .filter(|(index, _)| settings.listeners[*index].controller)
-        .map(|(index, socket)| Ok((*index, socket.try_clone()?)))
+        .map(|(index, socket)| {
+            let name = settings.listeners[*index].endpoint.name.clone();
+            Ok((*index, name, socket.try_clone()?))
+        })
         .collect()
 }
 

@@ -28,6 +28,7 @@ AUTHORIZATIONS: list[dict[str, object]] = [{}, AUTHORIZER, ANONYMOUS_SUPER_USER,
 HTTP_PORT = paths.FIRST_PORT + 9
 READY = "  try  "  # the last line of the banner
 CONSOLE_READS = "console reads"
+NOT_ENFORCED = "ACLs are not enforced"
 NO_AUTHORIZER = "this broker has none"
 
 
@@ -239,10 +240,27 @@ def authorizer_by_restarts(servers: Servers) -> str:
     assert restart(broker, {}), "without ACLs, a broker must start before it has the authorizer"
     assert broker.said(NO_AUTHORIZER), "the broker does not warn"
     assert restart(broker, ANONYMOUS_SUPER_USER) and not broker.said(NO_AUTHORIZER)
-    acls.grant(Caller(broker.port), acls.Acl("User:alice", acls.Operation.READ, acls.Kind.TOPIC, "salaries"))
+    assert restart(broker, {}) and not broker.said(NOT_ENFORCED)
+    acl = acls.Acl("User:alice", acls.Operation.READ, acls.Kind.TOPIC, "salaries")
+    Caller(controller.port + 1).must("CreateAcls", 3, acls.creation(acl))
+    until("the running broker logs that it does not enforce the new ACL", lambda: broker.said(NOT_ENFORCED), PATIENCE)
+    assert not controller.said(NOT_ENFORCED)
     for node in (broker, controller):
         assert not restart(node, {}) and node.said("it has ACLs"), f"{node.name} starts without the authorizer although there are ACLs"
-    return "a broker without the authorizer starts while there is no ACL; with one, neither a broker nor a controller does"
+    return "without the authorizer a node starts only while there is no ACL; a running one logs the first ACL"
+
+
+def changed_voters(servers: Servers) -> str:
+    """Securing a static quorum changes its ports, and so the cluster id that a node with an empty directory derives."""
+    cluster = Cluster(servers.directory)
+    nodes = cluster.quorum({1: "millrace", 2: "millrace"})
+    servers.processes += nodes
+    del nodes[1].settings["cluster.id"]
+    for node in nodes:
+        node.settings |= {"millrace.shards": 1, "millrace.http.listener": "off"}
+        node.spawn()
+    until("the new node names the remedy", lambda: nodes[1].said("set cluster.id to"), PATIENCE)
+    return "a controller with another cluster id than its peers logs the setting to add"
 
 
 def private_bootstrap_file(servers: Servers) -> str:
@@ -260,5 +278,6 @@ PARTS: dict[str, Callable[[Servers], str]] = {
     "open-ports": random_configurations,
     "weak-settings": weak_settings,
     "authorizer-restarts": authorizer_by_restarts,
+    "changed-voters": changed_voters,
     "bootstrap-mode": private_bootstrap_file,
 }

@@ -12,8 +12,9 @@ from process import Process
 from servers import Servers, until
 
 PAGE = paths.ROOT / "deploy" / "securing.md"
-NODE_IDS = (1, 2, 3)
+NODE_IDS, SEPARATE_CONTROLLER_IDS = (1, 2, 3), (4, 5, 6)
 PLAINTEXT, CONTROLLER, CLIENT, INTERNAL, QUORUM = range(9092, 9097)
+BROKER_LISTENERS, CONTROLLER_LISTENERS = ("PLAINTEXT", "CLIENT", "INTERNAL"), ("CONTROLLER", "QUORUM")
 HTTP = 9097  # not on the page: the nodes cannot share the default port
 PORTS_EACH = 10
 TIMEOUT = 120
@@ -31,6 +32,28 @@ def blocks(heading: str, language: str) -> list[str]:
     return re.findall(rf"(?ms)^```{language}\n(.*?)^```$", section)
 
 
+def with_separate_controllers(text: str, node_id: int) -> str:
+    """Changes commands and addresses as the section "Separate controllers" says."""
+    for combined, separate in zip(NODE_IDS, SEPARATE_CONTROLLER_IDS, strict=True):
+        text = re.sub(rf"node{combined}(?=\.example\.com:({CONTROLLER}|{QUORUM}))", f"node{separate}", text)
+        text = text.replace(f"{combined}@node{separate}", f"{separate}@node{separate}")
+    text = text.replace("for ID in 1 2 3", "for ID in 1 2 3 4 5 6")
+    text = text.replace("User:CN=node3", "User:CN=node3;User:CN=node4;User:CN=node5;User:CN=node6")
+    if node_id in SEPARATE_CONTROLLER_IDS:
+        return text.replace('--bootstrap-server "$HOST', '--bootstrap-server "node1.example.com')
+    return text.replace(' --initial-controllers "$CONTROLLERS"', "")
+
+
+def for_role(settings: dict[str, str], role: str) -> dict[str, str]:
+    """Leaves out the listeners of the other role, as the same section says."""
+    others = CONTROLLER_LISTENERS if role == "broker" else BROKER_LISTENERS
+    prefixes = tuple(f"listener.name.{name.lower()}." for name in others)
+    kept = {name: value for name, value in settings.items() if not name.startswith(prefixes)}
+    for name in kept.keys() & {"listeners", "advertised.listeners"}:
+        kept[name] = ",".join(listener for listener in kept[name].split(",") if not listener.startswith(others))
+    return kept | {"process.roles": role}
+
+
 class Machine:
     """A working directory and a shell. Machine 0 is outside the cluster."""
 
@@ -45,6 +68,8 @@ class Machine:
         return local_port(self.node_id, port)
 
     def localize(self, text: str) -> str:
+        if self.site.is_separate:
+            text = with_separate_controllers(text, self.node_id)
         text = text.replace("$HOST", f"node{self.node_id}.example.com").replace("://:", f"://node{self.node_id}.example.com:")
         text = re.sub(r"node(\d)\.example\.com:(909\d)", lambda found: f"localhost:{local_port(int(found[1]), int(found[2]))}", text)
         text = re.sub(r"(?<= :)909\d\b", lambda found: str(self.port(int(found[0]))), text)
@@ -78,6 +103,8 @@ class Node(Machine, Process):
         self.configured: dict[str, str] = {}
 
     def configure(self, settings: dict[str, str]) -> None:
+        if self.site.is_separate:
+            settings = for_role(settings, "controller" if self in self.site.controllers else "broker")
         self.configured |= settings
         self.file.write_text("".join(f"{name}={value}\n" for name, value in self.configured.items()))
 
@@ -113,7 +140,8 @@ class Node(Machine, Process):
 class Site:
     """The machines of one run."""
 
-    def __init__(self, servers: Servers) -> None:
+    def __init__(self, servers: Servers, is_separate: bool) -> None:
+        self.is_separate = is_separate
         self.directory: pathlib.Path = servers.directory
         self.shards: int = servers.options.shards
         self.password = secrets.token_hex(24)
@@ -122,5 +150,8 @@ class Site:
         subprocess.run([paths.MILLRACE, "generate", "scripts", self.commands], check=True)
         (self.commands / "millrace").symlink_to(paths.MILLRACE)
         self.outside = Machine(self, 0)
-        self.nodes = [Node(self, node_id) for node_id in NODE_IDS]
+        self.brokers = [Node(self, node_id) for node_id in NODE_IDS]
+        separate = [Node(self, node_id) for node_id in SEPARATE_CONTROLLER_IDS if is_separate]
+        self.controllers = separate or self.brokers
+        self.nodes = self.brokers + separate
         servers.processes += self.nodes

@@ -5,7 +5,7 @@ import shutil
 import acls
 import servers
 from caller import soon
-from procedure_checks import admin, check_secured, decoys
+from procedure_checks import admin, check_leader_addresses, check_secured, decoys
 from procedure_load import GROUP, PARTITIONS, TOPIC, Load, Settings
 from procedure_page import CONTROLLER, QUORUM, Machine, Node, Site, blocks
 from servers import Servers
@@ -24,6 +24,11 @@ min.insync.replicas=2
 DYNAMIC_QUORUM = f"{BOOTSTRAP_SERVERS}=node1.example.com:9093,node2.example.com:9093,node3.example.com:9093"
 STATIC_QUORUM = f"{VOTERS}=1@node1.example.com:9093,2@node2.example.com:9093,3@node3.example.com:9093"
 PLAINTEXT_CLIENT = "bootstrap.servers=node1.example.com:9092,node2.example.com:9092,node3.example.com:9092"
+# Made without credentials, while that is possible; the last step must show them.
+STRANGERS_CHANGES = """ALTER="kafka-configs.sh --bootstrap-server $HOST:9092 --alter --entity-type brokers"
+$ALTER --entity-default --add-config max.connections.per.ip=1234
+$ALTER --entity-name 2 --add-config max.connections=4321
+"""
 
 
 def only(heading: str, language: str) -> str:
@@ -48,7 +53,7 @@ def install_certificates(site: Site, node: Node) -> None:
 def create_application(site: Site) -> Settings:
     """Returns the settings of its clients."""
     site.nodes[0].run(only("Create users and ACLs", "sh"))
-    for node in site.nodes:  # a script can be faster than the replication of the last ACL
+    for node in site.brokers:  # a script can be faster than the replication of the last ACL
         acls.wait_for(admin(node), acls.Acl("User:shop", acls.Operation.READ, acls.Kind.GROUP, GROUP))
     _, librdkafka = blocks("Connect the clients", "properties")
     settings = site.outside.settings(librdkafka)
@@ -64,8 +69,8 @@ def format_and_start(site: Site, generate_ids: str, on_each_node: str) -> None:
         node.follow(on_each_node)
 
 
-def new_cluster(run: Servers) -> str:
-    site = Site(run)
+def new_cluster(run: Servers, is_separate: bool = False) -> str:
+    site = Site(run, is_separate)
     site.outside.run(only("Create the certificates", "sh"))
     for node in site.nodes:
         install_certificates(site, node)
@@ -109,7 +114,7 @@ def open_secured_listeners(site: Site, is_static: bool) -> None:
     for node in site.nodes:
         install_certificates(site, node)
         node.configure(node.settings(first_settings(heading)))
-        node.follow(restart if is_static else restart + wait_for_address)
+        node.follow(restart if is_static or node not in site.controllers else restart + wait_for_address)
 
 
 def move_nodes(site: Site, is_static: bool) -> None:
@@ -137,22 +142,26 @@ def close_plaintext_listeners(site: Site) -> None:
         node.follow(only(heading, "sh"))
 
 
-def running_cluster(run: Servers, is_static: bool) -> str:
-    site = Site(run)
+def running_cluster(run: Servers, is_static: bool, is_separate: bool = False) -> str:
+    site = Site(run, is_separate)
     start_plaintext_cluster(site, is_static)
     with Load(site.outside.settings(PLAINTEXT_CLIENT)) as load:
         load.check_progress("the clients have connected")
         open_secured_listeners(site, is_static)
         load.check_progress("step 1")
+        check_leader_addresses(site)
         move_nodes(site, is_static)
         load.check_progress("step 2")
+        check_leader_addresses(site)
         move_clients(site, load)
         before = decoys(site)
+        site.nodes[0].run(STRANGERS_CHANGES)
         close_plaintext_listeners(site)
         load.check_progress("step 4")
         assert decoys(site) == before, "the decoys changed in a rolling restart"
         listed = site.nodes[0].run(only("5. Review users and ACLs", "sh"))
         assert "user-principal 'shop'" in listed and "principal=User:shop" in listed, listed
+        assert "max.connections.per.ip=1234" in listed and "max.connections=4321" in listed, listed
         check_secured(site)
         records = load.finish()
     restarts = sum(node.starts() - 1 for node in site.nodes)
@@ -163,6 +172,9 @@ PARTS = {
     "new": new_cluster,
     "running": functools.partial(running_cluster, is_static=False),
     "running-static": functools.partial(running_cluster, is_static=True),
+    "new-separate": functools.partial(new_cluster, is_separate=True),
+    "running-separate": functools.partial(running_cluster, is_static=False, is_separate=True),
+    "running-separate-static": functools.partial(running_cluster, is_static=True, is_separate=True),
 }
 
 if __name__ == "__main__":

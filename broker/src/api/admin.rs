@@ -28,8 +28,12 @@ pub(super) async fn ask<R: AskedOfController>(
         client_id: call.header.client_id.clone(),
     };
     let (shard, forwarded) = (&call.connection.shard, call.connection.is_of_controller());
+    let listener = &shard.settings.listeners[call.connection.listener]
+        .endpoint
+        .name;
+    let controller_listener = forwarded.then_some(listener.as_str());
     let answer = shard
-        .ask_controller_for(requester, forwarded, request, version)
+        .ask_controller_for(requester, controller_listener, request, version)
         .await;
     let mut response = answer.ok_or(CloseReason::NoController)?;
     if !forwarded && let Some(throttle @ 1..) = response.throttle_time_ms().copied() {

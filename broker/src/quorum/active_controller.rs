@@ -87,10 +87,11 @@ impl ActiveController {
     ) -> Result<Vec<Batch>, ApplyError> {
         let Envelope {
             request,
-            forwarded,
+            listener,
             requester,
             reply,
         } = envelope;
+        let forwarded = listener.is_some();
         let own_leaves = matches!(&request, ControlRequest::BrokerHeartbeat(heartbeat, _)
             if !forwarded && heartbeat.want_shut_down);
         let (records, response) = match alone {

@@ -66,7 +66,9 @@ use crate::quorum::meta_properties::MetaProperties;
 use crate::quorum::raft_driver::{DriverError, RaftDriver, Told};
 use crate::random::random_source;
 
-pub(crate) use crate::quorum::queue::{ControlHandle, ControlQueue, Envelope, Event, channel};
+#[cfg(test)]
+pub(crate) use crate::quorum::queue::Envelope;
+pub(crate) use crate::quorum::queue::{ControlHandle, ControlQueue, Event, channel};
 pub(crate) use crate::quorum::request::{AskedOfController, ControlRequest, ControlResponse};
 pub(crate) use crate::quorum::startup::ControlError;
 
@@ -115,8 +117,8 @@ pub(crate) struct OwnController {
     /// Topics that the metadata log deletes before its snapshot.
     deleted_topics: BTreeSet<Uuid>,
     stored_users: Arc<ClusterImage>,
-    /// Listen to other controllers; each with the place of its listener in the settings.
-    pub(crate) sockets: Vec<(usize, TcpListener)>,
+    /// Listen to other controllers; each with the index of its listener in the settings, and its name.
+    pub(crate) sockets: Vec<(usize, String, TcpListener)>,
 }
 
 impl Control {

@@ -2,12 +2,30 @@
 
 use std::collections::BTreeMap;
 
-use raft::{Peer, VoterSet};
+use raft::{Peer, Voter, VoterSet};
 
 use crate::config::cluster::ControllerAddress;
+use crate::metadata::image::ClusterImage;
+use crate::quorum::voter_changes::endpoint_of;
 
 /// A name or an address, and a port.
 pub(crate) type Address = (String, u16);
+
+pub(super) fn address_of(voter: &Voter, listener: &str) -> Option<Address> {
+    let endpoint = endpoint_of(&voter.endpoints, listener)?;
+    Some((endpoint.host.clone(), endpoint.port))
+}
+
+/// A voter of a static quorum has one address; the registration of its controller has those of all its listeners.
+pub(super) fn registered_address(
+    image: &ClusterImage,
+    node: i32,
+    listener: &str,
+) -> Option<Address> {
+    let mut endpoints = image.controllers.get(&node)?.end_points.iter();
+    let endpoint = endpoints.find(|endpoint| endpoint.name.eq_ignore_ascii_case(listener))?;
+    Some((endpoint.host.clone(), endpoint.port))
+}
 
 #[derive(Debug)]
 pub(super) struct Peers {
@@ -45,13 +63,7 @@ impl Peers {
     }
 
     pub(super) fn of(&self, node: i32, voters: &VoterSet) -> Option<Address> {
-        let of_log = || {
-            let endpoints = &voters.get(node)?.endpoints;
-            let mut endpoints = endpoints.iter();
-            let is_ours = |name: &str| name.eq_ignore_ascii_case(&self.listener);
-            let endpoint = endpoints.find(|endpoint| is_ours(&endpoint.listener))?;
-            Some((endpoint.host.clone(), endpoint.port))
-        };
+        let of_log = || address_of(voters.get(node)?, &self.listener);
         let configured = || {
             let mut configured = self.configured.iter();
             let address = configured.find(|address| address.id == Some(node))?;

@@ -2,6 +2,7 @@
 //! Shell: it answers them.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
@@ -34,9 +35,15 @@ pub(super) enum Taken {
     Refused,
 }
 
+struct Open {
+    kind: Kind,
+    listener: Option<Arc<str>>,
+    reply: Reply,
+}
+
 pub(super) struct Questions {
     next: u64,
-    open: BTreeMap<u64, (Kind, Reply)>,
+    open: BTreeMap<u64, Open>,
     snapshot: Option<Snapshot>,
 }
 
@@ -78,7 +85,12 @@ impl Questions {
             Ok(request) => {
                 self.next += 1;
                 let context = self.next;
-                self.open.insert(context, (kind, envelope.reply));
+                let open = Open {
+                    kind,
+                    listener: envelope.listener,
+                    reply: envelope.reply,
+                };
+                self.open.insert(context, open);
                 Taken::ForNode(Input::Asked { context, request })
             }
             Err(code) => {
@@ -88,6 +100,11 @@ impl Questions {
                 Taken::Refused
             }
         }
+    }
+
+    /// The controller listener on which an open request arrived.
+    pub(super) fn listener_of(&self, context: u64) -> Option<&str> {
+        self.open.get(&context)?.listener.as_deref()
     }
 
     /// Sends the quorum's answer, with what the log or the snapshot holds.
@@ -100,7 +117,7 @@ impl Questions {
     ) {
         let leader = leader.as_ref();
         let raft::Reply { context, answer } = reply;
-        let Some((kind, reply)) = self.open.remove(&context) else {
+        let Some(Open { kind, reply, .. }) = self.open.remove(&context) else {
             return;
         };
         reply(match kind {
@@ -145,7 +162,7 @@ impl Questions {
 
     /// The connections of those who wait end: this node no longer answers.
     pub(super) fn refuse_all(&mut self) {
-        for (_, reply) in std::mem::take(&mut self.open).into_values() {
+        for Open { reply, .. } in std::mem::take(&mut self.open).into_values() {
             reply(ControlResponse::Unavailable);
         }
     }

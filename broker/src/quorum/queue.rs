@@ -26,8 +26,8 @@ pub(crate) type Reply = Box<dyn FnOnce(ControlResponse) + Send>;
 
 pub(crate) struct Envelope {
     pub(crate) request: ControlRequest,
-    /// It came by another node of the cluster.
-    pub(crate) forwarded: bool,
+    /// The controller listener on which it arrived. None for a request from this process.
+    pub(crate) listener: Option<Arc<str>>,
     /// None when a node asks for itself.
     pub(crate) requester: Option<Box<Requester>>,
     pub(crate) reply: Reply,
@@ -100,6 +100,7 @@ impl Shared {
 #[derive(Clone, Debug)]
 pub(crate) struct ControlHandle {
     shared: Arc<Shared>,
+    listener: Option<Arc<str>>,
 }
 
 /// The control thread's end.
@@ -119,30 +120,34 @@ pub(crate) fn channel() -> (ControlHandle, ControlQueue) {
     (
         ControlHandle {
             shared: Arc::clone(&shared),
+            listener: None,
         },
         ControlQueue { shared },
     )
 }
 
 impl ControlHandle {
-    /// A request of this node.
+    /// A handle for the requests that arrive on a controller listener.
+    pub(crate) fn for_listener(&self, name: &str) -> Self {
+        Self {
+            shared: Arc::clone(&self.shared),
+            listener: Some(name.into()),
+        }
+    }
+
+    /// Every request is answered exactly once; one that finds the queue full at once, as if there were no controller.
     pub(crate) fn submit(
         &self,
         request: ControlRequest,
         requester: Option<Box<Requester>>,
         reply: Reply,
     ) {
-        self.push(Envelope {
+        self.tell(Event::Asked(Envelope {
             request,
-            forwarded: false,
+            listener: self.listener.clone(),
             requester,
             reply,
-        });
-    }
-
-    /// Every request is answered exactly once; one that finds the queue full at once, as if there were no controller.
-    pub(crate) fn push(&self, envelope: Envelope) {
-        self.tell(Event::Asked(envelope));
+        }));
     }
 
     /// The quorum asks again where an answer is lost.

@@ -51,7 +51,7 @@ use crate::metrics::tally;
 use crate::net::clients::Clients;
 use crate::partition::config::log_config;
 use crate::partition::table::{PartitionId, PartitionTable};
-use crate::quorum::{AskedOfController, ControlHandle, ControlRequest, ControlResponse, Envelope};
+use crate::quorum::{AskedOfController, ControlHandle, ControlRequest, ControlResponse};
 use crate::random::random_source;
 use crate::replication::{self, Replication};
 use crate::security::SharedSecurity;
@@ -236,26 +236,25 @@ impl Shard {
         version: i16,
     ) -> Option<R::Response> {
         let request = request.into_control(version);
-        R::answer(self.submit(&self.control, request, false, None).await)
+        R::answer(self.submit(&self.control, request, None).await)
     }
 
-    /// The same for a client. One that has come to a listener for controllers (`forwarded`), as other nodes do, is answered by
+    /// The same for a client. One that has come to a `controller_listener`, as other nodes do, is answered by
     /// the controller of this process, if that is the one to do it.
     pub(crate) async fn ask_controller_for<R: AskedOfController>(
         &self,
         requester: Requester,
-        forwarded: bool,
+        controller_listener: Option<&str>,
         request: R,
         version: i16,
     ) -> Option<R::Response> {
-        let controller = if forwarded {
-            self.own_controller.as_ref()?
-        } else {
-            &self.control
+        let controller = match controller_listener {
+            Some(name) => &self.own_controller.as_ref()?.for_listener(name),
+            None => &self.control,
         };
         let request = request.into_control(version);
         R::answer(
-            self.submit(controller, request, forwarded, Some(Box::new(requester)))
+            self.submit(controller, request, Some(Box::new(requester)))
                 .await,
         )
     }
@@ -264,7 +263,6 @@ impl Shard {
         &self,
         controller: &ControlHandle,
         request: ControlRequest,
-        forwarded: bool,
         requester: Option<Box<Requester>>,
     ) -> ControlResponse {
         let lanes = Arc::clone(self.mailbox.lanes());
@@ -273,12 +271,7 @@ impl Shard {
         let reply = Box::new(move |response: ControlResponse| {
             lanes.reply_from_control(shard, slot, Box::new(response));
         });
-        controller.push(Envelope {
-            request,
-            forwarded,
-            requester,
-            reply,
-        });
+        controller.submit(request, requester, reply);
         answer.await
     }
 

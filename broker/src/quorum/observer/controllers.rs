@@ -19,7 +19,7 @@ use super::follower::LeaderAddress;
 use crate::config::cluster::ControllerAddress;
 use crate::host::resolver::resolve;
 use crate::metrics::tally::Tally;
-use crate::quorum::queue::{ControlHandle, Envelope, Reply};
+use crate::quorum::queue::{ControlHandle, Reply};
 use crate::quorum::{AskedOfController, ControlRequest, ControlResponse};
 use crate::security::SharedSecurity;
 use crate::security::principal::Requester;
@@ -128,19 +128,12 @@ pub(super) async fn submit(
     answer.recv().await.unwrap_or(ControlResponse::Unavailable)
 }
 
-/// The same for a request of another node.
+/// The same for a request of another node. `controller` is the handle of the listener on which it arrived.
 pub(super) async fn submit_for_node(
     controller: &ControlHandle,
     request: ControlRequest,
 ) -> ControlResponse {
-    let (reply, answer) = one_answer();
-    controller.push(Envelope {
-        request,
-        forwarded: true,
-        requester: None,
-        reply,
-    });
-    answer.recv().await.unwrap_or(ControlResponse::Unavailable)
+    submit(controller, request, None).await
 }
 
 fn one_answer() -> (Reply, Receiver<ControlResponse>) {

@@ -293,7 +293,11 @@ async fn join(
         let seconds = limit.as_secs();
         JoinError::Late { seconds, reason }
     };
-    let publisher = Publisher::new(publish, options.fatal.clone());
+    let publisher = Publisher::new(
+        publish,
+        options.fatal.clone(),
+        options.access.authorizer.is_some(),
+    );
     let (view, following) = match own {
         Some(own) => begin_with_own(&ring, &options, own, publisher),
         None => {
@@ -357,10 +361,10 @@ fn begin_with_own(
     let node_id = identity.node_id;
     let view = Rc::new(View::new(controllers, identity, publisher));
     view.note_applied(-1, None, deleted_topics);
-    let early = sockets.into_iter().map(|(index, socket)| {
+    let early = sockets.into_iter().map(|(index, name, socket)| {
         let listener = EarlyListener {
             ring: ring.clone(),
-            controller: handle.clone(),
+            controller: handle.for_listener(&name),
             view: Rc::downgrade(&view),
             stored_users: Arc::clone(&stored_users),
             security: options.security.load().listeners[index].clone(),

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use async_channel::Receiver;
 use client::Connection;
+use protocol::error_code::ErrorCode;
 use protocol::messages::api_versions_request::ApiVersionsRequest;
 use protocol::messages::controller_registration_request::ControllerRegistrationRequest;
 use runtime::tasks;
@@ -32,6 +33,21 @@ enum AskError {
     Call(#[from] CallError),
     #[error(transparent)]
     Answer(#[from] AnswerFault),
+}
+
+impl AskError {
+    fn is_other_cluster(&self) -> bool {
+        matches!(self, Self::Answer(AnswerFault::Refused(code)) if *code == ErrorCode::InconsistentClusterId.code())
+    }
+}
+
+fn other_cluster(view: &View, (host, port): &Address) -> String {
+    format!(
+        "the controller at {host}:{port} has another cluster id than this node's {} (INCONSISTENT_CLUSTER_ID); on the node \
+         that is new, set cluster.id to the id that `millrace cluster status` prints, and empty its directories. Without \
+         cluster.id, an unformatted node derives the id from controller.quorum.voters, which must never have changed",
+        view.identity.cluster_id
+    )
 }
 
 /// Connections to other controllers that nobody uses now.
@@ -85,6 +101,9 @@ pub(super) async fn follow(
                             tracing::debug!("controller at {host}:{port} does not answer: {error}");
                             if matches!(&error, AskError::Call(call) if call.is_of_security()) {
                                 view.tell_obstacle(Errand::Follow, error.to_string());
+                            }
+                            if error.is_other_cluster() {
+                                view.tell_obstacle(Errand::Follow, other_cluster(&view, &address));
                             }
                             let is_gone =
                                 matches!(&error, AskError::Call(call) if call.is_refusal());

@@ -6,6 +6,7 @@ use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
 use super::incarnation::successor_epoch;
+use super::requirements::check_acls;
 use crate::host::fatal::Fatal;
 use crate::metadata::delta::ImageChange;
 use crate::metadata::difference::change_between;
@@ -23,6 +24,7 @@ pub(super) struct Publisher {
     flows: Cell<bool>,
     /// The node id and the broker epoch of this process, once it has registered.
     registration: Cell<Option<(i32, i64)>>,
+    has_authorizer: bool,
     pub(super) fatal: Fatal,
 }
 
@@ -35,12 +37,13 @@ impl std::fmt::Debug for Publisher {
 }
 
 impl Publisher {
-    pub(super) fn new(publish: Publish, fatal: Fatal) -> Self {
+    pub(super) fn new(publish: Publish, fatal: Fatal, has_authorizer: bool) -> Self {
         Self {
             publish,
             told: RefCell::default(),
             flows: Cell::new(false),
             registration: Cell::new(None),
+            has_authorizer,
             fatal,
         }
     }
@@ -82,6 +85,14 @@ impl Publisher {
             return;
         }
         (self.publish)(Arc::clone(image), Arc::new(change));
-        self.told.replace(Some(Arc::clone(image)));
+        let before = self.told.replace(Some(Arc::clone(image)));
+        let has_acls = |image: &ClusterImage| check_acls(image).is_err();
+        // To exit would let whoever adds an ACL stop every such node at once.
+        if !self.has_authorizer && has_acls(image) && !before.as_deref().is_some_and(has_acls) {
+            tracing::error!(
+                "ACLs are not enforced: the cluster now has ACLs, and this node has no authorizer, so it allows every \
+                 request; set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer and restart it"
+            );
+        }
     }
 }

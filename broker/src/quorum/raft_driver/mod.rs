@@ -33,14 +33,14 @@ use crate::quorum::checkpoint::{CheckpointError, Contents};
 use crate::quorum::dead_broker::HeardBroker;
 use crate::quorum::describe_quorum::describe_quorum;
 use crate::quorum::loader::{LoadFault, Loader, News};
+use crate::quorum::log_batches;
 use crate::quorum::metadata_log::{DIRECTORY, MetadataLog, MetadataLogError, Room};
-use crate::quorum::peers::{Address, Peers};
+use crate::quorum::peers::{self, Address, Peers};
 use crate::quorum::questions::{Questions, Taken};
 use crate::quorum::queue::{Envelope, Event};
 use crate::quorum::request::{ControlRequest, ControlResponse};
 use crate::quorum::rpc::incoming::Leader;
 use crate::quorum::rpc::outgoing::{self, Question};
-use crate::quorum::{log_batches, voter_changes};
 
 /// Who follows has always a fetch under way, which waits for half a second at most.
 const FOLLOWS: Duration = Duration::from_secs(2);
@@ -414,7 +414,9 @@ impl RaftDriver {
             );
             let log_start = self.node.status().log_start.offset;
             for reply in replies {
-                let leader = reply.answer.leader.and_then(|id| self.leader(id));
+                let listener = self.questions.listener_of(reply.context);
+                let listener = listener.unwrap_or(&self.listener);
+                let leader = reply.answer.leader.and_then(|id| self.leader(id, listener));
                 let answering = self.questions.answer(reply, leader, &self.log, log_start);
                 answering.await;
             }
@@ -422,15 +424,18 @@ impl RaftDriver {
         self.take_office().await
     }
 
-    /// A leader with its address, if that is known.
-    fn leader(&self, id: i32) -> Option<Leader> {
-        let own = || {
-            let endpoint = voter_changes::endpoint_of(&self.own.endpoints, &self.listener)?;
-            Some((endpoint.host.clone(), endpoint.port))
-        };
-        let address = match id == self.own.key.id {
-            true => own(),
-            false => self.peers.of(id, &self.quorum.voters),
+    /// A leader with its address on `listener`, if that is known. Another listener may have another security protocol.
+    fn leader(&self, id: i32, listener: &str) -> Option<Leader> {
+        let voters = &self.quorum.voters;
+        let address = if id == self.own.key.id {
+            peers::address_of(&self.own, listener)
+        } else if listener.eq_ignore_ascii_case(&self.listener) {
+            self.peers.of(id, voters)
+        } else {
+            let of_voter = voters
+                .get(id)
+                .and_then(|voter| peers::address_of(voter, listener));
+            of_voter.or_else(|| peers::registered_address(self.loader.image(), id, listener))
         };
         address.map(|address| Leader { id, address })
     }

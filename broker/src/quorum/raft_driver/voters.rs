@@ -36,7 +36,7 @@ impl RaftDriver {
     pub(super) async fn on_voters(&mut self, envelope: Envelope) -> Result<(), DriverError> {
         let Envelope {
             request,
-            forwarded,
+            listener,
             requester,
             reply,
         } = envelope;
@@ -54,7 +54,7 @@ impl RaftDriver {
         } else {
             let rest = Envelope {
                 request,
-                forwarded,
+                listener,
                 requester,
                 reply,
             };
