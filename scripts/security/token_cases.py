@@ -84,6 +84,13 @@ class Signer:
         return f"{header}.{payload}.{encoded(signature(self.key, self.algorithm, f'{header}.{payload}'.encode()))}"
 
 
+class WholeMessage(Login):
+    """Its password is the client's whole first message."""
+
+    def only_message(self) -> bytes:
+        return self.password.encode()
+
+
 def client(name: str, token: str, stricter: str = "") -> Client:
     return Client(name, Login(OAUTHBEARER, "", token), stricter)
 
@@ -187,6 +194,40 @@ def malformed_tokens(signer: Signer) -> list[Client]:
             client("a header of 20 KB", signer.token(None, {"other": "a" * 20_000}), "longer than 16 KiB")]
 
 
+def messages(signer: Signer) -> list[Client]:
+    """Valid tokens in first messages of every form. `|` stands for the separator."""
+    forms = [
+        *(f"n,,|auth={scheme}TOKEN||"
+          for scheme in ("bEARER ", "Bearer  ", "Bearer \t", "Bearer\t", "Bearer \n", "Bearer \u00a0", " Bearer ")),
+        *(f"n,,|auth=Bearer TOKEN|{extension}||"
+          for extension in ("a=b", "a=b=c \t\r\n", "a=b|a=c", "a1=b", "a_b=c", "a=", "=b", "a", "a=é", "a=\x7f", "", "auth=Bearer other")),
+        "n,,|host=broker|port=9092|auth=Bearer TOKEN||", "n,,|auth=other|auth=Bearer TOKEN||", "n,,|AUTH=Bearer TOKEN||",
+        "n,,|auth=Bearer TOKEN|", "n,,|auth=Bearer TOKEN||\n",
+        *(f"{header}|auth=Bearer TOKEN||" for header in ("n,a=alice,", "n,a=bob,", "n,a=,", "n,alice,", "y,,", "n,"))]
+    tried = [(form, "alice") for form in forms]
+    tried += [(f"n,a={subject},|auth=Bearer TOKEN||", subject) for subject in ("älice", "a=b", "a=3Db")]
+    return [Client(f"message {form!r}", WholeMessage(
+        OAUTHBEARER, "", form.replace("|", "\1").replace("TOKEN", signer.token(claims({"sub": subject}))))) for form, subject in tried]
+
+
+def provider_documents(files: Files) -> list[Listener]:
+    """Key sets and tokens with the members that identity providers write."""
+    signer, certificate = Signer(rsa_key(2048)), issue(Spec(key="RSA-2048"), "CN=provider", None).encoded
+    thumbprint = encoded(hashlib.sha1(certificate).digest())
+    certified = {"x5c": [base64.b64encode(certificate).decode()], "x5t": thumbprint}
+    key = jwk(signer.key, kid=signer.kid, use="sig")
+    keycloak = [jwk(rsa_key(3072), kid="other", use="enc", alg="RSA-OAEP"),
+                key | certified | {"alg": "RS256", "x5t#S256": encoded(hashlib.sha256(certificate).digest())}]
+    providers = {
+        "Keycloak": (key_set(*keycloak), signer.of_json('{"alg":"RS256","typ" : "JWT","kid" : "main"}', claims({
+            "aud": [AUDIENCE, "account"], "typ": "Bearer", "jti": "trrtcc:1", "realm_access": {"roles": []}, "scope": "email profile"}))),
+        "Entra ID": (key_set(key | certified | {"issuer": "https://login.example.test/{tenantid}/v2.0"}), signer.token(
+            claims({"nbf": int(time.time()) - 300, "ver": "2.0", "groups": [f"{group:036}" for group in range(200)]}),
+            {"typ": "JWT", "x5t": thumbprint})),
+        "Okta": (key_set(key | {"alg": "RS256"}), signer.token(claims({"ver": 1, "jti": "AT.1", "scp": ["kafka"]}).replace("/", "\\/")))}
+    return [listener(name, files, document, [client("usual", token)]) for name, (document, token) in providers.items()]
+
+
 def unsigned_listener() -> Listener:
     now, header = int(time.time()), encoded(to_json({"alg": "none"}).encode())
     changes: list[Members] = [
@@ -210,7 +251,7 @@ def tokens(files: Files) -> list[Listener]:
     renamed = {"sasl.oauthbearer.sub.claim.name": "email", "sasl.oauthbearer.scope.claim.name": "scp"}
     skewed, now = {"sasl.oauthbearer.clock.skew.seconds": HOUR}, int(time.time())
     # The malformed tokens come first, because the log leaves out lines when many connections fail.
-    usual = malformed_tokens(signer) + clients(claim_tokens(signer) | header_tokens(signer) | syntax_tokens(signer))
+    usual = malformed_tokens(signer) + clients(claim_tokens(signer) | header_tokens(signer) | syntax_tokens(signer)) + messages(signer)
     in_milliseconds = client("exp in milliseconds", signer.token(claims({"exp": now * 1000})), "it must be in seconds")
     return [
         listener("sessions of an hour", files, document, [in_milliseconds], {"oauthbearer.connections.max.reauth.ms": HOUR * 1000}),
@@ -290,4 +331,4 @@ def documents(files: Files) -> list[Listener]:
         "null among the keys": key_set(None, key), "a string among the keys": key_set("key", key),
         "an unknown type": key_set({"kty": "new"}, key),
         "a key without kid": key_set(jwk(signer.key)), "a kid that is a number": key_set(jwk(signer.key, kid=1))}
-    return [listener(name, files, text, tried) for name, text in texts.items()]
+    return [listener(name, files, text, tried) for name, text in texts.items()] + provider_documents(files)

@@ -43,11 +43,6 @@ impl Expected {
         keys: Option<&KeySet>,
         now_ms: i64,
     ) -> Result<(String, i64), &'static str> {
-        // RFC 6750, b64token
-        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+/".contains(&byte);
-        if !token.trim_end_matches('=').bytes().all(is_allowed) {
-            return Err(MALFORMED);
-        }
         let (subject, expires_ms) = match keys {
             Some(keys) => self.check_signed(&verified_claims(token, keys)?, now_ms)?,
             None => self.check_unsigned(&unsigned_claims(token)?, now_ms)?,
