@@ -296,6 +296,12 @@ def nested_constraints() -> Iterator[Case]:
     yield Case("nested, not excluded", [AUTHORITY, constrained([a], [ya]), constrained(excluded=[xa]), named(a)], True)
     yield Case("a CA excludes all that it is permitted", [AUTHORITY, constrained([a]), constrained(excluded=[a]), named(b)], True,
                "violates the name constraints")
+    hosts = [x509.DNSName(f"h{number}.test") for number in range(500)]
+    yield Case("500 permitted names", [AUTHORITY, constrained(hosts), named(*hosts[-100:])], True)
+    units = [x509.DirectoryName(x509.Name.from_rfc4514_string(f"O={number}")) for number in range(300)]
+    for kind, many in (("hosts", hosts), ("directory names", units)):
+        yield Case(f"nested, hundreds of excluded {kind}", [AUTHORITY, *[constrained(excluded=many)] * 2, named(a, subject="O=a")], True,
+                   "too many name constraints")
 
 
 def policy_constraints() -> Iterator[Case]:

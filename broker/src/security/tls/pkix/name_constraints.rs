@@ -11,6 +11,9 @@ use super::general_names::{is_well_formed_base, parse_address, resembles_host, u
 use super::subtrees::{self, Subtrees, is_same_type, is_within_any};
 use crate::security::tls::subject::text_of;
 
+/// Bounds the time for which the holder of a constrained CA's key can occupy a shard. See [`estimated_work`].
+const WORK_MAX: usize = 500_000;
+
 /// The constraints of the certificates so far.
 #[derive(Default)]
 struct Constraints<'a> {
@@ -22,6 +25,12 @@ struct Constraints<'a> {
 
 /// `path` begins with the leaf. As in Java, the constraints of the trust anchor do not apply.
 pub(super) fn check(path: &[&Certificate<'_>]) -> Result<(), Error> {
+    if let Some(leaf) = path.first() {
+        leaf.require(
+            estimated_work(path) <= WORK_MAX,
+            "has a chain with too many name constraints and names to compare",
+        )?;
+    }
     let mut constraints = Constraints::default();
     for (index, certificate) in path.iter().enumerate().rev() {
         let is_exempt =
@@ -50,6 +59,34 @@ pub(super) fn check(path: &[&Certificate<'_>]) -> Result<(), Error> {
         )?;
     }
     Ok(())
+}
+
+/// Each subtree is compared with each name, and with each other subtree whenever a further CA adds constraints. Directory
+/// names are normalized for each comparison, so their bytes count too.
+fn estimated_work(path: &[&Certificate<'_>]) -> usize {
+    let (mut subtrees, mut names, mut constrained) = (Subtrees::new(), Subtrees::new(), 0);
+    let (mut attributes, mut directory_sizes) = (0, Vec::new());
+    for certificate in path {
+        if let Some(own) = extension!(certificate, NameConstraints) {
+            constrained += 1;
+            subtrees.extend(bases(own.permitted_subtrees.as_deref()));
+            subtrees.extend(bases(own.excluded_subtrees.as_deref()));
+        }
+        names.extend(certificate.listed_names());
+        attributes += certificate.x509.subject().iter_attributes().count();
+        directory_sizes.push(certificate.x509.subject().as_raw().len());
+    }
+    if constrained == 0 {
+        return 0;
+    }
+    for name in subtrees.iter().chain(&names) {
+        if let GeneralName::DirectoryName(directory) = name {
+            directory_sizes.push(directory.as_raw().len());
+        }
+    }
+    let directory_bytes: usize = directory_sizes.iter().sum();
+    subtrees.len() * (names.len() + attributes + (constrained - 1) * subtrees.len())
+        + constrained * directory_sizes.len() * directory_bytes
 }
 
 impl<'a> Constraints<'a> {
