@@ -194,7 +194,7 @@ def malformed_trust_store(servers: Servers) -> str:
     servers.processes.append(broker)
     broker.spawn()
     until("the broker exits", lambda: not broker.alive(), 2 * PATIENCE)
-    reason = "ssl.truststore.location: has only malformed certificates" if kind == "millrace" else "Invalid PEM"
+    reason = "is damaged: an entry is not an X.509 certificate" if kind == "millrace" else "Invalid PEM"
     assert reason in broker.log.read_text(), f"the log lacks {reason!r}"
     return "a trust store without a well-formed certificate stops the start"
 

@@ -11,6 +11,7 @@ import json
 import os
 import pathlib
 import queue
+import shutil
 import ssl
 import subprocess
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -67,14 +68,19 @@ def node_settings(kind: str, port: int, listeners: Mapping[str, Listener]) -> di
             "delegation.token.secret.key": "secret", "connection.failed.authentication.delay.ms": "0", **own}
 
 
-def principal(port: int, client: Client) -> str | None:
+def tls_context() -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.set_ciphers("DEFAULT:@SECLEVEL=0")
+    return context
+
+
+def principal(port: int, protocol: str, client: Client) -> str | None:
     """The owner of a new delegation token is the principal of the connection."""
     if isinstance(client.credential, Login):
-        caller = Caller(port, client.credential)
+        caller = Caller(port, client.credential, tls_context() if protocol == "SASL_SSL" else None)
     else:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-        context.set_ciphers("DEFAULT:@SECLEVEL=0")
+        context = tls_context()
         context.load_cert_chain(client.credential)
         caller = Caller(port, tls=context)
     with contextlib.closing(caller):
@@ -88,7 +94,7 @@ def principal(port: int, client: Client) -> str | None:
 
 
 def principals(port: int, listener: Listener) -> Principals:
-    return [principal(port, client) for client in listener.clients]
+    return [principal(port, listener.protocol, client) for client in listener.clients]
 
 
 def on_one_broker(servers: Servers, kind: str, port: int, listeners: Sequence[Listener]) -> list[Result]:
@@ -135,6 +141,8 @@ def on_own_node(directory: pathlib.Path, port: int, shards: int, listener: Liste
         return Result([None] * len(listener.clients), log)
     finally:
         node.kill()
+        # Every node preallocates its journals, and there are hundreds of nodes. The log is outside this directory.
+        shutil.rmtree(directory, ignore_errors=True)
 
 
 def differences(listener: Listener, kafka: Result, millrace: Result) -> Iterator[tuple[str, str]]:

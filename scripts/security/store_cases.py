@@ -1,4 +1,5 @@
-"""Key stores and trust stores for the comparison with Apache Kafka. Every listener requires a client certificate."""
+"""Key stores and trust stores for the comparison with Apache Kafka. A listener requires a client certificate or a password."""
+import dataclasses
 import hashlib
 import pathlib
 import struct
@@ -10,6 +11,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.serialization import pkcs12
 from format_cases import Client, Files, Listener
+from logins import PLAIN, Login
 
 PASSWORD, OTHER = "changeit", "otherpass"
 # Written by keytool.
@@ -22,13 +24,16 @@ CA = Spec(critical=[x509.BasicConstraints(True, None)])
 WRONG_TYPE, PEM_PASSWORD, NO_PASSWORD = "is not the format of the store", "a PEM store takes no store password", "has no store password"
 KEY_PASSWORD, KEY_FORM, KEY_CIPHER = "is not the password of the key", "not an RSA or EC key in PKCS#8", "encrypted with PBES2"
 CHAIN_ORDER, ONE_LINE = "not in the order", "several certificates on one line"
+MALFORMED, NO_LOCATION = "Apache Kafka may reject this store", "a store password is set without ssl.truststore.location"
+NO_SPACE = "no white space follows"
 
 
 def openssl(*arguments: object, data: bytes) -> bytes:
     return subprocess.run(["openssl", *map(str, arguments)], input=data, check=True, capture_output=True).stdout
 
 
-def jks(trusted: Sequence[Issued] = (), chain: Sequence[Issued] = (), key_password: str = PASSWORD, password: str = PASSWORD) -> bytes:
+def jks(trusted: Sequence[Issued] = (), chain: Sequence[Issued] = (), key_password: str = PASSWORD, password: str = PASSWORD,
+        kind: str = "X.509", aliases: Sequence[str] = ("ca0", "ca1")) -> bytes:
     """Certificate entries, and a key entry for the first of `chain`."""
     def text(value: str) -> bytes:
         return struct.pack(">H", len(value)) + value.encode()
@@ -39,9 +44,9 @@ def jks(trusted: Sequence[Issued] = (), chain: Sequence[Issued] = (), key_passwo
     def entry(tag: int, alias: str, content: bytes) -> bytes:
         return struct.pack(">I", tag) + text(alias) + bytes(8) + content
 
-    entries = [entry(TRUSTED_ENTRY, f"ca{number}", text("X.509") + sized(ca.encoded)) for number, ca in enumerate(trusted)]
+    entries = [entry(TRUSTED_ENTRY, aliases[number], text(kind) + sized(ca.encoded)) for number, ca in enumerate(trusted)]
     if chain:
-        certificates = b"".join(text("X.509") + sized(link.encoded) for link in chain)
+        certificates = b"".join(text(kind) + sized(link.encoded) for link in chain)
         entries.append(entry(KEY_ENTRY, "key", sized(jks_key(chain[0], key_password)) + struct.pack(">I", len(chain)) + certificates))
     content = struct.pack(">III", JKS_MAGIC, JKS_VERSION, len(entries)) + b"".join(entries)
     return content + hashlib.sha1(password.encode("utf-16-be") + b"Mighty Aphrodite" + content).digest()
@@ -56,15 +61,15 @@ def jks_key(owner: Issued, password: str) -> bytes:
     return der(SEQUENCE, JKS_KEY_ALGORITHM + der(OCTET_STRING, stream[0] + masked + hashlib.sha1(secret + key).digest()))
 
 
-def marked_pkcs12(trusted: Sequence[Issued], password: str | None) -> bytes:
+def marked_pkcs12(trusted: Sequence[Issued], password: str | None, aliases: Sequence[bytes] = (b"ca0", b"ca1")) -> bytes:
     """With the attribute by which keytool marks a certificate as trusted."""
-    bags = [pkcs12.PKCS12Certificate(x509.load_der_x509_certificate(ca.encoded), b"ca%d" % number) for number, ca in enumerate(trusted)]
+    bags = [pkcs12.PKCS12Certificate(x509.load_der_x509_certificate(ca.encoded), aliases[number]) for number, ca in enumerate(trusted)]
     return pkcs12.serialize_java_truststore(
         bags, serialization.BestAvailableEncryption(password.encode()) if password else serialization.NoEncryption())
 
 
-def one_line(pem: bytes) -> str:
-    return pem.decode().replace("\n", " ")
+def one_line(pem: bytes, separator: str = " ") -> str:
+    return pem.decode().replace("\n", separator)
 
 
 class Stores:
@@ -120,6 +125,8 @@ def key_stores(files: Files) -> list[Listener]:
         case("AES-128, SHA-512", "PKCS12", stores.pkcs12("-keypbe", "aes-128-cbc", "-certpbe", "NONE", "-macalg", "sha512"), PASSWORD),
         case("no key", "PKCS12", stores.pkcs12("-nokeys"), PASSWORD), case("no certificate", "PKCS12", stores.pkcs12("-nocerts"), PASSWORD),
         case("empty password", "PKCS12", stores.pkcs12(password=""), ""), case("same key password", "PKCS12", p12, PASSWORD, unlock),
+        case("a plain key", "PKCS12", stores.pkcs12("-keypbe", "NONE"), PASSWORD, lenient="the key is not encrypted"),
+        case("BER", "PKCS12", b"\x30\x80" + p12[4:] + bytes(2), PASSWORD, stricter="it is encoded in BER"),
         case("Ed25519", "PKCS12", stores.pkcs12(pem=pems["Ed25519"]), PASSWORD),
         case("wrong key password", "PKCS12", p12, PASSWORD, {"key.password": OTHER}, lenient=KEY_PASSWORD),
         case("key password alone", "PKCS12", p12, None, unlock, lenient=NO_PASSWORD), case("no password", "PKCS12", p12),
@@ -129,7 +136,7 @@ def key_stores(files: Files) -> list[Listener]:
         case("key password missing", "JKS", two_passwords, PASSWORD),
         case("password beyond ASCII", "JKS", jks(chain=[own], key_password="gehe€m", password="gehe€m"), "gehe€m"),
         case("a line break after", "JKS", java + b"\n", PASSWORD), case("no key", "JKS", jks([first]), PASSWORD),
-        case("empty", "JKS", b"", PASSWORD),
+        case("empty", "JKS", b"", PASSWORD), case("as cert-manager writes it", "JKS", jks([first], [own], kind="X509"), PASSWORD),
         case("key password", "PKCS12", (SAMPLES / "java-two-passwords.p12").read_bytes(), PASSWORD, {"key.password": OTHER}),
         case("key password missing", "PKCS12", (SAMPLES / "java-two-passwords.p12").read_bytes(), PASSWORD),
         case("a secret key", "JCEKS", (SAMPLES / "java-secret-key.jceks").read_bytes(), PASSWORD, stricter="it has a secret key"),
@@ -145,6 +152,8 @@ def key_stores(files: Files) -> list[Listener]:
         case("in settings", "PEM", None, None, inline), case("in settings and a file", "PEM", pem, None, inline),
         case("a chain in one line", "PEM", None, None, inline | {"keystore.certificate.chain": one_line(own.pem + first.pem)},
              lenient=ONE_LINE),
+        case("in settings without spaces", "PEM", None, None,
+             {"keystore.key": one_line(own.key_pem, ""), "keystore.certificate.chain": one_line(own.pem, "")}, lenient=NO_SPACE),
         case("only the key in settings", "PEM", None, None, {"keystore.key": inline["keystore.key"]}),
         case("a PEM file", "JKS", pem, lenient=WRONG_TYPE), case("a store password", "PEM", pem, PASSWORD, lenient=PEM_PASSWORD),
         case("a password for a plain key", "PEM", pem, None, unlock, lenient=KEY_PASSWORD),
@@ -168,7 +177,23 @@ def trust_stores(files: Files) -> list[Listener]:
     def after_first(name: str, content: bytes) -> Listener:
         return case(name, "PEM", first.pem + content)
 
+    def unused(name: str, kind: str, content: bytes | None, password: str | None = None, lenient: str = "") -> Listener:
+        used, alice = case(f"not used, {name}", kind, content, password, {"client.auth": "none"}, lenient), Login.of("alice")
+        settings = {**used.settings, "sasl.enabled.mechanisms": PLAIN, "plain.sasl.jaas.config": alice.jaas(["alice"])}
+        return dataclasses.replace(used, protocol="SASL_SSL", settings=settings, clients=[Client("alice", alice)])
+
+    # Its outline is that of a certificate, but its subject is not a name.
+    malformed = issue(dataclasses.replace(CA, edit=(b"\x06\x03\x55\x04\x0a", b"\x04\x03\x55\x04\x0a")), "O=Malformed", first)
     return [
+        *(case(f"certificates of type {kind}", "JKS", jks([first], kind=kind), PASSWORD) for kind in ("X509", "x.509", "PGP")),
+        case("a malformed subject", "JKS", jks([first, malformed]), PASSWORD, lenient=MALFORMED),
+        case("a malformed subject", "PEM", first.pem + malformed.pem, lenient=MALFORMED),
+        case("an alias twice", "JKS", jks([first, second], aliases=["ca", "ca"]), PASSWORD),
+        case("an alias in capitals", "JKS", jks([first, second], aliases=["ca", "CA"]), PASSWORD),
+        case("an alias twice", "PKCS12", marked_pkcs12([first, second], PASSWORD, [b"ca", b"CA"]), PASSWORD),
+        unused("usual", "PEM", both), unused("no entry", "JKS", jks(), PASSWORD), unused("truncated", "JKS", java[:-30]),
+        unused("a malformed subject", "PEM", malformed.pem, lenient=MALFORMED),
+        unused("a password and no location", "JKS", None, PASSWORD, NO_LOCATION),
         case("one CA", "JKS", jks([first]), PASSWORD), case("two CAs", "JKS", java, PASSWORD), case("no password", "JKS", java),
         case("wrong password", "JKS", java, OTHER), case("no entry", "JKS", jks(), PASSWORD), case("truncated", "JKS", java[:-30]),
         case("a key entry", "JKS", jks([second], [own, first]), PASSWORD), case("a key with its own password", "JKS", with_key, PASSWORD),
@@ -203,6 +228,7 @@ def trust_stores(files: Files) -> list[Listener]:
         after_first("TRUSTED CERTIFICATE", openssl("x509", "-addtrust", "clientAuth", data=second.pem)),
         after_first("a request", openssl("req", "-new", "-subj", "/CN=request", "-key", files.write(second.key_pem), data=b"")),
         case("in a setting", "PEM", None, None, {"truststore.certificates": one_line(first.pem)}),
+        case("in a setting without spaces", "PEM", None, None, {"truststore.certificates": one_line(first.pem, "")}, lenient=NO_SPACE),
         case("two CAs in a setting", "PEM", None, None, {"truststore.certificates": both.decode()}),
         case("two CAs in one line", "PEM", None, None, {"truststore.certificates": one_line(both)}),
         case("in a setting and a file", "PEM", both, None, {"truststore.certificates": one_line(first.pem)}),

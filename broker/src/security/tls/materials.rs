@@ -183,6 +183,13 @@ fn read_store<Entry>(
         format,
     } = *names;
     let Some(path) = settings.get(location) else {
+        if settings.get(password).is_some() {
+            tracing::warn!(
+                listener = settings.listener(),
+                setting = settings.name_of(password),
+                "Apache Kafka rejects this configuration: a store password is set without {location}"
+            );
+        }
         return Ok(None);
     };
     let given = settings.text(format);

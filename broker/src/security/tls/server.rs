@@ -55,7 +55,11 @@ impl TlsServer {
         let asks = |it: &bool| materials.asks_for_certificates(*it, settings.listener());
         let client_auth = client_auth(settings, has_logins).filter(asks);
         let verifier: Arc<dyn ClientCertVerifier> = match client_auth {
-            None => Arc::new(NoClientAuth),
+            None => {
+                let algorithms = provider.signature_verification_algorithms;
+                warn_about_malformed(&TrustStore::new(materials.trusted, algorithms).1, settings);
+                Arc::new(NoClientAuth)
+            }
             Some(are_required) => {
                 let name = settings.name_of("ssl.client.auth");
                 ensure!(
@@ -187,10 +191,19 @@ pub(super) fn trust_store(
             tls::describe(error)
         );
     }
-    for error in errors.iter().map(tls::describe) {
-        tracing::warn!(%error, "ignored a certificate in the trust store");
-    }
+    warn_about_malformed(&errors, settings);
     Ok(store)
+}
+
+/// Java opens a store with some of these certificates, and with others it does not, even if the store is not used.
+fn warn_about_malformed(errors: &[rustls::Error], settings: &OfListener<'_>) {
+    for error in errors.iter().map(tls::describe) {
+        tracing::warn!(
+            listener = settings.listener(),
+            %error,
+            "ignored a certificate in the trust store; Apache Kafka may reject this store"
+        );
+    }
 }
 
 /// A listener may have keys of several kinds: the first one that the client can check is shown.

@@ -1,11 +1,13 @@
 //! Java's own key stores: JKS, the default of `keytool` before Java 9, and JCEKS, which has the same layout. Pure.
 
+use std::collections::BTreeSet;
+
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use x509_parser::asn1_rs::{Any, FromDer as _, OctetString, Sequence};
 
-use super::{KeyEntry, StoreError, certificate, jceks};
+use super::{HIDDEN_ALIAS, KeyEntry, Store, StoreError, TrustedCertificates, certificate, jceks};
 
 pub(super) const MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 
@@ -13,12 +15,15 @@ const HASH_BYTES: usize = 20;
 const KEY_ENTRY: u32 = 1;
 const TRUSTED_ENTRY: u32 = 2;
 const SECRET_KEY_ENTRY: u32 = 3;
+/// Java's names for the one type: `keytool` writes the first, cert-manager the second.
+const CERTIFICATE_TYPES: [&str; 2] = ["X.509", "X509"];
 /// More entries or certificates than a sound store has.
 const COUNT_MAX: u32 = 100_000;
 const TORN: StoreError = StoreError::Damaged("it ends too early");
 
 /// A key, still encrypted, with its chain; or a trusted certificate alone.
 struct Entry<'a> {
+    alias: &'a [u8],
     key: Option<&'a [u8]>,
     chain: Vec<CertificateDer<'static>>,
 }
@@ -29,7 +34,7 @@ pub(super) fn keys(
     key_password: Option<&str>,
 ) -> Result<Vec<KeyEntry>, StoreError> {
     let mut keys = Vec::new();
-    for Entry { key, chain } in entries(bytes, password)? {
+    for Entry { key, chain, .. } in entries(bytes, password)? {
         if let Some(key) = key {
             let key = decrypted(key, key_password)?;
             keys.push(KeyEntry { key, chain });
@@ -38,13 +43,22 @@ pub(super) fn keys(
     Ok(keys)
 }
 
+/// Java keeps the last entry of each alias, and looks an alias up in lower case.
 pub(super) fn trusted(
     bytes: &[u8],
     password: Option<&str>,
-) -> Result<Vec<CertificateDer<'static>>, StoreError> {
-    let entries = entries(bytes, password)?.into_iter();
-    let first_of_each = entries.filter_map(|entry| entry.chain.into_iter().next());
-    Ok(first_of_each.collect())
+) -> Result<TrustedCertificates, StoreError> {
+    let mut aliases = BTreeSet::new();
+    let last_first = entries(bytes, password)?.into_iter().rev();
+    let (visible, hidden): (Vec<_>, Vec<_>) = last_first.partition(|entry| {
+        aliases.insert(entry.alias) && !entry.alias.iter().any(u8::is_ascii_uppercase)
+    });
+    let visible = visible.into_iter().rev();
+    let first_of_each = visible.filter_map(|entry| entry.chain.into_iter().next());
+    Ok(Store {
+        entries: first_of_each.collect(),
+        warnings: Vec::from_iter(hidden.first().map(|_| HIDDEN_ALIAS)),
+    })
 }
 
 /// A store opens without a password; then nobody knows whether it was changed.
@@ -57,7 +71,7 @@ fn entries<'a>(bytes: &'a [u8], password: Option<&str>) -> Result<Vec<Entry<'a>>
     let mut entries = Vec::new();
     for _ in 0..reader.count()? {
         let tag = reader.u32()?;
-        reader.text()?; // the alias
+        let alias = reader.text()?;
         reader.take(size_of::<i64>())?; // when it was made
         match tag {
             KEY_ENTRY => {
@@ -65,9 +79,10 @@ fn entries<'a>(bytes: &'a [u8], password: Option<&str>) -> Result<Vec<Entry<'a>>
                 let key = Some(reader.take(length)?);
                 let chain = (0..reader.count()?).map(|_| reader.certificate(version));
                 let chain = chain.collect::<Result<_, _>>()?;
-                entries.push(Entry { key, chain });
+                entries.push(Entry { alias, key, chain });
             }
             TRUSTED_ENTRY => entries.push(Entry {
+                alias,
                 key: None,
                 chain: vec![reader.certificate(version)?],
             }),
@@ -115,7 +130,11 @@ impl<'a> Reader<'a> {
     }
 
     fn certificate(&mut self, version: u32) -> Result<CertificateDer<'static>, StoreError> {
-        if version == 2 && self.text()? != b"X.509" {
+        let is_x509 = |name: &[u8]| {
+            let mut known = CERTIFICATE_TYPES.iter();
+            known.any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
+        };
+        if version == 2 && !is_x509(self.text()?) {
             return Err(StoreError::Damaged("a certificate is not X.509"));
         }
         let length = self.u32()? as usize;

@@ -86,6 +86,7 @@ impl Format {
 
 const UNUSED_KEY_PASSWORD: &str =
     "Apache Kafka rejects this store: ssl.key.password is not the password of the key";
+const HIDDEN_ALIAS: &str = "a certificate is ignored, as in Apache Kafka: a later entry has the same alias, or its JKS alias is not in lower case";
 
 /// `password` opens the store, `key_password` the keys in it; without one of its own a key has the store's.
 ///
@@ -118,10 +119,7 @@ pub(crate) fn trust_store(
     password: Option<&str>,
 ) -> Result<TrustedCertificates, StoreError> {
     match Format::of(bytes)? {
-        Format::Jks | Format::Jceks => Ok(Store {
-            entries: jks::trusted(bytes, password)?,
-            warnings: Vec::new(),
-        }),
+        Format::Jks | Format::Jceks => jks::trusted(bytes, password),
         Format::Pkcs12 => pkcs12::trusted(bytes, password),
         Format::Pem => pem::trust_store(&String::from_utf8_lossy(bytes)),
     }

@@ -1,7 +1,7 @@
 //! PEM: keys and certificates with any text between them, also in one line as settings have them. Pure.
 //!
-//! A trust store has exactly the certificates that Kafka finds in it. A key store admits nobody, so it may also have the
-//! forms that OpenSSL and certificate managers write.
+//! A trust store that Kafka opens has exactly the certificates that Kafka finds in it. A key store admits nobody, so it may
+//! also have the forms that OpenSSL and certificate managers write.
 
 use std::sync::LazyLock;
 
@@ -32,9 +32,14 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 const ED25519: &[u8] = b"\x06\x03\x2b\x65\x70";
 /// 1.2.840.113549.1.5.13
 const PBES2: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x05\x0d";
+const NO_SPACE: &str =
+    "Apache Kafka rejects this store: no white space follows a BEGIN or END boundary";
 
 static CERTIFICATES: LazyLock<Regex> = LazyLock::new(|| block_pattern(CERTIFICATE));
 static KEYS: LazyLock<Regex> = LazyLock::new(|| block_pattern("PRIVATE KEY"));
+#[expect(clippy::expect_used, reason = "the pattern is constant")]
+static BOUNDARY_ENDS: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new("(?:KEY|CERTIFICATE)-{5,}").expect("a valid pattern"));
 
 /// As in Kafka, a boundary extends to the last `kind` of its line, so a line yields at most one block.
 #[expect(clippy::expect_used, reason = "the pattern is constant")]
@@ -56,6 +61,13 @@ pub(super) fn is_pem(bytes: &[u8]) -> bool {
 /// A certificate is malformed.
 pub(crate) fn trust_store(text: &str) -> Result<TrustedCertificates, StoreError> {
     let entries = certificates(text)?;
+    if entries.is_empty() {
+        let entries = certificates(&on_own_lines(text))?;
+        if !entries.is_empty() {
+            let warnings = vec![NO_SPACE];
+            return Ok(Store { entries, warnings });
+        }
+    }
     let labels = text.split(BEGIN).skip(1);
     let begun = labels.filter(|rest| rest.starts_with(CERTIFICATE)).count();
     let ignored = "a certificate is ignored, as in Apache Kafka: it is incomplete, commented out, or on one line with another";
@@ -75,7 +87,9 @@ pub(crate) fn key_store(
     let mut warnings = Vec::new();
     let key = private_key(&on_own_lines(key_text), password, &mut warnings)?;
     let chain = certificates(&on_own_lines(chain_text))?;
-    if CERTIFICATES.find_iter(chain_text).count() < chain.len() {
+    if !KEYS.is_match(key_text) || (!chain.is_empty() && !CERTIFICATES.is_match(chain_text)) {
+        warnings.push(NO_SPACE);
+    } else if CERTIFICATES.find_iter(chain_text).count() < chain.len() {
         warnings.push(
             "Apache Kafka reads only a part of this chain: it has several certificates on one line",
         );
@@ -89,9 +103,10 @@ pub(crate) fn key_store(
     Ok(Store { entries, warnings })
 }
 
-/// Each block begins a line.
+/// Each block begins a line, and each boundary ends one.
 fn on_own_lines(text: &str) -> Zeroizing<String> {
-    Zeroizing::new(text.replace("-----BEGIN ", "\n-----BEGIN "))
+    let text = Zeroizing::new(text.replace("-----BEGIN ", "\n-----BEGIN "));
+    Zeroizing::new(BOUNDARY_ENDS.replace_all(&text, "$0\n").into_owned())
 }
 
 fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, StoreError> {

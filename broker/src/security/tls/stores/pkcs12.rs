@@ -1,13 +1,15 @@
 //! PKCS12 stores, as OpenSSL and `keytool` write them, old and new. Pure.
 
+use std::collections::BTreeSet;
+
 use p12_keystore::error::Error;
 use p12_keystore::{CertificateBag, Pkcs12Archive, PrivateKeyBag};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 
 use super::super::der::{CONTEXT_0, OCTET_STRING, SEQUENCE, element};
 use super::{
-    KeyEntry, KeyStore, Names, Store, StoreError, TrustedCertificates, UNUSED_KEY_PASSWORD,
-    children, first_element,
+    HIDDEN_ALIAS, KeyEntry, KeyStore, Names, Store, StoreError, TrustedCertificates,
+    UNUSED_KEY_PASSWORD, children, first_element,
 };
 
 /// Longer chains are cut off.
@@ -15,13 +17,21 @@ const CHAIN_MAX: usize = 16;
 const VERSION_3: &[u8] = &[2, 1, 3];
 /// 1.2.840.113549.1.7.1
 const DATA: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01";
+/// 1.2.840.113549.1.12.10.1.1
+const PLAIN_KEY: &[u8] = b"\x06\x0b\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x0a\x01\x01";
+const INDEFINITE_LENGTH: u8 = 0x80;
 
 pub(super) fn key_store(
     bytes: &[u8],
     password: Option<&str>,
     key_password: Option<&str>,
 ) -> Result<KeyStore, StoreError> {
+    check_length_form(bytes)?;
     let mut warnings = Vec::new();
+    let mut places = bytes.windows(PLAIN_KEY.len());
+    if places.any(|place| place == PLAIN_KEY) {
+        warnings.push("Apache Kafka finds no key in this store: the key is not encrypted");
+    }
     let other_password = key_password.filter(|_| key_password != password);
     let opened = open(bytes, password);
     let archive = match (opened, other_password) {
@@ -50,6 +60,7 @@ pub(super) fn trusted(
     bytes: &[u8],
     password: Option<&str>,
 ) -> Result<TrustedCertificates, StoreError> {
+    check_length_form(bytes)?;
     let (archive, locked) = match open(bytes, password) {
         Ok(archive) => (archive, Vec::new()),
         Err(error) => {
@@ -70,11 +81,18 @@ pub(super) fn trusted(
     let is_trusted = |bag: &&CertificateBag| {
         bag.trusted || bag.local_key_id.as_deref().is_some_and(has_locked_key)
     };
-    let marked = archive.certs.iter().filter(is_trusted).map(der_of);
+    // Java keeps the last certificate of each alias.
+    let mut aliases = BTreeSet::new();
+    let last_first = archive.certs.iter().filter(is_trusted).rev();
+    let (visible, hidden): (Vec<&CertificateBag>, Vec<_>) = last_first.partition(|bag| {
+        let alias = bag.friendly_name.as_ref().filter(|_| bag.trusted);
+        alias.is_none_or(|alias| aliases.insert(alias.to_lowercase()))
+    });
+    let marked = visible.into_iter().rev().map(der_of);
     let keys = archive.keys.iter();
     let of_keys = keys.filter_map(|key| entry(key, &archive.certs).chain.into_iter().next());
     let entries = marked.chain(of_keys).collect();
-    let mut warnings = Vec::new();
+    let mut warnings = Vec::from_iter(hidden.first().map(|_| HIDDEN_ALIAS));
     if password.is_none() && open_parts(bytes, "any other").0.certs.len() < archive.certs.len() {
         warnings.push("Apache Kafka ignores these certificates unless the password is set and empty: they are encrypted, and the configuration has no store password");
     }
@@ -86,6 +104,15 @@ pub(super) fn keys(bag: &[u8], password: &str) -> Result<Vec<PrivateKeyDer<'stat
     let archive = open_part(&data(bag), password);
     let archive = archive.map_err(|error| store_error(&error, Some(password)))?;
     Ok(archive.keys.iter().map(key_of).collect())
+}
+
+/// Java also reads BER; the library reads only DER.
+fn check_length_form(bytes: &[u8]) -> Result<(), StoreError> {
+    if bytes.starts_with(&[SEQUENCE, INDEFINITE_LENGTH]) {
+        let text = "it is encoded in BER; convert it with `keytool -importkeystore`";
+        return Err(StoreError::Unreadable(text.to_owned()));
+    }
+    Ok(())
 }
 
 /// Java ignores what follows the store, such as a line break.
