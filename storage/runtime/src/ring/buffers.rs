@@ -125,9 +125,13 @@ fn memory_layout(count: u16) -> Layout {
     layout(usize::from(count) * RECEIVE_BUFFER_BYTES)
 }
 
+/// The kernel registers only a ring that starts at a page, and on aarch64 a page may have 16 or 64 KiB.
 #[expect(clippy::expect_used, reason = "at most 256 MiB, and a power of two")]
 fn layout(bytes: usize) -> Layout {
-    Layout::from_size_align(bytes, 4096).expect("a valid layout")
+    // SAFETY: `sysconf` takes no pointer.
+    let page_bytes = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
+    let page_bytes = usize::try_from(page_bytes).expect("a page size");
+    Layout::from_size_align(bytes, page_bytes).expect("a valid layout")
 }
 
 fn zeroed(layout: Layout) -> NonNull<u8> {
