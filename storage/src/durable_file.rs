@@ -3,6 +3,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 /// Writes beside, syncs, renames, and syncs the directory.
@@ -10,8 +11,33 @@ use std::path::Path;
 /// # Errors
 /// One of these failed: the name may stand for either file.
 pub fn replace(directory: &Path, name: &str, content: &[u8]) -> io::Result<()> {
+    replace_using(directory, name, content, |part| File::create(part))
+}
+
+/// As [`replace`], for a file that holds secrets: no other user can open it at any time.
+///
+/// # Errors
+/// As [`replace`].
+pub fn replace_private(directory: &Path, name: &str, content: &[u8]) -> io::Result<()> {
+    const OWNER_ONLY: u32 = 0o600;
+    replace_using(directory, name, content, |part| {
+        if part.exists() {
+            fs::remove_file(part)?; // left by a crash, perhaps with another mode
+        }
+        let mut options = File::options();
+        options.write(true).create_new(true).mode(OWNER_ONLY);
+        options.open(part)
+    })
+}
+
+fn replace_using(
+    directory: &Path,
+    name: &str,
+    content: &[u8],
+    create: impl FnOnce(&Path) -> io::Result<File>,
+) -> io::Result<()> {
     let part = directory.join(format!("{name}.part"));
-    let mut file = File::create(&part)?;
+    let mut file = create(&part)?;
     file.write_all(content)?;
     file.sync_all()?;
     fs::rename(&part, directory.join(name))?;

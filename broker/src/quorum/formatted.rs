@@ -1,10 +1,8 @@
 //! What formatting leaves in a directory for its first start, in the files of Apache Kafka's tool: who the first voters are,
 //! and the first records. Shell.
 
-use std::fs;
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
+use std::{fs, io};
 
 use bytes::Bytes;
 use raft::Quorum;
@@ -65,7 +63,7 @@ impl Formatted {
             records,
             quorum: Quorum::default(),
         };
-        replace_private(directory, BOOTSTRAP, &bytes(first))?;
+        durable_file::replace_private(directory, BOOTSTRAP, &bytes(first))?;
         let Some(quorum) = quorum else {
             return Ok(());
         };
@@ -76,24 +74,6 @@ impl Formatted {
         let voters = bytes(Contents { records, quorum });
         durable_file::replace(&log, &checkpoint::file_name(FORMATTED), &voters)
     }
-}
-
-/// Replaces a file that holds secrets, atomically and durably. No other user can open it at any time.
-fn replace_private(directory: &Path, name: &str, content: &[u8]) -> io::Result<()> {
-    const OWNER_ONLY: u32 = 0o600;
-    let part = directory.join(format!("{name}.part"));
-    if part.exists() {
-        fs::remove_file(&part)?; // left by a crash, perhaps with another mode
-    }
-    let mut file = fs::OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(OWNER_ONLY)
-        .open(&part)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(&part, directory.join(name))?;
-    durable_file::sync_directory(directory)
 }
 
 fn read(directory: &Path, file: &str) -> Result<Option<Contents>, FormattedError> {
