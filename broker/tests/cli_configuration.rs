@@ -86,7 +86,7 @@ fn whoever_checks_a_file_hears_of_unknown_names() {
 }
 
 #[test]
-fn config_fails_for_a_store_that_the_node_could_not_load() {
+fn config_warns_about_a_store_that_the_node_could_not_load() {
     let server = "listeners=SSL://:9092\nssl.keystore.location=/nonexistent/store\nssl.keystore.password=secret\n";
     let client = "process.roles=broker\nnode.id=1\nlisteners=PLAINTEXT://:9092\ncontroller.listener.names=QUORUM\n\
         listener.security.protocol.map=PLAINTEXT:PLAINTEXT,QUORUM:SSL\ncontroller.quorum.voters=2@localhost:9093\n\
@@ -96,7 +96,7 @@ fn config_fails_for_a_store_that_the_node_could_not_load() {
     for settings in [server, client] {
         fs::write(&file, settings).unwrap();
         let output = millrace(&["config", file.to_str().unwrap()], &[]);
-        assert_eq!(output.status.code(), Some(2), "{settings}");
+        assert_eq!(output.status.code(), Some(0), "{settings}");
         assert!(stderr(&output).contains("/nonexistent/store"), "{output:?}");
         assert!(stdout(&output).contains("# port "), "{output:?}");
     }

@@ -27,7 +27,7 @@ use crate::config::Settings;
 use crate::config::effective::Machine;
 use crate::config::layers::Layers;
 use crate::config::load::read_file;
-use crate::config::load::{Inputs, MOUNTED_FILE, load};
+use crate::config::load::{Inputs, MOUNTED_FILE, load, process_environment};
 use crate::config::problem::{ConfigError, Notice, Weight};
 use crate::config::properties;
 use crate::host::{cores, host_name, memory};
@@ -47,12 +47,7 @@ const PROPERTY_READER: PropertyReader = PropertyReader {
             .map(|it| (it.name, it.value))
             .collect())
     },
-    complete: |all| {
-        let variables = env::vars_os().filter_map(|(name, value)| {
-            Some((name.into_string().ok()?, value.into_string().ok()?))
-        });
-        crate::config::of_tool::complete(all, &variables.collect::<Vec<_>>())
-    },
+    complete: |all| crate::config::of_tool::complete(all, &process_environment()),
     security: |all| {
         outbound::of_tool(&Layers::of(
             all.iter()
@@ -136,13 +131,14 @@ fn configure(
     arguments: &StartArguments,
     environment: Environment,
 ) -> Result<(Settings, Vec<Notice>), ConfigError> {
-    let variables = env::vars_os().filter(|_| environment == Environment::Counts);
-    let environment = variables
-        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
+    let environment = match environment {
+        Environment::Counts => process_environment(),
+        Environment::Ignored => Vec::new(),
+    };
     let inputs = Inputs {
         file: arguments.file.clone(),
         mounted_file: PathBuf::from(MOUNTED_FILE),
-        environment: environment.collect(),
+        environment,
         overrides: arguments.values(),
         defaults: arguments.default_values(),
     };
@@ -177,10 +173,11 @@ fn print_config(arguments: &ConfigArguments) -> ExitCode {
     }
     let values = show::text(settings.layers(), &notices, arguments.all);
     let printed = print(&format!("{values}{}", show::ports(&settings)));
-    match preflight::check_stores(&settings) {
-        Ok(()) => printed,
-        Err(error) => complain(&format!("{error:#}"), WRONG_CONFIGURATION),
+    // Only a warning: a file is often checked on a machine that does not have its stores.
+    if let Err(error) = preflight::check_stores(&settings) {
+        print_error(&format!("warning: a node would not start here: {error:#}"));
     }
+    printed
 }
 
 fn print(text: &str) -> ExitCode {
@@ -204,12 +201,16 @@ fn refuse(error: &ConfigError) -> ExitCode {
 }
 
 fn complain(text: &str, code: u8) -> ExitCode {
+    print_error(text);
+    ExitCode::from(code)
+}
+
+fn print_error(text: &str) {
     let mut stderr = io::stderr().lock();
     for line in text.lines() {
         // Nobody is left to tell when this fails.
         drop(writeln!(stderr, "millrace: {line}"));
     }
-    ExitCode::from(code)
 }
 
 fn exit_code(done: anyhow::Result<u8>) -> ExitCode {

@@ -81,10 +81,7 @@ pub(crate) fn load(
         layers.add(&assignment.name, Given { layer, text, place });
     }
     add_values(&mut layers, Layer::CommandLine, &inputs.overrides);
-    let sources = Sources {
-        variables: &inputs.environment,
-        file: &|path| read_file(path).ok(),
-    };
+    let sources = provider_sources(&inputs.environment);
     providers::resolve(&mut layers, &sources).map_err(ConfigError::Invalid)?;
     if let Some((name, given)) = ordered_directories(&layers) {
         layers.add(name, given);
@@ -100,13 +97,21 @@ pub(crate) fn load(
 
 /// With the key stores and trust stores that configuration providers have now: mounted secrets are renewed in place.
 pub(crate) fn with_current_stores(layers: &Layers) -> Layers {
-    let variables = std::env::vars_os()
-        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-    let sources = Sources {
-        variables: &variables.collect::<Vec<_>>(),
+    providers::resolve_stores_again(layers, &provider_sources(&process_environment()))
+}
+
+/// The environment variables of this process, without those that are not UTF-8.
+pub(crate) fn process_environment() -> Vec<(String, String)> {
+    std::env::vars_os()
+        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
+        .collect()
+}
+
+pub(super) fn provider_sources(variables: &[(String, String)]) -> Sources<'_> {
+    Sources {
+        variables,
         file: &|path| read_file(path).ok(),
-    };
-    providers::resolve_stores_again(layers, &sources)
+    }
 }
 
 /// The directory that has been the first stays so, whatever the order in which they are named: it has the node's identity.

@@ -6,9 +6,9 @@ use tools::Properties;
 
 use super::environment::{jaas_file, path_property, system_property};
 use super::layers::Layers;
-use super::load::read_file;
+use super::load::provider_sources;
 use super::problem::ConfigError;
-use super::providers::{self, Sources};
+use super::providers;
 
 /// Resolves references such as `${file:...}`, and adds the JAAS file and the trust store that `KAFKA_OPTS` names.
 ///
@@ -20,10 +20,7 @@ pub(crate) fn complete(
 ) -> anyhow::Result<Properties> {
     let given = properties.iter();
     let mut layers = Layers::of(given.map(|(name, value)| (name.as_str(), value.as_str())));
-    let sources = Sources {
-        variables,
-        file: &|path| read_file(path).ok(),
-    };
+    let sources = provider_sources(variables);
     providers::resolve(&mut layers, &sources).map_err(|mut problems| {
         for problem in &mut problems {
             problem.place = None;
