@@ -3,7 +3,9 @@
 //! its connections end, and the others come again.
 
 use std::cell::Cell;
-use std::net::TcpListener;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, TcpListener};
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,7 +46,7 @@ use crate::security::{ListenerSecurity, audit};
 
 /// What controllers ask each other has some hundred bytes.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
-/// A further connection evicts the oldest that has not made an authorized request, and is closed if there is none.
+/// A further connection evicts one that has not made an authorized request, and is closed if there is none.
 const CONNECTIONS_MAX: usize = 256;
 
 const SERVED: [ApiKey; 8] = [
@@ -83,40 +85,72 @@ struct Peer {
     is_node: Rc<Cell<bool>>,
 }
 
+/// A connection as the acceptor sees it. Dropping it closes the connection.
+struct Accepted {
+    address: IpAddr,
+    is_node: Rc<Cell<bool>>,
+    task: Task<Option<()>>,
+}
+
+/// Among those without an authorized request, the oldest of the address that has the most. A flood thus displaces its own
+/// connections, not that of a node which is still authenticating.
+fn connection_to_evict(connections: &[Accepted]) -> Option<usize> {
+    let all = connections.iter().enumerate();
+    let mut groups = BTreeMap::new();
+    for (index, accepted) in all.filter(|(_, accepted)| !accepted.is_node.get()) {
+        let (size, _oldest) = groups.entry(accepted.address).or_insert((0_usize, index));
+        *size += 1;
+    }
+    let largest = groups
+        .into_values()
+        .max_by_key(|&(size, oldest)| (size, Reverse(oldest)));
+    largest.map(|(_, oldest)| oldest)
+}
+
 impl EarlyListener {
     /// Accepts until the task is dropped.
     pub(super) async fn serve(self: Rc<Self>, listener: TcpListener) {
         let listener = Listener::from_std(listener);
         let mut stream = self.ring.accept_multi(&listener);
-        let mut connections: Vec<(Task<_>, Rc<Cell<bool>>)> = Vec::new();
+        let mut connections: Vec<Accepted> = Vec::new();
         loop {
             // the stream itself waits before it tries again
             let Ok(socket) = stream.next().await else {
                 continue;
             };
-            connections.retain(|(task, _)| !task.is_finished());
+            let Some(Ok(remote)) = socket.stream().map(|stream| stream.peer_addr()) else {
+                continue;
+            };
+            connections.retain(|accepted| !accepted.task.is_finished());
             if connections.len() == CONNECTIONS_MAX {
                 if FAILURE_LINES.takes_line(clock::monotonic().as_secs()) {
                     tracing::warn!(
                         "connection closed: a starting controller keeps at most {CONNECTIONS_MAX} open"
                     );
                 }
-                let Some(oldest) = connections.iter().position(|(_, is_node)| !is_node.get())
-                else {
+                let Some(index) = connection_to_evict(&connections) else {
                     continue;
                 };
-                drop(connections.remove(oldest));
+                drop(connections.remove(index));
             }
-            let is_node = Rc::new(Cell::new(false));
-            let task = tasks::spawn(Rc::clone(&self).run(socket, Rc::clone(&is_node)));
-            connections.push((task, is_node));
+            let (address, is_node) = (remote.ip(), Rc::new(Cell::new(false)));
+            let task = tasks::spawn(Rc::clone(&self).run(socket, address, Rc::clone(&is_node)));
+            connections.push(Accepted {
+                address,
+                is_node,
+                task,
+            });
         }
     }
 
     /// Here and below `None` ends the connection.
-    async fn run(self: Rc<Self>, socket: Socket, is_node: Rc<Cell<bool>>) -> Option<()> {
+    async fn run(
+        self: Rc<Self>,
+        socket: Socket,
+        address: IpAddr,
+        is_node: Rc<Cell<bool>>,
+    ) -> Option<()> {
         drop(socket.set_nodelay()); // slower, if it fails
-        let address = socket.stream()?.peer_addr().ok()?.ip();
         let mut peer = Peer {
             wire: Wire::clear(self.ring.clone(), socket),
             session: Session::new(),
