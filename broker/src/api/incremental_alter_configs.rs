@@ -120,6 +120,10 @@ async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Resu
     for change in &changes {
         match (&change.value, change.config_operation) {
             (Some(value), SET) => own.insert(change.name.clone(), value.clone()),
+            // each rule is valid or not by itself, so the appended ones are checked alone
+            (Some(rules), APPEND) if change.name.ends_with(security::kerberos::RULES) => {
+                own.insert(change.name.clone(), rules.clone())
+            }
             _ => own.remove(&change.name),
         };
     }
