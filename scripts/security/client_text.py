@@ -263,7 +263,7 @@ def printed_names(servers: Servers) -> str:
 def logged_text(servers: Servers) -> str:
     """The broker logs a host name that it cannot resolve; with a NUL it does not ask the resolver."""
     broker = servers.broker(settings=SETTINGS)
-    change = {"name": "max.connections.per.ip.overrides", "config_operation": 0, "value": "x\0\nforged\r\x1b[2Jy:1"}
+    change = {"name": "max.connections.per.ip.overrides", "config_operation": 0, "value": "x\0\nforged\r\x1b[2J\u202ey:1"}
     resource = {"resource_type": BROKER_RESOURCE, "resource_name": "", "configs": [change]}
     Caller(broker.port).must("IncrementalAlterConfigs", 1, {"resources": [resource]})
     until("the name is logged", lambda: "is not found" in broker.log.read_text(), 60, broker)

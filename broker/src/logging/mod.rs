@@ -17,6 +17,7 @@ use std::thread;
 use std::time::Duration;
 
 use thiserror::Error;
+use tools::text::needs_escape;
 use tracing::field::{Field, Visit};
 use tracing::{Event, Subscriber};
 use tracing_subscriber::EnvFilter;
@@ -169,12 +170,12 @@ fn write_lines(receiver: &Receiver<Message>, dropped: &AtomicU64, mut output: im
     }
 }
 
-/// An event stays one line, whichever client's text its message or fields have. A JSON line has no control characters.
+/// An event stays one line, whichever client's text its message or fields have. A JSON line is escaped already.
 fn escaped_line(event: &[u8]) -> String {
     let event = String::from_utf8_lossy(event);
     let mut line = String::with_capacity(event.len());
     for character in event.trim_end_matches('\n').chars() {
-        if character.is_control() {
+        if needs_escape(character) {
             line.extend(character.escape_default());
         } else {
             line.push(character);
@@ -326,7 +327,7 @@ pub(crate) fn write_json_text(writer: &mut dyn fmt::Write, text: &str) -> fmt::R
             '\n' => writer.write_str("\\n")?,
             '\r' => writer.write_str("\\r")?,
             '\t' => writer.write_str("\\t")?,
-            c if c.is_control() => write!(writer, "\\u{:04x}", u32::from(c))?,
+            c if needs_escape(c) => write!(writer, "\\u{:04x}", u32::from(c))?,
             c => writer.write_char(c)?,
         }
     }

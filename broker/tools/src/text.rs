@@ -116,7 +116,7 @@ pub(crate) fn or_dash(value: Option<impl Display>) -> String {
 }
 
 /// Control characters, and the invisible ones that break a line, reorder it or mark the start of a file.
-pub(crate) fn needs_escape(character: char) -> bool {
+pub fn needs_escape(character: char) -> bool {
     character.is_control()
         || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}')
 }
