@@ -13,8 +13,10 @@ from servers import Servers, until
 OTHER_SERVICE = f"other/localhost@{REALM}"
 RULES = "sasl.kerberos.principal.to.local.rules"
 BROKER_RESOURCE = 4
+SET, APPEND = 0, 2
 # More than a starting controller keeps open.
 IDLE_CONNECTIONS = 300
+OTHER_ADDRESS = "127.0.0.77"
 
 
 def key_versions(servers: Servers) -> str:
@@ -45,14 +47,16 @@ def dynamic_rules(servers: Servers) -> str:
     node, partner = cluster.nodes[0], f"carol@{TRUSTED_REALM}"
     cluster.kdc.add(partner)
 
-    def set_rules(rules: str) -> set[int | str]:
-        change = {"name": RULES, "config_operation": 0, "value": rules}
+    def set_rules(rules: str, operation: int = SET) -> set[int | str]:
+        change = {"name": RULES, "config_operation": operation, "value": rules}
         resource = {"resource_type": BROKER_RESOURCE, "resource_name": "1", "configs": [change]}
         return errors(cluster.caller(ADMIN).call("IncrementalAlterConfigs", 1, {"resources": [resource]}))
 
     assert not cluster.caller(partner).is_served()
     assert set_rules("RULE:[1:$1"), "an invalid rule is stored"
-    assert not set_rules("DEFAULT,RULE:[1:$1]/U")
+    assert set_rules("RULE:[1:$1", APPEND), "an invalid rule is appended"
+    assert not set_rules("DEFAULT")
+    assert not set_rules("RULE:[1:$1]/U", APPEND)
     soon("the new rule applies", cluster.caller(partner).is_served)
     node.stop(PATIENCE)
     node.spawn()
@@ -80,9 +84,12 @@ def idle_connections(servers: Servers) -> str:
     cluster.spawn([first])
     until("the starting controller authenticates", lambda: is_authenticated(cluster), START_SECONDS, first)
     with contextlib.ExitStack() as connections:
+        slow, initiator = cluster.unauthenticated("CONTROLLER"), Initiator(cluster.kdc, BROKER)
+        slow.must("ApiVersions", 0, {})
         for _ in range(IDLE_CONNECTIONS):
-            connections.enter_context(socket.create_connection(("127.0.0.1", cluster.port("CONTROLLER")), PATIENCE))
+            connections.enter_context(socket.create_connection(("127.0.0.1", cluster.port("CONTROLLER")), PATIENCE, (OTHER_ADDRESS, 0)))
         assert is_authenticated(cluster), "idle connections keep a node out"
+        assert not errors(authenticate(slow, initiator)), "another address evicts a node that is still authenticating"
         cluster.start([second])
     return f"a controller that waits for its quorum authenticates nodes beside {IDLE_CONNECTIONS} idle connections"
 
