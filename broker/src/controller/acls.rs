@@ -1,4 +1,4 @@
-//! `CreateAcls` and `DeleteAcls`. Owns which entries there may be. Pure.
+//! Validates and handles `CreateAcls` and `DeleteAcls`. Pure.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -20,7 +20,7 @@ use crate::metadata::acls::{
 use crate::metadata::image::ClusterImage;
 use crate::metadata::refusal::Refusal;
 
-/// An entry that is there already is a success, and is not written again.
+/// Creates ACLs. One that already exists succeeds without a new record.
 pub(crate) fn create_acls(
     image: &ClusterImage,
     request: &CreateAclsRequest,
@@ -122,7 +122,8 @@ pub(crate) fn creations_refused(
     }
 }
 
-/// An entry that two filters mean is removed once: a node of Apache Kafka dies of a second removal.
+/// Deletes ACLs. One that matches several filters is removed only once, because a second removal crashes Apache
+/// Kafka nodes.
 pub(crate) fn delete_acls(
     image: &ClusterImage,
     request: &DeleteAclsRequest,

@@ -1,5 +1,5 @@
-//! `AlterPartition`: a leader says which replicas are in sync with it.
-//! Owns the checks, in Kafka's order, by which a leader of the past or of the future is told apart. Pure.
+//! `AlterPartition`: a partition leader updates its ISR. The checks for stale and future epochs run in Kafka's
+//! order. Pure.
 
 use std::collections::HashSet;
 
@@ -87,7 +87,7 @@ impl Altering<'_> {
         }
     }
 
-    /// The partition as it is then.
+    /// Validates and applies one partition's change, and returns its new state.
     fn alter(
         &mut self,
         topic_id: Uuid,
@@ -122,7 +122,7 @@ impl Altering<'_> {
             merge_partition_change(&mut partition, &record);
             self.records.push(record.into());
         }
-        // the change completed a reassignment, and the leader was not to stay
+        // The change completed a reassignment that removes the current leader.
         if partition.leader != led_before {
             return Err(ErrorCode::NewLeaderElected);
         }
@@ -149,7 +149,8 @@ fn members(asked: &PartitionData, version: i16) -> Vec<BrokerState> {
     asked.new_isr.iter().map(member).collect()
 }
 
-/// A leader that knows more than this controller shall look for a newer one.
+/// Checks the leader and its epochs. An epoch above the controller's means that this controller is stale:
+/// `NOT_CONTROLLER`.
 fn check_epochs(
     partition: &PartitionImage,
     asked: &PartitionData,

@@ -1,5 +1,5 @@
-//! What becomes of the partitions when a broker stops, falls silent, loses a directory or comes back.
-//! Owns the records of such a change: those of the partitions, and the one of the broker itself. Pure.
+//! Generates the partition and registration changes for a broker that shuts down, is fenced, loses a log
+//! directory or is unfenced. Pure.
 
 use protocol::messages::metadata::broker_registration_change_record::BrokerRegistrationChangeRecord;
 
@@ -13,7 +13,8 @@ const UNFENCED: i8 = -1;
 const FENCED: i8 = 1;
 const IN_CONTROLLED_SHUTDOWN: i8 = 1;
 
-/// Takes a broker that is silent or known to be dead out of service. The controller's own is neither.
+/// Fences a broker whose session has expired or that is known to be dead. The controller's own broker is never
+/// fenced here.
 pub(crate) fn fence_broker(
     image: &ClusterImage,
     id: i32,
@@ -25,8 +26,8 @@ pub(crate) fn fence_broker(
     change_broker(image, id, settings, |broker| broker.fenced = true)
 }
 
-/// A broker seems dead before its session has expired, which may be a mistake. It leaves the partitions that others can
-/// lead, and is fenced only if that takes no partition offline.
+/// Handles a broker that appears dead before its session has expired, which may be a false positive. It leaves
+/// the partitions that others can lead, and is fenced only if that takes no partition offline.
 pub(crate) fn fail_over(
     image: &ClusterImage,
     id: i32,
@@ -45,7 +46,8 @@ pub(crate) fn fail_over(
     fence_broker(image, id, settings)
 }
 
-/// A fenced broker is lost for good, so what the controller's own broker leads must not wait for it as an eligible leader.
+/// Removes a permanently lost, fenced broker from the eligible leader replicas of the partitions that the
+/// controller's own broker leads, so that they never wait for it.
 pub(crate) fn revoke_eligibility(
     image: &ClusterImage,
     id: i32,
@@ -60,7 +62,8 @@ pub(crate) fn revoke_eligibility(
     )
 }
 
-/// Before the controller's own broker stops, its partitions go to others, where others can take them.
+/// Moves leadership away from the controller's own broker before it stops, where another ISR member can take
+/// over.
 pub(crate) fn stop_own_broker(
     image: &ClusterImage,
     settings: &ControllerSettings,
@@ -82,8 +85,8 @@ pub(crate) fn stop_own_broker(
     change.into_iter().chain(moved).collect()
 }
 
-/// Changes a broker's registration, and what follows for the partitions. A broker that leaves is out of them before it is
-/// out of service; one that comes is in service first.
+/// Changes a broker's registration and updates its partitions. A broker is removed from its partitions before
+/// the record that fences it; in all other cases the registration change comes first.
 pub(super) fn change_broker(
     image: &ClusterImage,
     id: i32,
@@ -117,8 +120,8 @@ pub(super) fn change_broker(
     records
 }
 
-/// The partitions that the broker leaves, and those without a leader, which may find one now. `lost_records`: the broker
-/// can no longer be trusted to have what was committed.
+/// Removes the broker from the ISR of the partitions that `leaves` selects, and tries to elect leaders for
+/// offline partitions. `lost_records` means that the broker may have lost committed records.
 pub(super) fn partition_changes(
     rules: &ReplicationRules<'_>,
     broker: i32,
@@ -147,7 +150,7 @@ pub(super) fn partition_changes(
     records
 }
 
-/// What differs in a registration, or none.
+/// The record for the differences between two registrations, if there are any.
 fn registration_change(before: &BrokerImage, after: &BrokerImage) -> Option<MetadataRecord> {
     let mut record = BrokerRegistrationChangeRecord {
         broker_id: after.id,

@@ -1,4 +1,4 @@
-//! Settings of client-metrics subscriptions, with Kafka's answers to those that cannot be. Pure.
+//! Validates the configs of client metrics subscriptions, with Kafka's error codes and messages. Pure.
 
 use protocol::error_code::ErrorCode;
 
@@ -11,7 +11,7 @@ use crate::metadata::refusal::Refusal;
 /// Checks the values that a subscription is to have.
 ///
 /// # Errors
-/// Kafka's code and text for the first that is wrong.
+/// Kafka's error code and message for the first invalid value.
 pub(super) fn check_client_metrics(values: &ConfigMap) -> Result<(), Refusal> {
     for (name, value) in values {
         let Some(setting) = ConfigCatalog::setting(ResourceType::ClientMetrics, name) else {

@@ -1,4 +1,4 @@
-//! `AlterClientQuotas`: limits of users, client ids and addresses. Owns which entities and values there are. Pure.
+//! Validates and handles `AlterClientQuotas`: the quotas of users, client ids and IP addresses. Pure.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -21,7 +21,7 @@ use crate::quota::limits::{
     CONNECTIONS, FETCHED_BYTES, MUTATIONS, PRODUCED_BYTES, REQUEST_PERCENTAGE,
 };
 
-/// What a quota counts in.
+/// The type of a quota's value.
 #[derive(Clone, Copy)]
 enum Unit {
     Any,
@@ -45,7 +45,7 @@ const OF_CLIENTS: [(&str, Unit); 4] = [
 ];
 const OF_ADDRESSES: [(&str, Unit); 1] = [(CONNECTIONS, INT)];
 
-/// Further from a whole number than this is fractional.
+/// A value further than this from an integer counts as fractional.
 const FRACTION: f64 = 1e-6;
 
 pub(crate) fn alter_client_quotas(
@@ -146,7 +146,7 @@ fn keys_of(entity: &QuotaEntity) -> Result<&'static [(&'static str, Unit)], Refu
         ));
     }
     match address {
-        // Kafka also takes a host's name and looks it up; names are not looked up here
+        // Kafka also accepts and resolves a host name. This controller does not resolve names.
         Some(address) if address.parse::<IpAddr>().is_err() => Err(invalid(format!(
             "{address} is not a valid IP or resolvable host."
         ))),
@@ -179,7 +179,7 @@ fn repeated(entity: &QuotaEntity) -> Refusal {
     ))
 }
 
-/// `client-id=a, user=null`, where null is the default of all.
+/// Formats an entity as `client-id=a, user=null`, where null is the default entity.
 fn text_of(entity: &QuotaEntity) -> String {
     let name = |name: &Option<String>| name.clone().unwrap_or_else(|| "null".to_owned());
     let parts = entity.iter();

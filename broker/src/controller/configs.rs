@@ -1,7 +1,6 @@
-//! `IncrementalAlterConfigs`: single keys of topics, brokers, groups and subscriptions.
-//! Owns the operations and what each kind of resource allows. Pure.
-//! Who may change what is decided twice in Kafka, by the broker that was asked and by the
-//! controller; here it is one pass with the same answers.
+//! `IncrementalAlterConfigs`: changes individual configs of topics, brokers, groups and client metrics
+//! subscriptions. Pure. Kafka validates twice, on the receiving broker and on the controller. Here a single
+//! pass gives the same responses.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -35,7 +34,7 @@ pub(crate) const SUBTRACT: i8 = 3;
 
 pub(crate) const MIN_ISR: &str = "min.insync.replicas";
 
-/// A change of one key: its value, or `None` to delete it.
+/// Config changes: each key with its new value, or `None` to delete it.
 pub(super) type Changes = Vec<(String, Option<String>)>;
 
 pub(crate) fn incremental_alter_configs(
@@ -79,7 +78,8 @@ pub(crate) fn incremental_alter_configs(
     )
 }
 
-/// Who is eligible to lead was decided by the minimum of in-sync replicas: with another one it counts no more.
+/// Clears the eligible leader replicas (ELR) wherever `min.insync.replicas` changes, because they were based on
+/// the old value.
 pub(super) fn cleared_eligible_leaders(
     image: &ClusterImage,
     records: &[MetadataRecord],
@@ -126,7 +126,8 @@ pub(super) fn repeated_keys() -> Refusal {
     )
 }
 
-/// Keeps the records of a resource that was accepted, unless the request as a whole grows too large.
+/// Appends the records of an accepted resource unless the request would exceed the record limit. Returns the
+/// resource's error code.
 pub(super) fn push_or_refuse(
     records: &mut Vec<MetadataRecord>,
     altered: Result<Vec<MetadataRecord>, Refusal>,
@@ -199,7 +200,7 @@ pub(super) fn named_resource(
     forwarded: bool,
 ) -> Result<ConfigResource, Refusal> {
     let known = ResourceType::from_code(kind);
-    // loggers are not metadata: those of a broker change on it alone
+    // Log levels are not metadata. They are changed on the broker itself.
     let Some(kind) = known.filter(|kind| *kind != ResourceType::BrokerLogger) else {
         let text = format!("Unknown resource type {kind}");
         return Err(Refusal::new(ErrorCode::InvalidRequest, text));
@@ -213,7 +214,7 @@ pub(super) fn named_resource(
     })
 }
 
-/// Whether there is such a resource.
+/// Checks that the resource name is valid and, for a topic, that it exists.
 pub(super) fn check_resource(
     image: &ClusterImage,
     resource: &ConfigResource,
@@ -243,7 +244,8 @@ pub(super) fn check_resource(
     }
 }
 
-/// A client changes the configuration of the broker that it speaks to. What another broker forwards was checked there.
+/// A client may change only the config of the broker that it is connected to. A forwarding broker has already
+/// checked that.
 fn check_broker_name(name: &str, asked: Option<i32>) -> Result<(), Refusal> {
     let text = match (name.parse::<i32>(), asked) {
         (Ok(id), Some(asked)) if id != asked => {
@@ -274,11 +276,11 @@ fn new_value(
             let text = format!("Unknown operations type {unknown}");
             return Err(Refusal::new(ErrorCode::InvalidRequest, text));
         }
-        // Kafka's answer to an operation without a name is no more telling.
+        // Kafka returns the same generic error for an unknown operation.
         _ => return Err(Refusal::silent(ErrorCode::UnknownServerError)),
     };
     let setting = ConfigCatalog::setting(resource.kind, &config.name);
-    // Kafka does not take the lists of subscriptions for lists
+    // Kafka does not treat the list configs of subscriptions as lists here.
     let is_list = |setting: &Setting| {
         setting.kind == Kind::List && resource.kind != ResourceType::ClientMetrics
     };
@@ -317,7 +319,7 @@ fn elements_of(list: &str) -> Vec<&str> {
         .collect()
 }
 
-/// Whether the resource may have the values that the changes would give it.
+/// Validates the config that the resource would have after the changes.
 pub(super) fn check_changes(
     image: &ClusterImage,
     resource: &ConfigResource,
@@ -407,14 +409,15 @@ fn check_broker_changes(
     check_min_isr(image, is_default, changes)
 }
 
-/// Keys and certificates change for one listener at a time.
+/// Whether this is a keystore or truststore config, which can only be updated per listener.
 fn is_of_one_listener(name: &str) -> bool {
     let prefixes = ["ssl.keystore.", "ssl.truststore.", "ssl.key."];
     let is_known = ConfigCatalog::setting(ResourceType::Broker, name).is_some();
     is_known && prefixes.iter().any(|prefix| name.starts_with(prefix))
 }
 
-/// With eligible leader replicas the minimum of in-sync replicas is the cluster's, and must exist.
+/// With ELR enabled, `min.insync.replicas` cannot be changed per broker, and the cluster default cannot be
+/// removed.
 fn check_min_isr(image: &ClusterImage, is_default: bool, changes: &Changes) -> Result<(), Refusal> {
     let Some((_, value)) = changes.iter().find(|(name, _)| name == MIN_ISR) else {
         return Ok(());
@@ -436,7 +439,8 @@ fn check_min_isr(image: &ClusterImage, is_default: bool, changes: &Changes) -> R
     Err(Refusal::new(ErrorCode::InvalidConfig, text))
 }
 
-/// Values that stay the same need no record, unless they are a broker's: it looks at the files again that they name.
+/// Builds the records. An unchanged value needs none, except for a broker, where setting it again reloads the
+/// files that it names.
 pub(super) fn records_of(
     resource: &ConfigResource,
     changes: Changes,

@@ -1,5 +1,4 @@
-//! `CreatePartitions`: more partitions for existing topics.
-//! Owns its rules, in the order in which Kafka asks them. Pure.
+//! `CreatePartitions`: adds partitions to existing topics. The checks run in Kafka's order. Pure.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! Delegation tokens: made, renewed, ended, and removed when they have expired. Pure.
+//! Creates, renews and expires delegation tokens, and removes the expired ones. Pure.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_delegation_token_request::CreateDelegationTokenRequest;
@@ -18,11 +18,11 @@ use crate::metadata::records::{DELEGATION_TOKENS, MetadataRecord};
 use crate::security::delegation_token::is_expired;
 use crate::security::principal::Principal;
 
-/// Any user may make a token, and every node holds it: what one may weigh is bounded.
+/// Limits the size of a token's principals, because any user can create tokens and every node stores them.
 const NAMES_BYTES_MAX: usize = 16 << 10;
 const REMOVED_AT_ONCE: usize = 1_000;
 
-/// The tokens of a cluster as one user asks for them.
+/// The context of one user's delegation token request.
 #[derive(Debug)]
 pub(crate) struct Tokens<'a> {
     pub(crate) image: &'a ClusterImage,
@@ -136,7 +136,7 @@ impl Tokens<'_> {
     }
 
     fn check_keeper(&self, token: &DelegationTokenRecord) -> Result<(), ErrorCode> {
-        // who only asked for it sees it, and no more
+        // Only the owner and the renewers qualify. The requester may only describe the token.
         let mut keepers = token.renewers.iter().chain([&token.owner]);
         keepers
             .any(|keeper| **keeper == **self.requester.text())
@@ -144,7 +144,7 @@ impl Tokens<'_> {
             .ok_or(ErrorCode::DelegationTokenOwnerMismatch)
     }
 
-    /// Who asks for no time gets the most.
+    /// The time `asked_ms` from now, capped at `most_ms`. A period that is not positive means the maximum.
     fn after(&self, asked_ms: i64, most_ms: i64) -> i64 {
         self.now_ms.saturating_add(if asked_ms > 0 {
             asked_ms.min(most_ms)
@@ -169,7 +169,7 @@ impl Tokens<'_> {
     }
 }
 
-/// A record, and when the token ends by it.
+/// A record and the token's resulting expiry timestamp.
 type Change = Result<(MetadataRecord, i64), ErrorCode>;
 
 fn outcome(change: Change) -> Outcome<(i16, i64)> {
@@ -179,7 +179,7 @@ fn outcome(change: Change) -> Outcome<(i16, i64)> {
     }
 }
 
-/// Whom a new token is for.
+/// The owner of a new token: the requester, unless the request names another principal.
 pub(crate) fn owner(request: &CreateDelegationTokenRequest, requester: &Principal) -> Principal {
     match (&request.owner_principal_type, &request.owner_principal_name) {
         (Some(kind), Some(name)) if !name.is_empty() => Principal::new(kind, name, false),
@@ -187,7 +187,7 @@ pub(crate) fn owner(request: &CreateDelegationTokenRequest, requester: &Principa
     }
 }
 
-/// What every answer to a creation has.
+/// A `CreateDelegationToken` response with the fields that are set even on error.
 pub(crate) fn naming(
     owner: &Principal,
     requester: &Principal,
@@ -204,7 +204,8 @@ pub(crate) fn naming(
     }
 }
 
-/// Ask again once these are proposed, until there is none.
+/// Removes a limited number of expired tokens. Call it again after proposing the records, until it returns
+/// none.
 pub(crate) fn remove_expired(image: &ClusterImage, now_ms: i64) -> Vec<MetadataRecord> {
     let expired = image
         .delegation_tokens

@@ -1,5 +1,4 @@
-//! `DeleteTopics`, by name and by id.
-//! Owns the rules of which names and ids of one request are acceptable together. Pure.
+//! Validates and handles `DeleteTopics`, by name and by topic id. Pure.
 
 use std::collections::HashSet;
 
@@ -14,7 +13,7 @@ use crate::metadata::image::{ClusterImage, TopicImage};
 use crate::metadata::records::MetadataRecord;
 use crate::metadata::refusal::Refusal;
 
-/// `version` is that of the request: before 3 a client does not know the error of a disabled delete.
+/// `version` is the request's. Clients before version 3 do not know `TOPIC_DELETION_DISABLED`.
 pub(crate) fn delete_topics(
     image: &ClusterImage,
     request: &DeleteTopicsRequest,
@@ -78,7 +77,7 @@ pub(crate) fn delete_topics(
     )
 }
 
-/// The topics of a request of any version, as version 6 has them.
+/// The request's topics in the form of version 6.
 fn states(request: &DeleteTopicsRequest) -> Vec<DeleteTopicState> {
     let named = request.topic_names.iter().map(|name| DeleteTopicState {
         name: Some(name.clone()),
@@ -87,7 +86,7 @@ fn states(request: &DeleteTopicsRequest) -> Vec<DeleteTopicState> {
     named.chain(request.topics.iter().cloned()).collect()
 }
 
-/// Topics that are asked for both by name and by id.
+/// Topics that the request lists both by name and by id.
 fn named_twice(image: &ClusterImage, states: &[DeleteTopicState]) -> HashSet<Uuid> {
     let ids: HashSet<Uuid> = states
         .iter()

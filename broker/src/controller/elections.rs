@@ -1,5 +1,5 @@
-//! `ElectLeaders`, and the elections that nobody asks for: back to the preferred leader, and rather an unclean leader than
-//! none where the topic allows it. Pure.
+//! `ElectLeaders` and the automatic elections: preferred leader rebalancing, and unclean leader election for
+//! offline partitions whose topic allows it. Pure.
 
 use std::collections::HashSet;
 
@@ -48,7 +48,7 @@ pub(crate) fn elect_leaders(
         }
     };
     let replica_election_results = match &request.topic_partitions {
-        // of all partitions only those that needed a leader are told
+        // A request for all partitions reports only those that needed an election.
         None => (image.topics.sorted().into_iter())
             .map(|topic| {
                 let results = (0..topic.partition_count()).map(|id| (id, elect(&topic.name, id)));
@@ -146,7 +146,7 @@ fn has_preferred_leader(partition: &PartitionImage) -> bool {
     partition.replicas.first() == Some(&partition.leader)
 }
 
-/// Gives at most `most` partitions back to the first replica of their assignment.
+/// Elects the preferred leader for at most `most` partitions.
 pub(super) fn balance_leaders(
     image: &ClusterImage,
     settings: &ControllerSettings,
@@ -157,7 +157,7 @@ pub(super) fn balance_leaders(
     })
 }
 
-/// Gives at most `most` partitions without a leader one that may have lost records, where their topics allow it.
+/// Runs an unclean leader election for at most `most` offline partitions whose topics allow it.
 pub(super) fn elect_unclean_leaders(
     image: &ClusterImage,
     settings: &ControllerSettings,

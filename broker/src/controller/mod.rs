@@ -1,6 +1,6 @@
-//! The rules of the active controller: an image and a request in, records and the answer out.
-//! Owns nothing at run time; `control` appends the records and parks the answer until they are
-//! committed. Pure throughout: the random source, the time and who is alive are parameters.
+//! The active controller's request handlers. Each takes an image and a request, and returns records and a
+//! response. They own no state; `quorum` appends the records and defers the response until they are committed.
+//! Pure throughout: randomness, time and broker sessions are parameters.
 
 pub(crate) mod acls;
 pub(crate) mod alter_partition;
@@ -41,10 +41,10 @@ use crate::metadata::config_catalog::ConfigCatalog;
 use crate::metadata::records::MetadataRecord;
 use crate::metadata::refusal::Refusal;
 
-/// More records than this in one operation are refused, as one operation is one atomic batch.
+/// The maximum number of records per operation, which is written as one atomic batch.
 pub(crate) const OPERATION_RECORDS_MAX: usize = 10_000;
 
-/// What the rules take from the broker's configuration.
+/// The controller's part of the node's configuration.
 #[derive(Debug)]
 pub(crate) struct ControllerSettings {
     /// The broker that runs in the controller's process.
@@ -57,7 +57,7 @@ pub(crate) struct ControllerSettings {
 }
 
 impl ControllerSettings {
-    /// `broker.session.timeout.ms`: a broker that is silent for so long is fenced.
+    /// `broker.session.timeout.ms`: a broker that sends no heartbeat for this long is fenced.
     pub(crate) fn session_timeout(&self) -> Duration {
         let setting = self.catalog.own_value("broker.session.timeout.ms");
         let millis = setting.and_then(|text| text.trim().parse().ok());
@@ -65,17 +65,17 @@ impl ControllerSettings {
     }
 }
 
-/// What the rules know besides the image and the request.
+/// The context of a request, apart from the image.
 #[derive(Debug)]
 pub(crate) struct Situation<'a> {
     pub(crate) settings: &'a ControllerSettings,
-    /// Who is alive. Heartbeats and registrations are noted here by their rules.
+    /// Broker liveness, which the heartbeat and registration handlers update.
     pub(crate) sessions: &'a mut Sessions,
-    /// Time since some moment in the past; it never goes back.
+    /// Monotonic time.
     pub(crate) now: Duration,
     /// Offset that the next record of the metadata log gets.
     pub(crate) next_offset: i64,
-    /// The request came by another node, which has checked what concerns that node alone.
+    /// Another node forwarded the request, and has done the checks that are specific to it.
     pub(crate) forwarded: bool,
     /// No other node could take over from this controller.
     pub(crate) is_sole_controller: bool,
@@ -117,10 +117,10 @@ impl TopicLimits {
     }
 }
 
-/// Random bits for ids and for spreading partitions over brokers; seeded in tests.
+/// A source of random bits for ids and replica placement; seeded in tests.
 pub(crate) type Random<'a> = &'a mut dyn FnMut() -> u64;
 
-/// The records of an operation and its answer; the answer may be sent once they are committed.
+/// An operation's records and its response, which may be sent once they are committed.
 pub(crate) type Outcome<R> = (Vec<MetadataRecord>, R);
 
 #[cfg(test)]

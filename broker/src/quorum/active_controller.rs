@@ -1,7 +1,8 @@
-//! What a node has while it is the active controller: the image with everything that is proposed, who is alive, and the
-//! answers that wait until their records are committed. Pure, but for the clock.
+//! The state of the active controller: the image including uncommitted records, the broker sessions, and the
+//! responses that wait for their records to commit. Pure, but for the clock.
 //!
-//! A request is decided on the state that those before it leave, so that none waits for another's commit.
+//! Each request is handled against the state that earlier requests produced, so it does not wait for their
+//! commit.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -26,18 +27,18 @@ use crate::quorum::log_batches;
 use crate::quorum::queue::{Envelope, Reply};
 use crate::quorum::request::{ControlRequest, ControlResponse};
 
-/// An answer that waits until its records are applied.
+/// A response that is deferred until its records are applied.
 struct Parked {
-    /// The offset behind the last of them; 0 when there is none.
+    /// The offset after its last record, or 0 if it wrote none.
     end: i64,
     reply: Reply,
     response: ControlResponse,
 }
 
 pub(super) struct ActiveController {
-    /// The committed image with everything that is proposed applied.
+    /// The committed image with all proposed records applied.
     proposed: Arc<ClusterImage>,
-    /// Where the next record goes, and this controller's epoch.
+    /// The offset of the next record, and this controller's epoch.
     end: Position,
     sessions: Sessions,
     upkeep: Upkeep,
@@ -46,7 +47,7 @@ pub(super) struct ActiveController {
 }
 
 impl ActiveController {
-    /// Everything in the log is applied to the image. Who is in service gets a fresh session.
+    /// `image` must include the whole log. Every unfenced broker gets a new session.
     pub(super) fn new(
         settings: &ControllerSettings,
         image: &Arc<ClusterImage>,
@@ -67,7 +68,7 @@ impl ActiveController {
         }
     }
 
-    /// The image with everything that is proposed.
+    /// The image including uncommitted records.
     pub(super) fn proposed(&self) -> &ClusterImage {
         &self.proposed
     }
@@ -77,7 +78,7 @@ impl ActiveController {
         upkeep.into_iter().chain(self.clients.next_due()).min()
     }
 
-    /// Decides a request; the batches that it writes.
+    /// Handles a request and returns the batches to append. The response is deferred until they are applied.
     pub(super) fn decide(
         &mut self,
         envelope: Envelope,
@@ -131,7 +132,8 @@ impl ActiveController {
         Ok(batches)
     }
 
-    /// The broker of the only controller is about to stop. It may once the others know who leads now.
+    /// Handles the controlled shutdown of the sole controller's own broker. The broker may stop once the other
+    /// brokers have fetched the leader changes.
     fn stop_own_broker(
         &self,
         settings: &ControllerSettings,
@@ -146,7 +148,7 @@ impl ActiveController {
         (records, ControlResponse::BrokerHeartbeat(answer))
     }
 
-    /// The process of a broker seems to be gone; the batches that this writes.
+    /// Fails over a broker whose process appears to be dead. Returns the batches to append.
     pub(super) fn fail_over(
         &mut self,
         HeardBroker { id, epoch }: HeardBroker,
@@ -168,7 +170,7 @@ impl ActiveController {
         Ok(batches)
     }
 
-    /// What is due without anybody asking; the batches that it writes.
+    /// Runs the next periodic task that is due, if any. Returns the batches to append.
     pub(super) fn next_duty(
         &mut self,
         settings: &ControllerSettings,
@@ -200,7 +202,7 @@ impl ActiveController {
         self.propose(&records).map(Some)
     }
 
-    /// Applies records ahead of their commit, and makes the batches that write them.
+    /// Applies records before they are committed, and encodes them as batches.
     pub(super) fn propose(&mut self, records: &[MetadataRecord]) -> Result<Vec<Batch>, ApplyError> {
         if records.is_empty() {
             return Ok(Vec::new());
@@ -225,7 +227,7 @@ impl ActiveController {
         Ok(batches)
     }
 
-    /// The quorum wrote something for itself.
+    /// Skips over the control records that the Raft layer appended.
     pub(super) fn skip_to(&mut self, end: Position) {
         self.end = end;
     }
@@ -234,14 +236,15 @@ impl ActiveController {
         self.end
     }
 
-    /// Answers go out in the order of the requests, each once its records are applied.
+    /// Sends responses in request order, each once its records are applied.
     pub(super) fn answer_applied(&mut self, applied: i64) {
         while let Some(parked) = self.parked.pop_front_if(|parked| parked.end <= applied) {
             (parked.reply)(parked.response);
         }
     }
 
-    /// Another controller decides what becomes of the proposals, or nobody does.
+    /// Fails all deferred responses. Whether their records commit is up to the next active controller, if there
+    /// is one.
     pub(super) fn give_up(&mut self) {
         for parked in self.parked.drain(..) {
             (parked.reply)(ControlResponse::Unavailable);
@@ -249,9 +252,9 @@ impl ActiveController {
     }
 }
 
-/// This controller is the only one.
+/// Marks this controller as the only voter.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Alone {
-    /// Whoever follows the metadata has everything that is committed.
+    /// All observers have fetched up to the high watermark.
     pub(super) others_have_read: bool,
 }

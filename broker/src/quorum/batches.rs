@@ -1,5 +1,5 @@
-//! The metadata log as any controller writes it: whole batches, and what their records are for a broker and the quorum.
-//! Pure. Whatever the bytes are, they give a batch or a fault.
+//! Parses the record batches of the metadata log, as Millrace's and Kafka's controllers write them, into
+//! entries for the broker and the quorum. Pure. Any input yields either a batch or an error.
 
 use bytes::Bytes;
 use protocol::codec::DecodeError;
@@ -11,7 +11,7 @@ use protocol::records::{
 use crate::metadata::records::{MetadataRecord, RecordError};
 use crate::quorum::voters::note_control;
 
-/// Controllers write 8 MiB at most.
+/// Controllers write batches of at most 8 MiB.
 const BATCH_BYTES_MAX: usize = 16 << 20;
 
 #[derive(Debug, thiserror::Error)]
@@ -42,7 +42,7 @@ impl From<DecodeError> for EntryFault {
     }
 }
 
-/// Is applied whole or not at all.
+/// A validated batch, which is applied atomically.
 #[derive(Debug, Clone)]
 pub(super) struct Batch {
     pub(super) base_offset: i64,
@@ -52,7 +52,7 @@ pub(super) struct Batch {
     payload: Bytes,
 }
 
-/// The batches of some bytes as the quorum keeps them, with what they say of it.
+/// Converts the batches in `records` to Raft batches, extracting any voter set and `kraft.version`.
 pub(super) fn for_quorum(records: &Bytes) -> Result<Vec<raft::Batch>, BatchFault> {
     let mut found = Vec::new();
     for (_, header, bytes) in &mut BatchIter::new(records) {
@@ -94,11 +94,12 @@ pub(super) enum Entry {
     Record(MetadataRecord),
     KraftVersion(i16),
     SnapshotFooter,
-    /// Of the quorum alone.
+    /// A control record that only the Raft layer uses.
     Nothing,
 }
 
-/// The batches that bytes begin with, and how many bytes they are: the rest is a part of a batch.
+/// Returns the complete batches at the start of `records` and their size in bytes. The remainder is a partial
+/// batch.
 pub(super) fn split(records: &Bytes) -> Result<(Vec<Batch>, usize), BatchFault> {
     let mut batches = Vec::new();
     let mut iter = BatchIter::new(records);
@@ -142,7 +143,7 @@ impl Batch {
         self.payload.len()
     }
 
-    /// As many as there are offsets, or a fault among them.
+    /// Yields one entry or error for each offset of the batch.
     pub(super) fn entries(&self) -> impl Iterator<Item = Result<Entry, EntryFault>> + '_ {
         let mut records = RecordIter::new(&self.payload);
         (self.base_offset..self.next_offset).map(move |_| {

@@ -1,6 +1,6 @@
-//! File system calls that block, off the executor's thread. Shell.
-//! Works around a trap of the executor: a closure that panics there loses its worker and leaves the
-//! waiting task hanging for ever. Here the panic comes back and goes on in the task.
+//! Runs blocking file system calls off the executor's thread. Shell. This also works around a glommio problem:
+//! a closure that panics kills its worker, and the waiting task hangs forever. Here the panic is caught and
+//! resumed in the task.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 

@@ -1,5 +1,5 @@
-//! Snapshots of the metadata log as Kafka writes them: `<end offset>-<epoch>.checkpoint`.
-//! Owns the file's name and its batches: a header with what is known of the quorum, the image's records, a footer. Pure.
+//! The name and format of metadata snapshots, as in Kafka: `<end offset>-<epoch>.checkpoint`. A snapshot
+//! consists of a header with the quorum's state, the records of the image, and a footer. Pure.
 
 use bytes::Bytes;
 use protocol::records::{
@@ -23,7 +23,7 @@ pub(crate) enum CheckpointError {
     Record(#[from] RecordError),
 }
 
-/// The file of the snapshot that covers everything before this point.
+/// The file name of the snapshot that covers the log before `end`.
 pub(crate) fn file_name(end: Position) -> String {
     format!("{:020}-{:010}.checkpoint", end.offset, end.epoch)
 }
@@ -40,12 +40,12 @@ pub(crate) fn parse_name(file_name: &str) -> Option<Position> {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Contents {
     pub(crate) records: Vec<MetadataRecord>,
-    /// As of the snapshot's end.
+    /// The quorum at the snapshot's end offset.
     pub(super) quorum: Quorum,
 }
 
 impl Contents {
-    /// `metadata_version` is the finalized level that the image has.
+    /// Encodes a snapshot. `metadata_version` is the image's finalized level.
     pub(crate) fn encode(&self, metadata_version: i16, timestamp: i64, epoch: i32) -> Bytes {
         let options = |base_offset: usize| BatchOptions {
             base_offset: i64::try_from(base_offset).unwrap_or(i64::MAX),

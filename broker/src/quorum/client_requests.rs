@@ -1,4 +1,5 @@
-//! What the active controller decides by who asks: delegation tokens, and quotas of mutations. Pure but for the clock.
+//! The active controller's decisions that depend on the client's principal: delegation tokens and controller
+//! mutation quotas. Pure but for the clock.
 
 use std::time::Duration;
 
@@ -88,7 +89,7 @@ impl ClientRequests {
         (records, response)
     }
 
-    /// When expired tokens are looked for next.
+    /// The time of the next check for expired tokens.
     pub(super) fn next_due(&self) -> Option<Duration> {
         self.settings
             .tokens
@@ -96,7 +97,7 @@ impl ClientRequests {
             .map(|_| self.look_at_tokens_at)
     }
 
-    /// The records that remove expired tokens, if that is due and there are any.
+    /// Returns the records that remove expired tokens, if a check is due and finds any.
     pub(super) fn next_duty(
         &mut self,
         image: &ClusterImage,

@@ -1,5 +1,5 @@
-//! How a broker belongs to its cluster: by the thread that follows the metadata, and the controller in its own process, if it
-//! has one. Shell.
+//! A broker's link to its cluster: the thread that follows the metadata, and the local controller if there is
+//! one. Shell.
 
 use std::time::Duration;
 
@@ -18,12 +18,13 @@ impl ClusterLink {
         &self.observer.metadata
     }
 
-    /// The way to the controller of this process.
+    /// A handle to the controller in this process.
     pub(crate) fn own_controller(&self) -> Option<ControlHandle> {
         self.control.as_ref().map(Control::handle)
     }
 
-    /// The shards serve: waits until clients may come; false when the broker is to stop.
+    /// Call once the shards are running. Waits until the broker may accept clients, and returns false if it
+    /// must stop instead.
     ///
     /// # Errors
     /// As [`Observer::serve`].
@@ -31,8 +32,8 @@ impl ClusterLink {
         self.observer.serve(is_to_stop)
     }
 
-    /// Lets others take over what this broker leads, and then the cluster, if it leads that. The shards must still serve:
-    /// by them the other controllers are reached, and reach this one.
+    /// Performs a controlled shutdown: moves partition leadership away, then resigns as quorum leader if
+    /// necessary. The shards must still be running, because they carry the traffic between controllers.
     pub(crate) fn leave(&self, limit: Duration) {
         self.observer.leave(limit);
         if let Some(control) = &self.control {
@@ -40,7 +41,7 @@ impl ClusterLink {
         }
     }
 
-    /// `is_clean`: everything that was acknowledged is on the disk.
+    /// Stops both threads. `is_clean` means that all acknowledged data is on disk.
     pub(crate) fn stop(self, is_clean: bool) {
         let Self { observer, control } = self;
         observer.stop(is_clean);

@@ -1,8 +1,8 @@
-//! Whether the directories of a start belong to this broker and to each other. Shell around one rule, `judge`. Nothing is
-//! written before the rule has agreed, so that a directory that is refused stays exactly as it is.
+//! Checks at startup that the data and metadata directories belong to this broker and to each other. Shell
+//! around one rule, `validate`. Nothing is written before it passes, so a rejected directory is left unchanged.
 //!
-//! Starting with an empty metadata log on a directory that has partitions would lose sight of them, and so would
-//! starting with the metadata of other partitions: a disk that is not mounted, a backup of one half, exchanged disks.
+//! The broker would lose track of existing partitions if it started with an empty metadata log, or with another
+//! node's. Typical causes are an unmounted disk, a partial backup and swapped disks.
 
 use std::fs;
 use std::io;
@@ -21,13 +21,13 @@ const OF_KAFKA: [&str; 4] = [
     "replication-offset-checkpoint",
     ".kafka_cleanshutdown",
 ];
-/// The first file that Millrace makes in a data directory, before it looks further.
+/// The first file that Millrace creates in a data directory.
 const MARK: &str = "format.version";
-/// Files that Millrace makes where it serves. An empty `inventory`, made by hand, says that the partitions are gone
-/// for good.
+/// Files that Millrace creates in a directory that it serves from. An operator creates an empty `inventory` to
+/// confirm that the partitions are permanently lost.
 const OF_MILLRACE: [&str; 2] = ["journal-0", "inventory"];
 
-/// Why a start does not touch its directories.
+/// Why startup rejects its directories.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DataDirsError {
     #[error(
@@ -81,21 +81,21 @@ enum MetadataOf {
     Kafka,
 }
 
-/// What is in a directory.
+/// The result of inspecting a directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct Found {
     /// One of its partitions, if there are any.
     partition: Option<String>,
     metadata: MetadataOf,
-    /// Millrace has begun to start with it.
+    /// A Millrace startup has at least begun with this directory.
     is_marked: bool,
     /// Millrace has served from it.
     is_ours: bool,
-    /// It has what only Apache Kafka writes.
+    /// It contains files that only Apache Kafka writes.
     is_kafkas: bool,
 }
 
-/// What speaks against a start.
+/// Why `validate` rejects the directories.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Objection {
     KafkasData,
@@ -105,7 +105,7 @@ enum Objection {
     NoData,
 }
 
-/// Whether a broker may start; `metadata` is `None` when the data directory has the metadata too.
+/// Decides whether the broker may start. `metadata` is `None` if the metadata log is in the data directory.
 fn judge(data: &Found, metadata: Option<&Found>) -> Result<(), Objection> {
     if data.is_kafkas && !data.is_ours {
         return Err(Objection::KafkasData);
@@ -128,10 +128,11 @@ fn judge(data: &Found, metadata: Option<&Found>) -> Result<(), Objection> {
     }
 }
 
-/// Refuses directories that belong to Apache Kafka, to another broker, or not to each other. Only reads.
+/// Rejects directories that belong to Apache Kafka or another broker, or that do not belong together.
+/// Read-only.
 ///
 /// # Errors
-/// See the variants: each names the way on.
+/// The directories are rejected or unreadable. The message of a rejection gives the remedy.
 pub(crate) fn check(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
     let found = |path: &Path| {
         look_at(path).map_err(|source| DataDirsError::Io {
@@ -146,7 +147,7 @@ pub(crate) fn check(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
     };
     let (data, metadata) = (data.to_owned(), metadata.to_owned());
     match judge(&of_data, of_metadata.as_ref()) {
-        // one that has never served takes up whatever metadata there is
+        // A data directory that has never served adopts any metadata.
         Ok(()) if of_metadata.is_some() && of_data.is_ours => check_identity(&data, &metadata),
         Ok(()) => Ok(()),
         Err(Objection::KafkasData) => Err(DataDirsError::Kafka { path: data }),
@@ -161,11 +162,11 @@ pub(crate) fn check(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
     }
 }
 
-/// Refuses the directory of a broker that has no metadata log of its own when it is Apache Kafka's. Whose it is besides
-/// is decided by its cluster id and node id. Only reads.
+/// Rejects an Apache Kafka data directory on a broker-only node, which has no metadata log. The cluster id and
+/// node id are checked separately. Read-only.
 ///
 /// # Errors
-/// It is, or it cannot be read.
+/// The directory is Kafka's, or cannot be read.
 pub(crate) fn check_joining(data: &Path) -> Result<(), DataDirsError> {
     let path = data.to_owned();
     match look_at(data) {
@@ -175,7 +176,7 @@ pub(crate) fn check_joining(data: &Path) -> Result<(), DataDirsError> {
     }
 }
 
-/// Refuses a further directory that has partitions of ours while there is no metadata log. Only reads.
+/// Rejects an additional log directory that holds Millrace partitions when there is no metadata log. Read-only.
 pub(crate) fn check_known(further: &Path, metadata: &Path) -> Result<(), DataDirsError> {
     let partition = look_at(further)
         .ok()
@@ -198,7 +199,8 @@ pub(crate) fn is_same(one: &Path, other: &Path) -> bool {
         || matches!((one.canonicalize(), other.canonicalize()), (Ok(one), Ok(other)) if one == other)
 }
 
-/// A data directory whose metadata is elsewhere has a copy of the `meta.properties` there.
+/// Compares directory ids. With a separate metadata directory, the data directory has a copy of its
+/// `meta.properties`.
 fn check_identity(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
     match (identity(data)?, identity(metadata)?) {
         (Some(here), Some(there)) if here.directory_id != there.directory_id => {
@@ -211,8 +213,8 @@ fn check_identity(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
     }
 }
 
-/// Notes in a data directory whose metadata is elsewhere which metadata that is. Kafka's tool gives each directory an id of
-/// its own.
+/// Copies `meta.properties` from a separate metadata directory to the data directory, to record that they
+/// belong together. Kafka's format tool gives each directory its own id.
 ///
 /// # Errors
 /// A file cannot be read or written.
@@ -255,7 +257,7 @@ fn look_at(path: &Path) -> io::Result<Found> {
             found.is_kafkas |= found.metadata == MetadataOf::Kafka;
         } else if found.partition.is_none() && is_partition(&entry.path(), &name) {
             let metadata = fs::read_to_string(entry.path().join("partition.metadata"));
-            // ours has a checksum
+            // Millrace's file has a third line with a checksum.
             found.is_kafkas |= metadata.is_ok_and(|text| text.lines().count() == 2);
             found.partition = Some(name);
         }
@@ -263,7 +265,7 @@ fn look_at(path: &Path) -> io::Result<Found> {
     Ok(found)
 }
 
-/// A directory with the name of a partition and records, or the id of its topic.
+/// Whether a directory is named like a partition and contains a segment or `partition.metadata`.
 fn is_partition(path: &Path, name: &str) -> bool {
     let number = name.rsplit_once('-').map(|(_, number)| number);
     let is_named = number.is_some_and(|number| number.parse::<u32>().is_ok());
@@ -280,7 +282,7 @@ fn is_partition(path: &Path, name: &str) -> bool {
 }
 
 fn metadata_of(directory: &Path) -> io::Result<MetadataOf> {
-    // Kafka's does not have the vote as Raft's own id
+    // Only Millrace writes `votedNode`.
     let vote = fs::read_to_string(directory.join("quorum-state")).unwrap_or_default();
     let is_kafkas = vote.contains("\"leaderEpoch\"") && !vote.contains("\"votedNode\"");
     if is_kafkas || directory.join("partition.metadata").exists() {
@@ -298,10 +300,11 @@ fn metadata_of(directory: &Path) -> io::Result<MetadataOf> {
     Ok(MetadataOf::Nobody)
 }
 
-/// The metadata has SCRAM keys, and passwords that were set at run time: other users of the machine may not read it.
+/// Removes group and other permissions from the metadata, which holds SCRAM keys and dynamically configured
+/// passwords.
 ///
 /// # Errors
-/// Its files are another user's.
+/// The files belong to another user.
 pub(crate) fn keep_private(metadata_dir: &Path) -> io::Result<()> {
     for path in [DIRECTORY, BOOTSTRAP].map(|name| metadata_dir.join(name)) {
         if let Ok(found) = fs::metadata(&path) {

@@ -1,8 +1,8 @@
-//! Fast failure detection: probes the address of a broker, and tells the controller when its process is gone, before its
-//! session expires. Shell; each probe has a short thread of its own.
+//! Fast failure detection: probes a broker's address and notifies the controller if the process is dead,
+//! without waiting for the session timeout. Shell; each probe runs on its own short-lived thread.
 //!
-//! A refused connection proves nothing when a proxy refuses it. So a broker behind one asks not to be probed, and no refusal
-//! counts while the controller's own advertised address refuses too.
+//! A refused connection proves nothing if a proxy refused it. A broker behind a proxy therefore opts out of
+//! probes, and refusals are ignored while the controller's own advertised address also refuses connections.
 
 use std::io;
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs as _, UdpSocket};
@@ -19,20 +19,21 @@ use crate::quorum::peers::Address;
 use crate::quorum::{ControlHandle, Event};
 
 const SETTING: &str = "millrace.fast.failure.detection.enable";
-/// A feature in the registration of a broker that is not to be probed. It has only level 0, which every controller accepts.
+/// The feature that a broker registers to opt out of probes. It has only level 0, which every controller
+/// accepts.
 const NO_PROBES: &str = "millrace.no.probes";
 
 const TRIES: u32 = 10;
-/// One refused connection may be a broker's that is just coming back.
+/// Consecutive refusals required. A single one may come from a broker that is restarting.
 const REFUSALS: u32 = 2;
 const BETWEEN_TRIES: Duration = Duration::from_millis(200);
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
-/// Brokers that are looked for at the same time; for more of them their sessions decide.
+/// The maximum number of concurrent probes. Further brokers are left to the session timeout.
 const LOOKS_MAX: u32 = 16;
 
 static LOOKS: AtomicU32 = AtomicU32::new(0);
 
-/// A broker and the epoch in which it sends heartbeats.
+/// A broker id and the broker epoch of its heartbeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct HeardBroker {
     pub(crate) id: i32,
@@ -66,7 +67,7 @@ impl Detection {
         }
     }
 
-    /// What the broker adds to the features of its registration.
+    /// The opt-out feature to add to the broker's registration, if needed.
     pub(super) fn feature(self) -> Option<Feature> {
         (!self.may_be_probed).then(|| Feature {
             name: NO_PROBES.to_owned(),
@@ -81,7 +82,8 @@ pub(crate) fn is_enabled(settings: &Settings) -> bool {
     value.is_some_and(|value| value.text.trim().eq_ignore_ascii_case("true"))
 }
 
-/// A probe goes to all client listeners or to all controller listeners, and every one of them has to refuse.
+/// Whether the client listeners, or the controller listeners, are all proxied. One direct listener is enough,
+/// because a probe requires every listener of the group to refuse.
 fn is_proxied(settings: &Settings) -> bool {
     [false, true].into_iter().any(|of_controller| {
         let listeners = settings.listeners.iter();
@@ -92,7 +94,7 @@ fn is_proxied(settings: &Settings) -> bool {
     })
 }
 
-/// A name that does not resolve yet counts as this machine's.
+/// A host name that does not resolve yet is treated as local.
 fn is_advertised_directly(listener: &Listener) -> bool {
     let is_local = |address: SocketAddr| UdpSocket::bind(address).is_ok();
     let resolve = || (listener.advertised_host.as_str(), 0).to_socket_addrs();
@@ -100,7 +102,7 @@ fn is_advertised_directly(listener: &Listener) -> bool {
         && resolve().map_or(true, |mut addresses| addresses.any(is_local))
 }
 
-/// The connection that carried the heartbeats of this broker has closed. `own` is the id of this controller.
+/// Probes a broker whose heartbeat connection has closed. `own` is the id of this controller.
 pub(crate) fn look_for_broker(
     control: &ControlHandle,
     image: &ClusterImage,
@@ -117,8 +119,8 @@ pub(crate) fn look_for_broker(
     );
 }
 
-/// A new active controller has not heard of anybody yet. Of a broker that is a controller too it knows an address that
-/// the quorum has spoken to; one that led until now is likely to be dead.
+/// Probes the combined nodes at their controller addresses, which the quorum is known to reach. A newly active
+/// controller has had no heartbeats yet, and the previous leader is likely to be dead.
 pub(crate) fn look_for_controllers(control: &ControlHandle, image: &ClusterImage, own: i32) {
     for broker in image.brokers.values().filter(|broker| broker.id != own) {
         let addresses = controller_addresses(image, broker.id);
@@ -136,7 +138,8 @@ fn controller_addresses(image: &ClusterImage, id: i32) -> Vec<Address> {
         .collect()
 }
 
-/// `addresses` are those at which the process listens as long as it lives, `own_addresses` those of this controller.
+/// Starts a probe. The broker's process listens on `addresses` while it is alive; `own_addresses` are this
+/// controller's.
 fn look_for(
     control: &ControlHandle,
     broker: &BrokerImage,
@@ -173,7 +176,7 @@ fn look_for(
     }
 }
 
-/// A process that is being killed may still listen for a moment after its connections have ended.
+/// Probes repeatedly, because a killed process may still listen briefly after its connections have closed.
 fn is_dead(addresses: &[Address], own_addresses: &[Address]) -> bool {
     let mut refusals = 0;
     for turn in 0..TRIES {
@@ -195,7 +198,7 @@ fn all_refuse(addresses: &[Address]) -> bool {
     !addresses.is_empty() && addresses.iter().all(is_refused)
 }
 
-/// Whether the machine is there and says that nobody listens.
+/// Whether the host is reachable and refuses connections to the port.
 fn refuses(host: &str, port: u16) -> io::Result<bool> {
     let mut any = false;
     for address in (host, port).to_socket_addrs()? {
@@ -208,7 +211,7 @@ fn refuses(host: &str, port: u16) -> io::Result<bool> {
     Ok(any)
 }
 
-/// What the broker itself would have said in time: that it stops.
+/// Builds the shutdown heartbeat that the dead broker did not get to send.
 pub(crate) fn last_heartbeat(heard: HeardBroker) -> BrokerHeartbeatRequest {
     BrokerHeartbeatRequest {
         broker_id: heard.id,

@@ -1,4 +1,4 @@
-//! The `DescribeQuorum` answer: the metadata quorum as its leader sees it. Pure.
+//! Builds the `DescribeQuorum` response from the leader's view of the metadata quorum. Pure.
 
 use std::time::Duration;
 
@@ -13,10 +13,11 @@ use raft::{Progress, ReplicaKey, Status, Voter};
 use crate::metadata::image::{ClusterImage, METADATA_TOPIC};
 use crate::quorum::voters::uuid_of;
 
-/// Nodes that follow are described up to this number.
+/// The maximum number of observers in a response.
 const DESCRIBED_MAX: usize = 1_000;
 
-/// As Kafka's, an answer is for the metadata partition alone, or an error for everything asked. `own` is the leader.
+/// As in Kafka, the request must name only the metadata partition; otherwise every partition gets an error.
+/// `own` is the leader.
 pub(super) fn describe_quorum(
     request: &DescribeQuorumRequest,
     image: &ClusterImage,
@@ -110,7 +111,7 @@ fn unknown(partition_index: i32) -> PartitionData {
     }
 }
 
-/// A controller that listens to nobody is where its broker is.
+/// Describes a controller that has no listener by its broker's endpoints.
 fn broker_node(image: &ClusterImage, node_id: i32) -> Node {
     let endpoints = image.brokers.get(&node_id).map(|broker| &broker.endpoints);
     let listeners = endpoints.into_iter().flatten().map(|endpoint| Listener {

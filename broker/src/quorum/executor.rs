@@ -1,8 +1,7 @@
-//! The control thread's executor: glommio, or the shards' own where there is no io_uring;
-//! with its settings and the poke that keeps it going. Shell.
-//! Works around a trap of the executor: it can park while tasks are runnable. One waker is kept and
-//! woken from an OS thread, which bounds such a stall by `POKE`. Latency queues, which make the trap
-//! likely, are not used; the preemption timer is long, as nothing here is hot.
+//! The control thread's executor: glommio, or the shards' runtime if io_uring is unavailable. Shell. glommio
+//! can park while tasks are runnable. As a workaround, an OS thread periodically wakes a stored waker, which
+//! limits such a stall to `POKE`. Latency queues make the problem likely and are not used. The preemption timer
+//! is long because nothing here is on a hot path.
 
 use std::cell::Cell;
 use std::future::poll_fn;
@@ -20,7 +19,7 @@ use runtime::tasks;
 const IO_MEMORY_BYTES: usize = 1 << 20;
 const RING_DEPTH: usize = 128;
 const PREEMPT_TIMER: Duration = Duration::from_millis(100);
-/// A poke costs some 250 us of CPU, and they are nearly all that an idle broker does.
+/// The wakeup interval. Each wakeup costs about 250 us of CPU, which is nearly all that an idle broker uses.
 const POKE: Duration = Duration::from_millis(250);
 
 thread_local! { static IS_GLOMMIO: Cell<bool> = const { Cell::new(true) }; }
@@ -40,7 +39,7 @@ impl Executor {
     }
 }
 
-/// Of the executor that runs on this thread.
+/// Whether this thread's executor is glommio.
 pub(crate) fn is_glommio() -> bool {
     IS_GLOMMIO.get()
 }
@@ -73,7 +72,7 @@ pub(crate) fn make(fallback: Fallback) -> Result<Executor, String> {
         .map_err(|error| error.to_string())
 }
 
-/// Wakes the executor it was made on until it is dropped.
+/// Periodically wakes the executor that created it, until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Poke {
     shared: Arc<PokeState>,
@@ -124,7 +123,7 @@ impl Drop for Poke {
         self.shared.stopped.store(true, Ordering::Release);
         if let Some(thread) = self.thread.take() {
             thread.thread().unpark();
-            // A poke that panicked has nothing more to say.
+            // A panic of the wakeup thread no longer matters.
             drop(thread.join());
         }
     }

@@ -1,4 +1,4 @@
-//! Tells the metrics how this node of the quorum fares. Shell.
+//! Updates the Raft metrics of this node. Shell.
 
 use std::time::Duration;
 
@@ -10,13 +10,13 @@ use crate::metrics::tally::Tally;
 #[derive(Debug, Default)]
 pub(super) struct Figures {
     log_end: Option<i64>,
-    /// An end of the log that is not committed yet, and since when it is there.
+    /// An uncommitted log end offset and the time of its append, for measuring commit latency.
     awaited: Option<(i64, Duration)>,
     leaderless_since: Option<Duration>,
 }
 
 impl Figures {
-    /// After a round of the control thread.
+    /// Updates the metrics after a round of the control thread that started at `begun`.
     pub(super) fn note(&mut self, status: &Status, begun: Duration) {
         let (standing, end) = (status.standing, status.log_end.offset);
         let since = |time| clock::monotonic().saturating_sub(time).as_micros();

@@ -1,5 +1,5 @@
-//! Who the voters are before the log says it: those that the directory was formatted with, those of the configuration, or
-//! this node alone. Pure.
+//! Determines the initial voters, which apply until the log names any: those that the directory was formatted
+//! with, the configured ones, or this node alone. Pure.
 
 use std::sync::Arc;
 
@@ -7,16 +7,17 @@ use raft::{DirectoryId, Endpoint, Quorum, ReplicaKey, Voter, VoterSet};
 
 use crate::config::cluster::ControllerAddress;
 
-/// What a start finds of the quorum.
+/// What is known about the quorum at startup.
 #[derive(Debug)]
 pub(crate) struct Found<'a> {
     pub(crate) own: &'a Voter,
-    /// The listener by which controllers speak to each other.
+    /// The listener that controllers use to connect to each other.
     pub(crate) listener: &'a str,
     pub(crate) configured: &'a [ControllerAddress],
     /// What the directory was formatted with.
     pub(crate) formatted: Option<Quorum>,
-    /// Nobody has said of whom the node is one: the directory is new, or the node has led a log that names no voters.
+    /// The node has not been assigned to a quorum: the directory is new, or the node has led a log that names
+    /// no voters.
     pub(crate) is_alone: bool,
 }
 
@@ -52,13 +53,14 @@ pub(crate) fn first_quorum(found: Found<'_>) -> Result<Quorum, NotFormatted> {
         let mut endpoints = own.endpoints.iter();
         endpoints.any(|own| own.port == address.port)
     };
-    // Kafka's stock file has one address, which people leave as it is when they give the listener another port
+    // Kafka's sample configuration has one address, which users often leave unchanged when they change the
+    // listener's port.
     let is_another = |address| !is_alone && !is_own(address);
     let has_others = configured.len() > 1 || configured.iter().any(is_another);
     if voters.is_empty() && has_others {
         return match is_alone {
             true => Err(NotFormatted),
-            // formatted without first controllers: it joins others
+            // Formatted without initial controllers, so the node joins an existing quorum.
             false => Ok(Quorum {
                 kraft_version: 1,
                 voters: Arc::default(),
@@ -71,7 +73,7 @@ pub(crate) fn first_quorum(found: Found<'_>) -> Result<Quorum, NotFormatted> {
     })
 }
 
-/// Only its id and its address are known.
+/// A statically configured voter, of which only the id and address are known.
 fn configured_voter(id: i32, address: &ControllerAddress, listener: &str) -> Voter {
     let directory = DirectoryId::NONE;
     Voter {

@@ -1,5 +1,5 @@
-//! What formatting leaves in a directory for its first start, in the files of Apache Kafka's tool: who the first voters are,
-//! and the first records. Shell.
+//! Reads and writes the files that `storage format` leaves for the first startup: the initial voters and the
+//! bootstrap records. They are the same files as those of Apache Kafka's tool. Shell.
 
 use std::path::Path;
 use std::{fs, io};
@@ -15,7 +15,7 @@ use crate::metadata::records::MetadataRecord;
 use crate::quorum::checkpoint::{self, CheckpointError, Contents};
 use crate::quorum::metadata_log::{DIRECTORY, FORMATTED};
 
-/// The first records.
+/// The file with the bootstrap records.
 pub(super) const BOOTSTRAP: &str = "bootstrap.checkpoint";
 
 #[derive(Debug, thiserror::Error)]
@@ -31,17 +31,17 @@ pub(crate) enum FormattedError {
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Formatted {
-    /// The first voters, where they stand in the log.
+    /// The initial voters of a dynamic quorum.
     pub(crate) quorum: Option<Quorum>,
-    /// Of the first log; none stand for those of this release.
+    /// The bootstrap records. If there are none, the defaults of this release apply.
     pub(crate) records: Vec<MetadataRecord>,
 }
 
 impl Formatted {
-    /// `directory` is the one of the metadata.
+    /// Reads the files from the metadata directory.
     ///
     /// # Errors
-    /// A file is there and cannot be used.
+    /// A file exists but is unreadable or corrupt.
     pub(super) fn read(directory: &Path) -> Result<Self, FormattedError> {
         let first = read(
             &directory.join(DIRECTORY),
@@ -88,7 +88,8 @@ fn read(directory: &Path, file: &str) -> Result<Option<Contents>, FormattedError
     }
 }
 
-/// A feature that this version does not have stays off. Without a `metadata.version` there is nothing to go by.
+/// Drops feature levels that this release does not support, and puts `metadata.version` first. Without a
+/// `metadata.version` the records are unusable, and none are returned.
 fn supported(mut records: Vec<MetadataRecord>) -> Vec<MetadataRecord> {
     records.retain(|record| {
         let MetadataRecord::FeatureLevel(level) = record else {

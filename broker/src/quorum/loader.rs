@@ -1,6 +1,6 @@
-//! From committed batches and snapshots of the metadata log to images. Pure.
-//! A batch is applied whole or not at all, and what is read while a metadata transaction is open is seen by nobody before
-//! its end. After a fault the image is that of the last position outside of one, and the log is read again from there.
+//! Builds metadata images from committed batches and snapshots. Pure. Batches are applied atomically, and the
+//! records of a metadata transaction become visible only when it ends. After an error the image stays at the
+//! last position outside a transaction, and the log is read again from there.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::metadata::records::MetadataRecord;
 use crate::metadata::transactions::MetadataTransactions;
 use crate::quorum::batches::{self, Batch, BatchFault, Entry, EntryFault};
 
-/// Controllers write transactions for the few records that a cluster begins with.
+/// The limit on an open transaction. Controllers use transactions for the few bootstrap records of a cluster.
 const TRANSACTION_BYTES_MAX: usize = 32 << 20;
 
 #[derive(Debug, thiserror::Error)]
@@ -48,7 +48,7 @@ pub(crate) struct News {
 pub(super) struct Loader {
     image: Arc<ClusterImage>,
     transactions: MetadataTransactions,
-    /// What was read since a transaction began that is still open.
+    /// The changes of the open transaction.
     draft: Option<Draft>,
     deleted_topics: BTreeSet<Uuid>,
 }
@@ -56,7 +56,7 @@ pub(super) struct Loader {
 #[derive(Debug)]
 struct Draft {
     delta: MetadataDelta,
-    /// It has what shards are to see.
+    /// It contains changes that must be published to the shards.
     has_changes: bool,
     bytes: usize,
 }
@@ -71,7 +71,7 @@ impl Loader {
         }
     }
 
-    /// As of the last position at which no transaction was open.
+    /// The image at the last position outside a transaction.
     pub(super) fn image(&self) -> &Arc<ClusterImage> {
         &self.image
     }
@@ -81,12 +81,12 @@ impl Loader {
         self.transactions.is_open()
     }
 
-    /// Topics that the log was seen to delete since this was asked last.
+    /// Returns the topics that the log has deleted since the previous call.
     pub(super) fn take_deleted_topics(&mut self) -> BTreeSet<Uuid> {
         std::mem::take(&mut self.deleted_topics)
     }
 
-    /// Gives up what is not in the image: the log is read again from there.
+    /// Discards the open transaction, so that the log can be read again from the image's position.
     pub(super) fn step_back(&mut self) {
         self.draft = None;
         self.transactions = MetadataTransactions::default();
@@ -140,8 +140,8 @@ impl Loader {
         Ok(has_changes.then_some(News { image, change }))
     }
 
-    /// Takes a snapshot's state in place of everything before. What it does not have is deleted, so it must be one of the
-    /// cluster that this broker is registered in.
+    /// Replaces the whole state with a snapshot. Anything missing from the snapshot gets deleted, so it must
+    /// come from the cluster in which this broker is registered.
     pub(super) fn load(
         &mut self,
         position: LogPosition,
@@ -182,7 +182,8 @@ impl Loader {
     }
 }
 
-/// Controllers write a no-op twice a second: shards need not hear of it.
+/// Whether an entry must be published to the shards. Controllers write a no-op twice a second, which need not
+/// be.
 fn is_change(entry: &Entry) -> bool {
     match entry {
         Entry::Record(record) => !matches!(record, MetadataRecord::NoOp(_)),

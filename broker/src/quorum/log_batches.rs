@@ -1,5 +1,5 @@
-//! The metadata log as record batches, the way Kafka's own has them: how a leader writes records, and the judgement of
-//! what is found after a crash. Pure. Whole batches carry a checksum, so a write that was cut is noticed.
+//! Encodes the metadata log as record batches in Kafka's format, and validates it after a crash. Pure. Batch
+//! checksums detect torn writes.
 
 use bytes::Bytes;
 use protocol::records::{BatchBuilder, BatchHeader, BatchOptions, check_crc};
@@ -7,7 +7,7 @@ use raft::{Batch, Position};
 
 use crate::quorum::batches::{self, BatchFault};
 
-/// Records of one batch at most, so that one batch stays well below the limit of its length.
+/// The maximum number of records in a batch, which keeps it well below the size limit.
 const BATCH_RECORDS_MAX: usize = 10_000;
 
 #[derive(Debug, thiserror::Error)]
@@ -28,11 +28,11 @@ pub(crate) enum LogError {
 #[derive(Debug)]
 pub(crate) struct DecodedLog {
     pub(crate) batches: Vec<Batch>,
-    /// Length of the whole batches. What follows, if anything, is a write that a crash cut.
+    /// The length of the complete batches. Anything after them is a torn write.
     pub(crate) valid_bytes: usize,
 }
 
-/// The batches in which a leader writes these records, behind the end of its log.
+/// Encodes records as the batches that a leader appends at `end`.
 pub(crate) fn encode(records: &[Bytes], end: Position, timestamp: i64) -> Vec<Batch> {
     let mut base_offset = end.offset;
     let of_chunk = |chunk: &[Bytes]| {
@@ -93,7 +93,8 @@ fn whole_batch(bytes: &[u8]) -> Option<BatchHeader> {
     check_crc(batch, &header).is_ok().then_some(header)
 }
 
-/// A crash cuts the end of a log, not its middle: behind a cut there is no later whole batch.
+/// Fails if a valid later batch follows the invalid bytes. A crash can tear only the end of a log, so that is
+/// corruption.
 fn refuse_damage(log: &Bytes, position: usize, expected: i64) -> Result<(), LogError> {
     let later = |start: &usize| {
         whole_batch(&log[*start..]).is_some_and(|header| header.base_offset > expected)

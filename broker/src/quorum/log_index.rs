@@ -1,12 +1,11 @@
-//! Where the batches of the metadata log lie: what a node asks for that fetches the log.
-//! Owns the index. Pure; it is made anew at each start.
+//! A sparse offset index of the metadata log, for serving fetches. Pure; it is rebuilt at each startup.
 
 use protocol::records::BatchIter;
 
-/// Between two places that are remembered.
+/// The minimum distance between two index entries of a segment.
 const PLACE_BYTES: u64 = 16 << 10;
 
-/// A batch that is found without looking at those before it.
+/// An index entry: a batch's base offset and its position in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) offset: i64,
@@ -21,7 +20,7 @@ pub(super) struct LogIndex {
 }
 
 impl LogIndex {
-    /// Takes up batches that were written to a segment from `position` on.
+    /// Indexes batches that were written to a segment at `position`.
     pub(super) fn add(&mut self, segment: i64, position: u64, batches: &[u8]) {
         for (start, header, _) in BatchIter::new(batches) {
             let (offset, position) = (header.base_offset, position + start as u64);
@@ -37,19 +36,19 @@ impl LogIndex {
         }
     }
 
-    /// The last remembered place from which the offset is found by reading on.
+    /// The last entry at or before `offset`, from which a reader scans forward.
     pub(super) fn place_before(&self, offset: i64) -> Option<Place> {
         let behind = self.places.partition_point(|place| place.offset <= offset);
         behind.checked_sub(1).map(|index| self.places[index])
     }
 
-    /// Forgets the batches from `offset` on; the last place that is left.
+    /// Removes the entries from `offset` on, and returns the last remaining one.
     pub(super) fn cut(&mut self, offset: i64) -> Option<Place> {
         self.places.retain(|place| place.offset < offset);
         self.places.last().copied()
     }
 
-    /// Forgets the segments before the one that begins at `first`.
+    /// Removes the entries of the segments before the one with base offset `first`.
     pub(super) fn forget_before(&mut self, first: i64) {
         self.places.retain(|place| place.segment >= first);
     }

@@ -1,7 +1,8 @@
 //! Two files beside the metadata log that say whether it is complete. Shell.
 //!
-//! `clean-shutdown` has the end offset of a log that was closed: a shorter log is corrupt, and not torn by a crash.
-//! `records-lost` is empty. `cluster recover-quorum` or an operator creates it to accept that committed records are gone.
+//! `clean-shutdown` holds the end offset of a cleanly closed log. If the log is shorter, it is corrupt rather
+//! than torn. `records-lost` is empty. `cluster recover-quorum` or an operator creates it to accept the loss of
+//! committed records.
 
 use std::fs;
 use std::io;

@@ -1,4 +1,4 @@
-//! Batches of the metadata log, byte for byte as they lie in its segments. Shell; blocks while it reads.
+//! Reads raw batches from a segment of the metadata log. Shell; the reads block.
 
 use std::fs::File;
 use std::io;
@@ -9,10 +9,12 @@ use std::path::Path;
 use bytes::Bytes;
 use protocol::records::{BATCH_HEADER_BYTES, BatchHeader, BatchIter};
 
-/// What the batches before the wanted one take at most, unless one is larger.
+/// Extra bytes to read for the batches between the index entry and the wanted batch. A large batch needs
+/// another read.
 const BEFORE_BYTES: usize = 32 << 10;
 
-/// Whole batches that have these offsets, from a part of a segment: the first one, and as many more as `bytes_max` allows.
+/// Reads the complete batches with these offsets from a byte range of a segment: always the first, and as many
+/// more as fit in `bytes_max`.
 pub(super) fn read(
     segment: &Path,
     positions: &Range<u64>,
@@ -37,7 +39,7 @@ pub(super) fn read(
     }
 }
 
-/// How many bytes the batches before `offset` take, of some that follow each other.
+/// The total size of the batches before `offset` in a contiguous part of the log.
 pub(super) fn length_before(log: &[u8], offset: i64) -> usize {
     let before = BatchIter::new(log).take_while(|(_, header, _)| header.base_offset < offset);
     let ends = before.map(|(start, header, _)| start + header.size_bytes());
@@ -59,7 +61,7 @@ fn fill(file: &File, bytes: &mut [u8], position: u64) -> io::Result<usize> {
 #[derive(Debug, PartialEq, Eq)]
 enum Selected {
     Batches(Range<usize>),
-    /// The first of them ends there, behind what was read.
+    /// The first wanted batch is incomplete: this many bytes must be read.
     Behind(usize),
 }
 

@@ -1,6 +1,6 @@
-//! Registers the process for the barrier that the executor uses before it sleeps. Shell.
-//! With other threads alive the kernel waits some 15 ms for them; the first thing a process does, it
-//! costs nothing, and the executor's own registration finds it done. It may fail: then it is merely slow.
+//! Registers the process for the `membarrier` call that the executor makes before it sleeps. Shell.
+//! Registration takes about 15 ms once other threads exist, but is free at the start of the process, and the
+//! executor's own registration then returns at once. A failure only makes startup slower.
 
 #![expect(unsafe_code, reason = "one system call that no safe crate here offers")]
 

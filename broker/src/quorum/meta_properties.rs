@@ -1,5 +1,5 @@
-//! `meta.properties`: which cluster and which node a data directory belongs to, as Kafka writes it.
-//! Owns the file's text. Pure but for `load` and `store`.
+//! `meta.properties`, in Kafka's format: the cluster and node that a data directory belongs to. Pure but for
+//! `load` and `store`.
 
 use std::fs;
 use std::io;
@@ -32,10 +32,10 @@ pub(crate) struct MetaProperties {
 }
 
 impl MetaProperties {
-    /// The directory's own, or `None` in a directory that was never used.
+    /// Loads the file. Returns `None` for a directory that was never used.
     ///
     /// # Errors
-    /// The file cannot be read, or does not say what it must.
+    /// The file is unreadable or invalid.
     pub(crate) fn load(data_dir: &Path) -> Result<Option<Self>, MetaPropertiesError> {
         match fs::read_to_string(data_dir.join(FILE)) {
             Ok(text) => Self::parse(&text).map(Some),

@@ -1,7 +1,7 @@
-//! The durable side of the quorum: `__cluster_metadata-0/` with its segments, snapshots and vote.
-//! Owns the files. Shell; formats are `log_batches`, `checkpoint` and `quorum_state`.
-//! Each write is durable when it returns. A failed one is final, unless it lacked space (`when_full`). What the next
-//! batches take is reserved, so that a full disk is noticed while there is room for deletions.
+//! The quorum's storage: `__cluster_metadata-0/` with its segments, snapshots and vote. Shell; the formats are
+//! in `log_batches`, `checkpoint` and `quorum_state`. Every write is durable when it returns. A write failure
+//! is fatal unless the disk is full (see `when_full`). Space is preallocated, so that a full disk is detected
+//! while there is still room to record deletions.
 
 use std::fs::{self, File};
 use std::io;
@@ -24,14 +24,14 @@ use crate::quorum::when_full::WhenFull;
 use crate::quorum::{blocking, checkpoint, log_reader};
 
 pub(crate) const DIRECTORY: &str = "__cluster_metadata-0";
-/// The snapshot that a directory is formatted with: it holds the first voters, and nothing of the log.
+/// The position of the snapshot written by formatting. It holds the initial voters and covers no records.
 pub(crate) const FORMATTED: Position = Position {
     epoch: 0,
     offset: 0,
 };
-/// Reserved behind what is written.
+/// Bytes preallocated after the end of the log.
 const ROOM_BYTES: u64 = 1 << 20;
-/// No record in a batch is smaller.
+/// The minimum size of a record in a batch.
 const RECORD_BYTES_MIN: usize = 7;
 
 #[derive(Debug, thiserror::Error)]
@@ -52,15 +52,15 @@ pub(crate) enum MetadataLogError {
     QuorumState(#[from] QuorumStateError),
 }
 
-/// What a start finds.
+/// The state of the log at startup.
 #[derive(Debug)]
 pub(crate) struct RecoveredLog {
     pub(crate) vote: Vote,
     pub(crate) snapshot: Option<Snapshot>,
-    /// Where the batches begin: at the beginning of the log, or behind a snapshot.
+    /// Where `batches` begin: at the start of the log or at the end of a snapshot.
     pub(crate) start: Position,
     pub(crate) batches: Vec<Batch>,
-    /// Bytes of a write that a crash cut.
+    /// The size of the torn write at the end of the log.
     pub(crate) cut_bytes: usize,
     /// How many committed records may be missing at the end. After a crash, corruption looks like a torn write.
     pub(crate) lost_records: usize,
@@ -68,11 +68,11 @@ pub(crate) struct RecoveredLog {
     index: LogIndex,
 }
 
-/// How much may still be written for sure.
+/// How much preallocated space is left.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Room {
     Enough,
-    /// The disk is full: what is left is for deletions.
+    /// The disk is full. The remaining space is kept for deletions.
     Little,
     None,
 }
@@ -87,7 +87,7 @@ impl Room {
     }
 }
 
-/// A file of the log. The last one is written to.
+/// A log segment. The last one is the active segment.
 #[derive(Clone, Copy, Debug)]
 struct Segment {
     first: i64,
@@ -95,12 +95,12 @@ struct Segment {
 }
 
 impl Segment {
-    /// Removes what is behind its batches.
+    /// Truncates the file after its last valid batch.
     fn trim(self, directory: &Path) -> io::Result<()> {
         let path = segment_path(directory, self.first);
         let found = fs::metadata(&path)?;
         if found.nlink() > 1 {
-            // a backup made of hard links stays as it is
+            // Replace the file, so that a backup made of hard links is not modified.
             let log = fs::read(&path)?;
             durable_file::replace(directory, &segment_name(self.first), &log[..self.length])
         } else if found.len() > self.length as u64 {
@@ -111,7 +111,7 @@ impl Segment {
     }
 }
 
-/// Reads everything back, cuts a torn tail, and makes the first segment where there is none.
+/// Reads the log, truncates a torn tail, and creates the first segment if there is none.
 pub(crate) fn recover(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog, MetadataLogError> {
     fs::create_dir_all(directory)?;
     let mut found = read(directory, own)?;
@@ -127,7 +127,7 @@ pub(crate) fn recover(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog,
     Ok(found)
 }
 
-/// Reads everything back, and changes nothing.
+/// Reads the log without modifying it.
 pub(crate) fn read(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog, MetadataLogError> {
     let vote = quorum_state::load(directory, own)?;
     let names = file_names(directory)?;
@@ -173,7 +173,8 @@ pub(crate) fn read(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog, Me
     Ok(found)
 }
 
-/// See [`RecoveredLog::lost_records`]. Refuses a loss that is certain, unless it was accepted.
+/// Computes [`RecoveredLog::lost_records`]. Fails if records are certainly lost, unless the operator has
+/// accepted that.
 fn lost_records(directory: &Path, end: i64, cut_bytes: usize) -> Result<usize, MetadataLogError> {
     if log_markers::has_loss(directory)? {
         return Ok(LOST_RECORDS_MAX);
@@ -184,7 +185,8 @@ fn lost_records(directory: &Path, end: i64, cut_bytes: usize) -> Result<usize, M
     }
 }
 
-/// From where on the log is known whole: its epochs are told by the snapshot that it lies behind.
+/// The first position from which the log's epochs are known: offset 0, or else the end of the first snapshot
+/// that the log reaches back to.
 fn start_of(first: i64, snapshots: &[Position]) -> Position {
     let behind = snapshots.iter().find(|end| end.offset >= first);
     match behind {
@@ -249,20 +251,20 @@ fn cut(path: &Path, length: usize) -> io::Result<()> {
 pub(crate) struct MetadataLog {
     directory: PathBuf,
     file: Arc<File>,
-    /// In the order of their offsets; never empty.
+    /// Sorted by offset; never empty.
     segments: Vec<Segment>,
     index: LogIndex,
-    /// The file has space up to here.
+    /// The active segment is preallocated up to this position.
     reserved: u64,
-    /// The end of the log.
+    /// The log end offset.
     end: i64,
-    /// Since the last snapshot.
+    /// Bytes appended since the last snapshot.
     appended_bytes: u64,
     when_full: WhenFull,
 }
 
 impl MetadataLog {
-    /// Call this on the executor, with what `recover` found.
+    /// Opens the log that `recover` returned. Call this on the executor.
     pub(crate) fn open(
         directory: &Path,
         recovered: RecoveredLog,
@@ -288,7 +290,7 @@ impl MetadataLog {
         self.appended_bytes
     }
 
-    /// Whole batches from an offset on, as many as `bytes_max` allows, but one at least.
+    /// Reads complete batches from `offset`: at least one, and as many as fit in `bytes_max`.
     pub(super) async fn read(&self, offset: i64, bytes_max: usize) -> io::Result<Bytes> {
         let end = self.end;
         let place = self.index.place_before(offset);
@@ -306,7 +308,7 @@ impl MetadataLog {
         blocking::run(move || log_reader::read(&path, &positions, &(offset..end), bytes_max)).await
     }
 
-    /// Reserves space for the next writes when little is left.
+    /// Preallocates space if little is left, and returns how much is available.
     pub(crate) async fn make_room(&mut self) -> Room {
         let length = last_of(&self.segments).length as u64;
         let wanted = length + ROOM_BYTES;
@@ -315,14 +317,14 @@ impl MetadataLog {
             match blocking::run(move || host::reserve(&file, wanted)).await {
                 Ok(()) => self.reserved = wanted,
                 Err(error) if is_full(&error) => {}
-                // a file system without reservations
+                // The file system does not support preallocation.
                 Err(_) => self.reserved = u64::MAX,
             }
         }
         Room::of(self.reserved.saturating_sub(length))
     }
 
-    /// Makes all these writes durable, in their order; batches of several go out as one write.
+    /// Makes the writes durable, in order. Consecutive appends are combined into one write.
     pub(crate) async fn write(&mut self, writes: &[Persist]) -> Result<(), MetadataLogError> {
         let mut batches: Vec<Batch> = Vec::new();
         for write in writes {
@@ -373,7 +375,7 @@ impl MetadataLog {
         Ok(())
     }
 
-    /// A new segment begins with each snapshot, so that the log before it can go one day.
+    /// Stores a snapshot and rolls a new segment, so that the earlier segments can be deleted later.
     async fn store_snapshot(&mut self, snapshot: &Snapshot) -> Result<(), MetadataLogError> {
         let (directory, data) = (self.directory.clone(), snapshot.data.clone());
         let name = checkpoint::file_name(snapshot.end);
@@ -403,7 +405,8 @@ impl MetadataLog {
         Ok(())
     }
 
-    /// Removes everything from an offset on. Where the log does not reach it, nothing of the log is left.
+    /// Truncates the log to `offset`. If the offset is outside the log, the whole log is deleted and restarts
+    /// there.
     async fn truncate(&mut self, offset: i64) -> Result<(), MetadataLogError> {
         let is_within = (self.segments[0].first..=self.end).contains(&offset);
         let place = self.index.cut(offset).filter(|_| is_within);
@@ -414,7 +417,7 @@ impl MetadataLog {
         self.end = offset;
         let directory = self.directory.clone();
         blocking::run(move || {
-            // the last first: what a crash leaves has no gap
+            // Delete the newest segment first, so that a crash leaves no gap.
             for segment in gone.iter().rev() {
                 fs::remove_file(segment_path(&directory, segment.first))?;
             }
@@ -466,13 +469,13 @@ impl MetadataLog {
         .await?)
     }
 
-    /// The quorum has made up for the records that were lost here.
+    /// Removes the `records-lost` marker once the quorum has recovered from the loss.
     pub(super) async fn clear_loss(&self) -> Result<(), MetadataLogError> {
         let directory = self.directory.clone();
         Ok(blocking::run(move || log_markers::clear_loss(&directory)).await?)
     }
 
-    /// Leaves the segment as long as its batches are, as other tools expect it, and marks the shutdown as clean.
+    /// Trims the active segment to its batches, as other tools expect, and marks the shutdown as clean.
     pub(crate) async fn close(self) -> Result<(), MetadataLogError> {
         let Segment { first, length } = last_of(&self.segments);
         let path = segment_path(&self.directory, first);
@@ -490,7 +493,8 @@ fn last_of(segments: &[Segment]) -> Segment {
     segments[segments.len() - 1]
 }
 
-/// Opens a segment for durable writes and locks it: a killed process keeps the lock as long as it has a write under way.
+/// Opens a segment for durable writes and locks it. A killed process holds the lock while it has a write in
+/// flight.
 fn open_segment(path: &Path) -> io::Result<Arc<File>> {
     let mut options = fs::OpenOptions::new();
     options.write(true).custom_flags(libc::O_DSYNC);
@@ -499,7 +503,7 @@ fn open_segment(path: &Path) -> io::Result<Arc<File>> {
     Ok(Arc::new(file))
 }
 
-/// At the start, before anything is read: a killed process may still have a write under way.
+/// Waits for the segment locks at startup, before reading: a killed process may still have a write in flight.
 pub(crate) fn wait_until_free(directory: &Path) -> io::Result<()> {
     let Ok(names) = file_names(directory) else {
         return Ok(()); // the first start

@@ -1,4 +1,4 @@
-//! The running thread that follows the metadata: what it found at its start, the way to ask it, and its end. Shell.
+//! A handle to the thread that follows the metadata, with the state that it loaded at startup. Shell.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,14 +9,14 @@ use protocol::types::Uuid;
 use crate::metadata::image::ClusterImage;
 use crate::quorum::ControlHandle;
 
-/// What the metadata says at the start.
+/// The metadata at startup.
 #[derive(Debug)]
 pub(super) struct FirstState {
     pub(super) image: Arc<ClusterImage>,
     pub(super) deleted_topics: BTreeSet<Uuid>,
 }
 
-/// Dropped, it answers what it has taken, and ends.
+/// When this is dropped, the thread responds to its queued requests and exits.
 #[derive(Debug)]
 pub(crate) struct MetadataThread {
     handle: ControlHandle,
@@ -37,12 +37,12 @@ impl MetadataThread {
         self.handle.clone()
     }
 
-    /// The image as it was at the start, with this broker registered.
+    /// The image at startup, which includes this broker's registration.
     pub(crate) fn first_image(&self) -> &Arc<ClusterImage> {
         &self.first.image
     }
 
-    /// Topics that the metadata log was seen to delete.
+    /// Topics whose deletion was read from the metadata log.
     pub(crate) fn deleted_topics(&self) -> &BTreeSet<Uuid> {
         &self.first.deleted_topics
     }

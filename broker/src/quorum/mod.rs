@@ -1,6 +1,6 @@
-//! The quorum of controllers: the control thread, one executor that runs this node of it and, while this node
-//! leads, the active controller. Owns the thread, its start and its end. Shell; others talk to it only by the queue, and it
-//! tells by a channel. No type of the executor leaves this folder.
+//! The KRaft controller quorum. The control thread runs one executor with this node's Raft state machine and,
+//! while this node leads, the active controller. This module starts and stops the thread. Shell: other threads
+//! send it requests through a queue and receive its events on a channel. No executor type leaves this folder.
 
 mod active_controller;
 mod batches;
@@ -72,23 +72,23 @@ pub(crate) use crate::quorum::queue::{ControlHandle, ControlQueue, Event, channe
 pub(crate) use crate::quorum::request::{AskedOfController, ControlRequest, ControlResponse};
 pub(crate) use crate::quorum::startup::ControlError;
 
-/// Events that share one durable write at most.
+/// The maximum number of events that share one durable write.
 const ROUND_EVENTS_MAX: usize = 256;
-/// Timers of this thread are never shorter: a frequent tick would disturb the shards.
+/// The shortest timer of this thread. More frequent ticks would disturb the shards.
 const TICK_MIN: Duration = Duration::from_millis(10);
-/// An idle quorum of one has no one to speak to.
+/// The longest timer. An idle single-voter quorum has nothing to send.
 const TICK_MAX: Duration = Duration::from_secs(1);
-/// For another controller to take over, before this one stops.
+/// How long shutdown waits for another controller to take over.
 const RESIGN_LIMIT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(crate) struct ControlOptions {
     pub(crate) data_dir: PathBuf,
-    /// The cluster id that is configured; without one the first start makes one up.
+    /// The configured cluster id. If there is none, the first startup generates one.
     pub(crate) cluster_id: Option<String>,
-    /// Where other nodes reach this controller; without any it serves this broker alone.
+    /// The advertised controller endpoints. If there are none, the controller serves only the local broker.
     pub(crate) controllers: Vec<BrokerEndpoint>,
-    /// The listener by which controllers speak to each other.
+    /// The listener that controllers use to connect to each other.
     pub(crate) listener: String,
     /// The voters and bootstrap servers of the configuration.
     pub(crate) configured: Vec<ControllerAddress>,
@@ -106,7 +106,7 @@ pub(crate) struct Control {
     thread: Option<JoinHandle<()>>,
 }
 
-/// What the broker of this node gets of its control thread.
+/// The local broker's connection to the control thread.
 #[derive(Debug)]
 pub(crate) struct OwnController {
     handle: ControlHandle,
@@ -114,15 +114,15 @@ pub(crate) struct OwnController {
     identity: MetaProperties,
     /// This node as the quorum knows it.
     voter: Voter,
-    /// Topics that the metadata log deletes before its snapshot.
+    /// Topics that the metadata log deleted before its latest snapshot.
     deleted_topics: BTreeSet<Uuid>,
     stored_users: Arc<ClusterImage>,
-    /// Listen to other controllers; each with the index of its listener in the settings, and its name.
+    /// The controller listeners' sockets, each with its listener's index in the settings and its name.
     pub(crate) sockets: Vec<(usize, String, TcpListener)>,
 }
 
 impl Control {
-    /// Recovers the metadata log and takes part in the quorum from then on.
+    /// Starts the control thread, which recovers the metadata log and joins the quorum.
     ///
     /// # Errors
     /// The metadata cannot be read or written, or belongs to another node or cluster.
@@ -142,7 +142,7 @@ impl Control {
         self.handle.clone()
     }
 
-    /// Lets another controller take over, where there is one, before this one stops.
+    /// Resigns the leadership before shutdown, and waits for another controller to take over if there is one.
     pub(crate) fn leave(&self) {
         let (done, has_left) = mpsc::sync_channel(1);
         self.handle.tell(Event::Leave(done));
@@ -153,7 +153,7 @@ impl Control {
 }
 
 impl Drop for Control {
-    /// Answers what it has taken, closes the log, and ends.
+    /// Responds to the queued requests, closes the log and joins the thread.
     fn drop(&mut self) {
         self.handle.stop();
         if let Some(thread) = self.thread.take()
@@ -167,7 +167,7 @@ impl Drop for Control {
 type Started = mpsc::SyncSender<Result<OwnController, ControlError>>;
 
 fn run(options: ControlOptions, queue: ControlQueue, handle: ControlHandle, started: &Started) {
-    // The receiver waits for this one message, or is gone because its thread is.
+    // The receiver waits for this one message, so the send fails only if its thread has exited.
     let tell = |outcome| drop(started.send(outcome));
     let fallback = options.fallback;
     let prepared = match startup::prepare(options) {
@@ -241,7 +241,8 @@ async fn serve(driver: &mut RaftDriver, queue: &ControlQueue) -> Result<(), Driv
     }
 }
 
-/// A log that failed once is never believed again: reads go on elsewhere, changes are refused.
+/// Rejects all requests until shutdown, because a log cannot be trusted after a failure. Other threads still
+/// serve reads.
 async fn refuse_all(queue: &ControlQueue) {
     while !queue.is_stopped() {
         queue.ready().await;

@@ -1,4 +1,4 @@
-//! What this node says of itself when it registers: as a broker, and as a controller that others can reach. Pure.
+//! Builds this node's `BrokerRegistration` and `ControllerRegistration` requests. Pure.
 
 use protocol::messages::broker_registration_request::{
     BrokerRegistrationRequest, Feature, Listener,
@@ -12,7 +12,7 @@ use crate::controller::features;
 use crate::metadata::image::BrokerEndpoint;
 use crate::quorum::meta_properties::MetaProperties;
 
-/// `former_epoch` is that of the incarnation before, if it shut down cleanly.
+/// `former_epoch` is the broker epoch of the previous incarnation, if it shut down cleanly.
 pub(super) fn broker_registration(
     identity: &MetaProperties,
     incarnation_id: Uuid,

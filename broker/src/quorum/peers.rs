@@ -1,4 +1,4 @@
-//! Where the other controllers are: as the voters of the log, the configuration and the controllers themselves say. Pure.
+//! Finds the addresses of other controllers in the voter set, the configuration and their responses. Pure.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::config::cluster::ControllerAddress;
 use crate::metadata::image::ClusterImage;
 use crate::quorum::voter_changes::endpoint_of;
 
-/// A name or an address, and a port.
+/// A host and port.
 pub(crate) type Address = (String, u16);
 
 pub(super) fn address_of(voter: &Voter, listener: &str) -> Option<Address> {
@@ -16,7 +16,8 @@ pub(super) fn address_of(voter: &Voter, listener: &str) -> Option<Address> {
     Some((endpoint.host.clone(), endpoint.port))
 }
 
-/// A voter of a static quorum has one address; the registration of its controller has those of all its listeners.
+/// A controller's registered address on `listener`. A static voter has one address, but its registration has
+/// all listeners.
 pub(super) fn registered_address(
     image: &ClusterImage,
     node: i32,
@@ -30,12 +31,12 @@ pub(super) fn registered_address(
 #[derive(Debug)]
 pub(super) struct Peers {
     own: i32,
-    /// The listener by which controllers speak to each other.
+    /// The listener that controllers use to connect to each other.
     listener: String,
     configured: Vec<ControllerAddress>,
-    /// Where a leader was said to be.
+    /// Leader addresses learned from responses.
     heard: BTreeMap<i32, Address>,
-    /// Counts who was asked for a leader.
+    /// The round-robin counter for leader discovery.
     turn: usize,
 }
 
@@ -54,7 +55,7 @@ impl Peers {
         self.heard.insert(node, address);
     }
 
-    /// Where a question goes, if anybody is known who could answer it.
+    /// The address to send a request to, if one is known.
     pub(super) fn find(&mut self, peer: Peer, voters: &VoterSet) -> Option<Address> {
         match peer {
             Peer::Node(node) => self.of(node, voters),
@@ -73,7 +74,7 @@ impl Peers {
         of_log().or_else(configured).or_else(heard)
     }
 
-    /// Each time another one.
+    /// Picks the next known controller, round-robin.
     fn next(&mut self, voters: &VoterSet) -> Option<Address> {
         let others = voters.ids().filter(|id| *id != self.own);
         let of_log = others.filter_map(|id| self.of(id, voters));

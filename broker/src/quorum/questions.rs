@@ -1,5 +1,5 @@
-//! What other nodes have asked of the quorum, until the answers go out; and the newest snapshot, of which they get parts.
-//! Shell: it answers them.
+//! Tracks inbound Raft requests until they are answered, and holds the latest snapshot for `FetchSnapshot`.
+//! Shell: it sends the responses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::quorum::queue::{Envelope, Reply};
 use crate::quorum::request::{ControlRequest, ControlResponse};
 use crate::quorum::rpc::incoming::{self, Leader};
 
-/// What an answer depends on besides the quorum's.
+/// The API of a pending request, with the parameters needed to build its response.
 enum Kind {
     Vote,
     BeginEpoch,
@@ -27,11 +27,11 @@ enum Kind {
     FetchSnapshot { bytes_max: usize },
 }
 
-/// Where a request goes.
+/// Where a request is routed.
 pub(super) enum Taken {
     ForNode(Input),
     ForController(Envelope),
-    /// It is answered.
+    /// The request was invalid, and an error response has been sent.
     Refused,
 }
 
@@ -56,12 +56,12 @@ impl Questions {
         }
     }
 
-    /// There is a newer snapshot.
+    /// Replaces the snapshot that is served to other nodes.
     pub(super) fn offer(&mut self, snapshot: Snapshot) {
         self.snapshot = Some(snapshot);
     }
 
-    /// Takes a question for the quorum, and says what it asks of its node. Anything else is for the controller.
+    /// Converts a Raft request to an input for the Raft node. Any other request is routed to the controller.
     pub(super) fn take(&mut self, envelope: Envelope, cluster_id: &str) -> Taken {
         let (asked, kind) = if let ControlRequest::Vote(request, _) = &envelope.request {
             (incoming::vote(request, cluster_id), Kind::Vote)
@@ -102,12 +102,12 @@ impl Questions {
         }
     }
 
-    /// The controller listener on which an open request arrived.
+    /// The controller listener on which a pending request arrived.
     pub(super) fn listener_of(&self, context: u64) -> Option<&str> {
         self.open.get(&context)?.listener.as_deref()
     }
 
-    /// Sends the quorum's answer, with what the log or the snapshot holds.
+    /// Sends the Raft node's response, adding the requested log or snapshot data.
     pub(super) async fn answer(
         &mut self,
         reply: raft::Reply,
@@ -160,7 +160,7 @@ impl Questions {
         });
     }
 
-    /// The connections of those who wait end: this node no longer answers.
+    /// Fails all pending requests, which closes their connections. This node no longer serves the quorum.
     pub(super) fn refuse_all(&mut self) {
         for Open { reply, .. } in std::mem::take(&mut self.open).into_values() {
             reply(ControlResponse::Unavailable);
@@ -168,7 +168,7 @@ impl Questions {
     }
 }
 
-/// The answer to a request that is wrong as a whole.
+/// Builds a response with a top-level error.
 fn refusal(kind: &Kind, code: ErrorCode) -> ControlResponse {
     let error_code = code.code();
     match kind {

@@ -1,6 +1,6 @@
-//! The way from other threads to the control thread: a bounded queue and a waker.
-//! Owns `ControlHandle`. The answer comes back by the callback that came with the request, which runs
-//! on the control thread and must only hand it on. Shell.
+//! The bounded queue and waker through which other threads reach the control thread (`ControlHandle`). Each
+//! request carries a callback for its response. The callback runs on the control thread and must only pass the
+//! response on. Shell.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::quorum::request::{ControlRequest, ControlResponse};
 use crate::quorum::rpc::outgoing::Answered;
 use crate::security::principal::Requester;
 
-/// Events that wait at most.
+/// The capacity of the queue.
 const EVENTS_MAX: usize = 1024;
 
 pub(crate) type Reply = Box<dyn FnOnce(ControlResponse) + Send>;
@@ -28,7 +28,7 @@ pub(crate) struct Envelope {
     pub(crate) request: ControlRequest,
     /// The controller listener on which it arrived. None for a request from this process.
     pub(crate) listener: Option<Arc<str>>,
-    /// None when a node asks for itself.
+    /// The client behind the request. `None` for a node's own requests.
     pub(crate) requester: Option<Box<Requester>>,
     pub(crate) reply: Reply,
 }
@@ -42,29 +42,29 @@ impl std::fmt::Debug for Envelope {
     }
 }
 
-/// What the control thread takes in.
+/// An input of the control thread.
 #[derive(Debug)]
 pub(crate) enum Event {
     Asked(Envelope),
-    /// Another controller has answered.
+    /// Another controller has responded.
     Answered {
         call: u64,
         answered: Answered,
     },
-    /// Another controller does not answer.
+    /// A request to another controller has failed.
     Failed {
         call: u64,
-        /// Nobody listens where it was.
+        /// Nothing listens at its address.
         is_gone: bool,
     },
-    /// What a coming voter works with; `None` when it does not say it.
+    /// The `kraft.version` range that a prospective voter supports, or `None` if it did not report one.
     Probed {
         change: u64,
         kraft_versions: Option<(i16, i16)>,
     },
     /// Nothing listens at the address of this broker.
     BrokerGone(HeardBroker),
-    /// This node is about to stop: another controller shall lead. Told when that is so.
+    /// This node is shutting down and must resign. The sender is dropped once it no longer leads.
     Leave(SyncSender<()>),
 }
 
@@ -78,11 +78,11 @@ impl Event {
 
 #[derive(Debug)]
 struct Shared {
-    /// Each with the moment when it came.
+    /// The events, each with the time when it was enqueued.
     events: ArrayQueue<(Event, Duration)>,
     waker: AtomicWaker,
     stopped: AtomicBool,
-    /// Who leads the quorum, or -1.
+    /// The id of the quorum leader, or -1.
     leader: AtomicI32,
     /// When the control thread last finished a round, in seconds of the monotonic clock.
     last_round: AtomicU64,
@@ -96,14 +96,14 @@ impl Shared {
     }
 }
 
-/// Asks the control thread, from any thread.
+/// Sends requests to the control thread from any thread.
 #[derive(Clone, Debug)]
 pub(crate) struct ControlHandle {
     shared: Arc<Shared>,
     listener: Option<Arc<str>>,
 }
 
-/// The control thread's end.
+/// The receiving end of the queue.
 #[derive(Debug)]
 pub(crate) struct ControlQueue {
     shared: Arc<Shared>,
@@ -135,7 +135,7 @@ impl ControlHandle {
         }
     }
 
-    /// Every request is answered exactly once; one that finds the queue full at once, as if there were no controller.
+    /// Enqueues a request. `reply` is called exactly once: immediately with `Unavailable` if the queue is full.
     pub(crate) fn submit(
         &self,
         request: ControlRequest,
@@ -150,7 +150,8 @@ impl ControlHandle {
         }));
     }
 
-    /// The quorum asks again where an answer is lost.
+    /// Enqueues an event, or rejects it if the queue is full or stopped. Raft retries a request whose response
+    /// is dropped.
     pub(crate) fn tell(&self, event: Event) {
         if self.shared.stopped.load(Ordering::Acquire) {
             return event.refuse();
@@ -160,12 +161,12 @@ impl ControlHandle {
         }
         self.shared.waker.wake();
         if self.shared.stopped.load(Ordering::Acquire) {
-            // It stopped meanwhile and may not look again.
+            // The control thread stopped concurrently and may never poll the queue again.
             self.shared.refuse_waiting();
         }
     }
 
-    /// Who leads the quorum, as its node in this process knows.
+    /// The quorum leader, as known to the local Raft node.
     pub(crate) fn leader(&self) -> Option<i32> {
         Some(self.shared.leader.load(Ordering::Relaxed)).filter(|leader| *leader >= 0)
     }
@@ -201,7 +202,7 @@ impl ControlQueue {
         self.shared.stopped.load(Ordering::Acquire)
     }
 
-    /// Waits until there is a request, or the end.
+    /// Waits until an event is queued or the queue is stopped.
     pub(crate) async fn ready(&self) {
         poll_fn(|context| {
             self.shared.waker.register(context.waker());
@@ -223,7 +224,7 @@ impl ControlQueue {
 }
 
 impl Drop for ControlQueue {
-    /// A request that comes too late still gets its answer.
+    /// Rejects the remaining requests, so that each still gets a response.
     fn drop(&mut self) {
         self.shared.stopped.store(true, Ordering::Release);
         self.shared.refuse_waiting();

@@ -1,6 +1,5 @@
-//! `quorum-state`: the epoch and the vote that must never be forgotten, in Kafka's file.
-//! Owns the file's text. A checksum that Kafka's file has not ends it, because a changed digit is an epoch or a vote too.
-//! Shell.
+//! The `quorum-state` file, which persists the epoch and vote. The format is Kafka's plus a trailing checksum,
+//! because a corrupted digit would still parse as a valid epoch or vote. Shell.
 
 use std::fs;
 use std::io;
@@ -26,7 +25,7 @@ pub(crate) enum QuorumStateError {
     Damaged,
 }
 
-/// `own` is this node: a former version noted only that it had voted, which was for itself.
+/// Loads the vote. `own` is this node: older releases recorded only that the node had voted, always for itself.
 pub(crate) fn load(directory: &Path, own: ReplicaKey) -> Result<Vote, QuorumStateError> {
     match fs::read_to_string(directory.join(FILE)) {
         Ok(text) => parse(&text, own),
@@ -35,7 +34,7 @@ pub(crate) fn load(directory: &Path, own: ReplicaKey) -> Result<Vote, QuorumStat
     }
 }
 
-/// Whether the file can be used.
+/// Checks that the file, if present, is valid.
 pub(crate) fn check(directory: &Path) -> Result<(), QuorumStateError> {
     load(directory, replica_key(-1, Uuid::ZERO)).map(|_| ())
 }
@@ -47,7 +46,7 @@ pub(crate) fn store(directory: &Path, vote: Vote) -> io::Result<()> {
 fn text(vote: Vote) -> String {
     let id = vote.voted.map_or(NOBODY, |key| i64::from(key.id));
     let directory = vote.voted.map_or(Uuid::ZERO, uuid_of);
-    // for a former version, which goes on from here too
+    // `votedNode` lets an older release read the file after a downgrade.
     let node = vote.voted.map(|key| (key.directory.0 >> 64).to_string());
     let node = node.unwrap_or_else(|| NONE.to_owned());
     let fields = format!(
@@ -60,12 +59,12 @@ fn text(vote: Vote) -> String {
 
 const CHECKSUM: &str = ",\"checksum\":";
 
-/// What ends the text that begins with these fields.
+/// The checksum field and closing brace that follow `fields`.
 fn end_of(fields: &str) -> String {
     format!("{CHECKSUM}\"{:08x}\"}}", crc32c::crc32c(fields.as_bytes()))
 }
 
-/// A file of a former version has no checksum.
+/// Whether the checksum is wrong. Files of older releases have none.
 fn is_damaged(text: &str) -> bool {
     let end = text.find(CHECKSUM).map(|at| text.split_at(at));
     end.is_some_and(|(fields, end)| end != end_of(fields))

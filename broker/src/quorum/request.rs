@@ -1,5 +1,5 @@
-//! What is asked of the controller, by the shards of its node and by other nodes, and what it answers: a variant for each
-//! API. Pure values, and the step from a request to its rule.
+//! The controller's requests and responses, with one variant for each API. They come from local shards and from
+//! other nodes. Pure values, and the dispatch of a request to its handler.
 
 use protocol::api_key::ApiKey;
 use protocol::codec::Request;
@@ -58,16 +58,16 @@ use crate::controller::unregister_broker::unregister_broker;
 use crate::controller::{Outcome, Random, Situation};
 use crate::metadata::image::ClusterImage;
 
-/// A request of an API that the controller answers.
+/// A request of an API that the controller handles.
 pub(crate) trait AskedOfController: Request {
-    /// `version` is that of the request as it came: some answers depend on it.
+    /// `version` is the API version of the original request. Some responses depend on it.
     fn into_control(self, version: i16) -> ControlRequest;
 
-    /// `None`: the controller could not be asked, or could not write.
+    /// Unwraps the response. Returns `None` if the controller was unreachable or could not write.
     fn answer(response: ControlResponse) -> Option<Self::Response>;
 }
 
-/// Hands every API that the controller answers to another macro: its name, and the type of its request.
+/// Invokes `$macro` with the name and request type of every API that the controller handles.
 macro_rules! for_each_controller_api {
     ($macro:ident) => {
         $macro! {
@@ -111,7 +111,7 @@ pub(super) use for_each_controller_api;
 
 macro_rules! declare {
     ($($api:ident($request:ty),)*) => {
-        /// With the version of the request, on which some answers depend.
+        /// A request and its API version, on which some responses depend.
         #[derive(Clone, Debug, PartialEq)]
         pub(crate) enum ControlRequest {
             $($api($request, i16),)*
@@ -120,9 +120,9 @@ macro_rules! declare {
         #[derive(Clone, Debug, PartialEq)]
         pub(crate) enum ControlResponse {
             $($api(<$request as Request>::Response),)*
-            /// Nothing was done, or it is not known: the controller stops, or cannot write.
+            /// The outcome is unknown, or nothing was done: the controller is stopping or cannot write.
             Unavailable,
-            /// Nothing was done: another node is the active controller, or none.
+            /// Nothing was done, because this node is not the active controller.
             Elsewhere,
         }
 
@@ -158,7 +158,7 @@ macro_rules! declare {
 for_each_controller_api!(declare);
 
 impl ControlRequest {
-    /// Asks the rule that the request is for.
+    /// Dispatches the request to its handler in `controller`.
     #[expect(clippy::too_many_lines, reason = "one arm for each API")]
     pub(crate) fn decide(
         &self,
@@ -206,7 +206,7 @@ impl ControlRequest {
                 map(create_acls(image, request, random), Response::CreateAcls)
             }
             Self::DeleteAcls(request, _) => map(delete_acls(image, request), Response::DeleteAcls),
-            // these depend on who asks, and no node asks for itself
+            // These need a client principal (see `ClientRequests`). Nodes never send them on their own behalf.
             Self::CreateDelegationToken(..)
             | Self::RenewDelegationToken(..)
             | Self::ExpireDelegationToken(..) => unchanged(Response::Unavailable),
@@ -250,7 +250,7 @@ impl ControlRequest {
                 let listed = list_partition_reassignments(image, request);
                 unchanged(Response::ListPartitionReassignments(listed))
             }
-            // answered by the quorum: no rule of the controller's
+            // The Raft layer handles these.
             Self::DescribeQuorum(..)
             | Self::AddRaftVoter(..)
             | Self::RemoveRaftVoter(..)

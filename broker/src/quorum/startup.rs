@@ -1,5 +1,5 @@
-//! From a data directory to a node of the quorum. Shell.
-//! Owns the order: whose directory it is, what the log holds, who the voters are.
+//! Starts a quorum node from its data directory. Shell. The steps are: check the directory's identity, recover
+//! the log, determine the voters.
 
 use std::collections::BTreeSet;
 use std::hash::BuildHasher as _;
@@ -59,7 +59,7 @@ impl From<MetadataLogError> for ControlError {
     }
 }
 
-/// What is known before the executor runs.
+/// The state that is recovered before the executor starts.
 #[derive(Debug)]
 pub(crate) struct Prepared {
     options: ControlOptions,
@@ -70,7 +70,7 @@ pub(crate) struct Prepared {
 }
 
 impl Prepared {
-    /// See [`deleted_topics`].
+    /// The topics deleted by retained batches that the snapshot covers. These batches are not replayed.
     pub(crate) fn deleted_topics(&self) -> BTreeSet<Uuid> {
         let snapshot = self.recovered.snapshot.as_ref();
         let applied = snapshot.map_or(0, |snapshot| snapshot.end.offset);
@@ -78,8 +78,8 @@ impl Prepared {
         deleted_topics(batches.filter(|batch| batch.next_offset <= applied))
     }
 
-    /// An image that has only the SCRAM users of this node's disk: controllers log in to each other before anything is known
-    /// to be committed. What cannot be read has no users here; [`start`] tells it.
+    /// An image with only the SCRAM users stored on this node, because controllers authenticate to each other
+    /// before anything is known to be committed. Unreadable data is skipped here; [`start`] reports it.
     pub(crate) fn stored_users(&self) -> ClusterImage {
         let empty = ClusterImage::empty("".into());
         if !self
@@ -121,7 +121,7 @@ impl Prepared {
     }
 }
 
-/// Refuses a directory of another node or cluster, and one that has to be formatted first. Only reads.
+/// Rejects a directory that belongs to another node or cluster, or that must be formatted first. Read-only.
 pub(crate) fn check_identity(settings: &Settings) -> Result<(), ControlError> {
     let cluster = &settings.cluster;
     if !cluster.has_controller {
@@ -143,7 +143,7 @@ pub(crate) fn check_identity(settings: &Settings) -> Result<(), ControlError> {
     Ok(())
 }
 
-/// Reads what is there, or makes the directory this node's own.
+/// Loads or creates `meta.properties`, and recovers the metadata log.
 pub(crate) fn prepare(options: ControlOptions) -> Result<Prepared, ControlError> {
     let node_id = options.settings.node_id;
     std::fs::create_dir_all(&options.data_dir)?;
@@ -187,7 +187,8 @@ pub(crate) fn prepare(options: ControlOptions) -> Result<Prepared, ControlError>
     })
 }
 
-/// The same for all nodes that list the same voters, so that they begin one cluster without being told its id.
+/// Derives a cluster id from the static voters, so that nodes with the same list form one cluster without a
+/// configured id.
 fn cluster_id_of(configured: &[ControllerAddress]) -> Option<String> {
     let mut voters: Vec<String> = (configured.iter())
         .filter_map(|voter| Some(format!("{}@{}:{}", voter.id?, voter.host, voter.port)))
@@ -204,7 +205,7 @@ fn cluster_id_of(configured: &[ControllerAddress]) -> Option<String> {
     Some(version_4((half(1) << 64) | half(2)).to_string())
 }
 
-/// The topics that these batches delete: what is left of them on the disk may be removed.
+/// The topics that these batches delete. Their remaining files may be removed.
 fn deleted_topics<'a>(batches: impl Iterator<Item = &'a Batch>) -> BTreeSet<Uuid> {
     let deleted = |record| {
         let MetadataRecord::RemoveTopic(removed) = record else {
@@ -228,7 +229,7 @@ fn records_of<'a>(
     })
 }
 
-/// Makes the node, which knows no leader yet.
+/// Creates the Raft node and its driver. No leader is known yet.
 pub(crate) fn start(
     prepared: Prepared,
     tell: Sender<Told>,
@@ -297,7 +298,8 @@ pub(crate) fn start(
     )?)
 }
 
-/// Who the voters are where neither the log nor its snapshot names them, and who they are as of the snapshot.
+/// Returns the initial quorum, which applies if neither log nor snapshot names voters, and the quorum as of the
+/// snapshot.
 pub(super) fn quorums(
     mut found: Found<'_>,
     recovered: &RecoveredLog,
@@ -330,7 +332,7 @@ pub(crate) fn random_id(random: &mut impl FnMut() -> u64) -> Uuid {
     }
 }
 
-/// These bits as a random UUID.
+/// Sets the version and variant bits of a random (version 4) UUID.
 fn version_4(bits: u128) -> Uuid {
     Uuid::from_u128((bits & !(0xf << 76) & !(0x3 << 62)) | (0x4 << 76) | (0x2 << 62))
 }

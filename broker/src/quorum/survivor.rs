@@ -1,9 +1,9 @@
-//! A voter that is left of a quorum whose majority is gone for good: what it knows, and how it goes on alone. Shell, for a
-//! node that does not run.
+//! Recovers from the permanent loss of a quorum's majority by making a surviving voter the only voter. Shell;
+//! the node must be stopped.
 //!
-//! Its log goes on as if the node had been elected by itself: with a control batch of a later epoch that names it as leader and
-//! only voter. Kafka's nodes read that as any other election. Behind it the brokers of the other voters are out of service:
-//! nobody could decide that any more, and to the first controller that can, the replicas of this node would look outdated.
+//! A control batch with a later epoch is appended that names the node as leader and sole voter. Kafka nodes
+//! read it as an ordinary election. The records after it fence the brokers of the other voters: no controller
+//! was left to do so, and the next active controller would otherwise consider this node's replicas outdated.
 //! The log is marked as having lost records, so that producer ids and epochs jump ahead at the next startup.
 
 use std::path::PathBuf;
@@ -26,7 +26,8 @@ use crate::quorum::voters::{ControlBatches, voter};
 use crate::quorum::when_full::WhenFull;
 use crate::quorum::{ControlOptions, batches, executor, log_markers, quorum_state};
 
-/// The others may have held elections that this node has not heard of, and their epochs must not come again.
+/// How far the epoch jumps. The other voters may have held elections unknown to this node, whose epochs must
+/// not be reused.
 const EPOCHS_AHEAD: i32 = 1_000;
 
 #[derive(Debug)]
@@ -36,14 +37,14 @@ pub(crate) struct Survivor {
     own: Voter,
     pub(crate) identity: MetaProperties,
     pub(crate) voters: Arc<VoterSet>,
-    /// Where its log ends.
+    /// The end offset and epoch of its log.
     pub(crate) end: Position,
     /// When the last record was written, in milliseconds since 1970.
     pub(crate) written_at: Option<i64>,
 }
 
 impl Survivor {
-    /// Only reads.
+    /// Reads the node's state without modifying it.
     ///
     /// # Errors
     /// There is no log, or it cannot be read.
@@ -93,12 +94,12 @@ impl Survivor {
         })
     }
 
-    /// Whether nobody else has to agree to anything.
+    /// Whether this node is already the only voter.
     pub(crate) fn is_alone(&self) -> bool {
         self.voters.is_only(self.own.key)
     }
 
-    /// From the next start on the node leads, and everything in its log is committed.
+    /// Makes this node the only voter. At the next startup it becomes leader and commits its whole log.
     ///
     /// # Errors
     /// The log cannot be written.
@@ -110,7 +111,7 @@ impl Survivor {
         let mut batches = self.others_out_of_service(&recovered, election.end())?;
         batches.insert(0, election);
         let voted = Some(self.own.key);
-        // the log is never of a later epoch than the vote
+        // Store the vote first: the log's epoch must never exceed the vote's.
         let stored = quorum_state::store(&self.directory, Vote { epoch, voted });
         stored.map_err(MetadataLogError::Io)?;
         let executor =
@@ -147,8 +148,9 @@ impl Survivor {
         }
     }
 
-    /// Fences the brokers of the other voters, as a controller does when they fall silent. They also stop being eligible
-    /// leaders of what this node then leads: if it has crashed, those partitions would wait for them.
+    /// Fences the brokers of the other voters, as a session timeout would. It also removes them from the
+    /// eligible leader replicas of the partitions that this node then leads, which would otherwise wait for
+    /// them if this node has crashed.
     fn others_out_of_service(
         &self,
         log: &RecoveredLog,

@@ -1,4 +1,5 @@
-//! `AddRaftVoter`, `RemoveRaftVoter` and `UpdateRaftVoter`: what they ask of the quorum, and Kafka's answers. Pure.
+//! Validates `AddRaftVoter`, `RemoveRaftVoter` and `UpdateRaftVoter` requests, and builds Kafka's responses.
+//! Pure.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::add_raft_voter_request::AddRaftVoterRequest;
@@ -31,7 +32,8 @@ fn check(
     Ok(replica_key(id, directory_id))
 }
 
-/// The voter that is to be added; what it can work with is not known yet. It must be reached by `listener`.
+/// The voter to add, which must have an endpoint for `listener`. Its supported `kraft.version` range is not
+/// known yet.
 pub(super) fn addition(
     request: &AddRaftVoterRequest,
     cluster_id: &str,
@@ -75,7 +77,7 @@ pub(super) fn removal(
     check(clusters, voter, "Remove")
 }
 
-/// What a voter says of itself.
+/// The voter with the endpoints and versions that it reports.
 pub(super) fn update(
     request: &UpdateRaftVoterRequest,
     cluster_id: &str,
@@ -133,7 +135,7 @@ pub(super) fn update_answer(
     }
 }
 
-/// Kafka's words for a change that was not made.
+/// Maps a failed voter change to Kafka's error code and message.
 pub(super) fn refusal(error: &ChangeError, operation: &str, voters: &VoterSet) -> Refusal {
     let text = |key: ReplicaKey| {
         let directory = uuid_of(key);

@@ -1,5 +1,5 @@
-//! The voters as the log names them (Kafka's `VotersRecord`), and the batches that the quorum writes for itself. Pure, but
-//! for the time that each record carries.
+//! Encodes and decodes the voter set (Kafka's `VotersRecord`) and the quorum's control batches. Pure, but for
+//! record timestamps.
 
 use std::sync::Arc;
 
@@ -16,10 +16,11 @@ use runtime::clock;
 use crate::metadata::image::BrokerEndpoint;
 use crate::quorum::checkpoint::Contents;
 
-/// What this node works with. From 1 on the voters stand in the log, and not in each node's configuration.
+/// The supported `kraft.version` range. From version 1 the voters are stored in the log instead of the
+/// configuration.
 pub(crate) const KRAFT_VERSIONS: (i16, i16) = (0, 1);
 
-/// This node as a voter that is reached at these addresses.
+/// This node as a voter with the given endpoints.
 pub(crate) fn voter(id: i32, directory: Uuid, controllers: &[BrokerEndpoint]) -> Voter {
     let endpoint = |controller: &BrokerEndpoint| Endpoint {
         listener: controller.listener.clone(),
@@ -86,7 +87,7 @@ pub(super) fn encode_voters(voters: &VoterSet) -> Bytes {
     writer.freeze()
 }
 
-/// What a log or a snapshot says of its quorum; nothing where the voters stand in the configuration.
+/// The control records that describe a quorum in a log or snapshot. A static quorum has none.
 pub(super) fn quorum_records(quorum: &Quorum) -> Vec<ControlRecord> {
     if quorum.kraft_version == 0 {
         return Vec::new();
@@ -100,7 +101,7 @@ pub(super) fn quorum_records(quorum: &Quorum) -> Vec<ControlRecord> {
     ]
 }
 
-/// Takes up what a later record says.
+/// Applies a control record to `quorum`.
 pub(super) fn note_control(quorum: &mut Quorum, record: &ControlRecord) -> Result<(), DecodeError> {
     match record {
         ControlRecord::KraftVersion { kraft_version } => quorum.kraft_version = *kraft_version,
@@ -114,10 +115,10 @@ pub(super) fn note_control(quorum: &mut Quorum, record: &ControlRecord) -> Resul
     Ok(())
 }
 
-/// The quorum's own records as Kafka has them.
+/// Encodes the Raft layer's control records in Kafka's format.
 #[derive(Debug)]
 pub(super) struct ControlBatches {
-    /// Of a snapshot that names no voters.
+    /// The quorum to assume for a snapshot that names no voters.
     pub(super) configured: Quorum,
 }
 

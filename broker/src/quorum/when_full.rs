@@ -1,7 +1,7 @@
-//! What a write of the metadata log does that finds the disk full. Shell.
+//! Handles writes to the metadata log when the disk is full. Shell.
 //!
-//! A controller can refuse requests, but neither a vote nor what its leader sends. It is silent until there is space, as if it
-//! were frozen, and the others go on without it.
+//! A controller can reject client requests, but it must persist votes and the leader's records. It therefore
+//! stalls until there is space, and the rest of the quorum continues without it.
 
 use std::io;
 use std::sync::Arc;
@@ -17,12 +17,12 @@ const RETRY: Duration = Duration::from_millis(200);
 #[derive(Debug)]
 pub(crate) enum WhenFull {
     Fail,
-    /// Until there is space, or this control thread is to stop.
+    /// Retry until there is space or the control thread is stopped.
     Wait(ControlHandle),
 }
 
 impl WhenFull {
-    /// Runs file system calls that may be repeated from their beginning, wherever they failed.
+    /// Runs `write`, which must be safe to retry from the beginning after a failure at any point.
     pub(super) async fn run<R: Send + 'static>(
         &self,
         write: impl Fn() -> io::Result<R> + Send + Sync + 'static,

@@ -34,7 +34,7 @@ pub(super) fn write(dirs: &LogDirs, epoch: i64) -> io::Result<()> {
     online.try_for_each(|dir| durable_file::replace(&dir.path, MARKER, text.as_bytes()))
 }
 
-/// Call this after the registration and before any log is opened. A further directory that fails goes offline.
+/// Call this after registration and before any log is opened. An additional directory that fails goes offline.
 pub(super) fn remove(dirs: &LogDirs) -> io::Result<()> {
     for dir in dirs[1..].iter().filter(|dir| !dir.is_offline()) {
         if let Err(error) = remove_markers(dir) {

@@ -1,4 +1,4 @@
-//! The cluster's controllers: where they are, which of them is active, and the ways to them. Shell.
+//! Tracks the addresses of the controllers and which one is active, and opens connections to them. Shell.
 
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -24,9 +24,9 @@ use crate::quorum::{AskedOfController, ControlRequest, ControlResponse};
 use crate::security::SharedSecurity;
 use crate::security::principal::Requester;
 
-/// Before a controller that cannot be reached is tried again.
+/// The backoff before an unreachable controller is tried again.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
-/// How long a controller may take to answer what it does not wait for.
+/// The timeout for connecting, and for requests that the controller does not hold for long.
 const ANSWER_LIMIT: Duration = Duration::from_secs(4);
 
 #[derive(Debug, thiserror::Error)]
@@ -48,7 +48,7 @@ pub(super) enum CallError {
 }
 
 impl CallError {
-    /// What lasts until somebody changes settings or certificates.
+    /// Whether this is a TLS or authentication error, which persists until settings or certificates change.
     pub(super) fn is_of_security(&self) -> bool {
         let is_of_tls = matches!(self, Self::Connection(ConnectionError::Io { source, .. }) if source.kind() == io::ErrorKind::Other);
         is_of_tls
@@ -58,7 +58,7 @@ impl CallError {
             )
     }
 
-    /// The machine is there and says that nobody listens: that process has ended.
+    /// Whether the connection was refused: the host is up, and the process has exited.
     pub(super) fn is_refusal(&self) -> bool {
         let refused = io::ErrorKind::ConnectionRefused;
         matches!(self, Self::Connection(ConnectionError::Connect { source, .. }) if source.kind() == refused)
@@ -70,12 +70,12 @@ impl CallError {
 pub(super) enum Place {
     /// In this process.
     Here,
-    /// With the name that it was found by.
+    /// A resolved address, with its host name.
     At(String, SocketAddr),
     Named(String, u16),
 }
 
-/// A way to a controller.
+/// A channel to a controller, either in this process or remote.
 #[derive(Debug)]
 pub(super) struct Link {
     place: Place,
@@ -97,7 +97,7 @@ impl Link {
         &mut self.way
     }
 
-    /// Sends a request that is answered at once, or soon.
+    /// Sends a request whose response is expected promptly.
     pub(super) async fn ask<R: AskedOfController + Clone>(
         &mut self,
         request: &R,
@@ -117,7 +117,7 @@ impl Link {
     }
 }
 
-/// Has the controller of this process answer a request of this node.
+/// Sends a request from this node to the controller in this process.
 pub(super) async fn submit(
     controller: &ControlHandle,
     request: ControlRequest,
@@ -128,7 +128,8 @@ pub(super) async fn submit(
     answer.recv().await.unwrap_or(ControlResponse::Unavailable)
 }
 
-/// The same for a request of another node. `controller` is the handle of the listener on which it arrived.
+/// Like [`submit`], for a request from another node. `controller` is the handle of the listener on which it
+/// arrived.
 pub(super) async fn submit_for_node(
     controller: &ControlHandle,
     request: ControlRequest,
@@ -152,13 +153,13 @@ pub(super) struct Controllers {
     /// The controller of this process.
     own: Option<ControlHandle>,
     active: RefCell<Option<Place>>,
-    /// Of the active controller, as the quorum's node in this process knows it.
+    /// The active controller's epoch, as known to the local Raft node.
     pub(super) epoch: Cell<i32>,
     changed: Event,
 }
 
 impl Controllers {
-    /// The options name one at least, unless there is an own one.
+    /// `options` must name at least one controller unless `own` is given.
     pub(super) fn new(ring: Ring, options: &ObserverOptions, own: Option<ControlHandle>) -> Self {
         Self {
             ring,
@@ -173,15 +174,15 @@ impl Controllers {
         }
     }
 
-    /// For how long the controller of this process has applied no metadata because it is blocked, while another one is
-    /// active.
+    /// The time since the local control thread last finished a round. `None` if there is no local controller or
+    /// it is the active one.
     pub(super) fn own_stall(&self) -> Option<Duration> {
         let is_active_here = *self.active.borrow() == Some(Place::Here);
         let own = self.own.as_ref().filter(|_| !is_active_here)?;
         Some(own.since_last_round())
     }
 
-    /// Connects to one of those that are configured; each time to the next.
+    /// Connects to the next configured controller, round-robin.
     pub(super) async fn any(&self) -> Result<Connection, CallError> {
         let number = self.next.get();
         self.next.set((number + 1) % self.configured.len());
@@ -189,7 +190,7 @@ impl Controllers {
         self.connect(host, *port).await
     }
 
-    /// Connects to who is said to lead.
+    /// Connects to the leader that a response named.
     pub(super) async fn leader(&self, leader: &LeaderAddress) -> Result<Connection, CallError> {
         if let Some((host, port)) = &leader.address {
             return self.connect(host, *port).await;
@@ -243,7 +244,8 @@ impl Controllers {
         }
     }
 
-    /// The way to the active controller once there is one, or a kept one that leads there.
+    /// Waits until there is an active controller and returns a link to it, reusing `link` if it still leads
+    /// there.
     pub(super) async fn active<'a>(
         &self,
         link: &'a mut Option<Link>,
@@ -275,7 +277,7 @@ impl Controllers {
         })
     }
 
-    /// Resolves when another controller than the one at `place` is active.
+    /// Resolves when a controller other than the one at `place` is active.
     pub(super) async fn moved_from(&self, place: &Place) {
         let has_moved = || {
             let active = self.active.borrow();
@@ -285,7 +287,7 @@ impl Controllers {
     }
 }
 
-/// Sends a request to another node that is answered at once, or soon.
+/// Sends a request to another node with a timeout, and updates the quorum metrics.
 pub(super) async fn call<R: Request>(
     connection: &mut Connection,
     request: &R,

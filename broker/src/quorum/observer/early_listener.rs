@@ -1,6 +1,6 @@
-//! The listener for other controllers while this broker starts: they elect a leader among them before any shard can serve,
-//! as the shards need the metadata first. Shell. It answers what the quorum asks and nothing else; once the shards serve,
-//! its connections end, and the others come again.
+//! Serves a controller listener during startup. The shards need the metadata before they can serve, so the
+//! controllers must elect a leader without them. Shell. Apart from `ApiVersions` and SASL it handles only Raft
+//! requests. Once the shards serve, its connections are closed and the peers reconnect.
 
 use std::cell::Cell;
 use std::cmp::Reverse;
@@ -44,7 +44,7 @@ use crate::security::login::{Known, Session, Step, framed};
 use crate::security::principal::{Caller, Principal};
 use crate::security::{ListenerSecurity, audit};
 
-/// What controllers ask each other has some hundred bytes.
+/// Requests between controllers are a few hundred bytes long.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
 /// A further connection evicts one that has not made an authorized request, and is closed if there is none.
 const CONNECTIONS_MAX: usize = 256;
@@ -60,17 +60,17 @@ const SERVED: [ApiKey; 8] = [
     ApiKey::FetchSnapshot,
 ];
 
-/// For the handshake and the login of a connection.
+/// The timeout for the TLS handshake and SASL authentication.
 const ADMISSION_LIMIT: Duration = Duration::from_secs(5);
 
-/// Log lines a second about failed authentications and evictions.
+/// Limits the log lines per second about failed authentications and evictions.
 static FAILURE_LINES: LineLimit = LineLimit::new(10);
 
 pub(super) struct EarlyListener {
     pub(super) ring: Ring,
     pub(super) controller: ControlHandle,
     pub(super) view: Weak<View>,
-    /// Who may log in by SCRAM until the metadata is known.
+    /// The SCRAM credentials to use until the metadata is loaded.
     pub(super) stored_users: Arc<ClusterImage>,
     pub(super) security: ListenerSecurity,
     pub(super) access: AccessSettings,
@@ -114,7 +114,7 @@ impl EarlyListener {
         let mut stream = self.ring.accept_multi(&listener);
         let mut connections: Vec<Accepted> = Vec::new();
         loop {
-            // the stream itself waits before it tries again
+            // The stream backs off by itself after an error.
             let Ok(socket) = stream.next().await else {
                 continue;
             };
@@ -143,7 +143,7 @@ impl EarlyListener {
         }
     }
 
-    /// Here and below `None` ends the connection.
+    /// Serves one connection. Here and below, returning `None` closes it.
     async fn run(
         self: Rc<Self>,
         socket: Socket,
@@ -236,7 +236,8 @@ impl EarlyListener {
             .map(|view| view.image())
     }
 
-    /// As in Kafka only super users may act as nodes until the ACLs are known.
+    /// Whether the caller is authorized for `ClusterAction`. As in Kafka, only super users are until the ACLs
+    /// are loaded.
     fn is_node(&self, caller: &Caller, key: ApiKey) -> bool {
         let Some(authorizer) = &self.access.authorizer else {
             return true;

@@ -1,4 +1,5 @@
-//! A client's request on its way to another node's controller, and its answer on the way back. Pure.
+//! Wraps a client's request in an `Envelope` for forwarding to a remote controller, and unwraps the response.
+//! Pure.
 
 use std::net::IpAddr;
 

@@ -1,4 +1,4 @@
-//! The task that follows the metadata log: asks whoever leads, for ever. Shell around `Follower`.
+//! The task that continuously fetches the metadata log from the quorum leader. Shell around `Follower`.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use super::controllers::{CallError, Place, RETRY_PAUSE, call};
 use super::follower::{Fault, Follower, Question, Step};
 use super::view::{Errand, View};
 
-/// After an answer with nothing new, so that one who always answers at once is not asked without end.
+/// The pause after an empty response, which avoids a busy loop if the leader always responds immediately.
 const IDLE_PAUSE: Duration = Duration::from_millis(20);
 
 #[derive(Debug, thiserror::Error)]

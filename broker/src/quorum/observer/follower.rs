@@ -1,8 +1,8 @@
-//! Following the metadata log of another node's controller: what to ask next, and what an answer means. Pure.
+//! Follows the metadata log of a remote controller: builds the next request and processes its response. Pure.
 //!
-//! Only what is committed is applied; what is not waits in a bounded tail, which may be taken back. What is applied is
-//! never taken back: a leader that denies it is not believed, and neither is one that breaks any other rule. Then
-//! nothing changes here, and the answer is a fault for whoever asked.
+//! Only committed batches are applied. Uncommitted ones wait in a bounded tail, which can be truncated. Applied
+//! records are never rolled back: a response that contradicts them, or breaks any other rule, is rejected with
+//! an error and leaves the image unchanged.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -25,12 +25,12 @@ use crate::quorum::loader::{LoadFault, Loader, News};
 
 const WAIT_MS: i32 = 500;
 const ANSWER_BYTES: i32 = 1 << 20;
-/// What is not committed may take so much, and the last answer.
+/// The limit on uncommitted batches. The last response may exceed it.
 const TAIL_BYTES_MAX: usize = 32 << 20;
-/// Some millions of partitions.
+/// Enough for a few million partitions.
 const SNAPSHOT_BYTES_MAX: usize = 1 << 30;
 
-/// Why an answer is not believed.
+/// Why a response is rejected.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Fault {
     #[error("it refuses: {}", .0.map_or("an unknown error", ErrorCode::name))]
@@ -57,7 +57,8 @@ pub(super) enum Fault {
 }
 
 impl Fault {
-    /// Records cannot be had or read, whoever leads: waiting does not cure it.
+    /// Whether the log's content is invalid or unavailable, so that neither a retry nor another leader will
+    /// help.
     pub(super) fn is_of_content(&self) -> bool {
         match self {
             Self::Refused(_) | Self::Nothing | Self::Behind { .. } | Self::Snapshot => false,
@@ -70,7 +71,7 @@ impl Fault {
     }
 }
 
-/// Who this broker is to the controllers.
+/// The identity with which this broker fetches.
 #[derive(Debug, Clone)]
 pub(super) struct Replica {
     pub(super) cluster_id: Arc<str>,
@@ -78,7 +79,7 @@ pub(super) struct Replica {
     pub(super) directory_id: Uuid,
 }
 
-/// The next question to the leader.
+/// The next request to the leader.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Question {
     Records(FetchRequest),
@@ -89,19 +90,19 @@ pub(super) enum Question {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct LeaderAddress {
     pub(super) id: i32,
-    /// Told by controllers from Kafka 3.9 on.
+    /// Controllers send it since Kafka 3.9.
     pub(super) address: Option<(String, u16)>,
 }
 
 #[derive(Debug)]
 pub(super) enum Step {
-    /// From the leader.
+    /// The leader responded.
     Took {
         news: Vec<News>,
-        /// There may be more at once.
+        /// More data may be available immediately.
         goes_on: bool,
     },
-    /// Who answered does not lead; who does, if that is known.
+    /// The node is not the leader. Holds the leader, if known.
     Elsewhere(Option<LeaderAddress>),
 }
 
@@ -116,19 +117,19 @@ struct Download {
 pub(super) struct Follower {
     replica: Replica,
     loader: Loader,
-    /// The newest that was heard of.
+    /// The highest leader epoch seen.
     epoch: i32,
     leader: Option<i32>,
-    /// Where the next batch to apply begins, and the epoch of the one before it.
+    /// The base offset of the next batch to apply, and the epoch of the last applied batch.
     applied: (i64, i32),
     tail: VecDeque<Batch>,
     high_watermark: i64,
-    /// What the leader said last, also when the log is not here that far.
+    /// The leader's latest high watermark, which may be beyond the fetched log.
     leader_watermark: i64,
     download: Option<Download>,
 }
 
-/// The part of an answer that tells of the leader.
+/// The error code, leader and epoch of a response.
 struct Standing {
     error: i16,
     leader_id: i32,
@@ -164,7 +165,7 @@ impl Follower {
         self.applied.0 - 1
     }
 
-    /// Everything is applied that was committed when the leader answered last.
+    /// Whether the log is applied up to the high watermark of the leader's last response.
     pub(super) fn is_caught_up(&self) -> bool {
         self.leader_watermark > 0
             && self.applied.0 >= self.leader_watermark
@@ -256,7 +257,7 @@ impl Follower {
         taken
     }
 
-    /// Takes up the epoch and the leader; `Some` when who answered does not lead.
+    /// Updates the epoch and leader from a response. Returns `Some` if the responding node is not the leader.
     fn follow(
         &mut self,
         standing: &Standing,
@@ -341,7 +342,7 @@ impl Follower {
         Ok(Step::Took { news, goes_on })
     }
 
-    /// Takes back what the leader does not have.
+    /// Truncates the uncommitted batches that diverge from the leader's log.
     fn truncate(&mut self, epoch: i32, end_offset: i64) -> Result<(), Fault> {
         let (applied, applied_epoch) = self.applied;
         if end_offset < applied || epoch < applied_epoch {
@@ -389,7 +390,7 @@ impl Follower {
         {
             match self.loader.apply(batch) {
                 Ok(more) => news.extend(more),
-                // what came before it counts; the next answer begins with the fault
+                // Publish the batches before the bad one. The next fetch starts with it and reports the error.
                 Err(_) if !news.is_empty() => {
                     self.step_back();
                     return Ok(news);
@@ -402,7 +403,7 @@ impl Follower {
         Ok(news)
     }
 
-    /// Back to the last complete position: everything behind it is asked for again.
+    /// Rewinds to the image's position, so that everything after it is fetched again.
     fn step_back(&mut self) {
         self.loader.step_back();
         let LogPosition { offset, epoch } = self.loader.image().applied;

@@ -1,6 +1,6 @@
-//! The requests for the controller go to the one that is active, and its answers back to the shards. Shell.
-//! As in Kafka a request is sent again when the controller has moved or is gone, for a minute. The answer to a change
-//! waits until this broker has it too, so that its client sees it here.
+//! Forwards requests to the active controller and returns the responses to the shards. Shell. As in Kafka, a
+//! request is retried for a minute if the controller changes or is unreachable. The response to a change is
+//! delayed until this broker has applied it, so that the client can read its own write here.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -24,8 +24,8 @@ use crate::quorum::request::for_each_controller_api;
 use crate::quorum::{ControlRequest, ControlResponse};
 use crate::security::principal::Requester;
 
-/// Requests of clients that are in flight together, each on a connection; and as many of the broker's own, so that an ISR
-/// change never waits behind admin requests.
+/// The number of client requests in flight, each on its own connection. The broker's own requests have as many
+/// again, so that an ISR change never waits behind admin requests.
 const TOGETHER: usize = 8;
 const TIME_LIMIT: Duration = Duration::from_secs(60);
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
@@ -46,7 +46,7 @@ impl From<ConnectionError> for ForwardError {
     }
 }
 
-/// A request that gets its one answer, whatever happens.
+/// A request that gets exactly one response, even if it is dropped.
 struct Asked {
     request: ControlRequest,
     requester: Option<Box<Requester>>,
@@ -69,9 +69,9 @@ impl Drop for Asked {
     }
 }
 
-/// Hands requests on until the queue is stopped; those under way then are given up.
+/// Forwards requests until the queue is stopped, then fails those still in flight.
 pub(super) async fn run(view: Rc<View>, queue: ControlQueue) {
-    // the shards bound how many there are
+    // The shards limit the number of queued requests.
     let (of_clients, client_requests): (Sender<Asked>, _) = async_channel::unbounded();
     let (of_broker, broker_requests): (Sender<Asked>, _) = async_channel::unbounded();
     let queues = [client_requests, broker_requests].into_iter();
@@ -178,7 +178,7 @@ async fn attempt(
             | ControlRequest::AlterPartition(..)
     );
     if is_change {
-        // the change is made: whoever waits for it is answered also when this takes too long
+        // The change has been made, so the response is sent even if catching up times out.
         let caught_up = tasks::timeout(CATCH_UP_LIMIT, catch_up(view, active)).await;
         if caught_up != Ok(true) {
             *link = None; // an answer may still come by it
@@ -187,7 +187,8 @@ async fn attempt(
     Ok(response)
 }
 
-/// What is forwarded says so outside of the answer.
+/// Whether a response to one of the broker's own requests says `NOT_CONTROLLER`. For a client's request, the
+/// envelope says so.
 fn is_refused_by_another(response: &ControlResponse) -> bool {
     let code = if let ControlResponse::AlterPartition(response) = response {
         response.error_code
@@ -201,7 +202,8 @@ fn is_refused_by_another(response: &ControlResponse) -> bool {
     code == ErrorCode::NotController.code()
 }
 
-/// Waits until this broker has applied what the controller has committed by now; false when that cannot be known.
+/// Waits until this broker has applied up to the controller's current high watermark. Returns false if that is
+/// unavailable.
 async fn catch_up(view: &View, active: &mut Link) -> bool {
     let request = DescribeQuorumRequest {
         topics: vec![TopicData {
@@ -239,8 +241,8 @@ macro_rules! ask_by_api {
 
 for_each_controller_api!(ask_by_api);
 
-/// In the version that the client has chosen, as far as the controller knows it. What brokers ask for themselves goes as
-/// it is.
+/// Sends a request in the client's version, capped at the controller's. A client's request goes in an envelope;
+/// the broker's own is sent directly.
 async fn ask_as<R: Request>(
     connection: &mut Connection,
     request: &R,

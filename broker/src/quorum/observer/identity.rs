@@ -1,4 +1,5 @@
-//! Whose directory it is. Shell: files, and the question to a controller.
+//! Establishes the cluster id and directory ids of this broker. Shell: it reads and writes files, and queries a
+//! controller.
 
 use std::path::Path;
 
@@ -16,7 +17,7 @@ use crate::random::random_source;
 
 const CONTROLLERS: i8 = 2;
 
-/// The id of the cluster that the controllers are of; waits for one that answers.
+/// Gets the cluster id from a controller, retrying until one responds.
 pub(super) async fn cluster_id(controllers: &Controllers, mut tell: impl FnMut(String)) -> String {
     loop {
         match ask_cluster_id(controllers).await {
@@ -73,7 +74,7 @@ pub(super) fn identify(
     })
 }
 
-/// Gives an unused directory its identity.
+/// Writes `meta.properties` if the directory has none.
 pub(super) fn store_if_new(data_dir: &Path, identity: &MetaProperties) -> Result<(), JoinError> {
     if MetaProperties::load(data_dir)?.is_none() {
         identity.store(data_dir)?;
@@ -87,7 +88,8 @@ fn claim(data_dir: &Path, node_id: i32, cluster_id: &str) -> Result<MetaProperti
     Ok(identity)
 }
 
-/// Learns the id of each directory. A further one that is somebody else's goes offline.
+/// Loads or assigns the id of each log directory. An additional directory that belongs to another node goes
+/// offline.
 pub(super) fn claim_all(dirs: &LogDirs, own: &MetaProperties) {
     dirs[0].id.get_or_init(|| own.directory_id);
     for dir in dirs[1..].iter().filter(|it| !it.is_offline()) {

@@ -1,5 +1,5 @@
-//! One process of a broker among those before and after it: whether it has been replaced, and whether the one before it
-//! shut down cleanly. Pure.
+//! Compares this broker process with earlier and later ones of the same node id: whether it has been replaced,
+//! and whether the previous one shut down cleanly. Pure.
 
 use crate::metadata::image::ClusterImage;
 

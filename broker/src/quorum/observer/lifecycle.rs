@@ -1,4 +1,4 @@
-//! This broker's registration and its heartbeats: it is there, it serves, it leaves. Shell.
+//! The broker's lifecycle: registration, heartbeats, unfencing and controlled shutdown. Shell.
 
 use std::rc::Rc;
 use std::sync::mpsc::SyncSender;
@@ -19,22 +19,22 @@ use super::requirements::NO_RIGHT;
 use super::view::{Errand, View};
 use crate::host::log_dir::{LogDir, LogDirs, ids};
 
-/// Between heartbeats while this broker waits for what they bring about.
+/// The heartbeat interval while this broker waits for a state change.
 const SOON: Duration = Duration::from_millis(50);
 
-/// Who leaves does not wait longer for a controller that does not answer.
+/// The heartbeat timeout. A controlled shutdown is abandoned when no heartbeat has succeeded for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
-/// The same where nobody is left to take over: the other controllers have probably stopped as well.
+/// The same timeout when the last unfenced broker shuts down. The other controllers have probably stopped too.
 const SILENCE_OF_LAST: Duration = Duration::from_millis(300);
 
-/// What this broker wants of the controller. Who wants it is told when it is so.
+/// A command to the lifecycle task, which signals the sender on completion.
 #[derive(Debug)]
 pub(super) enum Wish {
-    /// To lead partitions, and have clients.
+    /// Ask to be unfenced, in order to lead partitions and serve clients.
     Serve(SyncSender<()>),
-    /// Nothing: the shards have taken over the listeners.
+    /// Close the early listeners, because the shards have taken over.
     HandOver,
-    /// To have no partition left to lead.
+    /// Ask for a controlled shutdown, which moves all leadership away.
     Leave(SyncSender<()>),
 }
 
@@ -45,7 +45,7 @@ enum Phase {
     Leaving,
 }
 
-/// Registers until a controller takes it; the epoch that it gives.
+/// Sends the registration until a controller accepts it, and returns the broker epoch.
 pub(super) async fn register(
     view: &View,
     request: &BrokerRegistrationRequest,
@@ -80,7 +80,7 @@ pub(super) async fn register(
             },
             Err(error) => {
                 link = None;
-                // before its shards serve it speaks to other controllers only
+                // Until its shards serve, a controller supports only the Raft APIs.
                 let is_starting =
                     matches!(error, CallError::Connection(ConnectionError::NoVersion(_)));
                 match is_starting {
@@ -95,7 +95,7 @@ pub(super) async fn register(
     }
 }
 
-/// Sends heartbeats until this broker has left, or nobody can wish for anything any more.
+/// Sends heartbeats until the controlled shutdown ends or the command channel closes.
 pub(super) async fn keep_alive(
     view: Rc<View>,
     dirs: LogDirs,
@@ -162,7 +162,8 @@ pub(super) async fn keep_alive(
     }
 }
 
-/// What a controller alone wants is so at once: it registers with nobody.
+/// Handles the commands on a controller-only node, which has no broker registration and completes them
+/// immediately.
 pub(super) async fn grant(view: Rc<View>, wishes: Receiver<Wish>) {
     while let Ok(wish) = wishes.recv().await {
         match wish {
@@ -176,7 +177,7 @@ pub(super) async fn grant(view: Rc<View>, wishes: Receiver<Wish>) {
     }
 }
 
-/// Whether no other broker serves.
+/// Whether all other brokers are fenced.
 fn is_last(view: &View) -> bool {
     let (image, own) = (view.image(), view.identity.node_id);
     let mut others = image.brokers.values().filter(|broker| broker.id != own);
@@ -227,8 +228,8 @@ async fn send(
     }
 }
 
-/// Whether the cluster sees this broker as it wants to be seen. Who serves knows that from the metadata too, so that
-/// its first answers to clients name it.
+/// Whether the broker has reached the state that `phase` asks for. When serving, the local image must also show
+/// it as unfenced, so that its first `Metadata` responses include it.
 fn is_reached(view: &View, epoch: i64, phase: Phase, answer: &BrokerHeartbeatResponse) -> bool {
     match phase {
         Phase::Starting => answer.is_caught_up,

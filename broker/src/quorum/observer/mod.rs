@@ -1,8 +1,10 @@
-//! A broker in its cluster: a thread with a small ring that follows the metadata, keeps this broker registered, and hands
-//! on what only the active controller may answer. Owns the thread, its start and its end. Shell.
+//! The broker's side of cluster membership. The observer thread, which has its own small ring, follows the
+//! metadata, keeps the broker registered and forwards requests to the active controller. This module starts and
+//! stops the thread. Shell.
 //!
-//! With a controller in this process it has the metadata from there, and speaks to other controllers for it. Else it
-//! follows the log of the others, and keeps none: a start reads the leader's snapshot and what came after it.
+//! If this process has a controller, the thread gets the metadata from it and sends its Raft requests.
+//! Otherwise it fetches the log from the quorum and stores nothing, so each startup reads the leader's snapshot
+//! and the records after it.
 
 mod clean_shutdown;
 mod controllers;
@@ -60,7 +62,7 @@ use crate::quorum::startup::random_id;
 use crate::random::random_source;
 use crate::security::SharedSecurity;
 
-/// How often whoever waits looks whether it is to stop.
+/// How often a waiting caller checks for shutdown.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 #[derive(Debug, thiserror::Error)]
@@ -96,11 +98,11 @@ pub(crate) struct ObserverOptions {
     pub(crate) data_dir: PathBuf,
     pub(crate) dirs: LogDirs,
     pub(crate) cluster: ClusterSettings,
-    /// What clients and other brokers connect to.
+    /// The advertised endpoints for clients and other brokers.
     pub(crate) endpoints: Vec<BrokerEndpoint>,
-    /// Where other nodes reach the controller of this process.
+    /// The advertised endpoints of this process's controller.
     pub(crate) controllers: Vec<BrokerEndpoint>,
-    /// The listener between brokers.
+    /// The inter-broker listener.
     pub(crate) listener: String,
     pub(crate) rack: Option<String>,
     pub(crate) ring: RingOptions,
@@ -110,14 +112,14 @@ pub(crate) struct ObserverOptions {
     pub(crate) fatal: Fatal,
 }
 
-/// What a start has found and made.
+/// The result of joining the cluster.
 struct Joined {
     first: FirstState,
-    /// Of the registration; a controller alone has none.
+    /// The broker epoch. A controller-only node has none.
     epoch: Option<i64>,
 }
 
-/// The running thread.
+/// A handle to the running observer thread.
 #[derive(Debug)]
 pub(crate) struct Observer {
     pub(super) metadata: MetadataThread,
@@ -127,12 +129,12 @@ pub(crate) struct Observer {
 }
 
 impl Observer {
-    /// Joins the cluster, and returns once the shards have the first image, with this broker registered in it. `None`:
-    /// the broker is to stop. `own` is the controller of this process, if it has one. `publish` is called on the
-    /// observer's thread.
+    /// Joins the cluster. Returns once the shards have the first image, which includes this broker's
+    /// registration, or with `None` on shutdown. `own` is this process's controller, if any. `publish` is
+    /// called on the observer thread.
     ///
     /// # Errors
-    /// The cluster does not take this broker, or needs what it does not have.
+    /// The cluster rejects this broker, or requires something that it does not support.
     pub(crate) fn start(
         options: ObserverOptions,
         own: Option<OwnController>,
@@ -171,8 +173,8 @@ impl Observer {
         }
     }
 
-    /// The shards serve: lets the controllers give this broker partitions to lead, and waits until they have clients
-    /// sent here; false when the broker is to stop.
+    /// Call once the shards are running. Asks the controller to unfence this broker, and waits until it has.
+    /// Returns false on shutdown.
     ///
     /// # Errors
     /// The thread has died.
@@ -188,13 +190,14 @@ impl Observer {
         self.epoch.unwrap_or(incarnation::NO_EPOCH)
     }
 
-    /// The shards accept connections now, also those of other controllers.
+    /// Closes the early listeners, because the shards now accept connections, including those of other
+    /// controllers.
     pub(crate) fn hand_over(&self) {
-        // without the thread there is nothing to hand over
+        // If the thread has exited, there is nothing to hand over.
         drop(self.wishes.try_send(Wish::HandOver));
     }
 
-    /// Waits until others lead what this broker led, or `limit` is over.
+    /// Requests a controlled shutdown, and waits up to `limit` for leadership to move to other brokers.
     pub(crate) fn leave(&self, limit: Duration) {
         if self.epoch.is_none() {
             return;
@@ -209,12 +212,13 @@ impl Observer {
 
     fn wish(&self, wish: impl FnOnce(SyncSender<()>) -> Wish) -> Receiver<()> {
         let (done, is_done) = mpsc::sync_channel(1);
-        // without the thread the receiver tells it
+        // If the thread has exited, the receiver reports a disconnect.
         drop(self.wishes.try_send(wish(done)));
         is_done
     }
 
-    /// Ends the thread. `is_clean`: everything that was acknowledged is on the disk.
+    /// Stops the thread. `is_clean` means that all acknowledged data is on disk, and writes the clean shutdown
+    /// marker.
     pub(crate) fn stop(self, is_clean: bool) {
         if is_clean
             && let Some(epoch) = self.epoch
@@ -249,7 +253,7 @@ struct Source {
     publish: Publish,
 }
 
-/// The whole life of the thread.
+/// The body of the observer thread.
 async fn run(
     ring: Ring,
     source: Source,
@@ -278,7 +282,7 @@ async fn run(
     }
 }
 
-/// Learns whose broker this is, begins to follow the metadata, and registers.
+/// Determines the cluster id, starts following the metadata, and registers the broker.
 async fn join(
     ring: Ring,
     source: Source,
@@ -340,7 +344,7 @@ async fn join(
     Ok((view, following, Joined { first, epoch }))
 }
 
-/// The metadata comes from the controller of this process.
+/// Starts the tasks of a node that gets the metadata from its own controller.
 fn begin_with_own(
     ring: &Ring,
     options: &ObserverOptions,
@@ -380,7 +384,7 @@ fn begin_with_own(
         let incarnation_id = random_id(&mut random_source());
         let registration = controller_registration(node_id, incarnation_id, &options.controllers);
         let (joins, has_broker) = (options.cluster.joins_quorum, options.cluster.has_broker);
-        // whose broker was taken out of the cluster does not come back by itself
+        // A node whose broker was unregistered does not rejoin the quorum automatically.
         let may_join = move |image: &ClusterImage| {
             joins && (!has_broker || image.brokers.contains_key(&node_id))
         };
@@ -390,14 +394,15 @@ fn begin_with_own(
     (view, tasks)
 }
 
-/// Registers this broker, if the cluster needs nothing that it does not have; its epoch, once the metadata has it.
+/// Checks the cluster's requirements and registers this broker. Returns the broker epoch once the image has the
+/// registration.
 async fn register(view: &View, options: &ObserverOptions) -> Result<i64, JoinError> {
     view.caught_up().await;
     let node_id = options.node_id;
     requirements::check(&view.image(), node_id, &options.listener)?;
     if options.access.authorizer.is_none() {
         requirements::check_acls(&view.image())?;
-        // No reason to refuse: the authorizer is enabled and disabled by a rolling restart.
+        // Only warn, because the authorizer is enabled and disabled by a rolling restart.
         if controller_has_authorizer(view).await {
             tracing::warn!(
                 "the active controller has an authorizer and this broker has none, so it allows every request; \

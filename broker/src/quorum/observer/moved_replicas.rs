@@ -7,7 +7,8 @@ use crate::host::log_dir::withdrawn_id;
 use crate::metadata::image::ClusterImage;
 use crate::metadata::image::directories::{LOST, MIGRATING, UNASSIGNED};
 
-/// Whether the metadata counts on a replica in a directory that this broker does not have any more.
+/// Whether an in-sync or eligible replica of a replicated partition is assigned to a directory that this broker
+/// no longer has.
 pub(super) fn has_lost_records(image: &ClusterImage, node_id: i32, own: &[Uuid]) -> bool {
     let is_gone = |directory: Uuid| {
         ![MIGRATING, UNASSIGNED, LOST].contains(&directory)

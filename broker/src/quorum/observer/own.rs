@@ -1,5 +1,5 @@
-//! What the control thread of this process tells its broker, and what it has done for it: questions to other controllers,
-//! and this controller's own registration. Shell.
+//! Processes the events of the local control thread, sends its Raft requests to other controllers, and keeps
+//! this controller registered. Shell.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ use crate::quorum::queue::{ControlHandle, Event};
 use crate::quorum::raft_driver::{ActiveAt, Told};
 use crate::quorum::rpc::outgoing::{self, AnswerFault, Answered, Question};
 
-/// How often this node looks whether the quorum knows it as it is.
+/// How often this node checks that its registration and voter entry are up to date.
 const LOOK_AGAIN: Duration = Duration::from_secs(2);
 
 #[derive(Debug, thiserror::Error)]
@@ -50,10 +50,10 @@ fn other_cluster(view: &View, (host, port): &Address) -> String {
     )
 }
 
-/// Connections to other controllers that nobody uses now.
+/// Idle connections to other controllers.
 type Idle = Rc<RefCell<BTreeMap<Address, Connection>>>;
 
-/// Follows the control thread until it ends.
+/// Processes the control thread's events until it exits.
 pub(super) async fn follow(
     view: Rc<View>,
     controller: ControlHandle,
@@ -128,7 +128,8 @@ pub(super) async fn follow(
     }
 }
 
-/// Asks by a connection that is there, or a new one. One that fails may have been dead for long.
+/// Sends a request on an idle connection, or on a new one if there is none or it fails. It may have been dead
+/// for a long time.
 async fn ask(
     view: &View,
     idle: &Idle,
@@ -184,7 +185,7 @@ async fn kraft_versions_at(
     Ok(feature.map(|feature| (feature.min_version, feature.max_version)))
 }
 
-/// Has the metadata name this controller with its addresses, and the quorum know it as it is, for ever.
+/// Keeps this controller's registration and its entry in the voter set up to date. Never returns.
 pub(super) async fn stay_known(
     view: Rc<View>,
     registration: ControllerRegistrationRequest,

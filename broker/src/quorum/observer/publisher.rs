@@ -1,6 +1,6 @@
-//! What the shards are told of the metadata, and when. Shell: it tells them.
-//! They see the first image before they start, and no change until they serve: their mailboxes are not emptied before.
-//! They never see an image in which another process has replaced this one.
+//! Publishes metadata images to the shards. Shell. The shards get the first image before they start, and no
+//! changes until they serve, because they do not drain their mailboxes before then. They never get an image in
+//! which another process has replaced this one.
 
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
@@ -13,14 +13,14 @@ use crate::metadata::difference::change_between;
 use crate::metadata::image::ClusterImage;
 use crate::quorum::loader::News;
 
-/// Given each new image, on the observer's thread.
+/// Called with each new image, on the observer thread.
 pub(crate) type Publish = Box<dyn Fn(Arc<ClusterImage>, Arc<ImageChange>) + Send>;
 
 pub(super) struct Publisher {
     publish: Publish,
-    /// What the shards have.
+    /// The last published image.
     told: RefCell<Option<Arc<ClusterImage>>>,
-    /// The shards serve.
+    /// The shards are serving, so changes are published as they arrive.
     flows: Cell<bool>,
     /// The node id and the broker epoch of this process, once it has registered.
     registration: Cell<Option<(i32, i64)>>,
@@ -56,7 +56,7 @@ impl Publisher {
         self.tell(image, ImageChange::initial(image));
     }
 
-    /// Tells the shards, which serve now, what has changed since the first image.
+    /// Starts continuous publishing, beginning with the changes since the first image.
     pub(super) fn flow(&self, image: &Arc<ClusterImage>) {
         let told = self.told.borrow().clone();
         if let Some(told) = told
@@ -87,7 +87,7 @@ impl Publisher {
         (self.publish)(Arc::clone(image), Arc::new(change));
         let before = self.told.replace(Some(Arc::clone(image)));
         let has_acls = |image: &ClusterImage| check_acls(image).is_err();
-        // To exit would let whoever adds an ACL stop every such node at once.
+        // Exiting would let anyone who adds an ACL stop all such nodes at once.
         if !self.has_authorizer && has_acls(image) && !before.as_deref().is_some_and(has_acls) {
             tracing::error!(
                 "ACLs are not enforced: the cluster now has ACLs, and this node has no authorizer, so it allows every \

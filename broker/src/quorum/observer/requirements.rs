@@ -1,4 +1,4 @@
-//! What a cluster needs of its brokers that this one does not have. Pure.
+//! Checks that this broker meets the cluster's requirements before it registers. Pure.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_acls_request::DescribeAclsRequest;
@@ -41,7 +41,7 @@ pub(crate) enum Unmet {
     },
 }
 
-/// `listener` is the one between brokers.
+/// Checks the finalized features, and that every unfenced broker has `listener`, the inter-broker listener.
 pub(super) fn check(image: &ClusterImage, node_id: i32, listener: &str) -> Result<(), Unmet> {
     // metadata.version first: a newer cluster is likely to have newer features too
     let mut features: Vec<_> = image.features.iter().collect();
@@ -72,7 +72,7 @@ pub(super) fn check(image: &ClusterImage, node_id: i32, listener: &str) -> Resul
     Ok(())
 }
 
-/// For a node without an authorizer.
+/// Fails if the cluster has ACLs. Call this on a node without an authorizer.
 pub(super) fn check_acls(image: &ClusterImage) -> Result<(), Unmet> {
     match image.acls.len() {
         0 => Ok(()),
@@ -80,7 +80,7 @@ pub(super) fn check_acls(image: &ClusterImage) -> Result<(), Unmet> {
     }
 }
 
-/// Asks for no ACL: what counts is whether somebody is there to answer.
+/// A `DescribeAcls` request that probes for an authorizer. Only the error code of the response matters.
 pub(super) fn authorizer_question() -> DescribeAclsRequest {
     const ANY: i8 = 1;
     DescribeAclsRequest {

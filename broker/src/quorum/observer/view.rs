@@ -1,5 +1,5 @@
-//! What the tasks of the observer's thread know together: how far the metadata is applied, and whether it can be
-//! followed. Shell.
+//! The state shared by the observer thread's tasks: the applied metadata, and any errors in following it.
+//! Shell.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,16 +18,16 @@ use crate::metadata::image::ClusterImage;
 use crate::quorum::loader::News;
 use crate::quorum::meta_properties::MetaProperties;
 
-/// A broker that cannot read the metadata for longer lets others lead its partitions.
+/// A broker that cannot read the metadata for this long asks to be fenced.
 const TROUBLE_LIMIT: Duration = Duration::from_secs(5);
 
 /// The same for a broker whose own controller is blocked.
 const STALL_LIMIT: Duration = Duration::from_secs(10);
 
-/// Between two lines of the log that say what keeps a task from going on.
+/// The minimum interval between warnings about a task's recurring error.
 const TELL_AGAIN: Duration = Duration::from_secs(10);
 
-/// Who does what on the observer's thread.
+/// The tasks of the observer thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Errand {
     Follow,
@@ -36,7 +36,7 @@ pub(super) enum Errand {
     OwnController,
 }
 
-/// What comes again and again, in words that may change with each controller that is asked.
+/// A recurring error with rate-limited logging. Its text may differ for each controller that is tried.
 #[derive(Debug, Default)]
 pub(super) struct Obstacle {
     pub(super) text: String,
@@ -63,13 +63,13 @@ pub(super) struct View {
     image: RefCell<Arc<ClusterImage>>,
     applied_offset: Cell<i64>,
     is_caught_up: Cell<bool>,
-    /// Until the shards have the first image.
+    /// Deleted topics, collected until the shards have the first image.
     deleted_topics: RefCell<Option<BTreeSet<Uuid>>>,
     changed: Event,
-    /// What the shards do once they have connections.
+    /// The early listeners' tasks, which run until the shards accept connections.
     stand_ins: RefCell<Vec<Task<()>>>,
     trouble_since: Cell<Option<Duration>>,
-    /// What keeps each task from going on.
+    /// The current error of each task.
     obstacles: RefCell<BTreeMap<Errand, Obstacle>>,
 }
 
@@ -95,7 +95,7 @@ impl View {
         }
     }
 
-    /// Takes up what the controller of this process has applied.
+    /// Records what the local controller has applied, and publishes any new image.
     pub(super) fn note_applied(&self, offset: i64, news: Option<News>, deleted: BTreeSet<Uuid>) {
         self.note_deleted(deleted);
         self.applied_offset.set(offset);
@@ -117,7 +117,7 @@ impl View {
         }
     }
 
-    /// Takes up where the follower is after an answer of the leader.
+    /// Records the follower's state after a response from the leader, and publishes the new images.
     pub(super) fn note(&self, follower: &mut Follower, news: Vec<News>) {
         self.note_deleted(follower.take_deleted_topics());
         self.image.replace(Arc::clone(follower.loader().image()));
@@ -129,7 +129,7 @@ impl View {
         self.changed.notify();
     }
 
-    /// Keeps tasks that do the shards' work until they can.
+    /// Keeps the early listeners running until the shards take over.
     pub(super) fn keep_stand_ins(&self, tasks: Vec<Task<()>>) {
         self.stand_ins.replace(tasks);
     }
@@ -180,7 +180,7 @@ impl View {
         self.deleted_topics.take().unwrap_or_default()
     }
 
-    /// Resolves when everything that was committed at some moment from now on is applied.
+    /// Resolves once the metadata has caught up with the quorum for the first time.
     pub(super) async fn caught_up(&self) {
         self.changed.until(|| self.is_caught_up.get()).await;
     }
@@ -191,7 +191,7 @@ impl View {
             .await;
     }
 
-    /// Resolves when more is applied than was.
+    /// Resolves when the applied offset changes.
     pub(super) async fn moved_on(&self) {
         let before = self.applied_offset.get();
         self.changed
@@ -211,13 +211,13 @@ impl View {
         self.changed.until(is_there).await;
     }
 
-    /// Notes, and tells, what keeps a task from going on.
+    /// Records a task's error and logs it, subject to the rate limit.
     pub(super) fn tell_obstacle(&self, errand: Errand, text: String) {
         let mut obstacles = self.obstacles.borrow_mut();
         obstacles.entry(errand).or_default().tell(text);
     }
 
-    /// The task goes on; says whether something had kept it.
+    /// Clears a task's error, and returns whether it had one.
     pub(super) fn clear_obstacle(&self, errand: Errand) -> bool {
         self.obstacles.borrow_mut().remove(&errand).is_some()
     }

@@ -1,5 +1,5 @@
-//! What a controller must tell the quorum so that it is known as it is: its addresses, and that it wants to be a voter.
-//! Pure.
+//! Decides which voter request a controller must send to keep its endpoints up to date or to join the quorum
+//! automatically. Pure.
 
 use protocol::messages::add_raft_voter_request::{self, AddRaftVoterRequest};
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
@@ -15,18 +15,19 @@ const TIMEOUT_MS: i32 = 2_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wanted {
     Update,
-    /// It has followed the log, and becomes a voter.
+    /// Add this node, which has followed the log as an observer.
     Add,
-    /// The voter that this node was before it lost its directory.
+    /// Remove the voter entry that this node had before it lost its directory.
     Remove(ReplicaKey),
 }
 
-/// `has_told`: this leader has heard of this node before.
+/// The request to send, if any. `has_told` means that the current leader has already had an update from this
+/// node.
 pub(super) fn wanted(quorum: &Quorum, own: &Voter, joins: bool, has_told: bool) -> Option<Wanted> {
     let known = quorum.voters.get(own.key.id);
     let is_voter = quorum.voters.has(own.key);
     match quorum.kraft_version {
-        // the leader keeps it in mind for the day of the upgrade
+        // A static quorum's leader keeps the update in memory for a later `kraft.version` upgrade.
         0 => (is_voter && !has_told).then_some(Wanted::Update),
         _ if is_voter => (known != Some(own)).then_some(Wanted::Update),
         _ if !joins => None,

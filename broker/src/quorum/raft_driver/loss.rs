@@ -1,5 +1,5 @@
-//! Makes up for records that the metadata log of this node may have lost: a follower fetches them again, and a leader moves
-//! producer ids and epochs beyond them. Shell.
+//! Recovers from records that this node's metadata log may have lost. A follower fetches them again; a leader
+//! advances producer ids and epochs beyond them. Shell.
 
 use runtime::clock;
 
@@ -8,7 +8,7 @@ use crate::controller::lost_metadata::jump_ahead;
 use crate::metadata::records::MetadataRecord;
 
 impl RaftDriver {
-    /// What a new active controller writes before it decides anything.
+    /// The records that a newly active controller writes after a loss, before it handles any request.
     pub(super) fn records_after_loss(&self) -> Vec<MetadataRecord> {
         if self.lost_records == 0 {
             return Vec::new();
@@ -17,7 +17,7 @@ impl RaftDriver {
         jump_ahead(self.loader.image(), self.lost_records, clock::now_ms())
     }
 
-    /// Forgets the loss once those records are committed, or this node has caught up with another leader.
+    /// Clears the loss marker once those records are committed, or this node has caught up with another leader.
     pub(super) async fn settle_loss(&mut self) -> Result<(), DriverError> {
         if self.lost_records == 0 {
             return Ok(());

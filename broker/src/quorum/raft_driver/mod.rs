@@ -1,7 +1,6 @@
-//! Drives the node of the quorum: what it asks for is written, then its receipt goes back; what is committed is applied and
-//! told; answers go out. Shell around `raft::Node`.
-//! Owns the committed image, and the active controller while this node is it. `voters` has what changes the quorum,
-//! `loss` what follows a loss of records.
+//! Drives the Raft node: persists its writes and reports their completion, applies and publishes committed
+//! records, and sends responses. Shell around `raft::Node`. It owns the committed image and, while this node
+//! leads, the active controller. `voters` handles voter changes, and `loss` recovers from lost records.
 
 mod loss;
 mod voters;
@@ -42,9 +41,10 @@ use crate::quorum::request::{ControlRequest, ControlResponse};
 use crate::quorum::rpc::incoming::Leader;
 use crate::quorum::rpc::outgoing::{self, Question};
 
-/// Who follows has always a fetch under way, which waits for half a second at most.
+/// An observer counts as alive for this long after a fetch. A live one always has a fetch in flight, which
+/// waits at most half a second.
 const FOLLOWS: Duration = Duration::from_secs(2);
-/// What the active controller has proposed and is not committed: more is not taken.
+/// The active controller rejects requests while it has more uncommitted records than this.
 const UNCOMMITTED_MAX: i64 = 100_000;
 
 #[derive(Debug, thiserror::Error)]
@@ -70,7 +70,7 @@ pub(crate) enum ActiveAt {
     Address(Address),
 }
 
-/// What the quorum's thread tells the one that speaks to other nodes, and has it do.
+/// An event or command from the control thread to the observer thread, which communicates with other nodes.
 #[derive(Debug)]
 pub(crate) enum Told {
     /// The metadata is applied up to this offset.
@@ -79,43 +79,43 @@ pub(crate) enum Told {
         news: Option<News>,
         deleted_topics: BTreeSet<Uuid>,
     },
-    /// Everything is applied that was committed when this process started. Told once.
+    /// All records that were committed when this process started are applied. Sent once.
     CaughtUp,
-    /// The metadata no longer changes here, while it may elsewhere.
+    /// This node can no longer apply metadata changes, although the rest of the cluster may continue.
     Failed(String),
-    /// Another controller is active, or none.
+    /// The active controller or its epoch has changed. `at` is `None` if none is known.
     Active { at: Option<ActiveAt>, epoch: i32 },
-    /// The voters, and whether this node is one.
+    /// The current voter set and `kraft.version`.
     Quorum(Quorum),
-    /// Ask another controller. The answer comes back by the queue.
+    /// Send a request to another controller. The response comes back through the queue.
     Ask {
         call: u64,
         address: Address,
         question: Question,
     },
-    /// Learn what a coming voter works with.
+    /// Find out which `kraft.version` range a prospective voter supports.
     Probe { change: u64, address: Address },
 }
 
-/// What a driver goes on from.
+/// The recovered state from which a driver starts.
 pub(super) struct Beginning {
     pub(crate) node: Node,
     pub(crate) log: MetadataLog,
     pub(crate) lost_records: usize,
     pub(crate) cluster_id: Arc<str>,
     pub(crate) own: Voter,
-    /// As of the snapshot.
+    /// The quorum as of the snapshot.
     pub(crate) quorum: Quorum,
     pub(crate) snapshot: Option<Snapshot>,
     pub(super) peers: Peers,
-    /// Records of a directory that was formatted, for the first log.
+    /// The bootstrap records from formatting, which are written to an empty log.
     pub(crate) bootstrap: Vec<MetadataRecord>,
 }
 
 pub(crate) struct RaftDriver {
     node: Node,
     log: MetadataLog,
-    /// How many records the log may have lost, until that is made up for.
+    /// How many records the log may have lost. Reset once the loss is recovered from.
     lost_records: usize,
     cluster_id: Arc<str>,
     own: Voter,
@@ -123,7 +123,7 @@ pub(crate) struct RaftDriver {
     settings: ControllerSettings,
     snapshot_bytes: u64,
     loader: Loader,
-    /// The end of what is applied, and the quorum as of there.
+    /// The end of the applied records. `quorum` is as of this position.
     applied: Position,
     quorum: Quorum,
     active: Option<ActiveController>,
@@ -131,12 +131,12 @@ pub(crate) struct RaftDriver {
     peers: Peers,
     changes: BTreeMap<u64, Change>,
     next_context: u64,
-    /// Requests of which one part is done, and the rest is to be decided.
+    /// Partly handled requests whose remainder still has to go to the active controller.
     rests: Vec<Envelope>,
     bootstrap: Vec<MetadataRecord>,
     /// The disk has no room for more metadata.
     is_short: bool,
-    /// Dropped, it says that this node does not lead.
+    /// Dropped to signal that this node no longer leads.
     leaving: Option<SyncSender<()>>,
     /// The first high watermark that a leader has sent to this process.
     leader_watermark: Option<i64>,
@@ -155,7 +155,7 @@ impl std::fmt::Debug for RaftDriver {
 }
 
 impl RaftDriver {
-    /// Applies the snapshot that there is. `listener` is the one by which controllers speak to each other.
+    /// Creates the driver and loads the snapshot, if any. Controllers connect to each other on `listener`.
     pub(super) fn new(
         beginning: Beginning,
         settings: ControllerSettings,
@@ -207,7 +207,7 @@ impl RaftDriver {
         Ok(driver)
     }
 
-    /// Whoever listens may have ended already.
+    /// Sends an event to the observer thread, which may already have exited.
     fn tell(&self, told: Told) {
         drop(self.tell.try_send(told));
     }
@@ -243,7 +243,8 @@ impl RaftDriver {
         Ok(())
     }
 
-    /// Takes in what happened. Requests are decided each on the state that those before it leave, and written together.
+    /// Handles a round of events. Each request sees the effects of those before it, and their records are
+    /// written together.
     pub(crate) async fn handle(
         &mut self,
         events: Vec<Event>,
@@ -317,7 +318,8 @@ impl RaftDriver {
         }
     }
 
-    /// A request for the active controller.
+    /// Passes a request to the active controller, or rejects it if this node is not active or cannot take more
+    /// records.
     fn decide(
         &mut self,
         envelope: Envelope,
@@ -374,9 +376,9 @@ impl RaftDriver {
         self.step(vec![Input::Append { context, batches }]).await
     }
 
-    // Steps
+    // Stepping the Raft node
 
-    /// Steps until the node has nothing more to ask. All writes of one turn go out together.
+    /// Steps the Raft node until no inputs remain. The writes of each iteration are persisted together.
     async fn step(&mut self, mut inputs: Vec<Input>) -> Result<(), DriverError> {
         while !inputs.is_empty() {
             let (mut writes, mut replies, mut failed) = (Vec::new(), Vec::new(), Vec::new());
@@ -440,7 +442,7 @@ impl RaftDriver {
         address.map(|address| Leader { id, address })
     }
 
-    /// Takes up what a step brought, but for what is to be written or sent.
+    /// Processes the output of a step, apart from its writes and messages.
     fn take(&mut self, output: Output) -> Result<(), DriverError> {
         if let Some(fault) = output.fault {
             tracing::error!("another controller is not believed: {fault}");
@@ -469,7 +471,8 @@ impl RaftDriver {
         Ok(())
     }
 
-    /// A leader becomes the active controller once everything in its log is committed and applied.
+    /// Activates the controller once this node leads and its whole log is committed and applied. Also sends the
+    /// responses and events that have become due.
     async fn take_office(&mut self) -> Result<(), DriverError> {
         let status = self.node.status();
         assert!(
@@ -542,7 +545,7 @@ impl RaftDriver {
         }
     }
 
-    // The image
+    // Applying committed records
 
     fn apply(&mut self, committed: &[Batch]) -> Result<(), DriverError> {
         for batch in committed {
@@ -590,7 +593,7 @@ impl RaftDriver {
         Ok(())
     }
 
-    /// Once enough was written since the last one.
+    /// Takes a snapshot if enough bytes were appended since the last one.
     async fn take_snapshot(&mut self) -> Result<(), DriverError> {
         let is_due = self.log.bytes_since_snapshot() > self.snapshot_bytes;
         let is_new = self.applied.offset > self.node.status().snapshot.offset;
@@ -611,9 +614,9 @@ impl RaftDriver {
         self.step(vec![Input::SnapshotTaken(snapshot)]).await
     }
 
-    // The end
+    // Shutdown and failure
 
-    /// Whoever wants this node to stop leading is told once that is so.
+    /// Completes a pending `Event::Leave` once this node no longer leads, or at once if it is the only voter.
     fn tell_left(&mut self) {
         let role = self.node.standing().role;
         let leads = matches!(role, RoleKind::Leader | RoleKind::Resigned);
@@ -622,7 +625,7 @@ impl RaftDriver {
         }
     }
 
-    /// Everything that still waits is told that nothing is known; the log is closed.
+    /// Fails all pending requests with `Unavailable` and closes the log.
     pub(crate) async fn close(mut self) -> Result<(), DriverError> {
         self.refuse_all();
         Ok(self.log.close().await?)
@@ -649,7 +652,7 @@ impl RaftDriver {
     }
 }
 
-/// Whether a request is decided with this much room for its records.
+/// Whether a request is admitted with this much disk space left for its records.
 fn may_enter(request: &ControlRequest, room: Room) -> bool {
     if matches!(request, ControlRequest::ListPartitionReassignments(..)) {
         return true;

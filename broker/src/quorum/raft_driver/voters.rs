@@ -1,4 +1,5 @@
-//! Changes of the quorum that somebody asks the active controller for, until they are made. Shell.
+//! Handles voter changes and `kraft.version` upgrades on the active controller, from request to response.
+//! Shell.
 
 use protocol::messages::add_raft_voter_request::AddRaftVoterRequest;
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
@@ -13,7 +14,7 @@ use crate::quorum::queue::{Envelope, Reply};
 use crate::quorum::request::{ControlRequest, ControlResponse};
 use crate::quorum::voter_changes;
 
-/// A change of the voters that somebody waits for.
+/// A voter change in progress, with the callback for its response.
 pub(super) enum Change {
     Add {
         voter: Voter,
@@ -26,7 +27,7 @@ pub(super) enum Change {
     Update {
         reply: Reply,
     },
-    /// With the features that the request wants besides.
+    /// A `kraft.version` upgrade. `rest` holds the request's other feature updates.
     Upgrade {
         rest: Envelope,
     },
@@ -143,7 +144,7 @@ impl RaftDriver {
         self.step(vec![Input::Change { context, change }]).await
     }
 
-    /// What speaks against a new voter, whatever it works with.
+    /// Checks what can be checked of a new voter before its supported versions are known.
     fn objection(&self, voter: &Voter) -> Option<ChangeError> {
         let Quorum {
             kraft_version,
@@ -208,7 +209,7 @@ impl RaftDriver {
                 reply(ControlResponse::UpdateRaftVoter(response));
             }
             Some(Change::Upgrade { rest }) => match result {
-                // what else the request wants is decided next, as if it had come without the upgrade
+                // Handle the other feature updates next, as a request without the upgrade.
                 Ok(()) => self.rests.push(rest),
                 Err(error) => {
                     let Refusal { code, message } = self.refusal(&error, "upgrading");
@@ -223,7 +224,7 @@ impl RaftDriver {
     }
 }
 
-/// Whether the quorum itself is to change.
+/// Whether the request changes the voters or `kraft.version`.
 pub(super) fn is_about_voters(request: &ControlRequest) -> bool {
     if let ControlRequest::UpdateFeatures(request, _) = request {
         return features::has_kraft_upgrade(request);

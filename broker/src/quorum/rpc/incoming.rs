@@ -1,5 +1,5 @@
-//! What other nodes ask: `Vote`, `BeginQuorumEpoch`, `EndQuorumEpoch`, `Fetch` and `FetchSnapshot` of the metadata log,
-//! and the answers to them. Pure. Each names exactly the one partition; anything else is refused as a whole.
+//! Validates inbound `Vote`, `BeginQuorumEpoch`, `EndQuorumEpoch`, `Fetch` and `FetchSnapshot` requests, and
+//! builds their responses. Pure. A request must name only the metadata partition, or it gets a top-level error.
 
 use std::time::Duration;
 
@@ -29,11 +29,11 @@ use crate::quorum::voters::replica_key;
 /// The first version of `Fetch` that names topics by their ids.
 const TOPIC_IDS_FROM_VERSION: i16 = 13;
 const WAIT_MAX: Duration = Duration::from_secs(30);
-/// Of one answer, whatever is asked for; a larger batch still goes out whole.
+/// The size limit of a response, whatever the request allows. A larger batch is still sent whole.
 const ANSWER_BYTES_MAX: i32 = 1 << 20;
 const NOBODY: i32 = -1;
 
-/// How many bytes an answer may have that wants this many.
+/// The size limit of a response whose request allows `wanted` bytes.
 pub(in crate::quorum) fn bytes_max(wanted: i32) -> usize {
     usize::try_from(wanted.min(ANSWER_BYTES_MAX)).unwrap_or(0)
 }
@@ -45,7 +45,7 @@ fn check_cluster(given: Option<&str>, own: &str) -> Result<(), ErrorCode> {
     }
 }
 
-/// The one partition of the one topic.
+/// Returns the request's only partition, which must be the metadata partition.
 fn only<'a, T, P>(
     topics: &'a [T],
     name: impl Fn(&T) -> &str,
@@ -61,12 +61,13 @@ fn only<'a, T, P>(
     }
 }
 
-/// Whom the question is meant for, if it says that.
+/// The voter that the request is addressed to, if it names one.
 fn meant(voter_id: i32, directory: Uuid) -> Option<ReplicaKey> {
     (voter_id >= 0).then(|| replica_key(voter_id, directory))
 }
 
-/// A leader and where it is. One that nobody could reach is not named: Kafka's nodes end by such an answer.
+/// A leader and its address. Responses omit a leader whose address is unknown, because Kafka nodes would exit
+/// on them.
 #[derive(Clone, Debug)]
 pub(in crate::quorum) struct Leader {
     pub(in crate::quorum) id: i32,
@@ -77,7 +78,7 @@ fn id_of(leader: Option<&Leader>) -> i32 {
     leader.map_or(NOBODY, |leader| leader.id)
 }
 
-/// The leader as each response has it.
+/// Builds the `NodeEndpoint` list of a response type from the leader.
 macro_rules! endpoints {
     ($leader:expr, $module:ident $(, $more:ident: $value:expr)?) => {
         ($leader.into_iter())
@@ -101,7 +102,7 @@ fn error_of(outcome: &Outcome) -> i16 {
 }
 
 /// # Errors
-/// What the whole request is answered with.
+/// The top-level error code for the response.
 pub(in crate::quorum) fn vote(
     request: &VoteRequest,
     cluster_id: &str,
@@ -144,7 +145,7 @@ pub(in crate::quorum) fn vote_answer(answer: &Answer, leader: Option<&Leader>) -
 }
 
 /// # Errors
-/// What the whole request is answered with.
+/// The top-level error code for the response.
 pub(in crate::quorum) fn begin_epoch(
     request: &BeginQuorumEpochRequest,
     cluster_id: &str,
@@ -184,7 +185,7 @@ pub(in crate::quorum) fn begin_epoch_answer(
 }
 
 /// # Errors
-/// What the whole request is answered with.
+/// The top-level error code for the response.
 pub(in crate::quorum) fn end_epoch(
     request: &EndQuorumEpochRequest,
     cluster_id: &str,
@@ -232,7 +233,7 @@ pub(in crate::quorum) fn end_epoch_answer(
 }
 
 /// # Errors
-/// What the whole request is answered with.
+/// The top-level error code for the response.
 pub(in crate::quorum) fn fetch(
     request: &FetchRequest,
     version: i16,
@@ -266,7 +267,7 @@ pub(in crate::quorum) fn fetch(
     }))
 }
 
-/// `records` are those of the log from where the answer says on.
+/// Builds a `Fetch` response. `records` were read from the offset that `answer` names.
 pub(in crate::quorum) fn fetch_answer(
     answer: &Answer,
     leader: Option<&Leader>,
@@ -309,7 +310,7 @@ pub(in crate::quorum) fn fetch_answer(
 }
 
 /// # Errors
-/// What the whole request is answered with.
+/// The top-level error code for the response.
 pub(in crate::quorum) fn fetch_snapshot(
     request: &FetchSnapshotRequest,
     cluster_id: &str,
@@ -332,7 +333,7 @@ pub(in crate::quorum) fn fetch_snapshot(
     })
 }
 
-/// `snapshot` is the one that was asked for, if it can still be had.
+/// Builds a `FetchSnapshot` response. `snapshot` is the requested snapshot, if it is still available.
 pub(in crate::quorum) fn fetch_snapshot_answer(
     answer: &Answer,
     leader: Option<&Leader>,

@@ -1,4 +1,5 @@
-//! The questions of the quorum in Kafka's messages: `incoming` are those of other nodes, `outgoing` those to them. Pure.
+//! Converts between the Raft layer's types and Kafka's messages: `incoming` for requests from other nodes,
+//! `outgoing` for requests to them. Pure.
 
 pub(super) mod incoming;
 pub(super) mod outgoing;

@@ -1,4 +1,4 @@
-//! What this node asks others, in Kafka's messages, and what their answers mean. Pure.
+//! Builds this node's outbound Raft requests as Kafka messages, and parses their responses. Pure.
 
 use bytes::Bytes;
 use protocol::messages::begin_quorum_epoch_request::{self, BeginQuorumEpochRequest};
@@ -23,7 +23,7 @@ use crate::quorum::voters::uuid_of;
 
 const ANSWER_BYTES: i32 = 1 << 20;
 
-/// A question as it goes out.
+/// An outbound Raft request.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Question {
     Vote(VoteRequest),
@@ -33,7 +33,7 @@ pub(crate) enum Question {
     FetchSnapshot(FetchSnapshotRequest),
 }
 
-/// An answer, and where the leader is that it names.
+/// A parsed response, with the address of the leader that it names.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Answered {
     pub(crate) answer: Answer,
@@ -52,7 +52,7 @@ pub(crate) enum AnswerFault {
     Number,
 }
 
-/// This node's addresses as each request has them.
+/// Builds the `LeaderEndpoint` list of a request type from this node's endpoints.
 macro_rules! endpoints {
     ($endpoints:expr, $module:ident) => {
         ($endpoints.iter())
@@ -65,7 +65,7 @@ macro_rules! endpoints {
     };
 }
 
-/// `endpoints` are where this node can be reached.
+/// Converts a Raft request to a Kafka request. `endpoints` are this node's.
 pub(crate) fn question(request: Request, cluster_id: &str, endpoints: &[Endpoint]) -> Question {
     let cluster_id = Some(cluster_id.to_owned());
     match request {
@@ -207,7 +207,7 @@ fn fetch(request: &raft::FetchRequest, cluster_id: Option<String>) -> FetchReque
     }
 }
 
-/// What every answer says besides.
+/// The error code, leader and epoch that every response carries.
 struct Standing {
     error: i16,
     leader: i32,
@@ -236,7 +236,7 @@ fn accept(error: i16) -> Result<(), AnswerFault> {
     }
 }
 
-/// Takes apart an answer of one of the three APIs that have the same form.
+/// Parses a `Vote`, `BeginQuorumEpoch` or `EndQuorumEpoch` response, which all have the same shape.
 macro_rules! answer_of_epochs {
     ($response:expr, |$partition:ident| $outcome:expr) => {{
         accept($response.error_code)?;
@@ -271,7 +271,7 @@ pub(crate) fn end_epoch_answer(response: &EndQuorumEpochResponse) -> Result<Answ
     answer_of_epochs!(response, |partition| Outcome::Heard)
 }
 
-/// `from` is the offset that was asked for.
+/// Parses a `Fetch` response. `from` is the request's fetch offset.
 pub(crate) fn fetch_answer(response: FetchResponse, from: i64) -> Result<Answered, AnswerFault> {
     accept(response.error_code)?;
     let topic = response.responses.into_iter().next();
