@@ -11,7 +11,7 @@ from procedure_page import CONTROLLER, QUORUM, Machine, Node, Site, blocks
 from servers import Servers
 
 VOTERS, BOOTSTRAP_SERVERS = "controller.quorum.voters", "controller.quorum.bootstrap.servers"
-# The cluster of "Form one" in deploy/README.md, from which the second procedure starts.
+# The cluster of "Create a cluster" in deploy/cluster.md, from which the second procedure starts.
 PLAINTEXT_NODE = """node.id=$ID
 process.roles=broker,controller
 log.dirs=/var/lib/millrace
