@@ -1,4 +1,4 @@
-//! What a topic's settings mean for its logs and for what producers may append. Pure.
+//! Derives the log configuration and the produce validation rules from a topic's configuration. Pure.
 
 use std::hash::BuildHasher;
 
@@ -28,7 +28,7 @@ pub(crate) fn log_config(
         timestamp_type: timestamp_type(topic),
         producer_expiration_ms: millis(settings.producer_id_expiration),
         producers_max: usize::try_from(settings.limits.producers_max).unwrap_or(usize::MAX),
-        // what is to be copied goes when it has been, or when the log's start has passed it
+        // A segment that is to be tiered is deleted only after its upload, or once the log start offset has passed it.
         retention: match topic.tier == TierUse::Copies {
             true => Retention::default(),
             false => retention(topic),
@@ -38,7 +38,7 @@ pub(crate) fn log_config(
     }
 }
 
-/// Only what has been rolled is compacted: a record must not wait longer than it may.
+/// Only rolled segments are compacted, so `max.compaction.lag.ms` also limits the age of the active segment.
 fn segment_ms(topic: &TopicConfig) -> u64 {
     if topic.cleanup_policy.compact && topic.max_compaction_lag_ms > 0 {
         topic.segment_ms.min(topic.max_compaction_lag_ms)
@@ -58,7 +58,7 @@ pub(crate) fn retention(topic: &TopicConfig) -> Retention {
     }
 }
 
-/// For segments that the remote tier has.
+/// The local retention of segments that have been copied to the remote tier.
 pub(crate) fn local_retention(topic: &TopicConfig) -> Retention {
     Retention {
         ms: topic.local_retention_ms.map(signed),
@@ -66,8 +66,8 @@ pub(crate) fn local_retention(topic: &TopicConfig) -> Retention {
     }
 }
 
-/// What a partition's segments are younger than `segment.ms` when they are rolled: the same for all
-/// segments of a partition, spread over the partitions.
+/// How much earlier than `segment.ms` a partition rolls its segments. The jitter is constant for a partition and
+/// differs between partitions.
 fn jitter(topic: &TopicConfig, id: PartitionId) -> u64 {
     let most = topic
         .segment_jitter_ms
@@ -78,7 +78,7 @@ fn jitter(topic: &TopicConfig, id: PartitionId) -> u64 {
     FixedState::default().hash_one((id.0.as_bytes(), id.1)) % most.saturating_add(1)
 }
 
-/// What a batch appended to a topic must keep to; the request adds its version and the time.
+/// The validation rules for batches produced to a topic. The caller adds the request version and the time.
 pub(crate) fn produce_rules(topic: &TopicConfig, settings: &Settings) -> ProduceRules {
     ProduceRules {
         max_message_bytes: topic.max_message_bytes as usize,
@@ -91,7 +91,7 @@ pub(crate) fn produce_rules(topic: &TopicConfig, settings: &Settings) -> Produce
     }
 }
 
-/// The codec that batches of a topic are stored in; none keeps that of the producer.
+/// The codec in which a topic stores its batches; `None` keeps the producer's.
 pub(crate) fn stored_codec(topic: &TopicConfig) -> Option<Compression> {
     match topic.compression_type {
         CompressionType::Producer => None,

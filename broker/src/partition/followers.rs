@@ -1,30 +1,31 @@
-//! What the leader of a partition knows of its followers: what they have, who is in sync, and up to where everything
-//! counts as committed. Pure: offsets and times are parameters.
+//! The leader's view of its followers: their log end offsets, the ISR, and the offset up to which records are
+//! committed. Pure: offsets and times are parameters.
 //!
-//! The in-sync replicas change in two steps: the leader asks the controller, and takes the new set up when that is
-//! committed. In between the larger of both sets decides what is committed, because either may be the one that counts.
+//! The ISR changes in two steps: the leader proposes a new ISR to the controller, and applies it once it is committed.
+//! In between, the larger of the two sets (the maximal ISR) limits the high watermark, because either may end up in
+//! effect.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How long a follower that the controller did not admit to the ISR waits before the leader asks again.
+/// How long the leader waits before it proposes a follower again that the controller did not admit to the ISR.
 const JOIN_BACKOFF: Duration = Duration::from_millis(200);
 
-/// A set of in-sync replicas, and the partition epoch that it came with.
+/// An ISR and its partition epoch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct InSync {
     pub(crate) members: Vec<i32>,
     pub(crate) partition_epoch: i32,
 }
 
-/// See the module.
+/// The follower states and the ISR of one partition, for one leader epoch.
 #[derive(Debug)]
 pub(crate) struct Followers {
     own: i32,
     in_sync: InSync,
-    /// What the controller has been asked to make of it.
-    asked: Option<Vec<i32>>,
-    /// Where the log ended when this leader took office.
+    /// The ISR that was proposed to the controller and is not committed yet.
+    proposed_isr: Option<Vec<i32>>,
+    /// The log end offset at the start of this leader epoch.
     epoch_start: i64,
     lag_max: Duration,
     followers: BTreeMap<i32, Follower>,
@@ -32,23 +33,23 @@ pub(crate) struct Followers {
 
 #[derive(Debug, Clone, Copy)]
 struct Follower {
-    /// As its fetches say; -1 before the first.
+    /// From its last fetch; -1 before the first.
     broker_epoch: i64,
-    /// It has everything before this offset; unknown until it fetches from this leader.
+    /// Its log end offset; unknown until it fetches from this leader.
     end_offset: Option<i64>,
-    /// Where its log starts; -1 as long as it has not said.
+    /// Its log start offset; -1 until it reports one.
     start_offset: i64,
-    /// Of its last fetch: when it was, and where this leader's log ended then.
+    /// The time of its last fetch. `leader_end` is the leader's log end offset at that time.
     fetched_at: Duration,
     leader_end: i64,
-    /// When it had all that the leader had; never, if it has not been in sync.
+    /// When it was last caught up with the leader; `None` if it never was.
     caught_up_at: Option<Duration>,
     /// No fetch before this time lets it join the ISR.
     joins_from: Duration,
 }
 
 impl Follower {
-    /// One that has not fetched from this leader.
+    /// Creates the state of a follower that has not fetched from this leader yet.
     fn new(caught_up_at: Option<Duration>) -> Self {
         Self {
             broker_epoch: -1,
@@ -70,13 +71,13 @@ impl Follower {
 /// A leader's view at one moment.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Moment {
-    /// The end of the leader's log.
+    /// The leader's log end offset.
     pub(crate) log_end: i64,
     pub(crate) now: Duration,
 }
 
 impl Followers {
-    /// Those of a leader that takes office now. Whoever is in sync has `lag_max` to fetch from it.
+    /// Creates the state for a new leader epoch. Members of the ISR have `lag_max` to send their first fetch.
     pub(crate) fn new(
         own: i32,
         replicas: &[i32],
@@ -87,7 +88,7 @@ impl Followers {
         let mut followers = Self {
             own,
             in_sync,
-            asked: None,
+            proposed_isr: None,
             epoch_start: at.log_end,
             lag_max,
             followers: BTreeMap::new(),
@@ -109,28 +110,28 @@ impl Followers {
         }
     }
 
-    /// What the metadata says, unless the controller's answer has said more already.
-    pub(crate) fn take_up(&mut self, replicas: &[i32], in_sync: InSync, now: Duration) {
+    /// Applies the replicas and the ISR from the metadata. A newer ISR from an `AlterPartition` response is kept.
+    pub(crate) fn apply_metadata(&mut self, replicas: &[i32], in_sync: InSync, now: Duration) {
         if in_sync.partition_epoch >= self.in_sync.partition_epoch {
             self.committed(in_sync);
         }
         self.set_replicas(replicas, now);
     }
 
-    /// A change of the in-sync replicas is committed.
+    /// Applies an ISR that the controller has committed, unless it is stale.
     pub(crate) fn committed(&mut self, in_sync: InSync) {
         if in_sync.partition_epoch < self.in_sync.partition_epoch {
             return;
         }
         if in_sync != self.in_sync {
-            self.asked = None;
+            self.proposed_isr = None;
         }
         self.in_sync = in_sync;
     }
 
-    /// The controller has refused what it was asked for.
-    pub(crate) fn refused(&mut self) {
-        for id in self.asked.take().unwrap_or_default() {
+    /// Drops the proposal that the controller rejected. Followers that it would have added back off.
+    pub(crate) fn proposal_rejected(&mut self) {
+        for id in self.proposed_isr.take().unwrap_or_default() {
             if let Some(follower) = self.followers.get_mut(&id)
                 && !self.in_sync.members.contains(&id)
             {
@@ -139,7 +140,7 @@ impl Followers {
         }
     }
 
-    /// Where the log ended when this leader's epoch began.
+    /// The log end offset at the start of this leader epoch.
     pub(crate) fn epoch_start(&self) -> i64 {
         self.epoch_start
     }
@@ -155,18 +156,21 @@ impl Followers {
         &self.in_sync
     }
 
-    /// What the controller is being asked for.
-    pub(crate) fn asked(&self) -> Option<&[i32]> {
-        self.asked.as_deref()
+    /// The ISR that is proposed to the controller, if any.
+    pub(crate) fn proposed_isr(&self) -> Option<&[i32]> {
+        self.proposed_isr.as_deref()
     }
 
-    /// The follower nearest to the end of the log, of those in sync that a consumer may read from an offset on.
+    /// Returns the in-sync follower with the highest log end offset, among those that have reached `offset` and satisfy
+    /// `is_wanted`.
     pub(crate) fn furthest(&self, offset: i64, is_wanted: impl Fn(i32) -> bool) -> Option<i32> {
-        let readable = self.followers.iter().filter(|(id, one)| {
-            self.in_sync.members.contains(id) && one.end_offset >= Some(offset) && is_wanted(**id)
+        let readable = self.followers.iter().filter(|(id, follower)| {
+            self.in_sync.members.contains(id)
+                && follower.end_offset >= Some(offset)
+                && is_wanted(**id)
         });
         readable
-            .max_by_key(|(_, one)| one.end_offset)
+            .max_by_key(|(_, follower)| follower.end_offset)
             .map(|(id, _)| *id)
     }
 
@@ -177,13 +181,15 @@ impl Followers {
             .filter_map(|follower| follower.end_offset)
     }
 
-    /// The broker epoch of a follower, as far as it has said; -1 otherwise.
+    /// The broker epoch that a follower last reported, or -1.
     pub(crate) fn broker_epoch(&self, id: i32) -> i64 {
-        self.followers.get(&id).map_or(-1, |one| one.broker_epoch)
+        self.followers
+            .get(&id)
+            .map_or(-1, |follower| follower.broker_epoch)
     }
 
-    /// A follower whose log starts at `start_offset` asks for what comes from an offset on, so it has everything before.
-    /// Says whether it has deleted records since it was heard last.
+    /// Records a fetch from `offset`, which shows that the follower has everything before it. Returns whether its log
+    /// start offset has advanced since its last fetch.
     pub(crate) fn fetched(
         &mut self,
         id: i32,
@@ -214,14 +220,15 @@ impl Followers {
         has_deleted
     }
 
-    /// Whether none of the followers that live has records before an offset.
+    /// Whether all live followers have deleted their records before an offset.
     pub(crate) fn have_deleted(&self, before: i64, is_alive: impl Fn(i32) -> bool) -> bool {
         let mut followers = self.followers.iter();
-        followers.all(|(id, one)| one.start_offset >= before || !is_alive(*id))
+        followers.all(|(id, follower)| follower.start_offset >= before || !is_alive(*id))
     }
 
-    /// Up to where every replica that counts has the log; the leader's own part is not in it. `None`: too few are in sync, and
-    /// nothing more counts as committed until there are `in_sync_min`.
+    /// Returns the lowest log end offset of the followers that limit the high watermark; the leader's own log is not
+    /// considered. Returns `None` while the ISR is smaller than `in_sync_min`: the high watermark must not advance
+    /// then.
     pub(crate) fn replicated(
         &self,
         in_sync_min: usize,
@@ -231,48 +238,55 @@ impl Followers {
         if self.in_sync.members.len() < in_sync_min.min(self.followers.len() + 1) {
             return None;
         }
-        // one that has caught up and is about to join is waited for, else it would never see the end
+        // Also wait for a follower that has caught up and is about to join, or it might never reach the high watermark.
         let counts = |id: i32, follower: &Follower| {
             self.counts(id)
                 || (follower.is_caught_up(at.log_end, at.now, self.lag_max) && may_join(id))
         };
-        let counted = self.followers.iter().filter(|(id, one)| counts(**id, one));
+        let counted = self
+            .followers
+            .iter()
+            .filter(|(id, follower)| counts(**id, follower));
         let ends = counted.map(|(_, follower)| follower.end_offset.unwrap_or(0));
         Some(ends.min().unwrap_or(i64::MAX))
     }
 
-    /// Whether a replica is in the larger of both sets.
+    /// Whether a replica is in the maximal ISR: the committed or the proposed one.
     fn counts(&self, id: i32) -> bool {
         self.in_sync.members.contains(&id)
-            || self.asked.as_ref().is_some_and(|asked| asked.contains(&id))
+            || self
+                .proposed_isr
+                .as_ref()
+                .is_some_and(|proposed_isr| proposed_isr.contains(&id))
     }
 
-    /// Asks for a follower to be in sync, if it has everything that is committed and began with this leader. Says whether
-    /// the controller is to be told.
+    /// Proposes to add a follower to the ISR if it has reached both the high watermark and the start of this leader
+    /// epoch. Returns whether there is a new proposal to send.
     pub(crate) fn join(&mut self, id: i32, high_watermark: i64) -> bool {
         let least = high_watermark.max(self.epoch_start);
         let has_all = (self.followers.get(&id))
             .filter(|follower| follower.fetched_at >= follower.joins_from)
             .and_then(|follower| follower.end_offset)
             .is_some_and(|end| end >= least);
-        if !has_all || self.asked.is_some() || self.in_sync.members.contains(&id) {
+        if !has_all || self.proposed_isr.is_some() || self.in_sync.members.contains(&id) {
             return false;
         }
         let mut members = self.in_sync.members.clone();
         members.push(id);
-        self.asked = Some(members);
+        self.proposed_isr = Some(members);
         true
     }
 
-    /// Asks for those to be out of sync that have not kept up. Says whether the controller is to be told.
+    /// Proposes to remove lagging followers from the ISR. Returns whether there is a new proposal to send.
     pub(crate) fn drop_lagging(&mut self, at: Moment) -> bool {
-        if self.asked.is_some() {
+        if self.proposed_isr.is_some() {
             return false;
         }
         let keeps_up = |id: &i32| {
             let follower = self.followers.get(id);
             *id == self.own
-                || follower.is_some_and(|one| one.is_caught_up(at.log_end, at.now, self.lag_max))
+                || follower
+                    .is_some_and(|follower| follower.is_caught_up(at.log_end, at.now, self.lag_max))
         };
         let (members, lagging): (Vec<i32>, Vec<i32>) =
             self.in_sync.members.iter().partition(|id| keeps_up(id));
@@ -280,12 +294,12 @@ impl Followers {
             return false;
         }
         assert!(!lagging.contains(&self.own), "a leader stays in its ISR");
-        self.asked = Some(members);
+        self.proposed_isr = Some(members);
         true
     }
 
-    /// Whether the high watermark may be told to those who ask for the end of the log: a new leader does not know what was
-    /// committed before it until its followers have come as far as it was then.
+    /// Whether the high watermark may be returned as the latest offset. A new leader does not know what was committed
+    /// before its election until the high watermark reaches the start of its epoch.
     pub(crate) fn knows_end(&self, high_watermark: i64) -> bool {
         high_watermark >= self.epoch_start
     }
@@ -353,7 +367,7 @@ mod tests {
         followers.fetched(2, 7, (0, 100), at(120, 1));
         assert!(!followers.join(2, 110));
         assert!(followers.join(2, 100));
-        assert_eq!(followers.asked(), Some(&[1, 2][..]));
+        assert_eq!(followers.proposed_isr(), Some(&[1, 2][..]));
         assert_eq!(
             replicated(&followers, at(120, 1)),
             Some(100),
@@ -361,7 +375,7 @@ mod tests {
         );
         followers.fetched(3, 7, (0, 120), at(120, 1));
         assert!(!followers.join(3, 100), "one change at a time");
-        followers.refused();
+        followers.proposal_rejected();
         assert!(followers.join(3, 100));
     }
 
@@ -370,7 +384,7 @@ mod tests {
         let mut followers = led_by_1(&[1], 0);
         followers.fetched(2, 7, (0, 0), at(0, 1));
         assert!(followers.join(2, 0));
-        followers.refused();
+        followers.proposal_rejected();
         followers.fetched(2, 7, (0, 0), at(0, 1));
         assert!(!followers.join(2, 0));
         followers.fetched(2, 7, (0, 0), at(0, 2));
@@ -384,12 +398,12 @@ mod tests {
         followers.fetched(3, 7, (0, 4), at(10, 20));
         assert!(!followers.drop_lagging(at(20, 30)));
         assert!(followers.drop_lagging(at(20, 31)), "3 was never at the end");
-        assert_eq!(followers.asked(), Some(&[1, 2][..]));
+        assert_eq!(followers.proposed_isr(), Some(&[1, 2][..]));
         assert_eq!(replicated(&followers, at(20, 31)), Some(4));
         followers.committed(in_sync(&[1, 2], 1));
         assert_eq!(replicated(&followers, at(20, 51)), Some(10));
         assert!(followers.drop_lagging(at(20, 51)));
-        assert_eq!(followers.asked(), Some(&[1][..]));
+        assert_eq!(followers.proposed_isr(), Some(&[1][..]));
     }
 
     #[test]
@@ -419,8 +433,8 @@ mod tests {
         followers.fetched(2, 7, (0, 0), at(0, 1));
         assert!(followers.join(2, 0));
         followers.committed(in_sync(&[1, 2], 5));
-        assert_eq!(followers.asked(), None);
-        followers.take_up(&[1, 2], in_sync(&[1], 4), Duration::ZERO);
+        assert_eq!(followers.proposed_isr(), None);
+        followers.apply_metadata(&[1, 2], in_sync(&[1], 4), Duration::ZERO);
         assert_eq!(followers.in_sync(), &in_sync(&[1, 2], 5));
         followers.fetched(3, 7, (0, 0), at(0, 1));
         assert!(!followers.join(3, 0), "it is a replica no more");

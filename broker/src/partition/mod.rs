@@ -1,6 +1,6 @@
-//! One partition on the shard that owns it: its log under the rules of whoever leads or follows. Shell.
+//! A partition on the shard that owns it: its log, and its role as leader or follower. Shell.
 //!
-//! Fourth step of both walks.
+//! This is the fourth step of the produce and fetch paths in `broker/README.md`.
 
 pub(crate) mod config;
 pub(crate) mod followers;
@@ -26,26 +26,26 @@ use storage::log::{
 };
 
 pub(crate) use self::office::CommitRules;
-use self::office::Office;
+use self::office::ReplicaRole;
 pub(crate) use self::transaction::{Admission, Standing};
 
 /// A partition that this broker has a replica of.
 #[derive(Debug)]
 pub(crate) struct Partition {
     log: Rc<Log>,
-    office: Office,
+    role: ReplicaRole,
 }
 
-/// What was appended and is not committed yet.
+/// Records that were appended and are not committed yet.
 pub(crate) struct InLog {
     partition: Rc<Partition>,
     appended: Appended,
-    /// In which it was appended: another leader may have other records at these offsets.
+    /// The leader epoch of the append. Another leader may have different records at these offsets.
     leader_epoch: i32,
 }
 
 impl InLog {
-    /// Call this when it has just been appended.
+    /// Must be called right after the append, while the leader epoch is unchanged.
     pub(crate) fn new(partition: Rc<Partition>, appended: Appended) -> Self {
         let leader_epoch = partition.leader_epoch();
         Self {
@@ -77,19 +77,20 @@ impl InLog {
     }
 }
 
-/// By place in the request. Most requests have one partition, and of these many wait at a time.
+/// Results with their index in the request. One is stored inline: most requests have one partition, and many such
+/// requests wait at a time.
 pub(crate) type ByPlace<T> = SmallVec<[(usize, Result<T, ErrorCode>); 1]>;
 
-/// What somebody wants to know before he is told that records are appended.
+/// The condition for acknowledging appended records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Until {
     /// They are durable on this broker.
     Durable,
-    /// They are durable here and on every replica in sync, which may take so long.
+    /// They are durable here and on every member of the ISR, within this timeout.
     Committed(Duration),
 }
 
-/// Waits for all of it; what never will be so gets the reason. One timeout covers all, and starts with this call.
+/// Waits until every append meets the condition or fails. One timeout covers all of them, and starts with this call.
 pub(crate) fn wait_for_all(
     mut all: ByPlace<InLog>,
     until: Until,
@@ -104,26 +105,26 @@ pub(crate) fn wait_for_all(
             }
         }
         all.into_iter()
-            .map(|(place, in_log)| (place, in_log.map(|in_log| in_log.appended)))
+            .map(|(index, in_log)| (index, in_log.map(|in_log| in_log.appended)))
             .collect()
     }
 }
 
-/// `isolation.level`: what a consumer wants to see of transactions.
+/// `isolation.level`: which transactional records a fetch may see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Isolation {
     ReadUncommitted,
-    /// Nothing from the first open transaction on.
+    /// Only records before the first open transaction.
     ReadCommitted,
-    /// A follower: also what is not committed.
+    /// For followers: includes records above the high watermark.
     LogEnd,
 }
 
 impl Isolation {
-    /// As a request gives it.
+    /// Parses the isolation level of a request.
     ///
     /// # Errors
-    /// `UNKNOWN_SERVER_ERROR`, as Kafka answers another level than these two.
+    /// `UNKNOWN_SERVER_ERROR` for any level other than 0 and 1, as in Kafka.
     pub(crate) fn from_level(level: i8) -> Result<Self, ErrorCode> {
         match level {
             0 => Ok(Self::ReadUncommitted),
@@ -155,10 +156,11 @@ impl Bounds {
 }
 
 impl Partition {
-    /// One that this broker leads as its only replica; [`Partition::take_up`] says what else it is.
+    /// Creates a partition that this broker leads as the only replica, until [`Partition::take_up`]
+    /// applies its assignment.
     pub(crate) fn new(log: Rc<Log>, leader_epoch: i32) -> Self {
-        let office = Office::alone(leader_epoch);
-        Self { log, office }
+        let role = ReplicaRole::alone(leader_epoch);
+        Self { log, role }
     }
 
     pub(crate) fn log(&self) -> &Rc<Log> {
@@ -197,7 +199,7 @@ impl Partition {
     /// Appends one validated batch; it is acknowledged when the high watermark has passed it.
     ///
     /// # Errors
-    /// Kafka's code for what the log refused.
+    /// The Kafka error code for the log's rejection.
     pub(crate) fn append(
         &self,
         records: &[u8],
@@ -216,11 +218,11 @@ impl Partition {
         appended.map_err(|error| self.append_error(&error))
     }
 
-    /// Appends a marker, which ends a producer's transaction here; it counts when the high
-    /// watermark has passed it.
+    /// Appends a transaction marker, which ends a producer's transaction in this partition. It takes effect when the
+    /// high watermark has passed it.
     ///
     /// # Errors
-    /// Kafka's code for what the log refused.
+    /// The Kafka error code for the log's rejection.
     pub(crate) fn append_marker(
         &self,
         marker: &Marker,
@@ -244,10 +246,10 @@ impl Partition {
         }
     }
 
-    /// Whole committed batches from the one that holds `offset` on.
+    /// Reads whole batches below the high watermark, starting with the one that contains `offset`.
     ///
     /// # Errors
-    /// `OFFSET_OUT_OF_RANGE`, or `KAFKA_STORAGE_ERROR` for a log out of service.
+    /// `OFFSET_OUT_OF_RANGE`, or `KAFKA_STORAGE_ERROR` if the log is offline.
     pub(crate) async fn read(
         &self,
         offset: i64,
@@ -259,7 +261,7 @@ impl Partition {
             .await
     }
 
-    /// The same for a follower: also what is not committed, or not durable here yet.
+    /// Reads for a follower, including records that are not committed or not yet durable here.
     ///
     /// # Errors
     /// As [`Partition::read`].
@@ -274,8 +276,8 @@ impl Partition {
             .await
     }
 
-    /// The same for who reads committed records only: nothing that is not decided, and with it the
-    /// aborted transactions, whose records the client passes over.
+    /// Reads for a `read_committed` consumer, up to the last stable offset. Also returns the aborted transactions,
+    /// whose records the client skips.
     ///
     /// # Errors
     /// As [`Partition::read`].
@@ -311,7 +313,7 @@ impl Partition {
         read.map_err(|error| self.read_error(&error))
     }
 
-    /// Deletes the records before an offset, durably; returns the log start offset as it is then.
+    /// Durably deletes the records before an offset, and returns the new log start offset.
     ///
     /// # Errors
     /// `OFFSET_OUT_OF_RANGE` beyond the high watermark, or `KAFKA_STORAGE_ERROR`.
@@ -320,17 +322,17 @@ impl Partition {
         advanced.map_err(|error| match error {
             StartOffsetError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
             StartOffsetError::Io(_) | StartOffsetError::StorageFailed => {
-                tracing::error!(partition = %self.log.id(), "records are not deleted: {error}");
+                tracing::error!(partition = %self.log.id(), "failed to delete records: {error}");
                 ErrorCode::KafkaStorageError
             }
         })
     }
 
-    /// Where our log leaves the client's (KIP-595): it has `offset` after records of `epoch`, but
-    /// here that epoch ended before. `-1` says nothing of an epoch.
+    /// Returns the diverging epoch (KIP-595) if the client has reached `offset` in `epoch`, but that epoch ended
+    /// earlier in this log. An epoch of `-1` skips the check.
     ///
     /// # Errors
-    /// `OFFSET_OUT_OF_RANGE`: nothing is known of that epoch.
+    /// `OFFSET_OUT_OF_RANGE` if the epoch is unknown.
     pub(crate) fn divergence(
         &self,
         epoch: i32,
@@ -350,7 +352,7 @@ impl Partition {
         }))
     }
 
-    /// KIP-320: the client's idea of the leader epoch against ours.
+    /// Validates the client's current leader epoch (KIP-320).
     ///
     /// # Errors
     /// `FENCED_LEADER_EPOCH` for an older one, `UNKNOWN_LEADER_EPOCH` for a newer one.
@@ -359,7 +361,7 @@ impl Partition {
     }
 
     pub(crate) fn leader_epoch(&self) -> i32 {
-        self.office.leader_epoch()
+        self.role.leader_epoch()
     }
 
     /// The first readable record at or after `timestamp`.
@@ -413,7 +415,7 @@ impl Partition {
                 tracing::warn!(partition = %self.log.id(), "read failed: {error}");
                 ErrorCode::CorruptMessage
             }
-            // no retry will help, and clients give up for this code alone
+            // No retry will help, and this is the only error code on which clients give up.
             ReadError::Damaged { .. } => {
                 tracing::error!(
                     partition = %self.log.id(),
@@ -429,7 +431,7 @@ impl Partition {
         !self.is_led_here() || isr > Some(1)
     }
 
-    /// Kafka's code for what the log refused.
+    /// Maps an append error to its Kafka error code.
     fn append_error(&self, error: &AppendError) -> ErrorCode {
         match error {
             AppendError::Sequence(SequenceError::OutOfOrder { .. }) => {
@@ -447,17 +449,17 @@ impl Partition {
             AppendError::Damaged(_) => ErrorCode::CorruptMessage,
             AppendError::NotNext { .. } => ErrorCode::UnknownServerError,
             AppendError::BatchTooLarge { .. } => ErrorCode::MessageTooLarge,
-            // retriable: room comes back, or the broker does
+            // retriable: space is freed, or the broker restarts
             AppendError::JournalFull
             | AppendError::DiskFull
             | AppendError::Truncating
             | AppendError::Closing => ErrorCode::KafkaStorageError,
-            AppendError::StorageFailed => self.out_of_service(),
+            AppendError::StorageFailed => self.offline_error(),
         }
     }
 
-    /// The log takes nothing more, and what was appended may never be durable.
-    fn out_of_service(&self) -> ErrorCode {
+    /// The error code for a log that accepts no more writes, and whose appended records may never become durable.
+    fn offline_error(&self) -> ErrorCode {
         match (self.log.is_deleted(), self.is_led_here()) {
             (false, _) => ErrorCode::KafkaStorageError,
             (true, true) => ErrorCode::UnknownTopicOrPartition,
@@ -475,7 +477,7 @@ impl Partition {
     }
 }
 
-/// The rule of [`Partition::check_leader_epoch`]; `-1` claims nothing.
+/// Implements [`Partition::check_leader_epoch`]; `-1` skips the check.
 fn check_epoch(claimed: i32, current: i32) -> Result<(), ErrorCode> {
     match claimed {
         -1 => Ok(()),

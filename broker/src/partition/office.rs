@@ -1,4 +1,4 @@
-//! Whether this broker leads a partition or follows another, and who waits for what it commits. Shell; `followers` has the
+//! Leader and follower transitions of a partition, and waiting for records to be committed. Shell; `followers` has the
 //! rules.
 
 use std::cell::{Cell, RefCell};
@@ -20,19 +20,19 @@ use crate::metadata::image::PartitionImage;
 /// Neither the fencing of a follower nor the deletion of the log wakes a waiting `DeleteRecords`, so it checks this often.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// What a broker is to one partition.
+/// This broker's role for one partition.
 #[derive(Debug)]
-pub(super) struct Office {
+pub(super) struct ReplicaRole {
     leader_epoch: Cell<i32>,
     leads: Cell<bool>,
-    /// None where there is no other replica, as with most partitions of a broker alone.
+    /// `None` on a follower and for a single replica, which is the usual case on a standalone broker.
     followers: RefCell<Option<Box<Followers>>>,
     /// Notified when another leader epoch begins, or a follower has deleted records.
     changed: Event,
 }
 
-impl Office {
-    /// Of the only replica.
+impl ReplicaRole {
+    /// The role of a partition's only replica.
     pub(super) fn alone(leader_epoch: i32) -> Self {
         Self {
             leader_epoch: Cell::new(leader_epoch),
@@ -51,74 +51,74 @@ impl Office {
     }
 }
 
-/// What decides beside the followers themselves what is committed.
+/// The inputs to the high watermark other than the followers' progress.
 pub(crate) struct CommitRules<'a> {
     /// `min.insync.replicas`.
     pub(crate) in_sync_min: usize,
-    /// Whether a follower could be in sync as far as the metadata knows.
+    /// Whether the metadata allows a follower to join the ISR.
     pub(crate) may_join: &'a dyn Fn(i32) -> bool,
 }
 
 impl Partition {
     /// Whether this broker leads the partition.
     pub(crate) fn is_led_here(&self) -> bool {
-        self.office.leads.get()
+        self.role.leads.get()
     }
 
-    /// Takes up what the metadata says of the partition, which has a replica on this broker, `own`.
-    pub(crate) fn take_up(&self, placed: &PartitionImage, own: i32, lag_max: Duration) {
-        if placed.leader_epoch < self.office.leader_epoch.get() {
+    /// Applies the partition's state from the metadata, unless its leader epoch is stale. `own` is this broker's id.
+    pub(crate) fn take_up(&self, assignment: &PartitionImage, own: i32, lag_max: Duration) {
+        if assignment.leader_epoch < self.role.leader_epoch.get() {
             return;
         }
-        if placed.leader == own {
-            self.lead(placed, own, lag_max);
+        if assignment.leader == own {
+            self.lead(assignment, own, lag_max);
         } else {
-            self.follow(placed.leader_epoch);
+            self.follow(assignment.leader_epoch);
         }
     }
 
-    fn lead(&self, placed: &PartitionImage, own: i32, lag_max: Duration) {
-        let takes_office = !self.office.leads_in(placed.leader_epoch);
-        let mut followers = self.office.followers.borrow_mut();
-        if placed.replicas.len() <= 1 {
+    fn lead(&self, assignment: &PartitionImage, own: i32, lag_max: Duration) {
+        let is_new_leader = !self.role.leads_in(assignment.leader_epoch);
+        let mut followers = self.role.followers.borrow_mut();
+        if assignment.replicas.len() <= 1 {
             *followers = None;
             self.log.set_replicated(i64::MAX);
         } else {
             let in_sync = InSync {
-                members: placed.isr.clone(),
-                partition_epoch: placed.partition_epoch,
+                members: assignment.isr.clone(),
+                partition_epoch: assignment.partition_epoch,
             };
             let at = self.moment();
             match &mut *followers {
-                Some(followers) if !takes_office => {
+                Some(followers) if !is_new_leader => {
                     let before = followers.in_sync().clone();
-                    followers.take_up(&placed.replicas, in_sync, at.now);
+                    followers.apply_metadata(&assignment.replicas, in_sync, at.now);
                     self.note_isr_change(&before, followers);
                 }
                 _ => {
-                    // followers with older tails are told where the epochs before it ended
-                    self.log.begin_epoch(placed.leader_epoch);
-                    let new = Followers::new(own, &placed.replicas, in_sync, at, lag_max);
+                    // This lets followers with diverging records learn where the earlier epochs ended.
+                    self.log.begin_epoch(assignment.leader_epoch);
+                    let new = Followers::new(own, &assignment.replicas, in_sync, at, lag_max);
                     *followers = Some(Box::new(new));
                 }
             }
         }
         drop(followers);
-        if takes_office {
-            self.begin(placed.leader_epoch, true);
+        if is_new_leader {
+            self.begin(assignment.leader_epoch, true);
         }
     }
 
     fn follow(&self, leader_epoch: i32) {
-        if self.is_led_here() || self.office.leader_epoch.get() != leader_epoch {
-            // from now on the leader says what is committed
+        if self.is_led_here() || self.role.leader_epoch.get() != leader_epoch {
+            // from now on, the high watermark comes from the leader
             self.log.set_replicated(self.high_watermark().get());
-            *self.office.followers.borrow_mut() = None;
+            *self.role.followers.borrow_mut() = None;
             self.begin(leader_epoch, false);
         }
     }
 
-    /// The controller has committed the ISR that this leader asked for.
+    /// Applies the ISR that this leader proposed and the controller committed.
     pub(crate) fn isr_committed(&self, in_sync: InSync) {
         self.with_followers(|followers, _| {
             let before = followers.in_sync().clone();
@@ -157,13 +157,13 @@ impl Partition {
 
     fn begin(&self, leader_epoch: i32, leads: bool) {
         assert!(
-            leader_epoch >= self.office.leader_epoch.get(),
+            leader_epoch >= self.role.leader_epoch.get(),
             "leader epochs never fall"
         );
-        self.office.leader_epoch.set(leader_epoch);
-        self.office.leads.set(leads);
-        self.office.changed.notify();
-        // what they wait for was of another epoch
+        self.role.leader_epoch.set(leader_epoch);
+        self.role.leads.set(leads);
+        self.role.changed.notify();
+        // pending waits belong to the previous epoch
         self.log.durable().wake_all();
         self.high_watermark().wake_all();
     }
@@ -175,17 +175,17 @@ impl Partition {
         }
     }
 
-    /// Asks the followers' state; `None` where there are none, or another broker leads.
+    /// Runs `action` on the follower states. Returns `None` if there are no followers, or another broker leads.
     pub(crate) fn with_followers<R>(
         &self,
-        ask: impl FnOnce(&mut Followers, Moment) -> R,
+        action: impl FnOnce(&mut Followers, Moment) -> R,
     ) -> Option<R> {
-        let mut followers = self.office.followers.borrow_mut();
+        let mut followers = self.role.followers.borrow_mut();
         let followers = followers.as_deref_mut()?;
-        Some(ask(followers, self.moment()))
+        Some(action(followers, self.moment()))
     }
 
-    /// Raises the high watermark to what every replica has that counts.
+    /// Advances the high watermark to the offset that all required replicas have reached.
     pub(crate) fn commit_replicated(&self, rules: &CommitRules<'_>) {
         let replicated = self.with_followers(|followers, at| {
             followers.replicated(rules.in_sync_min, rules.may_join, at)
@@ -202,27 +202,27 @@ impl Partition {
         }
     }
 
-    /// Waits until everything before an offset is committed that this leader has appended in an epoch.
+    /// Waits until the records before `end`, which this leader appended in `epoch`, are committed.
     ///
     /// # Errors
-    /// `NOT_LEADER_OR_FOLLOWER` when another epoch begins, `REQUEST_TIMED_OUT` when the other replicas take longer than
-    /// `time`, or the log is out of service. The records may still come to be committed.
+    /// `NOT_LEADER_OR_FOLLOWER` if another epoch begins, `REQUEST_TIMED_OUT` if the followers take longer than `time`,
+    /// or the error of an offline log. The records may still be committed later.
     pub(crate) async fn committed(
         &self,
         end: i64,
         epoch: i32,
         time: Duration,
     ) -> Result<(), ErrorCode> {
-        if self.office.followers.borrow().is_none() {
+        if self.role.followers.borrow().is_none() {
             return self.passes(self.high_watermark(), end, epoch).await;
         }
-        // in a box: nearly all that wait have no other replica to wait for
+        // Boxed to keep the future small: nearly all waits are for partitions without followers.
         let passing = self.passes(self.high_watermark(), end, epoch);
         let decided = Box::pin(tasks::timeout(time, passing)).await;
         decided.unwrap_or(Err(ErrorCode::RequestTimedOut))
     }
 
-    /// Waits until one of the log's watermarks has passed what was appended in this epoch, or the epoch is over.
+    /// Waits until one of the log's watermarks reaches `end`, or the leader epoch ends.
     pub(crate) async fn passes(
         &self,
         watermark: &Watermark,
@@ -230,13 +230,13 @@ impl Partition {
         epoch: i32,
     ) -> Result<(), ErrorCode> {
         let mut reached = pin!(watermark.wait_for(end));
-        poll_fn(|context| match self.office.leads_in(epoch) {
+        poll_fn(|context| match self.role.leads_in(epoch) {
             true => reached.as_mut().poll(context),
             false => Poll::Ready(Ok(())),
         })
         .await
-        .map_err(|_| self.out_of_service())?;
-        match self.office.leads_in(epoch) {
+        .map_err(|_| self.offline_error())?;
+        match self.role.leads_in(epoch) {
             true => Ok(()),
             false => Err(ErrorCode::NotLeaderOrFollower),
         }
@@ -247,11 +247,11 @@ impl Partition {
         let fetched =
             self.with_followers(|followers, at| followers.fetched(id, broker_epoch, offsets, at));
         if fetched == Some(true) {
-            self.office.changed.notify();
+            self.role.changed.notify();
         }
     }
 
-    /// Waits until no follower that lives has records before an offset.
+    /// Waits until all live followers have deleted their records before an offset.
     ///
     /// # Errors
     /// `REQUEST_TIMED_OUT` when they take longer than `time`; they will delete them nevertheless.
@@ -274,17 +274,17 @@ impl Partition {
             if left.is_zero() {
                 return Err(ErrorCode::RequestTimedOut);
             }
-            let changed = self.office.changed.until(is_decided);
+            let changed = self.role.changed.until(is_decided);
             let (Ok(()) | Err(Elapsed)) = tasks::timeout(left.min(RECHECK_INTERVAL), changed).await;
         }
         match (self.log.is_deleted(), self.is_led_here()) {
-            (true, _) => Err(self.out_of_service()),
+            (true, _) => Err(self.offline_error()),
             (false, true) => Ok(()),
             (false, false) => Err(ErrorCode::NotLeaderOrFollower),
         }
     }
 
-    /// Whether the end of what is committed may be told: see [`Followers::knows_end`].
+    /// Whether the high watermark may be returned as the latest offset; see [`Followers::knows_end`].
     pub(crate) fn knows_end(&self) -> bool {
         let high_watermark = self.high_watermark().get();
         self.with_followers(|followers, _| followers.knows_end(high_watermark))

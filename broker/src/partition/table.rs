@@ -1,9 +1,9 @@
-//! The partitions that one shard owns and has opened, and those of others known to be open. Shell.
+//! The partitions that one shard owns and has opened, and the partitions of other shards that are known to be open.
+//! Shell.
 //!
-//! A partition is opened when it is first asked for, so a broker with many partitions starts at
-//! once. Whoever asks while it is being opened waits for the same opening. `known_open` spares the
-//! question to the owner: appends to another shard's partition are only sent once it is open, and
-//! then run there in the order sent.
+//! A partition is opened on first use, so a broker with many partitions starts immediately. Concurrent requests wait
+//! for the same open. `known_open` saves a call to the owner: appends to another shard's partition are sent only once
+//! it is open, and then run there in the order sent.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -15,7 +15,7 @@ use protocol::types::Uuid;
 
 use crate::partition::Partition;
 
-/// A partition's identity: topics can be deleted and made again under the same name.
+/// Identifies a partition by topic id and index, because a topic can be deleted and recreated under the same name.
 pub(crate) type PartitionId = (Uuid, i32);
 
 #[derive(Debug)]
@@ -28,22 +28,22 @@ enum Entry {
 /// Why a partition is not open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unopened {
-    /// Its files are damaged or cannot be read: a restart may open it, or healing replaces them.
+    /// Its files are corrupt or unreadable. A restart may open it, or healing replaces the files.
     UntilRestart,
-    /// There was no space, no descriptor or no memory: the next request for it tries again.
+    /// Disk space, file descriptors or memory ran out. The next request for it tries again.
     ForNow,
 }
 
-/// What a partition was when it was taken out.
+/// The state of a partition when it was removed from the table.
 #[derive(Clone)]
 pub(crate) enum Removed {
     Open(Rc<Partition>),
-    /// Whoever opens it gets it back from [`PartitionTable::settle`].
+    /// The task that is opening it gets it back from [`PartitionTable::settle`].
     Opening,
     Closed,
 }
 
-/// See the module.
+/// The state of each partition that this shard has tried to open.
 #[derive(Debug, Default)]
 pub(crate) struct PartitionTable {
     entries: RefCell<HashMap<PartitionId, Entry>>,
@@ -69,16 +69,16 @@ impl PartitionTable {
         open.collect()
     }
 
-    /// How many cannot be opened until a restart.
+    /// The number of partitions that are offline until a restart.
     pub(crate) fn failed(&self) -> usize {
         self.entries
             .borrow()
             .values()
-            .filter(|it| matches!(it, Entry::Failed(Unopened::UntilRestart)))
+            .filter(|entry| matches!(entry, Entry::Failed(Unopened::UntilRestart)))
             .count()
     }
 
-    /// Notes that a partition is being opened; `false` when that is under way or done already.
+    /// Marks a partition as being opened. Returns `false` if it is already being opened, open or offline.
     pub(crate) fn begin_opening(&self, id: PartitionId) -> bool {
         let mut entries = self.entries.borrow_mut();
         let begins = match entries.get(&id) {
@@ -93,13 +93,13 @@ impl PartitionTable {
         begins
     }
 
-    /// Whether it could not be opened for now.
+    /// Whether the last attempt to open the partition failed with a retriable error.
     pub(crate) fn may_open_later(&self, id: PartitionId) -> bool {
         let entries = self.entries.borrow();
         matches!(entries.get(&id), Some(Entry::Failed(Unopened::ForNow)))
     }
 
-    /// The partition, once its opening is over.
+    /// Waits until the partition has been opened, and returns it.
     ///
     /// # Errors
     /// `KAFKA_STORAGE_ERROR`: it could not be opened; see [`Unopened`] for how long.
@@ -116,8 +116,8 @@ impl PartitionTable {
         .await
     }
 
-    /// Ends an opening. Gives its result back when the topic was deleted meanwhile: the log is the caller's to
-    /// delete.
+    /// Stores the result of an open and wakes the waiters. If the topic was deleted in the meantime, it returns the
+    /// result instead, and the caller must delete the log.
     pub(crate) fn settle(
         &self,
         id: PartitionId,
@@ -137,7 +137,7 @@ impl PartitionTable {
         None
     }
 
-    /// Takes a partition out, as its topic is deleted.
+    /// Removes a partition from the table, for example because its topic is deleted.
     pub(crate) fn remove(&self, id: PartitionId) -> Removed {
         self.known_open.borrow_mut().remove(&id);
         match self.entries.borrow_mut().remove(&id) {

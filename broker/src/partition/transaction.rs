@@ -1,42 +1,42 @@
-//! Whether records of a transaction may enter a partition. Pure but for the look at the log.
+//! Decides whether transactional records may be appended to a partition. Pure but for reading the log's producer state.
 //!
-//! They may where the transaction is open. To open it, the transaction coordinator is asked first
-//! (KIP-890); what it says is void when a marker comes before the records do.
+//! They may be appended if the transaction is open in the partition. To open it, the broker first verifies it with the
+//! transaction coordinator (KIP-890). The verification is void if a marker arrives before the records.
 
 use protocol::error_code::ErrorCode;
 use storage::log::ProducerState;
 
 use super::Partition;
 
-/// The last marker of a producer that a partition had seen at some moment.
+/// The offset of a producer's last transaction marker in a partition, at some point in time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LastMarker(Option<i64>);
 
-/// How a producer's transaction stands in a partition.
+/// The state of a producer's transaction in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Standing {
     Open,
     Closed(LastMarker),
 }
 
-/// Why records of a transaction may enter.
+/// The reason why transactional records may be appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Admission {
     /// The transaction was open.
     Open,
-    /// The coordinator knows of it, and was asked after this marker.
+    /// The coordinator verified the transaction after this marker.
     Verified(LastMarker),
     /// The coordinator has added the partition for these records: they are its first.
     Added,
-    /// Nobody was asked: that is switched off, or the records belong to no transaction.
+    /// No verification took place: it is disabled, or the records are not transactional.
     Unchecked,
 }
 
 impl Partition {
-    /// Where a producer stands with its transaction.
+    /// Returns the state of a producer's transaction.
     ///
     /// # Errors
-    /// `INVALID_PRODUCER_EPOCH`: it is fenced, which the partition knows without the coordinator.
+    /// `INVALID_PRODUCER_EPOCH` if the producer state shows that the producer is fenced.
     pub(crate) fn standing(
         &self,
         producer_id: i64,
@@ -49,7 +49,7 @@ impl Partition {
         Ok(standing(known, producer_epoch))
     }
 
-    /// Whether records may enter now that were admitted before.
+    /// Checks that records that were admitted earlier may still be appended.
     ///
     /// # Errors
     /// `INVALID_PRODUCER_EPOCH`: the producer was fenced meanwhile, or its transaction was ended
@@ -61,7 +61,7 @@ impl Partition {
         admission: Admission,
     ) -> Result<(), ErrorCode> {
         if matches!(admission, Admission::Unchecked) {
-            return Ok(()); // nearly always: nobody is looked up for it
+            return Ok(()); // the common case, which needs no producer lookup
         }
         check(self.log.producer(producer_id), producer_epoch, admission)
     }
@@ -86,13 +86,13 @@ fn check(
     match (admission, standing(known, producer_epoch)) {
         (Admission::Unchecked, _) | (_, Standing::Open) => Ok(()),
         (Admission::Verified(before), Standing::Closed(now)) if before == now => Ok(()),
-        // Kafka would say so had the marker come before the coordinator was asked: clients begin
-        // anew after it, and take the other code for a fault of their own
+        // Kafka returns this code if the marker arrives before the verification. Clients recover from it, whereas they
+        // treat `INVALID_TXN_STATE` as their own fault.
         _ if known.is_some_and(|known| known.producer_epoch > producer_epoch) => {
             Err(ErrorCode::InvalidProducerEpoch)
         }
-        // The end of such a transaction raises the epoch: a marker that came meanwhile is of the one before,
-        // whose producer goes on as soon as its end is decided
+        // Ending such a transaction bumps the epoch. So a marker that arrived in the meantime belongs to the previous
+        // transaction, whose producer continues as soon as the outcome is decided.
         (Admission::Added, Standing::Closed(_)) => Ok(()),
         (Admission::Open | Admission::Verified(_), Standing::Closed(_)) => {
             Err(ErrorCode::InvalidTxnState)

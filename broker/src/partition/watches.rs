@@ -1,7 +1,8 @@
 //! Fetches of this shard's connections that wait for records on other shards. Shell.
 //!
-//! A wait is three short calls, so that it can be cancelled: the owner is told to watch, it calls back when there is
-//! more to read, and it is told to stop when the fetch has been answered for another reason.
+//! A wait consists of three short calls, so that it can be cancelled: the waiting shard starts a watch on the owner,
+//! the owner calls back when there is more to read, and the waiting shard stops the watch when the fetch completes for
+//! another reason.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -15,7 +16,7 @@ use crate::partition::Isolation;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
-/// A partition of which records past an offset are awaited.
+/// A partition in which a fetch waits for records past an offset.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Awaited {
     pub(crate) id: PartitionId,
@@ -23,7 +24,7 @@ pub(crate) struct Awaited {
     pub(crate) isolation: Isolation,
 }
 
-/// A watch's name: the shard that waits, and its number there.
+/// Identifies a watch by the waiting shard and a sequence number on that shard.
 type WatchId = (usize, u64);
 
 #[derive(Debug)]
@@ -32,7 +33,7 @@ enum Waiting {
     Fired,
 }
 
-/// Both sides of the watching that one shard takes part in.
+/// The watches of one shard: those that it waits for, and those that it runs for other shards.
 #[derive(Debug, Default)]
 pub(crate) struct Watches {
     number_next: Cell<u64>,
@@ -41,8 +42,8 @@ pub(crate) struct Watches {
     watching: RefCell<HashMap<WatchId, Task<()>>>,
 }
 
-/// Waits until one of the partitions, owned by the given shards, has records past its offset, the
-/// time is up, or `given_up`.
+/// Waits until one of the partitions, grouped by owning shard, has records past its offset, `time` elapses, or
+/// `given_up` completes.
 pub(crate) async fn any_passes(
     shard: &Rc<Shard>,
     by_owner: Vec<(usize, Vec<Awaited>)>,
@@ -112,7 +113,7 @@ async fn passes(shard: &Rc<Shard>, awaited: Option<Vec<Awaited>>) {
     futures_lite::future::or(local, shard.tiering.fetches.until_any(&remote)).await;
 }
 
-/// On the owner: begins to watch.
+/// Starts a watch. Runs on the owner.
 async fn start(owner: Rc<Shard>, id: WatchId, awaited: Vec<Awaited>, time: Duration) {
     let shard = Rc::clone(&owner);
     let task = runtime::tasks::spawn(async move {
@@ -128,14 +129,14 @@ async fn start(owner: Rc<Shard>, id: WatchId, awaited: Vec<Awaited>, time: Durat
     owner.fetches.watches.watching.borrow_mut().insert(id, task);
 }
 
-/// On the owner: ends a watch, fired or not.
+/// Stops a watch, whether or not it has fired. Runs on the owner.
 async fn stop(owner: Rc<Shard>, id: WatchId) {
     let task = owner.fetches.watches.watching.borrow_mut().remove(&id);
     drop(task);
 }
 
 impl Watches {
-    /// Ends all waiting here, so that every fetch looks at its connection and at the broker again.
+    /// Wakes all waiting fetches of this shard, so that each rechecks its connection and the broker's state.
     pub(crate) fn fire_all(&self) {
         for waiting in self.waiting.borrow_mut().values_mut() {
             if let Waiting::For(Some(waker)) = std::mem::replace(waiting, Waiting::Fired) {

@@ -1,8 +1,9 @@
-//! A follower's fetches: one connection to each leader, one request at a time for all partitions that this shard follows
-//! there. Shell; `plan` and `response` have the rules, `update` changes the replicas, and `progress` waits for that.
+//! The replica fetcher: one connection to each leader, with one request in flight for all partitions that this shard
+//! follows there. Shell; `plan` and `response` have the rules, `update` changes the replicas, and `progress` waits for
+//! the updates.
 //!
-//! What a request says of a replica is durable: the replica is left out until everything from the last response is on the disk.
-//! So `acks=all` means "on the disk" for this replica whoever leads.
+//! A fetch offset is always durable: a replica is left out of the requests until everything from the last response is
+//! on disk. So with `acks=all` this replica has the records on disk, whichever broker leads.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,18 +44,19 @@ pub(super) struct Fetcher {
     pub(super) leader: i32,
     pub(super) plan: RefCell<Plan>,
     followed: RefCell<HashMap<PartitionId, Rc<Partition>>>,
-    /// Since the last request. Should one of them come back, its response is for another log than the one that it has now.
+    /// Partitions removed since the last request. If one is added again, the response in flight does not apply to its
+    /// current log.
     forgotten: RefCell<BTreeSet<PartitionId>>,
     /// We skipped data that the leader's session counts as delivered.
     pub(super) needs_full_fetch: Cell<bool>,
     /// How often the last partition was removed.
     times_emptied: Cell<u64>,
-    /// Notified when there is something to fetch, or nothing any more.
+    /// Notified when there is something to fetch, and when the last partition is removed.
     pub(super) changed: Event,
 }
 
 impl Fetchers {
-    /// Fetches a partition from its leader from now on; -1 is no leader.
+    /// Starts fetching a partition from `leader`; -1 means that it has no leader.
     pub(crate) fn follow(
         &self,
         shard: &Rc<Shard>,
@@ -93,7 +95,7 @@ impl Fetchers {
         fetcher.changed.notify();
     }
 
-    /// This broker follows the partition no more.
+    /// Stops fetching a partition.
     pub(crate) fn forget(&self, id: PartitionId) {
         for fetcher in self.by_leader.borrow().values() {
             fetcher.forget(id);
@@ -138,7 +140,7 @@ impl Fetcher {
         }
     }
 
-    /// Waits until there is nothing left to fetch, if only for a moment.
+    /// Waits until the last partition is removed, even if another is added right afterwards.
     async fn emptied(&self) {
         let before = self.times_emptied.get();
         let was_emptied = || self.times_emptied.get() != before;
@@ -149,13 +151,13 @@ impl Fetcher {
         self.followed.borrow().get(&id).map(Rc::clone)
     }
 
-    /// The partition, unless it has had another leader or another log since the last request.
+    /// Returns the partition, unless its leader or its log has changed since the last request.
     pub(super) fn requested(&self, id: PartitionId) -> Option<Rc<Partition>> {
         self.followed(id)
             .filter(|_| !self.forgotten.borrow().contains(&id))
     }
 
-    /// A whole request has failed.
+    /// Reports a stall for every partition and backs off, after a whole request has failed.
     async fn back_off_all(&self, shard: &Shard, cause: &dyn Display) {
         let ids: Vec<PartitionId> = self.followed.borrow().keys().copied().collect();
         for id in ids {
@@ -206,7 +208,7 @@ impl Fetcher {
                 let session_id = response.session_id;
                 self.process_response(shard, &mut connection, response)
                     .await?;
-                self.plan.borrow_mut().answered(session_id);
+                self.plan.borrow_mut().response_processed(session_id);
                 let is_back = |id: &PartitionId| self.followed(*id).is_some();
                 if self.forgotten.borrow().iter().any(is_back) {
                     self.needs_full_fetch.set(true);
@@ -223,7 +225,8 @@ impl Fetcher {
         Ok(())
     }
 
-    /// Decides which partitions the next request has. `None`: call again, there was something to wait for.
+    /// Decides which partitions go into the next request. Returns `None` if it had to wait; the caller then tries
+    /// again.
     async fn prepare_request(self: &Rc<Self>, shard: &Rc<Shard>) -> Option<Vec<Reservation>> {
         if self.needs_full_fetch.take() {
             self.plan.borrow_mut().begin_session();
@@ -254,7 +257,8 @@ impl Fetcher {
         }
     }
 
-    /// Replicas of the next request whose log end is not final: they led a moment ago, or followed another leader.
+    /// Returns the replicas of the next request whose log end offset is not final yet, because they were leaders or
+    /// followed another leader a moment ago.
     fn unsettled(&self) -> Vec<Update> {
         let update = |id| {
             let partition = self.followed(id).filter(|found| !is_settled(found.log()))?;
@@ -265,7 +269,7 @@ impl Fetcher {
                 change: Change::Settle,
             })
         };
-        self.plan.borrow().to_tell().filter_map(update).collect()
+        self.plan.borrow().to_send().filter_map(update).collect()
     }
 
     /// Leaves out the lagging throttled replicas for which `follower.replication.throttled.rate` has no room. The others reserve
@@ -276,7 +280,7 @@ impl Fetcher {
         };
         let bytes_max = usize::try_from(shard.settings.replication.fetch_bytes_max).unwrap_or(0);
         let mut plan = self.plan.borrow_mut();
-        let mut ids: Vec<PartitionId> = plan.to_tell().collect();
+        let mut ids: Vec<PartitionId> = plan.to_send().collect();
         ids.retain(|id| throttle::covers(shard, Traffic::Follower, *id));
         ids.retain(|id| !plan.is_caught_up(*id) && !is_in_isr(shard, *id));
         plan.sort_by_turn(&mut ids);
@@ -321,7 +325,8 @@ impl Fetcher {
         Ok(())
     }
 
-    /// `None`: the partition is fetched again after a backoff.
+    /// Turns the response for one partition into an update. Returns `None` if the partition is to be fetched again
+    /// after a backoff.
     async fn update_for(
         &self,
         shard: &Shard,

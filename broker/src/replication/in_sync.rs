@@ -1,7 +1,8 @@
-//! Tells the controller who is in sync: one request at a time with all changes of this shard. Shell.
+//! Sends ISR changes to the controller with `AlterPartition`. One request is in flight at a time, and it carries all
+//! pending changes of this shard. Shell.
 //!
-//! What the controller answers is taken up at once; the metadata with the same change may come before it or after it, and
-//! the later partition epoch counts.
+//! The controller's response is applied immediately. The metadata update with the same change may arrive before or
+//! after it; the higher partition epoch wins.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,20 +25,20 @@ use crate::shard::stalls::{Activity, StallDetail};
 
 /// The longest backoff while no controller is active: `acks=all` may be waiting for a smaller ISR.
 const UNREACHABLE_BACKOFF_MAX: Duration = Duration::from_millis(200);
-/// How often followers are looked at that may have stopped; half of `replica.lag.time.max.ms` if that is less.
-const LOOK_INTERVAL_MAX: Duration = Duration::from_secs(5);
+/// How often the leader checks for lagging followers, unless half of `replica.lag.time.max.ms` is shorter.
+const LAG_CHECK_INTERVAL_MAX: Duration = Duration::from_secs(5);
 
-/// The partitions whose in-sync replicas are to change.
+/// The partitions with an ISR change to send to the controller.
 #[derive(Debug, Default)]
 pub(crate) struct InSyncChanges {
-    wanted: RefCell<BTreeSet<PartitionId>>,
+    queued: RefCell<BTreeSet<PartitionId>>,
     is_sending: Cell<bool>,
 }
 
 impl InSyncChanges {
-    /// The followers of a partition have asked for a change.
+    /// Queues the proposed ISR change of a partition, and starts the sending task if necessary.
     pub(crate) fn note(&self, shard: &Rc<Shard>, id: PartitionId) {
-        self.wanted.borrow_mut().insert(id);
+        self.queued.borrow_mut().insert(id);
         if !self.is_sending.replace(true) {
             runtime::tasks::spawn(send_all(Rc::clone(shard))).detach();
         }
@@ -47,46 +48,46 @@ impl InSyncChanges {
 async fn send_all(shard: Rc<Shard>) {
     let changes = &shard.replication.changes;
     while !shard.stop.is_requested() {
-        let mut wanted = changes.wanted.take();
-        wanted.retain(|id| {
+        let mut queued = changes.queued.take();
+        queued.retain(|id| {
             let is_pending = is_pending(&shard, *id);
             if !is_pending {
                 shard.stalls.clear(Activity::IsrChange, *id);
             }
             is_pending
         });
-        if wanted.is_empty() {
+        if queued.is_empty() {
             break;
         }
-        let request = request(&shard, &wanted);
+        let request = request(&shard, &queued);
         let newest = AlterPartitionRequest::VERSIONS.max;
         let cause = match shard.ask_controller(request, newest).await {
             Some(response) if response.error_code == ErrorCode::None.code() => {
-                process_response(&shard, wanted, &response);
+                process_response(&shard, queued, &response);
                 continue;
             }
-            Some(response) => refusal(response.error_code),
+            Some(response) => describe_error(response.error_code),
             None => "no active controller responds to AlterPartition".to_owned(),
         };
-        let backoffs = wanted.iter().map(|id| report_stall(&shard, *id, &cause));
+        let backoffs = queued.iter().map(|id| report_stall(&shard, *id, &cause));
         let backoff = backoffs.max().unwrap_or_default();
         runtime::tasks::sleep(backoff.min(UNREACHABLE_BACKOFF_MAX)).await;
-        changes.wanted.borrow_mut().extend(wanted);
+        changes.queued.borrow_mut().extend(queued);
     }
     changes.is_sending.set(false);
 }
 
-/// What these partitions ask for now.
-fn request(shard: &Shard, wanted: &BTreeSet<PartitionId>) -> AlterPartitionRequest {
+/// Builds the request from the ISRs that these partitions currently propose.
+fn request(shard: &Shard, queued: &BTreeSet<PartitionId>) -> AlterPartitionRequest {
     let own = shard.settings.node_id;
     let own_epoch = shard.broker_epoch;
     let mut topics: Vec<TopicData> = Vec::new();
-    for id in wanted {
+    for id in queued {
         let Some(partition) = shard.partitions.get(*id) else {
             continue;
         };
-        let asked = partition.with_followers(|followers, _| {
-            let members = followers.asked()?.iter().map(|id| BrokerState {
+        let proposal = partition.with_followers(|followers, _| {
+            let members = followers.proposed_isr()?.iter().map(|id| BrokerState {
                 broker_id: *id,
                 broker_epoch: match *id == own {
                     true => own_epoch,
@@ -95,7 +96,7 @@ fn request(shard: &Shard, wanted: &BTreeSet<PartitionId>) -> AlterPartitionReque
             });
             Some((members.collect(), followers.in_sync().partition_epoch))
         });
-        let Some((members, partition_epoch)): Option<(Vec<BrokerState>, i32)> = asked.flatten()
+        let Some((members, partition_epoch)): Option<(Vec<BrokerState>, i32)> = proposal.flatten()
         else {
             continue;
         };
@@ -124,11 +125,11 @@ fn request(shard: &Shard, wanted: &BTreeSet<PartitionId>) -> AlterPartitionReque
 
 fn is_pending(shard: &Shard, id: PartitionId) -> bool {
     shard.partitions.get(id).is_some_and(|partition| {
-        partition.with_followers(|followers, _| followers.asked().is_some()) == Some(true)
+        partition.with_followers(|followers, _| followers.proposed_isr().is_some()) == Some(true)
     })
 }
 
-/// Applies what the controller decided. A partition without a decision asks again after a backoff of its own, so that it does
+/// Applies the controller's decisions. A partition without a decision is retried after its own backoff, so that it does
 /// not delay the others.
 fn process_response(
     shard: &Rc<Shard>,
@@ -154,12 +155,12 @@ fn process_response(
                 }),
                 // the follower may join later
                 Some(ErrorCode::IneligibleReplica) => {
-                    partition.with_followers(|followers, _| followers.refused());
+                    partition.with_followers(|followers, _| followers.proposal_rejected());
                 }
-                // the metadata that this broker has is older than the controller's: what comes settles it
+                // This broker's metadata is older than the controller's. The next update resolves the proposal.
                 Some(error) if is_settled_by_metadata(error) => {}
                 Some(_) | None => {
-                    retry(id, &refusal(decided.error_code));
+                    retry(id, &describe_error(decided.error_code));
                     continue;
                 }
             }
@@ -185,14 +186,14 @@ fn process_response(
     }
 }
 
-fn refusal(code: i16) -> String {
+fn describe_error(code: i16) -> String {
     format!(
         "the controller responds {} to AlterPartition",
         error_name(code)
     )
 }
 
-/// Returns the backoff.
+/// Reports that an ISR change made no progress, and returns the backoff.
 fn report_stall(shard: &Shard, id: PartitionId, cause: &str) -> Duration {
     let Some(partition) = shard.partitions.get(id) else {
         return Duration::ZERO; // it is gone, and drops out of the next request
@@ -216,9 +217,9 @@ fn is_settled_by_metadata(error: ErrorCode) -> bool {
     )
 }
 
-/// Looks for followers that do not keep up, until the shard stops.
+/// Periodically proposes to remove lagging followers from the ISR, until the shard stops.
 pub(crate) async fn run(shard: Rc<Shard>) {
-    let interval = (shard.settings.replication.lag_max / 2).min(LOOK_INTERVAL_MAX);
+    let interval = (shard.settings.replication.lag_max / 2).min(LAG_CHECK_INTERVAL_MAX);
     while !shard.stop.is_requested() {
         runtime::tasks::sleep(interval).await;
         for (id, partition) in shard.partitions.all_open() {

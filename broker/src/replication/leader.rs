@@ -1,4 +1,4 @@
-//! What a leader makes of its followers' fetches. Shell; `partition::followers` has the rules.
+//! The leader's handling of follower fetches. Shell; `partition::followers` has the rules.
 
 use std::rc::Rc;
 
@@ -12,19 +12,19 @@ use crate::partition::{CommitRules, Partition};
 use crate::replication::throttle::{self, Reservation, Traffic};
 use crate::shard::Shard;
 
-/// A follower as its fetch names it.
+/// The follower that sent a fetch request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Follower {
     pub(crate) id: i32,
-    /// Its broker epoch; -1 when it does not say.
+    /// Its broker epoch, or -1 if the request has none.
     pub(crate) epoch: i64,
 }
 
-/// Whether a broker may follow a partition.
+/// Checks that a broker may fetch a partition as a follower.
 ///
 /// # Errors
-/// `UNKNOWN_LEADER_EPOCH` when it has no replica as far as this broker knows, `NOT_LEADER_OR_FOLLOWER` when it has registered
-/// anew since.
+/// `UNKNOWN_LEADER_EPOCH` if this broker's metadata assigns it no replica, `NOT_LEADER_OR_FOLLOWER` if its broker epoch
+/// is stale.
 pub(crate) fn check(
     shard: &Shard,
     (topic, index): PartitionId,
@@ -32,10 +32,10 @@ pub(crate) fn check(
 ) -> Result<(), ErrorCode> {
     let image = shard.image();
     let topic = image.topic_by_id(topic).ok_or(ErrorCode::UnknownTopicId)?;
-    let placed = topic
+    let assignment = topic
         .partition(index)
         .ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    if !placed.replicas.contains(&follower.id) || follower.id == shard.settings.node_id {
+    if !assignment.replicas.contains(&follower.id) || follower.id == shard.settings.node_id {
         return Err(ErrorCode::UnknownLeaderEpoch);
     }
     let registered = image.brokers.get(&follower.id).map(|broker| broker.epoch);
@@ -47,7 +47,8 @@ pub(crate) fn check(
     }
 }
 
-/// A follower has everything from its log's start to an offset: that may be committed now, and the follower in sync.
+/// Records a follower's fetch, which may advance the high watermark and expand the ISR. `offsets` are the follower's
+/// log start offset and its fetch offset.
 pub(crate) fn fetched(
     shard: &Rc<Shard>,
     id: PartitionId,
@@ -70,7 +71,8 @@ pub(crate) fn fetched(
     }
 }
 
-/// The replica from which a consumer should read that is in the rack of broker `beside`; none where that is this one.
+/// Returns the preferred read replica for a consumer in the same rack as broker `beside`. Returns `None` if the
+/// consumer should stay with the leader.
 pub(crate) fn replica_in_rack(
     shard: &Shard,
     partition: &Partition,
@@ -95,8 +97,8 @@ pub(crate) fn is_throttled(shard: &Shard, id: PartitionId, follower: Follower) -
         && !throttle::is_in_isr(shard, id, follower.id)
 }
 
-/// Records were read for a follower. They count against the throttle only until the response is made: every shard reads up to
-/// the fetch's limit, so most of them may be dropped.
+/// Reserves throttle quota for records that were read for a follower. They count only until the response is built:
+/// every shard reads up to the fetch's limit, so most of them may be dropped.
 pub(crate) fn reserve(shard: &Shard, id: PartitionId, bytes: usize) -> Option<Reservation> {
     if bytes == 0 {
         return None;
@@ -105,15 +107,15 @@ pub(crate) fn reserve(shard: &Shard, id: PartitionId, bytes: usize) -> Option<Re
     throttle::covers(shard, Traffic::Leader, id).then(|| throttle.reserve_for_response(bytes))
 }
 
-/// A follower is sent records of a throttled replica.
+/// Counts bytes of a throttled replica that are sent to a follower.
 pub(crate) fn sent(shard: &Shard, id: PartitionId, follower: Follower, bytes: usize) {
     if let Some(throttle) = throttle::of(shard, Traffic::Leader) {
         throttle.record(bytes, throttle::is_in_isr(shard, id, follower.id));
     }
 }
 
-/// What a follower gets instead of the log's own batch when its log ends inside a gap batch: the rest of the gap. Apache
-/// Kafka's followers reject a batch that begins before their log end offset.
+/// Returns the remainder of a gap batch for a follower whose log ends inside it. It replaces the stored batch, because
+/// Apache Kafka's followers reject a batch that begins before their log end offset.
 pub(crate) async fn rest_of_gap(
     shard: &Shard,
     partition: &Partition,
@@ -139,7 +141,7 @@ pub(crate) async fn rest_of_gap(
     Box::pin(read).await
 }
 
-/// Raises the high watermark of a partition as far as its replicas and its settings allow.
+/// Advances the high watermark of a partition as far as its replicas and `min.insync.replicas` allow.
 pub(crate) fn commit(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partition>) {
     let image = shard.image();
     let Some(topic) = image.topic_by_id(id.0) else {
@@ -156,12 +158,13 @@ pub(crate) fn commit(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partitio
     });
 }
 
-/// A broker that has lost its disk registers anew; what it had before does not make it in sync (KIP-903).
+/// Whether the follower's broker epoch is current. A broker that has lost its disk registers again, and its earlier
+/// fetches must not bring it into the ISR (KIP-903).
 fn is_registered(image: &ClusterImage, follower: Follower) -> bool {
     follower.epoch < 0 || image.is_registered(follower.id, follower.epoch)
 }
 
-/// Whether so many replicas are in sync that a producer who asks for all of them may write.
-pub(crate) fn has_enough_in_sync(placed: &PartitionImage, in_sync_min: usize) -> bool {
-    placed.isr.len() >= in_sync_min.min(placed.replicas.len())
+/// Whether the ISR is large enough to accept a write with `acks=all`.
+pub(crate) fn has_enough_in_sync(assignment: &PartitionImage, in_sync_min: usize) -> bool {
+    assignment.isr.len() >= in_sync_min.min(assignment.replicas.len())
 }

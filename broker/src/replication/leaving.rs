@@ -1,9 +1,10 @@
-//! Replicas that the metadata has moved to other brokers: out of service at once, their logs deleted one after the other.
-//! Shell.
+//! Removes replicas that were reassigned to other brokers. They stop serving immediately, and their logs are deleted
+//! one at a time. Shell.
 //!
-//! The same replica may come back at any time. It begins anew then, when nothing is left of the one before: no files that a
-//! late deletion would take, and nothing in the journal that a start would replay. The journal lets go of a log before its
-//! files go: after a crash in between, a start would make a log without a beginning of it, and take that for damaged.
+//! The same replica may be assigned to this broker again at any time. It then starts empty, once nothing is left of the
+//! old one: no files that a late deletion would remove, and no journal entries that a restart would replay. A log is
+//! dropped from the journal before its files are deleted. Otherwise, after a crash between the two steps, recovery
+//! would rebuild a log without its beginning and treat it as corrupt.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -16,11 +17,11 @@ use crate::metadata::image::TopicImage;
 use crate::partition::table::{PartitionId, Removed};
 use crate::shard::{Shard, delete_log};
 
-/// See the module.
+/// The replicas of one shard that were reassigned and are not deleted yet.
 #[derive(Default)]
 pub(crate) struct Leaving {
     replicas: RefCell<BTreeMap<PartitionId, Replica>>,
-    /// Notified when some are gone.
+    /// Notified when replicas have been deleted.
     gone: Event,
     is_deleting: Cell<bool>,
 }
@@ -44,12 +45,12 @@ impl Leaving {
         self.replicas.borrow().contains_key(&id)
     }
 
-    /// Returns when nothing is left of a replica that was here before.
+    /// Waits until any earlier replica of the partition is completely deleted.
     pub(crate) async fn until_gone(&self, id: PartitionId) {
         self.gone.until(|| !self.contains(id)).await;
     }
 
-    /// Nothing more is written of a topic that is deleted: the next one may take its name at once.
+    /// Stops all writes to the replicas of a deleted topic, because a new topic may reuse its name immediately.
     pub(crate) fn topic_deleted(&self, topic: &TopicImage) {
         let replicas = self.replicas.borrow();
         for (_, replica) in replicas.range((topic.id, 0)..=(topic.id, i32::MAX)) {
@@ -57,7 +58,7 @@ impl Leaving {
         }
     }
 
-    /// A partition has no replica here any more.
+    /// Schedules the deletion of a replica that is no longer assigned to this broker.
     pub(crate) fn add(&self, shard: &Rc<Shard>, topic: &Arc<TopicImage>, index: i32) {
         let id = (topic.id, index);
         if self.contains(id) {
@@ -79,7 +80,7 @@ async fn delete_all(shard: Rc<Shard>) {
     let leaving = &shard.replication.leaving;
     while !leaving.replicas.borrow().is_empty() && !shard.stop.is_requested() {
         let replicas = leaving.replicas.borrow().clone();
-        // the first checkpoint makes their files whole, the second drops what the first has noted of them
+        // The first checkpoint completes their files. The second drops what the first recorded about them.
         empty_journal(&shard).await;
         replicas.values().for_each(Replica::begin_deletion);
         empty_journal(&shard).await;
@@ -87,14 +88,14 @@ async fn delete_all(shard: Rc<Shard>) {
             let removed = match open {
                 Some(removed) => removed.clone(),
                 None => {
-                    // it may be being opened
+                    // an open may be in progress
                     let _opened = shard.partitions.opened(*id).await;
                     shard.partitions.remove(*id)
                 }
             };
             delete_log(Rc::clone(&shard), Arc::clone(topic), id.1, removed).await;
         }
-        // a full disk may have room for it only now
+        // on a full disk, the checkpoint may only succeed now
         empty_journal(&shard).await;
         (leaving.replicas.borrow_mut()).retain(|id, _| !replicas.contains_key(id));
         leaving.gone.notify();
@@ -105,7 +106,9 @@ async fn delete_all(shard: Rc<Shard>) {
 async fn empty_journal(shard: &Shard) {
     for store in shard.disks.stores() {
         if let Err(error) = store.checkpoint().await {
-            tracing::warn!("the journal still has replicas that have moved away: {error}");
+            tracing::warn!(
+                "failed to checkpoint the journal; it still has entries of reassigned replicas: {error}"
+            );
         }
     }
 }

@@ -1,7 +1,8 @@
-//! Partitions with several replicas: what a shard does for those that it has one of. Shell.
+//! Replication of the partitions that one shard owns. Shell.
 //!
-//! As follower it fetches from the leaders, one connection to each (`fetcher`). As leader it notes what its followers have
-//! (`leader`) and tells the controller who is in sync (`in_sync`). A partition with one replica passes all of this by.
+//! As a follower, the shard fetches over one connection to each leader (`fetcher`). As a leader, it tracks the progress
+//! of its followers (`leader`) and sends ISR changes to the controller (`in_sync`). A partition with a single replica
+//! bypasses all of this.
 
 pub(crate) mod fetcher;
 pub(crate) mod in_sync;
@@ -30,7 +31,7 @@ use crate::replication::peers::Peers;
 use crate::replication::throttle::Throttles;
 use crate::shard::{OPEN_AGAIN_AFTER, Shard};
 
-/// What one shard keeps for it.
+/// The replication state of one shard.
 #[derive(Default)]
 pub(crate) struct Replication {
     pub(crate) fetchers: Fetchers,
@@ -40,7 +41,7 @@ pub(crate) struct Replication {
     throttles: Throttles,
 }
 
-/// Takes up a new image, for the partitions that this shard owns and that have several replicas or had.
+/// Applies a new metadata image to the partitions that this shard owns and that are or were replicated.
 pub(crate) fn image_changed(shard: &Rc<Shard>, before: &ClusterImage, change: &ImageChange) {
     for topic in &change.topics_deleted {
         shard.replication.leaving.topic_deleted(topic);
@@ -52,28 +53,35 @@ pub(crate) fn image_changed(shard: &Rc<Shard>, before: &ClusterImage, change: &I
         .map(|(topic, first)| (topic, *first));
     for (topic, first) in created.chain(added) {
         for index in first..topic.partition_count() {
-            place(shard, topic, index, None);
+            partition_changed(shard, topic, index, None);
         }
     }
     for (topic, index) in &change.partitions_changed {
         let before = before.topic_by_id(topic.id);
         let before = before.and_then(|topic| topic.partition(*index));
-        place(shard, topic, *index, before);
+        partition_changed(shard, topic, *index, before);
     }
 }
 
-fn place(shard: &Rc<Shard>, topic: &Arc<TopicImage>, index: i32, before: Option<&PartitionImage>) {
+/// Opens, updates or removes the local replica of a new or changed partition. `before` is its previous state.
+fn partition_changed(
+    shard: &Rc<Shard>,
+    topic: &Arc<TopicImage>,
+    index: i32,
+    before: Option<&PartitionImage>,
+) {
     let id = (topic.id, index);
-    let Some(placed) = topic.partition(index) else {
+    let Some(assignment) = topic.partition(index) else {
         return;
     };
     let own = shard.settings.node_id;
     if shard.owner_of(id) == shard.index {
         healing::assignment_changed(shard, topic, index, before.is_none());
     }
-    let has_replica = placed.replicas.contains(&own);
+    let has_replica = assignment.replicas.contains(&own);
     let was_alone = before.is_none_or(|before| before.replicas.len() <= 1);
-    if shard.owner_of(id) != shard.index || (has_replica && was_alone && placed.replicas.len() <= 1)
+    if shard.owner_of(id) != shard.index
+        || (has_replica && was_alone && assignment.replicas.len() <= 1)
     {
         if let Some(partition) = shard.partitions.get(id) {
             take_up(shard, id, &partition);
@@ -82,10 +90,14 @@ fn place(shard: &Rc<Shard>, topic: &Arc<TopicImage>, index: i32, before: Option<
     }
     if !has_replica {
         shard.replication.fetchers.forget(id);
-        // the metadata has taken this replica away, so nobody needs it
+        // the replica was reassigned to another broker, so its data is no longer needed
         if before.is_some_and(|before| before.replicas.contains(&own)) {
             if let Some(partition) = shard.partitions.get(id) {
-                partition.take_up(placed, own, shard.settings.replication.lag_max);
+                partition.take_up(
+                    assignment,
+                    own,
+                    shard.settings.replication.lag_max,
+                );
             }
             shard.replication.leaving.add(shard, topic, index);
         }
@@ -94,7 +106,8 @@ fn place(shard: &Rc<Shard>, topic: &Arc<TopicImage>, index: i32, before: Option<
     runtime::tasks::spawn(open(Rc::clone(shard), id)).detach();
 }
 
-/// Opens a replica. One that follows is asked for by nobody else, so this waits until there is space for it.
+/// Opens a replica and applies its assignment. No client request opens a follower, so this retries until there is space
+/// for it.
 pub(crate) async fn open(shard: Rc<Shard>, id: PartitionId) {
     while !shard.stop.is_requested() {
         shard.replication.leaving.until_gone(id).await;
@@ -103,44 +116,45 @@ pub(crate) async fn open(shard: Rc<Shard>, id: PartitionId) {
             Err(_) if shard.partitions.may_open_later(id) => {
                 runtime::tasks::sleep(OPEN_AGAIN_AFTER).await;
             }
-            Err(_) => return, // what keeps it closed has been told
+            Err(_) => return, // the cause has already been logged
         }
     }
 }
 
-/// Gives an open partition its place in the image as it is now.
+/// Makes an open partition leader or follower, according to the current metadata image.
 pub(crate) fn take_up(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partition>) {
     let image = shard.image();
     let topic = image.topic_by_id(id.0);
-    let Some(placed) = topic.and_then(|topic| topic.partition(id.1)) else {
+    let Some(assignment) = topic.and_then(|topic| topic.partition(id.1)) else {
         return;
     };
     let own = shard.settings.node_id;
-    if !placed.replicas.contains(&own) {
+    if !assignment.replicas.contains(&own) {
         return;
     }
-    if placed.leader == own && partition.log().is_truncating() {
+    if assignment.leader == own && partition.log().is_truncating() {
         shard.replication.fetchers.forget(id);
-        runtime::tasks::spawn(take_up_truncated(Rc::clone(shard), id)).detach();
+        runtime::tasks::spawn(apply_after_truncation(Rc::clone(shard), id)).detach();
         return;
     }
-    partition.take_up(placed, own, shard.settings.replication.lag_max);
-    if placed.leader == own {
+    partition.take_up(assignment, own, shard.settings.replication.lag_max);
+    if assignment.leader == own {
         shard.replication.fetchers.forget(id);
         leader::commit(shard, id, partition);
-    } else if shard.disks.is_offline(partition.log()) || !healing::may_follow(shard, id, placed) {
+    } else if shard.disks.is_offline(partition.log()) || !healing::may_follow(shard, id, assignment)
+    {
         shard.replication.fetchers.forget(id);
     } else {
         shard
             .replication
             .fetchers
-            .follow(shard, id, partition, placed.leader);
+            .follow(shard, id, partition, assignment.leader);
     }
 }
 
-/// A new leader whose log is still being cut where it left the former leader's: the records that go must not be shown to
-/// anybody, least of all to followers, with whom they would count as committed.
-async fn take_up_truncated(shard: Rc<Shard>, id: PartitionId) {
+/// Delays leadership until the truncation of diverging records has finished. These records must not be served, least of
+/// all to followers, whose fetches would commit them.
+async fn apply_after_truncation(shard: Rc<Shard>, id: PartitionId) {
     if let Some(partition) = shard.partitions.get(id) {
         partition.log().until_truncated().await;
     }

@@ -1,5 +1,5 @@
-//! Where a follower continues when its log end offset is not in the leader's local log. Asks the leader with `ListOffsets`.
-//! Shell.
+//! Finds where a follower continues when its log end offset is outside the leader's local log. Queries the leader with
+//! `ListOffsets`. Shell.
 
 use client::{Connection, ConnectionError};
 use protocol::error_code::ErrorCode;
@@ -18,7 +18,8 @@ const EARLIEST: i64 = -2;
 const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
 
-/// The lookups for one replica. They yield `None` when the leader does not give the offsets, or these explain nothing.
+/// The offset lookups for one replica. They return `None` if the leader does not provide the offsets, or the offsets do
+/// not explain the error.
 pub(super) struct OffsetLookup<'a> {
     pub(super) connection: &'a mut Connection,
     pub(super) replica_id: i32,
@@ -59,7 +60,7 @@ impl OffsetLookup<'_> {
         })))
     }
 
-    /// With its leader epoch.
+    /// Returns the leader's offset for a special timestamp, with its leader epoch.
     async fn offset(&mut self, timestamp: i64) -> Result<Option<(i64, i32)>, ConnectionError> {
         let request = ListOffsetsRequest {
             replica_id: self.replica_id,

@@ -1,4 +1,4 @@
-//! Connections to other brokers of the cluster, by the listener that is for brokers. Shell.
+//! Connections to other brokers over the inter-broker listener. Shell.
 
 use std::cell::RefCell;
 use std::io;
@@ -11,7 +11,7 @@ use protocol::codec::Request;
 use crate::host::resolver::resolve;
 use crate::shard::Shard;
 
-/// Connections to one broker that are kept for the next request.
+/// The maximum number of idle connections kept for each broker.
 pub(crate) const IDLE_MAX: usize = 16;
 
 #[derive(Debug, thiserror::Error)]
@@ -34,7 +34,7 @@ pub(crate) enum PeerError {
 }
 
 impl PeerError {
-    /// As that of a broker that is down; what cannot be understood stays so.
+    /// Whether the error is retriable, as when the broker is down. Protocol and security errors are not.
     pub(crate) fn may_pass(&self) -> bool {
         match self {
             Self::Connection(error) => error.may_pass(),
@@ -44,7 +44,7 @@ impl PeerError {
     }
 }
 
-/// Connections of one shard that wait for their next request, by broker.
+/// The idle connections of one shard, by broker.
 #[derive(Default)]
 pub(crate) struct Peers {
     idle: RefCell<HashMap<i32, Vec<Connection>>>,
@@ -52,10 +52,10 @@ pub(crate) struct Peers {
     first_address: RefCell<HashMap<i32, SocketAddr>>,
 }
 
-/// Asks another broker, in the newest version that both know.
+/// Sends a request to another broker, in the highest version that both support.
 ///
 /// # Errors
-/// It cannot be reached, or its answer is none.
+/// The broker is unreachable, or its response is invalid.
 pub(crate) async fn ask<R: Request>(
     shard: &Shard,
     id: i32,
@@ -69,7 +69,7 @@ pub(crate) async fn ask<R: Request>(
         peers.keep(id, connection);
         return Ok(response);
     }
-    // an old connection may have been closed meanwhile: that says nothing of the broker
+    // An idle connection may have been closed in the meantime, which does not mean that the broker is down.
     let mut connection = connect(shard, id, "peer").await?;
     discard_unsent_on_close(&connection)?;
     let response = connection.call(request).await?;
@@ -98,10 +98,10 @@ impl Peers {
     }
 }
 
-/// A new connection; `purpose` is a part of the client id that the other broker sees.
+/// Opens a new connection. `purpose` becomes part of the client id.
 ///
 /// # Errors
-/// The metadata names no host, or none of its addresses can be reached.
+/// The metadata has no endpoint for the broker, or none of its addresses is reachable.
 pub(crate) async fn connect(
     shard: &Shard,
     id: i32,
@@ -148,7 +148,7 @@ pub(crate) async fn connect(
             Err(error) if error.may_pass() => failures.push(error.to_string()),
             Err(error) => return Err(error.into()),
         }
-        // at once: the caller may give up before the next address responds
+        // Rotate now: the caller may time out before the next address responds.
         let next = addresses[(index + 1) % addresses.len()];
         first_address.borrow_mut().insert(id, next);
     }

@@ -1,8 +1,8 @@
-//! What a follower asks its leader for next. Pure.
+//! Builds a follower's next fetch request. Pure.
 //!
-//! In a fetch session (KIP-227) a request names only what has changed since the one before, so idle partitions cost
-//! nothing. A leader may refuse a session. Then every request names all, those that have waited longest first: the leader fills
-//! its response in the order of the request.
+//! In a fetch session (KIP-227) a request lists only the partitions that changed since the previous one, so idle
+//! partitions cost nothing. A leader may decline to create a session. Every request then lists all partitions, those
+//! that have waited longest first, because the leader fills its response in request order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,7 +19,7 @@ const NEW_SESSION: i32 = 0;
 /// How long a request waits at the leader while a partition is suspended, which cannot join a request in flight.
 const WAIT_WHILE_SUSPENDED: Duration = Duration::from_millis(20);
 
-/// How far a replica is, as its leader is to know it.
+/// The position of a replica, as reported to its leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Position {
     pub(super) leader_epoch: i32,
@@ -53,11 +53,11 @@ pub(super) struct Plan {
     partitions: BTreeMap<PartitionId, Progress>,
     /// A subset of `partitions`.
     paused: BTreeMap<PartitionId, Pause>,
-    /// Those whose position the leader's session does not know. None of them is paused.
-    to_tell: BTreeSet<PartitionId>,
-    /// Those that the leader's session knows.
-    told: BTreeSet<PartitionId>,
-    /// Counts up for every move and every ticket.
+    /// Partitions whose current position the leader's session does not have. None of them is paused.
+    to_send: BTreeSet<PartitionId>,
+    /// Partitions that are in the leader's session.
+    in_session: BTreeSet<PartitionId>,
+    /// Incremented for every move and every ticket.
     sequence: u64,
     session_id: i32,
     session_epoch: i32,
@@ -75,7 +75,7 @@ impl Plan {
     pub(super) fn remove(&mut self, id: PartitionId) {
         self.partitions.remove(&id);
         self.paused.remove(&id);
-        self.to_tell.remove(&id);
+        self.to_send.remove(&id);
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -86,12 +86,12 @@ impl Plan {
         self.partitions.len() > self.paused.len()
     }
 
-    /// Those whose position the next request tells.
-    pub(super) fn to_tell(&self) -> impl Iterator<Item = PartitionId> {
-        self.to_tell.iter().copied()
+    /// The partitions whose position the next request carries.
+    pub(super) fn to_send(&self) -> impl Iterator<Item = PartitionId> {
+        self.to_send.iter().copied()
     }
 
-    /// The replica has more than the leader knows, or less.
+    /// Records that the replica's position differs from the one last sent to the leader.
     pub(super) fn moved(&mut self, id: PartitionId) {
         let Some(progress) = self.partitions.get_mut(&id) else {
             return;
@@ -99,11 +99,11 @@ impl Plan {
         self.sequence += 1;
         progress.moved_at = self.sequence;
         if !self.paused.contains_key(&id) {
-            self.to_tell.insert(id);
+            self.to_send.insert(id);
         }
     }
 
-    /// Puts those first that have not moved for the longest time.
+    /// Sorts the partitions that have not moved for the longest time to the front.
     pub(super) fn sort_by_turn(&self, ids: &mut [PartitionId]) {
         ids.sort_by_cached_key(|id| self.partitions.get(id).map(|progress| progress.moved_at));
     }
@@ -141,7 +141,7 @@ impl Plan {
     fn leave_out(&mut self, id: PartitionId, pause: Pause) {
         if self.partitions.contains_key(&id) {
             self.paused.insert(id, pause);
-            self.to_tell.remove(&id);
+            self.to_send.remove(&id);
         }
     }
 
@@ -151,7 +151,7 @@ impl Plan {
             "resumed a removed partition"
         );
         self.paused.remove(&id);
-        self.to_tell.insert(id);
+        self.to_send.insert(id);
     }
 
     /// When the next pause ends.
@@ -166,28 +166,28 @@ impl Plan {
     pub(super) fn resume_due(&mut self, now: Duration) {
         let is_due = |pause: &Pause| matches!(pause, Pause::Until(until) if *until <= now);
         let due = self.paused.extract_if(.., |_, pause| is_due(pause));
-        self.to_tell.extend(due.map(|(id, _)| id));
+        self.to_send.extend(due.map(|(id, _)| id));
     }
 
     /// How long the next request may wait at the leader: not beyond the time when a paused partition is due.
     fn wait_max(&self, configured: Duration, now: Duration) -> Duration {
         let waits = self.paused.values().map(|pause| match pause {
-            // rounded up to what a request can say
+            // rounded up, because the request has whole milliseconds
             Pause::Until(until) => until.saturating_sub(now) + Duration::from_millis(1),
             Pause::Suspended(_) => WAIT_WHILE_SUSPENDED,
         });
         waits.fold(configured, Duration::min)
     }
 
-    /// The connection is a new one, or the leader does not know the session: everything is told again.
+    /// Makes the next request a full fetch. Call it for a new connection, or when the leader does not know the session.
     pub(super) fn begin_session(&mut self) {
         (self.session_id, self.session_epoch) = (0, NEW_SESSION);
-        self.told.clear();
+        self.in_session.clear();
         let ids = self.partitions.keys().copied();
-        self.to_tell = ids.filter(|id| !self.paused.contains_key(id)).collect();
+        self.to_send = ids.filter(|id| !self.paused.contains_key(id)).collect();
     }
 
-    /// The next request. `position_of` says how far a replica is; one that is gone is left out.
+    /// Builds the next request. `position_of` returns a replica's position; a replica without one is left out.
     pub(super) fn request(
         &mut self,
         replica: ReplicaState,
@@ -195,7 +195,7 @@ impl Plan {
         now: Duration,
         position_of: impl Fn(PartitionId) -> Option<Position>,
     ) -> FetchRequest {
-        let mut ids: Vec<PartitionId> = std::mem::take(&mut self.to_tell).into_iter().collect();
+        let mut ids: Vec<PartitionId> = std::mem::take(&mut self.to_send).into_iter().collect();
         if self.session_epoch == NEW_SESSION {
             self.sort_by_turn(&mut ids);
         }
@@ -205,7 +205,7 @@ impl Plan {
             let Some(position) = position_of(id) else {
                 continue;
             };
-            self.told.insert(id);
+            self.in_session.insert(id);
             let partition = FetchPartition {
                 partition: id.1,
                 current_leader_epoch: position.leader_epoch,
@@ -237,11 +237,11 @@ impl Plan {
         }
     }
 
-    /// What the leader's session knows and is not to be fetched any more.
+    /// Removes the partitions that are no longer fetched from the session, and returns them.
     fn forgotten(&mut self) -> Vec<ForgottenTopic> {
         let (partitions, paused) = (&self.partitions, &self.paused);
         let is_fetched = |id: &PartitionId| partitions.contains_key(id) && !paused.contains_key(id);
-        let gone = self.told.extract_if(.., |id| !is_fetched(id));
+        let gone = self.in_session.extract_if(.., |id| !is_fetched(id));
         let mut topics: Vec<ForgottenTopic> = Vec::new();
         for (topic_id, partition) in gone {
             match topics.last_mut() {
@@ -256,8 +256,8 @@ impl Plan {
         topics
     }
 
-    /// The leader has answered in a session, or without one (id 0), and what it says of each partition is done.
-    pub(super) fn answered(&mut self, session_id: i32) {
+    /// Advances the session after a response has been processed. A `session_id` of 0 means that there is no session.
+    pub(super) fn response_processed(&mut self, session_id: i32) {
         if session_id == 0 {
             self.begin_session();
         } else {
@@ -325,13 +325,13 @@ mod tests {
         (0..3).for_each(|index| plan.add((TOPIC, index)));
         plan.add((TOPIC, 100)); // gone before the first request
         assert_eq!(asked(&mut plan), (vec![0, 1, 2], vec![]));
-        plan.answered(9);
+        plan.response_processed(9);
         assert_eq!(asked(&mut plan), (vec![], vec![]));
-        plan.answered(9);
+        plan.response_processed(9);
         plan.moved((TOPIC, 1));
         plan.remove((TOPIC, 2));
         assert_eq!(asked(&mut plan), (vec![1], vec![2]));
-        plan.answered(0);
+        plan.response_processed(0);
         assert_eq!(
             asked(&mut plan),
             (vec![0, 1], vec![]),
@@ -344,7 +344,7 @@ mod tests {
         let mut plan = Plan::default();
         (0..3).for_each(|index| plan.add((TOPIC, index)));
         asked(&mut plan);
-        plan.answered(9);
+        plan.response_processed(9);
         let second = Duration::from_secs(1);
         plan.pause((TOPIC, 0), second);
         plan.pause((TOPIC, 1), 2 * second);
@@ -392,10 +392,10 @@ mod tests {
         assert_eq!(asked(&mut plan).0, [0, 1, 2]);
         plan.moved((TOPIC, 0));
         plan.moved((TOPIC, 2));
-        plan.answered(0);
+        plan.response_processed(0);
         assert_eq!(asked(&mut plan).0, [1, 0, 2]);
         plan.moved((TOPIC, 1));
-        plan.answered(0);
+        plan.response_processed(0);
         assert_eq!(asked(&mut plan).0, [0, 2, 1]);
     }
 }

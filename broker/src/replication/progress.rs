@@ -22,7 +22,7 @@ use crate::shard::stalls::{Activity, StallDetail};
 
 /// How long the next request waits for one of several log directories.
 const WAIT_FOR_ONE_OF_MANY: Duration = Duration::from_millis(50);
-/// The same for the only one: no other partition could make progress.
+/// The wait when there is only one log directory. It is longer, because no other partition could make progress.
 const WAIT_FOR_THE_ONLY: Duration = Duration::from_secs(1);
 const STALL_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// A new leader's metadata reaches the brokers at different times, and no record is committed meanwhile.

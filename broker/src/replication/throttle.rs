@@ -11,7 +11,7 @@ use crate::quota;
 use crate::quota::rate::Rate;
 use crate::shard::Shard;
 
-/// The rate that stands for none.
+/// The rate that means no limit.
 const UNLIMITED: u64 = i64::MAX as u64;
 /// A waiting replica notices a changed rate after this time at the latest.
 const DELAY_MAX: Duration = Duration::from_millis(100);
@@ -91,7 +91,7 @@ pub(super) fn is_in_isr(shard: &Shard, (topic, index): PartitionId, broker: i32)
 }
 
 impl Throttle {
-    /// How long to wait before asking again; `None` when the rate is not exceeded.
+    /// How long to wait before checking again; `None` if the rate is not exceeded.
     pub(crate) fn delay(&self) -> Option<Duration> {
         let debt = self.rate.debt(clock::monotonic());
         (!debt.is_zero()).then_some(debt.min(DELAY_MAX))

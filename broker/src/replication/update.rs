@@ -31,11 +31,11 @@ pub(super) enum Change {
     Restart(i64),
     /// Remove everything and continue after a segment of the remote tier.
     RestartFromTier(LeadersTier),
-    /// Nothing changes: wait for what the replica did as leader, or for another leader.
+    /// Changes nothing. Waits for writes and truncations from the replica's time as leader, or under another leader.
     Settle,
 }
 
-/// How an update ended. All of the replica is durable then.
+/// The result of an update. The whole replica is durable at that point.
 pub(super) enum Outcome {
     Applied {
         /// The leader has to be sent the replica's new position.
@@ -52,7 +52,7 @@ pub(super) type Outcomes = Vec<(PartitionId, anyhow::Result<Outcome>)>;
 pub(super) struct Update {
     pub(super) id: PartitionId,
     pub(super) partition: Rc<Partition>,
-    /// When the response arrived.
+    /// The replica's position when the response arrived.
     pub(super) before: Position,
     pub(super) change: Change,
 }
@@ -67,7 +67,7 @@ pub(super) fn position(partition: &Partition) -> Position {
     }
 }
 
-/// Whether the log end offset may be reported to a leader, who counts everything before it as replicated.
+/// Whether the log end offset may be reported to a leader, which counts everything before it as replicated.
 pub(super) fn is_settled(log: &Log) -> bool {
     let is_writing = log.durable().get() < log.end_offset();
     !is_writing && !log.is_truncating()
@@ -188,8 +188,8 @@ impl Update {
             Change::Settle => {}
         }
         let has_moved = position(&self.partition) != self.before;
-        let is_cut = matches!(self.change, Change::Truncate(_) | Change::Restart(_));
-        if is_cut && log.end_offset() <= log.earliest_offset() {
+        let is_truncated = matches!(self.change, Change::Truncate(_) | Change::Restart(_));
+        if is_truncated && log.end_offset() <= log.earliest_offset() {
             shard.high_watermarks.note_emptied(self.id);
         }
         Ok(Outcome::Applied { has_moved, lag })
