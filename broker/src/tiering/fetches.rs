@@ -1,5 +1,6 @@
-//! Remote reads for fetches. A fetch begins one and waits as it does for new records; the result stays for its next look, or for
-//! the client's next fetch. So a slow store holds up no other partition, and still delivers. Shell.
+//! Remote reads for fetch requests. A fetch starts a read and waits as it does for new records. The result is cached
+//! until the fetch checks again, or for the client's next fetch. So a slow remote store delays no other partition, and
+//! its data is still delivered. Shell.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -22,10 +23,10 @@ use crate::shard::Shard;
 
 const BYTES_MAX: usize = 2 << 20;
 const KEPT_FOR: Duration = Duration::from_secs(5);
-/// Clients ask again at once.
+/// Delays the result of a failed read, because clients retry immediately.
 const FAILURE_DELAY: Duration = Duration::from_millis(300);
 
-/// With the offset, and whether for committed records.
+/// The partition, the offset, and whether the fetch is `read_committed`.
 type Key = (PartitionId, i64, bool);
 
 struct Outcome {
@@ -36,20 +37,20 @@ struct Outcome {
 
 #[derive(Default)]
 pub(crate) struct RemoteFetches {
-    /// None while it is under way.
+    /// The value is `None` while the read is in flight.
     reads: RefCell<HashMap<Key, Option<Outcome>>>,
     done: Event,
 }
 
 impl RemoteFetches {
-    /// Returns when one of these has a result.
+    /// Waits until the read for one of these partitions has a result.
     pub(crate) async fn until_any(&self, awaited: &[Awaited]) {
-        let has_result = |it: &Awaited| {
+        let has_result = |wanted: &Awaited| {
             matches!(
                 self.reads.borrow().get(&(
-                    it.id,
-                    it.offset,
-                    it.isolation == Isolation::ReadCommitted
+                    wanted.id,
+                    wanted.offset,
+                    wanted.isolation == Isolation::ReadCommitted
                 )),
                 Some(Some(_))
             )
@@ -61,14 +62,15 @@ impl RemoteFetches {
     }
 
     pub(crate) fn forget_old(&self) {
-        self.reads.borrow_mut().retain(|_, it| {
-            it.as_ref()
-                .is_none_or(|it| clock::monotonic() < it.at + KEPT_FOR)
+        self.reads.borrow_mut().retain(|_, read| {
+            read.as_ref()
+                .is_none_or(|outcome| clock::monotonic() < outcome.at + KEPT_FOR)
         });
     }
 }
 
-/// What has been read from an offset; `None` until that is done.
+/// Returns the result of the remote read at `offset`, or `None` until there is one. Starts the read if there is room
+/// for it.
 pub(crate) fn look(
     shard: &Rc<Shard>,
     log: &Rc<Log>,
@@ -97,9 +99,11 @@ pub(crate) fn look(
         .per_shard(shard.settings.tiering.reads_max)
         .max(8);
     let is_full = reads.len() >= reads_max;
-    reads.retain(|other, it| {
-        !it.as_ref()
-            .is_some_and(|it| it.is_seen && (is_full || other.0 == key.0))
+    // Evict results that were delivered: those of this partition, or all of them if the cache is full.
+    reads.retain(|other, read| {
+        !read
+            .as_ref()
+            .is_some_and(|outcome| outcome.is_seen && (is_full || other.0 == key.0))
     });
     if reads.len() < reads_max {
         reads.insert(key, None);
@@ -126,7 +130,8 @@ pub(crate) fn look(
     None
 }
 
-/// The batches that fit; with `at_least_one` the first whatever its size.
+/// Returns the batches that fit into `bytes_max`. With `at_least_one`, the first batch is returned regardless of its
+/// size.
 pub(crate) fn slice(batches: &Bytes, bytes_max: usize, at_least_one: bool) -> LogSlice {
     let fitting = BatchIter::new(batches)
         .take_while(|(at, _, batch)| at + batch.len() <= bytes_max || (*at == 0 && at_least_one));

@@ -1,7 +1,8 @@
 //! Tiered storage, on each shard for the partitions that it owns. Shell; the crate `tier` has the rules and moves the bytes.
 //!
-//! `records` follows `__remote_log_metadata` and writes to it. In `rounds`, `upkeep` copies and deletes. `read` serves what is
-//! only in the store, `fetches` without keeping other partitions waiting. A new follower begins by `replica`.
+//! `records` consumes and produces `__remote_log_metadata`. `rounds` periodically runs `upkeep`, which copies and
+//! deletes segments. `read` serves data that is only in the remote store, and `fetches` does so without delaying other
+//! partitions. `replica` bootstraps a new follower.
 
 pub(crate) mod fetches;
 pub(crate) mod read;
@@ -28,25 +29,27 @@ use crate::metadata::image::{ClusterImage, ConfigResource};
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
-/// The tier's threads give way to the shards, but have to keep up with them.
+/// The tier's threads have a lower priority than the shards, but must keep up with them.
 const NICE: libc::c_int = 10;
 const SHARDS_FOR_A_THREAD: usize = 2;
 
 #[derive(Default)]
 pub(crate) struct Tiering {
-    /// None while tiered storage is off.
+    /// Empty if tiered storage is disabled.
     remote: std::cell::OnceCell<Remote>,
-    /// Also of partitions that have no replica here: they may get one.
+    /// The remote segments of each partition, including partitions without a local replica, since they may get one.
     catalogs: RefCell<HashMap<PartitionId, Catalog>>,
     /// How far each partition of the metadata topic has been read.
     positions: RefCell<HashMap<PartitionId, i64>>,
-    /// Those that the cluster's metadata has said are deleted: a topic that is only unknown loses nothing.
+    /// Topics that the cluster metadata reported as deleted. The data of a topic that is merely unknown is never
+    /// deleted.
     deleted_topics: RefCell<BTreeSet<Uuid>>,
     /// Partitions for which a task runs.
     busy: RefCell<HashSet<PartitionId>>,
-    /// A copy that failed is tried again under its id, so that a store that is away does not make the metadata grow.
+    /// The segment id of the last copy attempt. A retry reuses it, so that an unavailable store does not make the
+    /// metadata grow.
     attempts: RefCell<HashMap<PartitionId, Uuid>>,
-    /// Of the partitions that this broker is to copy.
+    /// The first offset without a remote copy, for each partition whose segments are to be copied.
     copied_until: RefCell<HashMap<PartitionId, i64>>,
     pub(crate) fetches: RemoteFetches,
 }
@@ -58,20 +61,21 @@ impl Tiering {
             .context("remote.log.storage.system.enable is off on this broker")
     }
 
-    fn with_catalog<T>(&self, id: PartitionId, look: impl FnOnce(&mut Catalog) -> T) -> T {
-        look(self.catalogs.borrow_mut().entry(id).or_default())
+    fn with_catalog<T>(&self, id: PartitionId, action: impl FnOnce(&mut Catalog) -> T) -> T {
+        action(self.catalogs.borrow_mut().entry(id).or_default())
     }
 
-    fn look<T>(&self, log: &Log, look: impl FnOnce(&Catalog, Lineage<'_>) -> T) -> T {
+    /// Runs `action` on a log's catalog and its leader epoch lineage.
+    fn with_lineage<T>(&self, log: &Log, action: impl FnOnce(&Catalog, Lineage<'_>) -> T) -> T {
         self.with_catalog(log.id().partition_id(), |catalog| {
-            look(catalog, &|epoch| log.end_offset_for_epoch(epoch))
+            action(catalog, &|epoch| log.end_offset_for_epoch(epoch))
         })
     }
 
-    /// The first offset on the disk that has no copy.
+    /// The first local offset that has no remote copy.
     fn uncopied(&self, log: &Log) -> i64 {
-        self.look(log, |it, lineage| {
-            it.copied_until(log.start_offset(), lineage)
+        self.with_lineage(log, |catalog, lineage| {
+            catalog.copied_until(log.start_offset(), lineage)
         })
     }
 
@@ -87,7 +91,7 @@ impl Tiering {
                 shard
                     .partitions
                     .get(*id)
-                    .filter(|it| it.is_led_here())?
+                    .filter(|partition| partition.is_led_here())?
                     .log()
                     .bytes_from(*until)
                     .1,
@@ -97,7 +101,7 @@ impl Tiering {
     }
 }
 
-/// The store of a broker that has tiered storage.
+/// Opens the remote store, if this node is a broker with tiered storage enabled.
 pub(crate) fn open(settings: &Settings) -> anyhow::Result<Option<Remote>> {
     if !settings.tiering.enabled || !settings.cluster.has_broker {
         return Ok(None);
@@ -113,19 +117,20 @@ pub(crate) fn open(settings: &Settings) -> anyhow::Result<Option<Remote>> {
     Ok(Some(remote))
 }
 
-/// A broker without the store could neither read the history of such a topic nor delete any of it.
+/// Fails if this broker has a replica of a tiered topic. Without the remote store it could neither read nor delete that
+/// topic's older data.
 pub(crate) fn check_not_needed(image: &ClusterImage, node_id: i32) -> anyhow::Result<()> {
     for topic in image.topics.iter() {
         let is_tiered = image
             .configs
             .value(&ConfigResource::topic(&topic.name), "remote.storage.enable")
-            .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
+            .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
         ensure!(
             !is_tiered
                 || !topic
                     .partitions
                     .iter()
-                    .any(|it| it.replicas.contains(&node_id)),
+                    .any(|partition| partition.replicas.contains(&node_id)),
             "the topic {} has remote storage: this broker needs remote.log.storage.system.enable=true",
             topic.name
         );

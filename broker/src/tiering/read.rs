@@ -1,6 +1,8 @@
-//! Records and offsets that only the store has. Each call takes as long as the store does. Shell.
+//! Reads records and looks up offsets that are only in the remote store. Each call takes as long as the store does.
+//! Shell.
 //!
-//! What cannot be read is `KAFKA_STORAGE_ERROR`, which clients try again, and never `OFFSET_OUT_OF_RANGE`, which makes them skip it.
+//! A failed read returns `KAFKA_STORAGE_ERROR`, which clients retry. It never returns `OFFSET_OUT_OF_RANGE`, which
+//! would make them skip the data.
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -18,10 +20,10 @@ use crate::metrics::tally::Tally;
 use crate::partition::{Isolation, Partition};
 use crate::shard::Shard;
 
-/// Whole batches, and the aborted transactions among them for those who read committed records.
+/// Whole batches and, for `read_committed` consumers, the aborted transactions among them.
 pub(crate) type Piece = (Bytes, Vec<AbortedTransaction>);
 
-fn told(log: &Log, error: &anyhow::Error) -> ErrorCode {
+fn report_read_error(log: &Log, error: &anyhow::Error) -> ErrorCode {
     Tally::RemoteFetchErrors.add(1);
     tracing::error!("{}: the remote tier cannot be read: {error:#}", log.id());
     ErrorCode::KafkaStorageError
@@ -31,7 +33,7 @@ async fn link_at(shard: &Rc<Shard>, log: &Log, offset: i64) -> anyhow::Result<Li
     let known = || {
         shard
             .tiering
-            .look(log, |it, lineage| it.at(offset, lineage))
+            .with_lineage(log, |catalog, lineage| catalog.at(offset, lineage))
     };
     if let Some(link) = known() {
         return Ok(link);
@@ -52,30 +54,34 @@ pub(crate) async fn piece(
         let mut link = link_at(shard, log, offset).await?;
         let next = shard
             .tiering
-            .look(log, |it, lineage| it.at(link.offsets.end, lineage))
-            .filter(|it| log.is_remote(it.offsets.start));
-        // from the disk's first offset on the disk serves, which knows what is committed
+            .with_lineage(log, |catalog, lineage| {
+                catalog.at(link.offsets.end, lineage)
+            })
+            .filter(|following| log.is_remote(following.offsets.start));
+        // The local log serves everything from its first offset on, because it knows what is committed.
         link.offsets.end = link.offsets.end.min(log.start_offset());
         let batches = shard
             .tiering
             .remote()?
-            .read(&link, bytes_max, next.map(|it| it.segment))
+            .read(&link, bytes_max, next.map(|following| following.segment))
             .await
             .inspect_err(|error| {
                 if tier::is_missing(error) {
                     // another leader may have made a copy too
-                    shard.tiering.with_catalog(link.segment.partition, |it| {
-                        it.missing.push(link.segment.id)
-                    });
+                    shard
+                        .tiering
+                        .with_catalog(link.segment.partition, |catalog| {
+                            catalog.missing.push(link.segment.id)
+                        });
                 }
             })?;
         Tally::RemoteFetches.add(1);
         Tally::RemoteFetchBytes.add(batches.len());
         if batches.is_empty() {
-            return Ok((passed_over(&link), Vec::new()));
+            return Ok((empty_batch(&link), Vec::new()));
         }
         let last = BatchIter::new(&batches)
-            .map(|it| it.1)
+            .map(|(_, header, _)| header)
             .filter(BatchHeader::is_transactional)
             .last();
         match last.filter(|_| isolation == Isolation::ReadCommitted) {
@@ -86,11 +92,13 @@ pub(crate) async fn piece(
             None => Ok((batches, Vec::new())),
         }
     };
-    Box::pin(read).await.map_err(|error| told(log, &error))
+    Box::pin(read)
+        .await
+        .map_err(|error| report_read_error(log, &error))
 }
 
 /// A batch without records, for offsets that compaction had removed before the topic was tiered.
-fn passed_over(link: &Link) -> Bytes {
+fn empty_batch(link: &Link) -> Bytes {
     let last_offset_delta = Some(
         i32::try_from(link.offsets.end - link.offsets.start - 1)
             .unwrap_or(0)
@@ -105,7 +113,8 @@ fn passed_over(link: &Link) -> Bytes {
     .build()
 }
 
-/// A transaction is listed where its marker is: in this segment, a later one, or on the disk.
+/// Collects the aborted transactions that overlap `read`. Each is indexed with its marker, which may be in this
+/// segment, a later one, or the local log.
 async fn aborted(
     shard: &Rc<Shard>,
     log: &Log,
@@ -130,12 +139,12 @@ async fn aborted(
             is_complete = next >= log.start_offset();
         }
     }
-    found.sort_unstable_by_key(|it| (it.first_offset, it.producer_id));
-    found.dedup_by_key(|it| (it.first_offset, it.producer_id));
+    found.sort_unstable_by_key(|txn| (txn.first_offset, txn.producer_id));
+    found.dedup_by_key(|txn| (txn.first_offset, txn.producer_id));
     Ok(found)
 }
 
-/// The first readable record at or after a time, in the store or on the disk.
+/// Returns the first readable record at or after a timestamp, in the remote store or the local log.
 pub(crate) async fn offset_for_timestamp(
     shard: &Rc<Shard>,
     partition: &Partition,
@@ -161,7 +170,7 @@ pub(crate) async fn offset_for_timestamp(
         };
         if let Some(found) = Box::pin(searched)
             .await
-            .map_err(|error| told(log, &error))?
+            .map_err(|error| report_read_error(log, &error))?
         {
             return Ok(Some(found));
         }
@@ -169,10 +178,10 @@ pub(crate) async fn offset_for_timestamp(
     }
 }
 
-/// The first offset that the store does not have.
+/// Returns the first offset that is not in the remote store.
 pub(crate) async fn first_uncopied(shard: &Rc<Shard>, log: &Log) -> Result<i64, ErrorCode> {
     Box::pin(records::catch_up_on(shard, log.id().partition_id()))
         .await
-        .map_err(|error| told(log, &error))?;
+        .map_err(|error| report_read_error(log, &error))?;
     Ok(shard.tiering.uncopied(log))
 }

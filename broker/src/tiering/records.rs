@@ -1,4 +1,5 @@
-//! `__remote_log_metadata`, wherever its partitions are led. A record counts when it has been read back. Shell.
+//! Reads and writes `__remote_log_metadata`, on whichever broker leads its partitions. A record takes effect once it
+//! has been read back. Shell.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -23,9 +24,9 @@ use crate::shard::{Shard, append_order};
 
 const PIECE_BYTES: i32 = 256 << 10;
 const RECORDS_IN_A_BATCH: usize = 500;
-const PATIENCE: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A partition of the topic.
+/// A partition of the metadata topic, and its leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Home {
     id: PartitionId,
@@ -36,16 +37,16 @@ pub(super) fn homes(image: &ClusterImage) -> Vec<Home> {
     let all = |topic: &Arc<TopicImage>| {
         (0..)
             .zip(&topic.partitions)
-            .map(|(index, it)| Home {
+            .map(|(index, partition)| Home {
                 id: (topic.id, index),
-                leader: it.leader,
+                leader: partition.leader,
             })
             .collect()
     };
     image.topic(METADATA_TOPIC).map(all).unwrap_or_default()
 }
 
-/// Where the records of a partition are. The topic is made for the first who asks.
+/// Returns the metadata partition that holds the records about partition `id`. Creates the topic on first use.
 pub(super) async fn home_of(shard: &Rc<Shard>, id: PartitionId) -> Result<Home> {
     let topic = Box::pin(internal_topic::ensure(shard, &shard.settings.tiering.topic))
         .await
@@ -55,7 +56,9 @@ pub(super) async fn home_of(shard: &Rc<Shard>, id: PartitionId) -> Result<Home> 
     let index = metadata_partition(id, topic.partitions.len());
     Ok(Home {
         id: (topic.id, index),
-        leader: topic.partition(index).map_or(-1, |it| it.leader),
+        leader: topic
+            .partition(index)
+            .map_or(-1, |partition| partition.leader),
     })
 }
 
@@ -63,7 +66,7 @@ pub(super) async fn catch_up_on(shard: &Rc<Shard>, id: PartitionId) -> Result<()
     catch_up(shard, home_of(shard, id).await?).await
 }
 
-/// Applies all that is committed. Several tasks may do so at a time.
+/// Applies all committed records. Several tasks may call this concurrently.
 pub(super) async fn catch_up(shard: &Rc<Shard>, home: Home) -> Result<()> {
     let position = || {
         shard
@@ -76,7 +79,7 @@ pub(super) async fn catch_up(shard: &Rc<Shard>, home: Home) -> Result<()> {
     };
     let mut pieces = shard.long_work.pieces();
     loop {
-        let (piece, end) = in_time(home, Box::pin(fetch(shard, home, position()))).await?;
+        let (piece, end) = with_timeout(home, Box::pin(fetch(shard, home, position()))).await?;
         for (_, header, batch) in BatchIter::new(&piece) {
             pieces
                 .spend(header.records_count.unsigned_abs() as usize)
@@ -112,28 +115,28 @@ pub(super) async fn catch_up(shard: &Rc<Shard>, home: Home) -> Result<()> {
 fn apply(shard: &Shard, records: &[u8]) {
     for value in RecordIter::new(records)
         .map_while(Result::ok)
-        .filter_map(|it| it.value)
+        .filter_map(|record| record.value)
     {
         match Event::decode(Bytes::copy_from_slice(value)) {
             Ok(event) if shard.owner_of(event.segment.partition) == shard.index => shard
                 .tiering
-                .with_catalog(event.segment.partition, |it| it.apply(event)),
+                .with_catalog(event.segment.partition, |catalog| catalog.apply(event)),
             Ok(_) => {}
-            Err(error) => tracing::warn!("a record of {METADATA_TOPIC} is passed over: {error}"),
+            Err(error) => tracing::warn!("skipped an invalid record of {METADATA_TOPIC}: {error}"),
         }
     }
 }
 
-/// Says that segments of one partition are in a state.
+/// Records a new state for segments of one partition, and reads it back.
 pub(super) async fn write(
     shard: &Rc<Shard>,
     segments: &[Arc<Segment>],
     state: State,
 ) -> Result<()> {
-    for some in segments.chunks(RECORDS_IN_A_BATCH) {
-        let (home, now_ms) = (home_of(shard, some[0].partition).await?, clock::now_ms());
+    for chunk in segments.chunks(RECORDS_IN_A_BATCH) {
+        let (home, now_ms) = (home_of(shard, chunk[0].partition).await?, clock::now_ms());
         let mut batch = BatchBuilder::new(BatchOptions::default());
-        for segment in some {
+        for segment in chunk {
             batch.append(
                 now_ms,
                 None,
@@ -141,32 +144,32 @@ pub(super) async fn write(
                 &[],
             );
         }
-        in_time(home, Box::pin(produce(shard, home, batch.build()))).await?;
+        with_timeout(home, Box::pin(produce(shard, home, batch.build()))).await?;
         catch_up(shard, home).await?;
     }
     Ok(())
 }
 
-async fn in_time<T>(home: Home, call: impl Future<Output = Result<T>>) -> Result<T> {
-    let answered = tasks::timeout(PATIENCE, call)
+async fn with_timeout<T>(home: Home, call: impl Future<Output = Result<T>>) -> Result<T> {
+    let result = tasks::timeout(REQUEST_TIMEOUT, call)
         .await
-        .unwrap_or_else(|_| Err(anyhow!("no answer")));
-    answered.with_context(|| format!("{METADATA_TOPIC}-{} at broker {}", home.id.1, home.leader))
+        .unwrap_or_else(|_| Err(anyhow!("request timed out")));
+    result.with_context(|| format!("{METADATA_TOPIC}-{} at broker {}", home.id.1, home.leader))
 }
 
-fn refusal(code: ErrorCode) -> anyhow::Error {
+fn to_error(code: ErrorCode) -> anyhow::Error {
     anyhow!(code.name())
 }
 
 fn check(code: i16) -> Result<()> {
     ensure!(
         code == 0,
-        refusal(ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError))
+        to_error(ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError))
     );
     Ok(())
 }
 
-/// Batches, and the high watermark.
+/// Returns the batches from `fetch_offset` on, and the high watermark.
 async fn fetch(
     shard: &Rc<Shard>,
     Home { id, leader }: Home,
@@ -174,12 +177,12 @@ async fn fetch(
 ) -> Result<(Bytes, i64)> {
     if leader == shard.settings.node_id {
         let here = async move |owner: Rc<Shard>| {
-            let partition = owner.partition(id).await.map_err(refusal)?;
+            let partition = owner.partition(id).await.map_err(to_error)?;
             let end = partition.high_watermark().get();
             let slice = partition
                 .read(fetch_offset, PIECE_BYTES as usize, true)
                 .await
-                .map_err(refusal)?;
+                .map_err(to_error)?;
             Ok((slice.to_vec(&owner.ring, &owner.pool).await?.into(), end))
         };
         return shard.ask(shard.owner_of(id), here).await;
@@ -198,14 +201,17 @@ async fn fetch(
         }],
         ..Default::default()
     };
-    let answers = peers::ask(shard, leader, &request).await?.responses;
-    let answer = answers
+    let responses = peers::ask(shard, leader, &request).await?.responses;
+    let response = responses
         .into_iter()
-        .flat_map(|it| it.partitions)
+        .flat_map(|topic| topic.partitions)
         .next()
-        .context("an empty answer")?;
-    check(answer.error_code)?;
-    Ok((answer.records.unwrap_or_default(), answer.high_watermark))
+        .context("the response has no partition")?;
+    check(response.error_code)?;
+    Ok((
+        response.records.unwrap_or_default(),
+        response.high_watermark,
+    ))
 }
 
 async fn produce(shard: &Rc<Shard>, Home { id, leader }: Home, batch: Bytes) -> Result<()> {
@@ -217,11 +223,11 @@ async fn produce(shard: &Rc<Shard>, Home { id, leader }: Home, batch: Bytes) -> 
                     partition.leader_epoch(),
                     append_all(&partition, &[batch], clock::now_ms()),
                 );
-                async move { partition.committed(last? + 1, epoch, PATIENCE).await }
+                async move { partition.committed(last? + 1, epoch, REQUEST_TIMEOUT).await }
             })
             .await
         };
-        return shard.ask(shard.owner_of(id), here).await.map_err(refusal);
+        return shard.ask(shard.owner_of(id), here).await.map_err(to_error);
     }
     let partition_data = vec![PartitionProduceData {
         index: id.1,
@@ -230,20 +236,20 @@ async fn produce(shard: &Rc<Shard>, Home { id, leader }: Home, batch: Bytes) -> 
     let request = ProduceRequest {
         transactional_id: None,
         acks: -1,
-        timeout_ms: PATIENCE.as_millis().try_into()?,
+        timeout_ms: REQUEST_TIMEOUT.as_millis().try_into()?,
         topic_data: vec![TopicProduceData {
             name: METADATA_TOPIC.to_owned(),
             topic_id: id.0,
             partition_data,
         }],
     };
-    let answers = peers::ask(shard, leader, &request).await?.responses;
+    let responses = peers::ask(shard, leader, &request).await?.responses;
     check(
-        answers
+        responses
             .iter()
-            .flat_map(|it| &it.partition_responses)
+            .flat_map(|topic| &topic.partition_responses)
             .next()
-            .context("an empty answer")?
+            .context("the response has no partition")?
             .error_code,
     )
 }

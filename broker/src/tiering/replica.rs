@@ -1,5 +1,5 @@
-//! A follower whose next records its leader has in the store only: it takes epochs and producers from there, and goes on behind
-//! them. Shell.
+//! Bootstraps a follower whose next records the leader has only in the remote store. The follower loads the leader
+//! epochs and the producer state of a remote segment, and continues after it. Shell.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::partition::Partition;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
-/// What the leader has said of its log.
+/// The offsets that the leader reported for its log.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct LeadersTier {
     pub(crate) leader_epoch: i32,

@@ -1,4 +1,5 @@
-//! Every `remote.log.manager.task.interval.ms`: the news of the metadata, then the upkeep of each partition. Shell.
+//! The periodic task of tiered storage. Every `remote.log.manager.task.interval.ms` it reads new remote log metadata,
+//! then runs `upkeep` for each partition. Shell.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -21,53 +22,53 @@ use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
 
-/// Partitions of a shard that take a step at a time.
-const AT_ONCE: usize = 8;
+/// The number of partitions of a shard that run a step concurrently.
+const CONCURRENCY_MAX: usize = 8;
 
-/// `deleted`: the topics whose deletion the start has read of.
+/// Runs rounds until the shard stops. `deleted` holds the topics whose deletion was replayed at startup.
 pub(crate) async fn run(shard: Rc<Shard>, remote: Remote, deleted: BTreeSet<Uuid>) {
     let remote = shard.tiering.remote.get_or_init(|| remote);
     shard.tiering.deleted_topics.borrow_mut().extend(deleted);
-    let (mut wall_clock, turns) = (WallClock::default(), Rc::new(Budget::new(AT_ONCE)));
+    let (mut wall_clock, permits) = (WallClock::default(), Rc::new(Budget::new(CONCURRENCY_MAX)));
     while !shard.stop.is_requested() {
         let settings = Arc::clone(&shard.settings_now.borrow());
         remote.set_rates(settings.tiering.copy_rate, settings.tiering.fetch_rate);
         let now_ms = clock::now_ms();
-        // for a clock that has jumped nothing is old
+        // After a clock jump, use time 0 so that nothing expires.
         let now_ms = if wall_clock.look(now_ms, clock::monotonic()) == Trust::Runs {
             now_ms
         } else {
             0
         };
-        if let Err(error) = round(&shard, &turns, now_ms).await {
-            failed("tiered storage", &error);
+        if let Err(error) = round(&shard, &permits, now_ms).await {
+            report_failure("tiered storage", &error);
         }
         tasks::sleep(settings.tiering.interval).await;
     }
 }
 
-fn failed(what: impl Display, error: &anyhow::Error) {
+fn report_failure(what: impl Display, error: &anyhow::Error) {
     Tally::RemoteCopyErrors.add(1);
     tracing::warn!("{what}: the remote tier has to wait for the next round: {error:#}");
 }
 
-async fn round(shard: &Rc<Shard>, turns: &Rc<Budget>, now_ms: i64) -> Result<()> {
+async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<()> {
     let (image, own, tiering) = (shard.image(), shard.settings.node_id, &shard.tiering);
     let is_known = |id: &PartitionId| image.topic_by_id(id.0).is_some();
     tiering
         .catalogs
         .borrow_mut()
-        .retain(|id, it| is_known(id) || !it.is_empty());
+        .retain(|id, catalog| is_known(id) || !catalog.is_empty());
     tiering.attempts.borrow_mut().retain(|id, _| is_known(id));
     tiering
         .copied_until
         .borrow_mut()
         .retain(|id, _| is_known(id));
-    // who leads a partition of the metadata clears up after the deleted topics in it
+    // The leader of a metadata partition cleans up the deleted topics that are recorded in it.
     let mut by_home: BTreeMap<Home, Vec<PartitionId>> = records::homes(&image)
         .into_iter()
-        .filter(|it| it.leader == own)
-        .map(|it| (it, Vec::new()))
+        .filter(|home| home.leader == own)
+        .map(|home| (home, Vec::new()))
         .collect();
     let unknown: Vec<_> = tiering
         .catalogs
@@ -85,16 +86,15 @@ async fn round(shard: &Rc<Shard>, turns: &Rc<Budget>, now_ms: i64) -> Result<()>
     for topic in image
         .topics
         .iter()
-        .filter(|it| !it.internal && &*it.name != METADATA_TOPIC)
+        .filter(|topic| !topic.internal && &*topic.name != METADATA_TOPIC)
     {
         let is_off = shard.topic_config(&image, topic).tier == TierUse::Off;
         for id in shard.owned_of(topic) {
             pieces.spend(1).await;
             let partition = match is_off {
-                true => shard
-                    .partitions
-                    .get(id)
-                    .filter(|it| it.log().is_remote(it.log().earliest_offset())),
+                true => shard.partitions.get(id).filter(|partition| {
+                    partition.log().is_remote(partition.log().earliest_offset())
+                }),
                 false => with_files(shard, topic, id).await,
             };
             if partition.is_some() {
@@ -105,9 +105,9 @@ async fn round(shard: &Rc<Shard>, turns: &Rc<Budget>, now_ms: i64) -> Result<()>
             }
         }
     }
-    let (shard, turns) = (Rc::clone(shard), Rc::clone(turns));
-    tasks::for_each(by_home, AT_ONCE, move |(home, ids)| {
-        begin_all(Rc::clone(&shard), Rc::clone(&turns), home, ids, now_ms)
+    let (shard, permits) = (Rc::clone(shard), Rc::clone(permits));
+    tasks::for_each(by_home, CONCURRENCY_MAX, move |(home, ids)| {
+        begin_all(Rc::clone(&shard), Rc::clone(&permits), home, ids, now_ms)
     })
     .await;
     Ok(())
@@ -115,30 +115,36 @@ async fn round(shard: &Rc<Shard>, turns: &Rc<Budget>, now_ms: i64) -> Result<()>
 
 async fn begin_all(
     shard: Rc<Shard>,
-    turns: Rc<Budget>,
+    permits: Rc<Budget>,
     home: Home,
     ids: Vec<PartitionId>,
     now_ms: i64,
 ) {
     if let Err(error) = records::catch_up(&shard, home).await {
-        return failed("tiered storage", &error);
+        return report_failure("tiered storage", &error);
     }
     for id in ids {
         if shard.tiering.busy.borrow_mut().insert(id) {
-            tasks::spawn(take_steps(Rc::clone(&shard), Rc::clone(&turns), id, now_ms)).detach();
+            tasks::spawn(take_steps(
+                Rc::clone(&shard),
+                Rc::clone(&permits),
+                id,
+                now_ms,
+            ))
+            .detach();
         }
     }
 }
 
-async fn take_steps(shard: Rc<Shard>, turns: Rc<Budget>, id: PartitionId, now_ms: i64) {
+async fn take_steps(shard: Rc<Shard>, permits: Rc<Budget>, id: PartitionId, now_ms: i64) {
     while !shard.stop.is_requested() {
-        let _turn = turns.acquire(1).await;
+        let _permit = permits.acquire(1).await;
         match Box::pin(upkeep::step(&shard, id, now_ms)).await {
             Ok(true) => continue,
             Ok(false) => {}
             Err(error) => match shard.partitions.get(id) {
-                Some(partition) => failed(partition.log().id(), &error),
-                None => failed(id.0, &error),
+                Some(partition) => report_failure(partition.log().id(), &error),
+                None => report_failure(id.0, &error),
             },
         }
         break;

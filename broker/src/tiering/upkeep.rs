@@ -1,4 +1,5 @@
-//! What is done for one tiered partition: every replica frees its disk, the leader also copies and deletes in the store. Shell.
+//! Maintenance of one tiered partition. Every replica applies local retention; the leader also copies segments to the
+//! remote store and deletes expired ones there. Shell.
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -19,22 +20,23 @@ use crate::partition::table::PartitionId;
 use crate::quorum::startup::random_id;
 use crate::shard::Shard;
 
-/// In one step; other partitions have their turn then.
+/// The maximum number of remote segments deleted in one step, before other partitions get their turn.
 const SEGMENTS_MAX: usize = 64;
 
-/// Says whether there may be more to do.
+/// Runs one step for a partition. Returns whether there may be more work.
 pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Result<bool> {
     let (image, tiering) = (shard.image(), &shard.tiering);
     let Some(topic) = image.topic_by_id(id.0) else {
         if tiering.deleted_topics.borrow().contains(&id.0) {
-            give_up(shard, id, i64::MAX..i64::MAX, i32::MAX).await?;
+            // A range that starts at `i64::MAX` keeps no segment.
+            mark_for_deletion(shard, id, i64::MAX..i64::MAX, i32::MAX).await?;
         }
         return delete_objects(shard, id).await;
     };
     let Some(partition) = shard
         .partitions
         .get(id)
-        .filter(|it| !it.log().has_failed() && !it.log().is_truncating())
+        .filter(|partition| !partition.log().has_failed() && !partition.log().is_truncating())
     else {
         return Ok(false);
     };
@@ -43,7 +45,7 @@ pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Res
         partition.log(),
         partition.leader_epoch(),
     );
-    tiering.with_catalog(id, |it| it.missing.clear());
+    tiering.with_catalog(id, |catalog| catalog.missing.clear());
     match config.tier == TierUse::Copies {
         true => tiering
             .copied_until
@@ -52,19 +54,21 @@ pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Res
         false => tiering.copied_until.borrow_mut().remove(&id),
     };
     if !partition.is_led_here() {
-        return free_disk(shard, log, &config, now_ms).await;
+        return apply_local_retention(shard, log, &config, now_ms).await;
     }
     if config.tier == TierUse::Deletes {
         log.advance_start_offset(log.start_offset()).await?;
-        give_up(shard, id, i64::MAX..i64::MAX, epoch).await?;
+        // Remote storage is being disabled with deletion: keep only the local log.
+        mark_for_deletion(shard, id, i64::MAX..i64::MAX, epoch).await?;
         return delete_objects(shard, id).await;
     }
     let (remote, uncopied) = (
         log.earliest_offset()..log.start_offset(),
         tiering.uncopied(log),
     );
-    let start = tiering.look(log, |it, lineage| {
-        it.kept_from(
+    // Apply retention to the whole log, remote and local. The log start offset advances before any segment is marked.
+    let start = tiering.with_lineage(log, |catalog, lineage| {
+        catalog.kept_from(
             remote,
             lineage,
             retention(&config),
@@ -79,49 +83,52 @@ pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Res
     let start = log
         .advance_start_offset(start.min(partition.high_watermark().get()))
         .await?;
-    give_up(
+    mark_for_deletion(
         shard,
         id,
-        start..tiering.look(log, |it, lineage| it.copied_until(start, lineage)),
+        start..tiering.with_lineage(log, |catalog, lineage| catalog.copied_until(start, lineage)),
         epoch,
     )
     .await?;
-    // none of the three keeps the others from being tried
+    // A failure of one of these three operations does not prevent the others.
     let deleted = delete_objects(shard, id).await;
-    let freed = free_disk(shard, log, &config, now_ms).await;
+    let freed = apply_local_retention(shard, log, &config, now_ms).await;
     let copied =
         config.tier == TierUse::Copies && partition.is_led_here() && copy_next(shard, log).await?;
     Ok(copied || deleted? | freed?)
 }
 
-async fn give_up(
+/// Writes `DeleteStarted` for the remote segments that are no longer needed, given that the offsets in `copied` are
+/// kept.
+async fn mark_for_deletion(
     shard: &Rc<Shard>,
     id: PartitionId,
     copied: Range<i64>,
     leader_epoch: i32,
 ) -> Result<()> {
-    let surplus: Vec<_> = shard
-        .tiering
-        .with_catalog(id, |it| it.surplus(copied, leader_epoch).collect());
+    let surplus: Vec<_> = shard.tiering.with_catalog(id, |catalog| {
+        catalog.surplus(copied, leader_epoch).collect()
+    });
     records::write(shard, &surplus, State::DeleteStarted).await
 }
 
+/// Deletes segments from the remote store and records that. Returns whether more may be left.
 async fn delete_objects(shard: &Rc<Shard>, id: PartitionId) -> Result<bool> {
     let before_ms = clock::now_ms().saturating_sub(shard.settings.tiering.orphan_ms);
-    let doomed: Vec<_> = shard
-        .tiering
-        .with_catalog(id, |it| it.doomed(before_ms).take(SEGMENTS_MAX).collect());
-    for segment in &doomed {
+    let deletable: Vec<_> = shard.tiering.with_catalog(id, |catalog| {
+        catalog.doomed(before_ms).take(SEGMENTS_MAX).collect()
+    });
+    for segment in &deletable {
         shard.tiering.remote()?.delete(segment).await?;
         Tally::RemoteDeletes.add(1);
     }
-    records::write(shard, &doomed, State::DeleteFinished).await?;
-    Ok(doomed.len() == SEGMENTS_MAX)
+    records::write(shard, &deletable, State::DeleteFinished).await?;
+    Ok(deletable.len() == SEGMENTS_MAX)
 }
 
-/// Local retention. A segment goes only when the store says, now, that it has the copy. The local log keeps reaching back to the
-/// end of a complete copy, where a new replica can start.
-async fn free_disk(
+/// Deletes a local segment only after the remote store has confirmed that it still has the copy. The local log always
+/// reaches back to the end of a complete copy, where a new replica can start.
+async fn apply_local_retention(
     shard: &Rc<Shard>,
     log: &Rc<Log>,
     config: &TopicConfig,
@@ -133,31 +140,33 @@ async fn free_disk(
     let Some(due) = log.due_before(local_retention(config), now_ms).await? else {
         return Ok(false);
     };
-    let (tiering, mut proved) = (&shard.tiering, log.start_offset());
+    let (tiering, mut verified_until) = (&shard.tiering, log.start_offset());
     let due = log.segment_base(due.min(tiering.uncopied(log)));
-    let mut complete_until = proved;
+    let mut complete_until = verified_until;
     while complete_until < due
-        && let Some(link) = tiering.look(log, |it, lineage| it.at(proved, lineage))
+        && let Some(link) =
+            tiering.with_lineage(log, |catalog, lineage| catalog.at(verified_until, lineage))
     {
         if tiering.remote()?.has(&link.segment).await? {
-            assert!(link.offsets.end > proved, "a link has offsets");
-            proved = link.offsets.end;
+            assert!(link.offsets.end > verified_until, "a link has offsets");
+            verified_until = link.offsets.end;
             if link.is_whole() {
-                complete_until = proved;
+                complete_until = verified_until;
             }
             continue;
         }
         // its leader may just have deleted it
         records::catch_up_on(shard, link.segment.partition).await?;
-        if tiering.with_catalog(link.segment.partition, |it| it.state_of(&link.segment))
-            == Some(State::CopyFinished)
+        if tiering.with_catalog(link.segment.partition, |catalog| {
+            catalog.state_of(&link.segment)
+        }) == Some(State::CopyFinished)
         {
             tracing::error!(
-                "{}: the store has lost the copy from offset {proved} on; the segment stays until it is copied again",
+                "{}: the store has lost the copy from offset {verified_until} on; the segment stays until it is copied again",
                 log.id()
             );
-            tiering.with_catalog(link.segment.partition, |it| {
-                it.missing.push(link.segment.id)
+            tiering.with_catalog(link.segment.partition, |catalog| {
+                catalog.missing.push(link.segment.id)
             });
         }
     }
@@ -166,6 +175,7 @@ async fn free_disk(
     Ok(!log.is_truncating() && log.delete_copied(before).await? > 0)
 }
 
+/// Copies the next segment to the remote store. Returns whether a copy was completed.
 async fn copy_next(shard: &Rc<Shard>, log: &Log) -> Result<bool> {
     let (tiering, id) = (&shard.tiering, log.id().partition_id());
     let from = tiering.uncopied(log);
@@ -183,11 +193,12 @@ async fn copy_next(shard: &Rc<Shard>, log: &Log) -> Result<bool> {
             .unwrap_or_default(),
     );
     ensure!(
-        tiering.look(log, |_, lineage| segment.agrees_until(lineage)) == local.end_offset,
+        tiering.with_lineage(log, |_, lineage| segment.agrees_until(lineage)) == local.end_offset,
         "the leader epochs of segment {} are not known",
         local.base_offset
     );
-    let is_begun = tiering.with_catalog(id, |it| it.state_of(&segment)) == Some(State::CopyStarted);
+    let is_begun =
+        tiering.with_catalog(id, |catalog| catalog.state_of(&segment)) == Some(State::CopyStarted);
     if !is_begun {
         segment.id = random_id(&mut || shard.random());
     }
@@ -198,19 +209,19 @@ async fn copy_next(shard: &Rc<Shard>, log: &Log) -> Result<bool> {
         records::write(shard, &segments, State::CopyStarted).await?;
         ensure!(
             tiering
-                .with_catalog(id, |it| it.state_of(segment))
+                .with_catalog(id, |catalog| catalog.state_of(segment))
                 .is_some(),
-            "its record has not come back"
+            "the segment's metadata record was written but not read back"
         );
     }
     let whole_before = |offset: i64| {
         tiering
-            .look(log, |it, lineage| it.at(offset - 1, lineage))
-            .filter(|it| it.is_whole())
+            .with_lineage(log, |catalog, lineage| catalog.at(offset - 1, lineage))
+            .filter(|link| link.is_whole())
     };
     let before = whole_before(from)
         .or_else(|| whole_before(local.base_offset))
-        .map(|it| it.segment);
+        .map(|link| link.segment);
     let expiry = Expiry {
         now_ms: clock::now_ms(),
         expiration_ms: log.config().producer_expiration_ms,
@@ -222,9 +233,9 @@ async fn copy_next(shard: &Rc<Shard>, log: &Log) -> Result<bool> {
     records::write(shard, &segments, State::CopyFinished).await?;
     Tally::RemoteCopies.add(1);
     Tally::RemoteCopyBytes.add(segment.bytes);
-    let state = tiering.with_catalog(id, |it| it.state_of(segment));
+    let state = tiering.with_catalog(id, |catalog| catalog.state_of(segment));
     if state.is_none() {
-        // the next leader has given it up, and cleared up before it was written
+        // The next leader abandoned this copy, and cleaned up before the objects were written.
         tiering.remote()?.delete(segment).await?;
     }
     Ok(state == Some(State::CopyFinished))
