@@ -1,4 +1,5 @@
-//! Keeps the metadata saying in which directory each partition of this shard is; a new one gets that with the fewest. Shell.
+//! Keeps the log directory of each of this shard's replicas current in the metadata. A new replica is assigned to the
+//! directory with the fewest. Shell.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -20,7 +21,7 @@ use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
 const PAUSE: Duration = Duration::from_millis(50);
-/// Kafka's brokers put no more into one request.
+/// The same limit for one request as in Kafka's brokers.
 const REPLICAS_MAX: usize = 2_250;
 
 pub(crate) async fn run(shard: Rc<Shard>) {
@@ -28,8 +29,8 @@ pub(crate) async fn run(shard: Rc<Shard>) {
     while disks.all.len() > 1 && !shard.stop.is_requested() {
         disks.changed.until(|| disks.is_stale.get()).await;
         disks.is_stale.set(false);
-        let untold = untold(&shard, &shard.image()).await.into_iter();
-        let assignments: Vec<_> = untold
+        let unreported = unreported(&shard, &shard.image()).await.into_iter();
+        let assignments: Vec<_> = unreported
             .filter_map(|(id, at)| Some((id, *disks.all[at].dir.id.get()?)))
             .collect();
         if send(&shard, &assignments).await {
@@ -39,7 +40,8 @@ pub(crate) async fn run(shard: Rc<Shard>) {
     }
 }
 
-/// Asks the controller to record these directory ids, and says whether anything was sent. The next image shows the result.
+/// Asks the controller to record these directory ids, and returns whether anything was sent. A later image shows the
+/// result.
 pub(super) async fn send(shard: &Shard, assignments: &[(PartitionId, Uuid)]) -> bool {
     if assignments.is_empty() || shard.image().metadata_version() < DIRECTORIES {
         return false;
@@ -66,24 +68,31 @@ pub(super) async fn send(shard: &Shard, assignments: &[(PartitionId, Uuid)]) -> 
     true
 }
 
-/// A replica that the metadata has in a lost directory is left out: `healing` knows when it may count again.
-async fn untold(shard: &Shard, image: &ClusterImage) -> Vec<(PartitionId, usize)> {
+/// Returns the replicas whose directory the controller has yet to record, each with the index of that directory.
+/// Replicas that the metadata has in a lost directory are left out: `healing` decides when they are back.
+async fn unreported(shard: &Shard, image: &ClusterImage) -> Vec<(PartitionId, usize)> {
     let (disks, mut pieces) = (&shard.disks, shard.long_work.pieces());
-    let (mut counts, mut untold, mut new) = (vec![0; disks.all.len()], Vec::new(), Vec::new());
+    let (mut counts, mut unreported, mut new) = (vec![0; disks.all.len()], Vec::new(), Vec::new());
     for topic in image.topics.iter() {
         for id in shard.owned_of(topic) {
             pieces.spend(1).await;
-            let Some(told) = locate::told(shard, image, id) else {
+            let Some(recorded) = locate::assigned_directory(shard, image, id) else {
                 continue;
             };
-            let wanted = disks.moves.borrow().get(&id).and_then(|it| it.announced());
+            let wanted = disks
+                .moves
+                .borrow()
+                .get(&id)
+                .and_then(|moving| moving.announced());
             let wanted = wanted.or_else(|| Some(disks.of(shard.partitions.get(id)?.log())));
-            match disks.with_id(told) {
+            match disks.with_id(recorded) {
                 Some(at) => {
                     counts[at] += 1;
-                    untold.extend(wanted.filter(|it| *it != at).map(|it| (id, it)));
+                    unreported.extend(wanted.filter(|index| *index != at).map(|index| (id, index)));
                 }
-                None if told == UNASSIGNED || told == MIGRATING => new.push((topic, id, wanted)),
+                None if recorded == UNASSIGNED || recorded == MIGRATING => {
+                    new.push((topic, id, wanted))
+                }
                 None => {}
             }
         }
@@ -99,13 +108,14 @@ async fn untold(shard: &Shard, image: &ClusterImage) -> Vec<(PartitionId, usize)
             .or_else(|| locate::holders(disks, &log).next())
             .unwrap_or_else(|| emptiest(shard, &counts));
         counts[at] += 1;
-        untold.push((id, at));
+        unreported.push((id, at));
     }
-    untold.truncate(REPLICAS_MAX);
-    untold
+    unreported.truncate(REPLICAS_MAX);
+    unreported
 }
 
-/// Among equals each shard begins with another.
+/// Returns the online directory with the fewest replicas, preferring those that are not cordoned. Each shard breaks
+/// ties differently.
 pub(super) fn emptiest(shard: &Shard, counts: &[usize]) -> usize {
     let rank = |at: &usize| {
         (
@@ -117,7 +127,7 @@ pub(super) fn emptiest(shard: &Shard, counts: &[usize]) -> usize {
     shard
         .disks
         .online()
-        .map(|it| it.0)
+        .map(|(index, _)| index)
         .min_by_key(rank)
         .unwrap_or(0)
 }

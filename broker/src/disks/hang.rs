@@ -1,6 +1,6 @@
 //! Detects a write that never completes. Pure.
 //!
-//! It counts checks, not time: a process that was paused must not take its disk for hung.
+//! It counts checks rather than time, so that a paused process does not mistake its disk for hung.
 
 use std::cell::Cell;
 

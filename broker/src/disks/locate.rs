@@ -1,7 +1,7 @@
-//! In which directory the log of a partition is opened. Shell.
+//! Finds the log directory in which a partition's log is opened. Shell.
 //!
-//! The metadata names the directory before a log is made there. So a log that is not found is either new, or in a directory
-//! that is known to be away: it is never begun again empty by mistake.
+//! The metadata records the directory before a log is created there. So a log that is not found is either new, or in a
+//! directory that is known to be offline. It is never recreated empty by mistake.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -20,21 +20,26 @@ use crate::metadata::records::DIRECTORIES;
 use crate::partition::table::{PartitionId, Unopened};
 use crate::shard::Shard;
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The directory that the metadata has for this broker's replica.
-pub(super) fn told(shard: &Shard, image: &ClusterImage, id: PartitionId) -> Option<Uuid> {
+/// The directory id that the metadata records for this broker's replica.
+pub(super) fn assigned_directory(
+    shard: &Shard,
+    image: &ClusterImage,
+    id: PartitionId,
+) -> Option<Uuid> {
     image
         .topic_by_id(id.0)?
         .partition(id.1)?
         .directory(shard.settings.node_id)
 }
 
+/// Returns the indexes of the online directories that contain the log.
 pub(super) fn holders(disks: &Disks, id: &LogId) -> impl Iterator<Item = usize> {
     disks
         .online()
         .filter(|(_, store)| store.is_listed(id) || Log::exists(store, id))
-        .map(|it| it.0)
+        .map(|(index, _)| index)
 }
 
 pub(crate) async fn store_of(shard: &Shard, id: &LogId) -> Result<Rc<Store>, Unopened> {
@@ -50,16 +55,16 @@ pub(crate) async fn store_of(shard: &Shard, id: &LogId) -> Result<Rc<Store>, Uno
 }
 
 async fn among_several(shard: &Shard, id: &LogId) -> Result<usize, Unopened> {
-    let (disks, told) = (&shard.disks, || {
-        told(shard, &shard.image(), id.partition_id())
+    let (disks, recorded) = (&shard.disks, || {
+        assigned_directory(shard, &shard.image(), id.partition_id())
     });
     if shard.image().metadata_version() < DIRECTORIES {
         return Ok(0);
     }
     let assigned = disks
         .changed
-        .until(|| !matches!(told(), Some(UNASSIGNED | MIGRATING)));
-    tasks::timeout(PATIENCE, assigned)
+        .until(|| !matches!(recorded(), Some(UNASSIGNED | MIGRATING)));
+    tasks::timeout(ASSIGNMENT_TIMEOUT, assigned)
         .await
         .map_err(|_| Unopened::ForNow)?;
     let found: Vec<_> = holders(disks, id).collect();
@@ -71,24 +76,24 @@ async fn among_several(shard: &Shard, id: &LogId) -> Result<usize, Unopened> {
         healing::report(shard, id, Fault::Unusable);
         refuse(why)
     };
-    let Some(told) = told() else {
-        // it is opened to be deleted
+    let Some(recorded) = recorded() else {
+        // the log is being opened only to be deleted
         return Ok(found.first().copied().unwrap_or(0));
     };
-    let is_lost = told == LOST;
-    let told = disks.with_id(told);
-    let is_away = told.map_or_else(
-        || !is_lost && disks.all.iter().any(|it| it.dir.is_offline()),
+    let is_lost = recorded == LOST;
+    let recorded = disks.with_id(recorded);
+    let is_offline = recorded.map_or_else(
+        || !is_lost && disks.all.iter().any(|disk| disk.dir.is_offline()),
         |at| disks.all[at].dir.is_offline(),
     );
-    match (told, &found[..]) {
-        _ if is_away => refuse("its data directory is offline"),
+    match (recorded, &found[..]) {
+        _ if is_offline => refuse("its data directory is offline"),
         (Some(at), _) if found.contains(&at) => {
             for (_, other) in disks
                 .online()
-                .filter(|it| it.0 != at && found.contains(&it.0))
+                .filter(|(index, _)| *index != at && found.contains(index))
             {
-                sort_out(other, id).await;
+                remove_duplicate(other, id).await;
             }
             Ok(at)
         }
@@ -97,7 +102,7 @@ async fn among_several(shard: &Shard, id: &LogId) -> Result<usize, Unopened> {
         (Some(at), [])
             if disks.all[at]
                 .store()
-                .is_some_and(|it| Move::was_begun(it, id)) =>
+                .is_some_and(|store| Move::was_begun(store, id)) =>
         {
             unusable(
                 "only the unfinished copy of a move is left; bring its disk back, or move the replica to another broker and remove the -future directory",
@@ -105,19 +110,20 @@ async fn among_several(shard: &Shard, id: &LogId) -> Result<usize, Unopened> {
         }
         (Some(at), []) => Ok(at),
         (None, []) => {
-            // its disk was replaced: the new one has the fewest
+            // Its disk was replaced. The new disk has the fewest logs.
             let counts: Vec<_> = disks
                 .all
                 .iter()
-                .map(|it| it.store().map_or(0, |it| it.logs_count()))
+                .map(|disk| disk.store().map_or(0, |store| store.logs_count()))
                 .collect();
             Ok(emptiest(shard, &counts))
         }
     }
 }
 
-/// A second log of a partition. That which a move has left is in no inventory any more.
-async fn sort_out(store: &Rc<Store>, id: &LogId) {
+/// Handles a second log of a partition. It is deleted if it is the leftover of a move, which no inventory lists any
+/// more.
+async fn remove_duplicate(store: &Rc<Store>, id: &LogId) {
     let is_deleted = !store.is_listed(id)
         && match Log::open(store, id.clone(), LogConfig::default()).await {
             Ok(log) => log.delete().await.is_ok(),
@@ -125,7 +131,7 @@ async fn sort_out(store: &Rc<Store>, id: &LogId) {
         };
     if !is_deleted {
         tracing::warn!(
-            "{id} is also in another data directory than the metadata says: that copy is not used, and stays"
+            "found a duplicate log of {id} outside its assigned data directory; it is kept but not used"
         );
     }
 }

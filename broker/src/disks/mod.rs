@@ -1,7 +1,9 @@
-//! The data directories as one shard has them: a store with its own journal in each, so that one can fail alone. Shell.
+//! The log directories (JBOD) of one shard. Each has a store with its own journal, so that it can fail independently.
+//! Shell.
 //!
-//! With several, `assignment` gives each partition one and tells the controller, `locate` finds its log, and `moves` takes it to
-//! another. `start` makes them ready. `healing` replaces replicas that are missing or corrupt.
+//! With several directories, `assignment` picks one for each partition and reports it to the controller, `locate` finds
+//! a partition's log, and `moves` moves it to another directory. `start` prepares the directories at startup. `healing`
+//! replaces replicas that are missing or corrupt.
 
 pub(crate) mod assignment;
 mod hang;
@@ -36,7 +38,7 @@ const HUNG: &str = "a write has not completed within log.dir.failure.timeout.ms"
 
 pub(crate) struct Disk {
     pub(crate) dir: Arc<LogDir>,
-    /// None when the start could not use it.
+    /// `None` if the directory was unusable at startup.
     store: Option<Rc<Store>>,
     space: DiskSpace,
     hang: HangDetector,
@@ -44,19 +46,19 @@ pub(crate) struct Disk {
     is_failing: Cell<bool>,
 }
 
-/// A directory is named by its place in `all`.
+/// The log directories of a shard. A directory is identified by its index in `all`.
 pub(crate) struct Disks {
     pub(crate) all: Vec<Disk>,
     pub(crate) moves: RefCell<HashMap<PartitionId, Rc<Moving>>>,
-    /// The metadata may not say where every partition is.
+    /// Set when the directory assignments in the metadata may be out of date.
     is_stale: Cell<bool>,
-    /// One move at a time.
+    /// Allows one move at a time.
     copying: Budget,
     changed: Event,
 }
 
 impl Disk {
-    /// Unless it is offline.
+    /// Returns the store, unless the directory is offline.
     fn store(&self) -> Option<&Rc<Store>> {
         self.store.as_ref().filter(|_| !self.dir.is_offline())
     }
@@ -65,7 +67,7 @@ impl Disk {
         self.space.is_short() || self.store().is_some_and(|store| store.is_disk_full())
     }
 
-    /// Notes whether this shard can write to it. Called each second.
+    /// Records whether this shard can write to the directory. Called every second.
     fn check_writes(&self, store: &Store) {
         self.hang.second_passed(store.commit_in_flight());
         let is_failing = store.is_failed() || self.hang.is_hung();
@@ -80,8 +82,8 @@ impl Disk {
         }
     }
 
-    /// Takes up how much is free: with less than is to be kept, produce requests are refused.
-    fn look_at_space(&self, shard: &Shard) {
+    /// Measures the free space. Produce requests are rejected while it is below the reserve.
+    fn check_space(&self, shard: &Shard) {
         let Ok(volume) = volume(&self.dir.path) else {
             return;
         };
@@ -124,7 +126,7 @@ impl Disks {
         }
     }
 
-    /// Those that are online.
+    /// The stores of the online directories.
     pub(crate) fn stores(&self) -> impl Iterator<Item = &Rc<Store>> {
         self.all.iter().filter_map(Disk::store)
     }
@@ -133,7 +135,7 @@ impl Disks {
         self.all
             .iter()
             .enumerate()
-            .filter_map(|(at, it)| Some((at, it.store()?)))
+            .filter_map(|(at, disk)| Some((at, disk.store()?)))
     }
 
     /// A hung directory that is online delays the appends to the others too, once its journal is full.
@@ -141,7 +143,7 @@ impl Disks {
         self.online().any(|(at, _)| self.all[at].hang.is_hung())
     }
 
-    /// The directory that the metadata means by this id.
+    /// Returns the index of the directory with this id from the metadata.
     fn with_id(&self, id: Uuid) -> Option<usize> {
         let is_meant = |own: &Uuid| *own == id || withdrawn_id(*own) == id;
         let mut all = self.all.iter();
@@ -151,10 +153,10 @@ impl Disks {
     pub(crate) fn of(&self, log: &Log) -> usize {
         self.all
             .iter()
-            .position(|it| {
-                it.store
+            .position(|disk| {
+                disk.store
                     .as_ref()
-                    .is_some_and(|it| Rc::ptr_eq(it, log.store()))
+                    .is_some_and(|store| Rc::ptr_eq(store, log.store()))
             })
             .unwrap_or(0)
     }
@@ -163,18 +165,18 @@ impl Disks {
         self.all[self.of(log)].dir.is_offline()
     }
 
-    /// The metadata has changed, or where a partition is.
+    /// Schedules a check of the directory assignments, after the metadata or the location of a partition has changed.
     pub(crate) fn look_again(&self) {
         self.is_stale.set(true);
         self.changed.notify();
     }
 
-    /// Writes everything out, on all disks at a time.
+    /// Flushes and closes all stores concurrently.
     pub(crate) async fn close(&self) -> Result<(), storage::store::StoreError> {
         tasks::for_each(
             self.stores().cloned(),
             self.all.len(),
-            async |it: Rc<Store>| it.close().await,
+            async |store: Rc<Store>| store.close().await,
         )
         .await
         .into_iter()
@@ -183,27 +185,28 @@ impl Disks {
 }
 
 /// Whether a batch may be appended without touching the reserve of its disk.
-pub(crate) fn has_space_for(shard: &Shard, placed: &PartitionImage, bytes: usize) -> bool {
+pub(crate) fn has_space_for(shard: &Shard, assignment: &PartitionImage, bytes: usize) -> bool {
     let disks = &shard.disks;
-    let disk = &disks.all[placed
+    let disk = &disks.all[assignment
         .directory(shard.settings.node_id)
-        .and_then(|it| disks.with_id(it))
+        .and_then(|id| disks.with_id(id))
         .unwrap_or(0)];
     if disk.space.wants_look(bytes) {
-        disk.look_at_space(shard);
+        disk.check_space(shard);
     }
     !disk.space.is_short()
 }
 
-/// A hang may end, and offline lasts until a restart. So a hung directory stays online when another one is slow too, which
-/// points to a stall of all storage, and while it has a leader that no other replica can replace.
+/// Whether a hung directory may be taken offline. A hang may end, whereas offline lasts until a restart. So the
+/// directory stays online if another one is slow too, which points to a stall of all storage, and while it has a leader
+/// that no other replica can replace.
 fn may_abandon_hung(shard: &Shard, hung: usize) -> bool {
     let (disks, image, own) = (&shard.disks, shard.image(), shard.settings.node_id);
-    let is_irreplaceable = |placed: &PartitionImage| {
-        let at = placed.directory(own).and_then(|id| disks.with_id(id));
-        placed.leader == own
+    let is_irreplaceable = |assignment: &PartitionImage| {
+        let at = assignment.directory(own).and_then(|id| disks.with_id(id));
+        assignment.leader == own
             && at.unwrap_or(0) == hung
-            && !healing::has_successor(&image, placed, own)
+            && !healing::has_successor(&image, assignment, own)
     };
     let is_other_slow = |(at, _): (usize, _)| at != hung && disks.all[at].hang.is_slow();
     !disks.online().any(is_other_slow)
@@ -214,7 +217,8 @@ fn may_abandon_hung(shard: &Shard, hung: usize) -> bool {
         })
 }
 
-/// Each second. A directory in which a write has failed or hangs goes offline, unless it is the last.
+/// Checks the directories; called every second. One in which a write has failed or hangs goes offline, unless it is the
+/// last.
 pub(crate) fn look(shard: &Shard) {
     let disks = &shard.disks;
     for (at, disk) in disks.all.iter().enumerate() {
@@ -228,7 +232,7 @@ pub(crate) fn look(shard: &Shard) {
             }
         }
         if !disk.dir.is_offline() {
-            disk.look_at_space(shard);
+            disk.check_space(shard);
             store.second_passed();
         } else if !store.is_failed() {
             store.abandon();

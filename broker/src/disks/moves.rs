@@ -1,5 +1,5 @@
-//! A partition moves to another directory of this broker: it is copied, the controller is told, and the shard's appends wait
-//! for the last step. Shell; `storage::log::Move` has the files' part.
+//! Moves a replica to another log directory of this broker. The log is copied, the controller is notified, and the
+//! shard's appends are paused for the final step. Shell; `storage::log::Move` handles the files.
 
 use std::cell::Cell;
 use std::io;
@@ -14,7 +14,7 @@ use crate::replication::throttle::{self, Traffic};
 use crate::shard::stalls::{Activity, StallDetail};
 use crate::shard::{Shard, append_order};
 
-/// Between two looks at the wish and the rate.
+/// How often a move checks whether the metadata has been updated and it can finish.
 const STEP: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Default)]
@@ -22,7 +22,7 @@ pub(crate) struct Moving {
     /// A later request may change it.
     pub(crate) target: Cell<usize>,
     pub(crate) copied_until: Cell<i64>,
-    /// The target, once nearly all is there.
+    /// The target that is reported to the controller, once the copy has nearly caught up.
     announced: Cell<Option<usize>>,
 }
 
@@ -32,7 +32,7 @@ impl Moving {
     }
 }
 
-/// To ask for the directory where it is ends a move.
+/// Starts a move or changes its target. A target equal to the current directory cancels the move.
 pub(crate) fn begin(shard: &Rc<Shard>, log: &Rc<Log>, target: usize) {
     let mut moves = shard.disks.moves.borrow_mut();
     if let Some(moving) = moves.get(&log.id().partition_id()) {
@@ -48,12 +48,12 @@ pub(crate) fn begin(shard: &Rc<Shard>, log: &Rc<Log>, target: usize) {
     }
 }
 
-/// A log has been opened: a move that a stop has interrupted begins again.
+/// Restarts a move that a shutdown interrupted. Called when a log has been opened.
 pub(crate) fn resume(shard: &Rc<Shard>, log: &Rc<Log>) {
     let disks = &shard.disks;
     if let Some((target, _)) = disks
         .online()
-        .find(|it| it.0 != disks.of(log) && Move::was_begun(it.1, log.id()))
+        .find(|(index, store)| *index != disks.of(log) && Move::was_begun(store, log.id()))
     {
         begin(shard, log, target);
     }
@@ -69,7 +69,7 @@ async fn run(shard: Rc<Shard>, log: Rc<Log>, moving: Rc<Moving>) {
             Ok(()) => tracing::info!("{id} has moved to {path}"),
             Err(_) if moving.target.get() != target => {}
             Err(error) => {
-                tracing::warn!("{id} has not moved to {path}: {error}");
+                tracing::warn!("failed to move {id} to {path}: {error}");
                 break;
             }
         }
@@ -77,7 +77,7 @@ async fn run(shard: Rc<Shard>, log: Rc<Log>, moving: Rc<Moving>) {
     disks.moves.borrow_mut().remove(&id.partition_id());
 }
 
-fn report_untold(shard: &Shard, log: &Log) {
+fn report_unrecorded(shard: &Shard, log: &Log) {
     let detail = StallDetail {
         partition: log.id(),
         peer: None,
@@ -96,13 +96,13 @@ async fn attempt(
     let (disks, id) = (&shard.disks, log.id().partition_id());
     let store = disks.all[target]
         .store()
-        .ok_or_else(|| io::Error::other("it is offline"))?;
+        .ok_or_else(|| io::Error::other("the target directory is offline"))?;
     let check = || match moving.target.get() != target
         || log.has_failed()
         || store.is_failed()
         || shard.stop.is_requested()
     {
-        true => Err(io::Error::other("the move was ended")),
+        true => Err(io::Error::other("the move was cancelled")),
         false if disks.all[target].space.is_short() => Err(io::ErrorKind::StorageFull.into()),
         false => Ok(()),
     };
@@ -119,8 +119,10 @@ async fn attempt(
         }
         Ok(())
     };
-    let is_told =
-        || locate::told(shard, &shard.image(), id).as_ref() == disks.all[target].dir.id.get();
+    let is_recorded = || {
+        locate::assigned_directory(shard, &shard.image(), id).as_ref()
+            == disks.all[target].dir.id.get()
+    };
     let mut copy = Move::begin(Rc::clone(log), Rc::clone(store)).await?;
     let moved: io::Result<()> = async {
         let _turn = disks.copying.acquire(1).await;
@@ -129,14 +131,14 @@ async fn attempt(
             copy.catch_up(&pace).await?;
             moving.announced.set(Some(target));
             disks.look_again();
-            if is_told() {
-                log.store().checkpoint().await?; // leaves little to the one for which appends wait
+            if is_recorded() {
+                log.store().checkpoint().await?; // shortens the checkpoint that blocks appends
                 let _held = append_order::hold(shard).await;
                 if copy.finish().await? {
                     return Ok(());
                 }
             } else {
-                report_untold(shard, log);
+                report_unrecorded(shard, log);
             }
             tasks::sleep(STEP).await;
         }
@@ -146,8 +148,8 @@ async fn attempt(
     moving.announced.set(None);
     disks.look_again();
     if moved.is_err() {
-        // while the metadata names the target, the copy tells a start that the log is elsewhere
-        while is_told() && !shard.stop.is_requested() {
+        // While the metadata names the target, keep the copy: it shows a restart that the log is still elsewhere.
+        while is_recorded() && !shard.stop.is_requested() {
             tasks::sleep(STEP).await;
         }
         if !shard.stop.is_requested() {

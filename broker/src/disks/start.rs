@@ -1,4 +1,5 @@
-//! The data directories at a start. The first has to work; a further one that does not is offline. Shell; on the main thread.
+//! Prepares the log directories at startup. The first must be usable; any other that is not goes offline. Shell; runs
+//! on the main thread.
 
 use std::fs;
 use std::path::Path;
@@ -13,7 +14,7 @@ use crate::host::log_dir::{FURTHER_MARK, LogDir, LogDirs};
 use crate::quorum::data_dirs;
 use crate::quorum::startup::check_identity;
 
-/// The directories, and their locks: that of the first comes first.
+/// Checks and locks the directories. The lock of the first directory is first in the result.
 pub(crate) fn take(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>)> {
     let (first, metadata) = (&settings.data_dir, &settings.metadata_dir);
     match settings.cluster.has_controller {
@@ -35,10 +36,10 @@ pub(crate) fn take(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<Director
     check_format(first)?;
     for path in settings.further_dirs() {
         if data_dirs::is_same(path, metadata)
-            || dirs.iter().any(|it| data_dirs::is_same(&it.path, path))
+            || dirs.iter().any(|dir| data_dirs::is_same(&dir.path, path))
         {
             tracing::warn!(
-                "log.dirs: {} is passed over: it is named twice, or is metadata.log.dir and not the first",
+                "log.dirs: ignored {}: it is listed twice, or is metadata.log.dir and not the first entry",
                 path.display()
             );
             continue;
@@ -62,7 +63,7 @@ fn take_further(path: &Path) -> anyhow::Result<DirectoryLock> {
     if !path.join(FURTHER_MARK).exists() {
         ensure!(
             !path.join(LOCK_FILE).exists(),
-            "it has been the first directory of a broker"
+            "it was previously the first log directory of a broker"
         );
         fs::create_dir_all(path)?;
         durable_file::replace(path, FURTHER_MARK, b"")?;

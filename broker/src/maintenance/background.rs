@@ -1,5 +1,4 @@
-//! A thread of the lowest priority with a small ring of its own, for work that requests must not wait
-//! for. Shell.
+//! A lowest-priority thread with its own small ring, for work that must not delay requests. Shell.
 
 use std::fs::File;
 use std::os::fd::AsFd as _;
@@ -10,10 +9,10 @@ use runtime::ring::{Ring, RingOptions};
 
 const NICEST: libc::c_int = 19;
 
-/// Starts the thread; its ring holds the data directory's lock as those of the shards do.
+/// Starts the thread. Its ring holds the data directory's lock, like the rings of the shards.
 ///
 /// # Errors
-/// The thread or its ring cannot be made.
+/// The thread or its ring cannot be created.
 pub(crate) fn start(
     name: &'static str,
     options: RingOptions,
@@ -28,7 +27,7 @@ pub(crate) fn start(
                 drop(ready.send(None));
                 body(&ring);
             }
-            // whoever starts it waits for this
+            // the caller is waiting for this result
             Err(error) => drop(ready.send(Some(error))),
         }
     };

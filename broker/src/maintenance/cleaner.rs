@@ -1,9 +1,9 @@
-//! The thread that compacts logs for all shards, one round after the other. Shell.
+//! The log cleaner thread, which compacts logs for all shards, one round at a time. Shell.
 //!
-//! A thread of its own, with the lowest priority and a small ring: opening and rebuilding
-//! compressed batches takes milliseconds at a time, which requests on a shard would wait for. It
-//! reads sealed segments and writes files that nobody else knows; each finished segment goes to the
-//! shard that owns the log, which puts it in the place of the old ones, and then says so.
+//! It is a separate thread with the lowest priority and a small ring, because decompressing and rebuilding batches
+//! takes milliseconds at a time, which would delay requests on a shard. It reads sealed segments and writes new files
+//! that nothing else uses yet. Each finished segment is sent to the shard that owns the log, which swaps it in for the
+//! old segments and confirms.
 
 use std::fs::File;
 
@@ -14,7 +14,7 @@ use storage::compaction::clean::{CleanError, CleanJob, CleanedGroup, Round, clea
 
 use crate::maintenance::background;
 
-/// Reads and writes of one round; more idle memory is given back.
+/// Enough for the reads and writes of one round; idle memory beyond this is released.
 const IDLE_BYTES_MAX: usize = 8 << 20;
 
 /// A round to run.
@@ -25,32 +25,32 @@ pub(crate) struct Work {
     done: Sender<Result<Round, CleanError>>,
 }
 
-/// How a shard hands rounds to the thread. The thread ends when all of these are gone.
+/// A shard's handle for submitting rounds. The thread exits when all handles are dropped.
 #[derive(Debug, Clone)]
 pub(crate) struct Cleaner {
     works: Sender<Work>,
 }
 
 impl Cleaner {
-    /// Starts the thread; its ring holds the data directory's lock as those of the shards do.
+    /// Starts the thread. Its ring holds the data directory's lock, like the rings of the shards.
     ///
     /// # Errors
     /// As [`background::start`].
     pub(crate) fn start(ring: RingOptions, lock: File) -> anyhow::Result<Self> {
-        let (cleaner, to_do) = Self::channel();
+        let (cleaner, queue) = Self::channel();
         background::start("cleaner", ring, lock, move |ring| {
-            runtime::tasks::block_on(ring, serve(ring, &to_do));
+            runtime::tasks::block_on(ring, serve(ring, &queue));
         })?;
         Ok(cleaner)
     }
 
     /// A handle, and the queue that [`serve`] takes its rounds from.
     pub(crate) fn channel() -> (Self, Receiver<Work>) {
-        let (works, to_do) = async_channel::unbounded();
-        (Self { works }, to_do)
+        let (works, queue) = async_channel::unbounded();
+        (Self { works }, queue)
     }
 
-    /// Runs a round; `swap` puts each finished segment into the log, and says whether it did.
+    /// Runs a round. `swap` swaps each finished segment into the log, and returns whether it succeeded.
     ///
     /// # Errors
     /// As [`clean`].
@@ -60,7 +60,7 @@ impl Cleaner {
         swap: impl AsyncFn(CleanedGroup) -> bool,
     ) -> Result<Round, CleanError> {
         let (groups, finished) = async_channel::bounded(1);
-        let (answers, swapped) = async_channel::bounded(1);
+        let (swap_results, swapped) = async_channel::bounded(1);
         let (done, result) = async_channel::bounded(1);
         let work = Work {
             job,
@@ -71,8 +71,8 @@ impl Cleaner {
         let sent = self.works.send(work).await;
         sent.map_err(|_| CleanError::Superseded)?;
         while let Ok(group) = finished.recv().await {
-            let answered = answers.send(swap(group).await).await;
-            answered.map_err(|_| CleanError::Superseded)?;
+            let confirmed = swap_results.send(swap(group).await).await;
+            confirmed.map_err(|_| CleanError::Superseded)?;
         }
         result.recv().await.map_err(|_| CleanError::Superseded)?
     }
@@ -93,7 +93,7 @@ pub(crate) async fn serve(ring: &Ring, works: &Receiver<Work>) {
             }
         };
         let result = clean(ring, &pool, &work.job, swap).await;
-        // a shard that stops does not wait for it
+        // a stopping shard does not wait for the result
         drop(work.done.send(result).await);
     }
 }

@@ -1,8 +1,8 @@
-//! Compaction on a shard: which of its logs is due, and its rounds, run by the cleaner's thread.
-//! Shell; `storage::compaction` has the rules.
+//! Log compaction on a shard: picks the next log to clean, and runs its rounds on the cleaner thread. Shell;
+//! `storage::compaction` has the rules.
 //!
-//! One log at a time, the dirtiest first, as in Kafka. A log whose round fails for a damaged
-//! segment is left alone until it is opened again, and said so.
+//! Logs are cleaned one at a time, the dirtiest first, as in Kafka. If a round fails on a corrupt segment, the error is
+//! logged and the log is uncleanable until it is reopened.
 
 use std::rc::{Rc, Weak};
 
@@ -18,25 +18,26 @@ use crate::partition::Partition;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
-/// The replicas whose round has failed. One that is replicated again, or reassigned away and back, is another replica.
+/// The replicas whose round has failed. A replica that is replicated again, or reassigned away and back, counts as a
+/// new one.
 type Uncleanable = HashMap<PartitionId, Weak<Partition>>;
 
 /// Compacts until the shard stops.
 pub(crate) async fn run(shard: Rc<Shard>, cleaner: Cleaner) {
-    let mut given_up = Uncleanable::default();
+    let mut uncleanable = Uncleanable::default();
     runtime::tasks::sleep(shard.settings.initial_task_delay).await;
     while !shard.stop.is_requested() {
-        given_up.retain(|id, failed| {
+        uncleanable.retain(|id, failed| {
             let open = shard.partitions.get(*id);
             open.is_some_and(|open| Rc::as_ptr(&open) == failed.as_ptr())
         });
-        let backoff = match dirtiest(&shard, &given_up).await {
+        let backoff = match dirtiest(&shard, &uncleanable).await {
             None => shard.settings_now.borrow().cleaner.backoff,
             Some(due) => match compact(&shard, &cleaner, &due).await {
                 Next::Another => continue,
                 Next::Later => shard.settings_now.borrow().cleaner.backoff,
                 Next::Never => {
-                    given_up.insert(due.id, Rc::downgrade(&due.partition));
+                    uncleanable.insert(due.id, Rc::downgrade(&due.partition));
                     continue;
                 }
             },
@@ -45,7 +46,7 @@ pub(crate) async fn run(shard: Rc<Shard>, cleaner: Cleaner) {
     }
 }
 
-/// A log that is due.
+/// A log that is due for compaction.
 struct Due {
     id: PartitionId,
     partition: Rc<Partition>,
@@ -53,8 +54,8 @@ struct Due {
     cleanable: Cleanable,
 }
 
-/// The log with the largest dirty part among those that are due.
-async fn dirtiest(shard: &Rc<Shard>, given_up: &Uncleanable) -> Option<Due> {
+/// Returns the log with the highest dirty ratio among those that are due.
+async fn dirtiest(shard: &Rc<Shard>, uncleanable: &Uncleanable) -> Option<Due> {
     let image = shard.image();
     let mut dirtiest: Option<Due> = None;
     for topic in image.topics.iter() {
@@ -64,7 +65,7 @@ async fn dirtiest(shard: &Rc<Shard>, given_up: &Uncleanable) -> Option<Due> {
         }
         let lags = lags(&config);
         for id in shard.owned_of(topic) {
-            if given_up.contains_key(&id) || shard.disks.moves.borrow().contains_key(&id) {
+            if uncleanable.contains_key(&id) || shard.disks.moves.borrow().contains_key(&id) {
                 continue;
             }
             runtime::tasks::yield_now().await;
@@ -76,7 +77,7 @@ async fn dirtiest(shard: &Rc<Shard>, given_up: &Uncleanable) -> Option<Due> {
                 Ok(Some(cleanable)) if cleanable.is_due(&lags) => cleanable,
                 Ok(_) => continue,
                 Err(error) => {
-                    tracing::error!(partition = %partition.log().id(), "compaction: {error}");
+                    tracing::error!(partition = %partition.log().id(), "compaction failed: {error}");
                     continue;
                 }
             };
@@ -100,13 +101,13 @@ async fn dirtiest(shard: &Rc<Shard>, given_up: &Uncleanable) -> Option<Due> {
 /// Whether a log may have another round.
 enum Next {
     Another,
-    /// There was no space, no descriptor or no memory for this one.
+    /// The round ran out of disk space, file descriptors or memory.
     Later,
-    /// Until the replica is opened again.
+    /// The replica is uncleanable until it is reopened.
     Never,
 }
 
-/// One round.
+/// Runs one round and logs its result.
 async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
     let log = due.partition.log();
     let begun = clock::monotonic();
@@ -121,16 +122,16 @@ async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
             );
             Next::Another
         }
-        // retention or a deletion came between: the next round sees the log as it is then
+        // Retention or a deletion changed the log during the round. The next round sees its new state.
         Err(CleanError::Superseded) => Next::Another,
         Err(error) if error.is_shortage() => {
-            tracing::warn!(partition = %log.id(), "compacted later: {error}");
+            tracing::warn!(partition = %log.id(), "compaction failed and will be retried: {error}");
             Next::Later
         }
         Err(error) => {
             tracing::error!(
                 partition = %log.id(),
-                "not compacted any more until the next start: {error}"
+                "compaction failed; the partition is uncleanable until a restart: {error}"
             );
             Next::Never
         }
@@ -154,7 +155,7 @@ async fn round(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Result<Round,
         match log.swap(group).await {
             Ok(()) => !shard.stop.is_requested(),
             Err(error) => {
-                tracing::warn!(partition = %log.id(), "compaction: {error}");
+                tracing::warn!(partition = %log.id(), "compaction failed: {error}");
                 false
             }
         }

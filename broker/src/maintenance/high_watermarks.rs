@@ -71,9 +71,9 @@ fn replicated<'a>(
     image: &'a ClusterImage,
     (topic_id, index): PartitionId,
 ) -> Option<&'a PartitionImage> {
-    let placed = image.topic_by_id(topic_id)?.partition(index)?;
-    let has_replica = placed.replicas.contains(&shard.settings.node_id);
-    (has_replica && placed.replicas.len() > 1).then_some(placed)
+    let assignment = image.topic_by_id(topic_id)?.partition(index)?;
+    let has_replica = assignment.replicas.contains(&shard.settings.node_id);
+    (has_replica && assignment.replicas.len() > 1).then_some(assignment)
 }
 
 /// Sets the high watermark of a replicated partition's log that has just been opened.
@@ -85,18 +85,18 @@ pub(crate) fn restore(shard: &Shard, id: PartitionId, log: &Log) {
     }
     if let Some(checkpoint) = saved.get(&id) {
         log.restore_high_watermark(checkpoint.committed);
-    } else if let Some(placed) = replicated(shard, &shard.image(), id) {
+    } else if let Some(assignment) = replicated(shard, &shard.image(), id) {
         // Records without a checkpoint are from an earlier version, and not a first copy.
         let purge_offset = (log.end_offset() > 0).then(|| log.compacted_below());
         // This follows from the log, so it does not have to be on disk.
-        saved.insert(id, next_checkpoint(shard, purge_offset, placed, log));
+        saved.insert(id, next_checkpoint(shard, purge_offset, assignment, log));
     }
 }
 
 fn next_checkpoint(
     shard: &Shard,
     purge_offset: Option<i64>,
-    placed: &PartitionImage,
+    assignment: &PartitionImage,
     log: &Log,
 ) -> Checkpoint {
     let committed = log.high_watermark_checkpoint();
@@ -106,7 +106,7 @@ fn next_checkpoint(
         end_offset: log.end_offset(),
     };
     let purge_offset =
-        rules::next_purge_offset(purge_offset, placed, shard.settings.node_id, offsets);
+        rules::next_purge_offset(purge_offset, assignment, shard.settings.node_id, offsets);
     Checkpoint {
         committed,
         purge_offset,
@@ -152,13 +152,13 @@ async fn changed_checkpoints(shard: &Shard) -> Checkpoints {
         pieces.spend(1).await;
         // The ISR must not be older than the high watermark.
         let image = shard.image();
-        let Some(placed) = replicated(shard, &image, id) else {
+        let Some(assignment) = replicated(shard, &image, id) else {
             continue;
         };
         tombstones::report_missing_replica(shard, &image, id, &partition);
         let before = saved(shard).get(&id).copied();
         let purge_offset = before.and_then(|before| before.purge_offset);
-        let next = next_checkpoint(shard, purge_offset, placed, partition.log());
+        let next = next_checkpoint(shard, purge_offset, assignment, partition.log());
         if !before.is_some_and(|before| before.has_same_offsets(&next)) {
             changed.insert(id, next);
         }

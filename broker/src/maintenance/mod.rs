@@ -1,4 +1,5 @@
-//! How old and damaged data goes: each shard looks at its partitions in turn, threads of low priority do the long work. Shell.
+//! Background maintenance of logs: retention, compaction, scrubbing and checkpoints. Each shard checks its partitions
+//! in turn, and low-priority threads do the long-running work. Shell.
 
 pub(crate) mod background;
 pub(crate) mod cleaner;

@@ -1,8 +1,8 @@
-//! The periodic look at retention, on each shard at the partitions that it owns. Shell.
+//! The periodic retention check, which each shard runs on the partitions that it owns. Shell.
 //!
-//! One partition after the other, each with a bounded number of segments; the others of the shard
-//! have their turn between them. A partition with files that nobody has asked for since the start
-//! is opened for it: old records go whether somebody reads them or not.
+//! Partitions are checked one at a time, each with a bounded number of segments, and the shard's other tasks run in
+//! between. A partition that has files but has not been used since startup is opened for the check: old records expire
+//! whether or not they are read.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -17,10 +17,10 @@ use crate::partition::Partition;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
-/// A partition that lost segments leaves the disk to the others for so long.
+/// The pause after deleting segments, which leaves the disk to other partitions.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Looks at `log.retention.check.interval.ms`, until the shard stops.
+/// Checks retention every `log.retention.check.interval.ms`, until the shard stops.
 pub(crate) async fn run(shard: Rc<Shard>) {
     let settings = Arc::clone(&shard.settings);
     let mut wall_clock = WallClock::default();
@@ -56,7 +56,7 @@ async fn check_all(shard: &Rc<Shard>) {
     }
 }
 
-/// A partition that is open, or has files and can be opened.
+/// Returns the partition if it is open, or has files and can be opened.
 pub(crate) async fn with_files(
     shard: &Rc<Shard>,
     topic: &TopicImage,
@@ -77,7 +77,7 @@ pub(crate) async fn with_files(
     {
         return None;
     }
-    // what keeps it closed has been told by whoever tried to open it
+    // a failure to open has already been logged
     shard.replica(id).await.ok()
 }
 
@@ -97,6 +97,8 @@ async fn check(partition: &Partition) {
             );
             runtime::tasks::sleep(PAUSE).await;
         }
-        Err(error) => tracing::error!(partition = %log.id(), "retention: {error}"),
+        Err(error) => {
+            tracing::error!(partition = %log.id(), "failed to enforce retention: {error}")
+        }
     }
 }

@@ -1,9 +1,9 @@
-//! The check for bit rot on a shard: which segments are looked at, by the scrubber's thread, and what
-//! is done about what it finds. Shell.
+//! Scrubbing on a shard: selects the segments that the scrubber thread checks for bit rot, and handles the results.
+//! Shell.
 //!
-//! What is damaged is named in the log, with file, position and offsets, and not sent to a reader any
-//! more: a fetch of it is answered with `CORRUPT_MESSAGE`. A replica of a partition that has
-//! others is replicated again (`disks::healing`); the only replica waits for `millrace log repair`.
+//! Corrupt data is logged with its file, position and offsets, and is no longer served: a fetch of it fails with
+//! `CORRUPT_MESSAGE`. If the partition has other replicas, this one is replicated again (`disks::healing`). A single
+//! replica needs `millrace log repair`.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -18,30 +18,30 @@ use crate::maintenance::scrubber::Scrubber;
 use crate::partition::Partition;
 use crate::shard::Shard;
 
-/// A segment for which there was no descriptor or no memory rests this long.
+/// The backoff before a segment is retried after running out of file descriptors or memory.
 const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// What a look at everything found.
+/// The totals of one pass over all partitions.
 #[derive(Debug, Default)]
-struct Sum {
+struct Totals {
     segments: u64,
     bytes: u64,
     damaged_places: usize,
     unreadable_segments: u64,
 }
 
-/// Checks everything again and again, until the shard stops.
+/// Scrubs all partitions periodically, until the shard stops.
 pub(crate) async fn run(shard: Rc<Shard>, scrubber: Scrubber) {
     runtime::tasks::sleep(shard.settings.initial_task_delay).await;
     while !shard.stop.is_requested() {
         let begun = clock::monotonic();
-        let sum = check_all(&shard, &scrubber).await;
-        if sum.segments > 0 {
+        let totals = check_all(&shard, &scrubber).await;
+        if totals.segments > 0 {
             tracing::info!(
-                segments = sum.segments,
-                bytes = sum.bytes,
-                damaged_places = sum.damaged_places,
-                unreadable_segments = sum.unreadable_segments,
+                segments = totals.segments,
+                bytes = totals.bytes,
+                damaged_places = totals.damaged_places,
+                unreadable_segments = totals.unreadable_segments,
                 "shard {}: sealed segments checked",
                 shard.index
             );
@@ -51,21 +51,21 @@ pub(crate) async fn run(shard: Rc<Shard>, scrubber: Scrubber) {
     }
 }
 
-async fn check_all(shard: &Rc<Shard>, scrubber: &Scrubber) -> Sum {
-    let mut sum = Sum::default();
+async fn check_all(shard: &Rc<Shard>, scrubber: &Scrubber) -> Totals {
+    let mut totals = Totals::default();
     let image = shard.image();
     for topic in image.topics.iter() {
         for id in shard.owned_of(topic) {
             runtime::tasks::yield_now().await;
             if let Some(partition) = retention::with_files(shard, topic, id).await {
-                check(shard, scrubber, &partition, &mut sum).await;
+                check(shard, scrubber, &partition, &mut totals).await;
             }
         }
     }
-    sum
+    totals
 }
 
-async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, sum: &mut Sum) {
+async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, totals: &mut Totals) {
     for job in partition.log().scrub_jobs() {
         if shard.stop.is_requested() {
             return;
@@ -82,8 +82,8 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, sum: &
                 return;
             }
         };
-        sum.segments += 1;
-        sum.bytes += job.bytes();
+        totals.segments += 1;
+        totals.bytes += job.bytes();
         match found {
             Scrubbed::Gone
                 if is_in_log(partition, &job) && partition.log().note_damage(&job, &[]) =>
@@ -93,20 +93,20 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, sum: &
                 log.report_corruption();
             }
             Scrubbed::Gone => {}
-            // a disk may have read again what it could not read before
+            // a range that was unreadable before may be readable again
             Scrubbed::Sound => {
                 let _counts = partition.log().note_damage(&job, &[]);
             }
             Scrubbed::Damaged(holes) if partition.log().note_damage(&job, &holes) => {
-                sum.damaged_places += holes.len();
-                name_damage(partition, &job, &holes);
+                totals.damaged_places += holes.len();
+                log_corruption(partition, &job, &holes);
                 if !holes.is_empty() {
                     partition.log().report_corruption();
                 }
             }
             Scrubbed::Damaged(_) => {}
             Scrubbed::Unreadable { position, error } => {
-                sum.unreadable_segments += 1;
+                totals.unreadable_segments += 1;
                 if is_in_log(partition, &job) {
                     partition.log().report_corruption();
                 }
@@ -123,7 +123,7 @@ fn is_in_log(partition: &Partition, job: &ScrubJob) -> bool {
     !partition.log().has_failed() && partition.log().scrub_jobs().iter().any(is_same)
 }
 
-fn name_damage(partition: &Partition, job: &ScrubJob, holes: &[Hole]) {
+fn log_corruption(partition: &Partition, job: &ScrubJob, holes: &[Hole]) {
     for hole in holes {
         tracing::error!(
             partition = %partition.log().id(), position = hole.position, bytes = hole.bytes,

@@ -1,5 +1,5 @@
-//! The thread that checks sealed segments for bit rot, for all shards, one segment after the other
-//! and no faster than it is told. Shell.
+//! The thread that checks sealed segments for bit rot on behalf of all shards, one segment at a time and at a limited
+//! rate. Shell.
 
 use std::fs::File;
 
@@ -11,7 +11,7 @@ use storage::scrub::{ScrubJob, Scrubbed, scrub};
 
 use crate::maintenance::background;
 
-/// One window of a segment; more idle memory is given back.
+/// Enough for one window of a segment; idle memory beyond this is released.
 const IDLE_BYTES_MAX: usize = 2 << 20;
 
 /// A segment to check.
@@ -20,7 +20,7 @@ struct Work {
     done: Sender<Scrubbed>,
 }
 
-/// How a shard hands segments to the thread. The thread ends when all of these are gone.
+/// A shard's handle for submitting segments. The thread exits when all handles are dropped.
 #[derive(Debug, Clone)]
 pub(crate) struct Scrubber {
     works: Sender<Work>,
@@ -34,14 +34,14 @@ impl Scrubber {
         lock: File,
         bytes_per_second: f64,
     ) -> anyhow::Result<Self> {
-        let (works, to_do) = async_channel::unbounded();
+        let (works, queue) = async_channel::unbounded();
         background::start("scrubber", ring, lock, move |ring| {
-            run(ring, &to_do, bytes_per_second);
+            run(ring, &queue, bytes_per_second);
         })?;
         Ok(Self { works })
     }
 
-    /// Checks a segment when it is its turn; `None` when the thread has ended.
+    /// Queues a segment and waits for the result. Returns `None` if the thread has exited.
     pub(crate) async fn check(&self, job: ScrubJob) -> Option<Scrubbed> {
         let (done, result) = async_channel::bounded(1);
         self.works.send(Work { job, done }).await.ok()?;
@@ -55,10 +55,10 @@ fn run(ring: &Ring, works: &Receiver<Work>, bytes_per_second: f64) {
     });
     runtime::tasks::block_on(ring, async {
         while let Ok(work) = works.recv().await {
-            // of its own for each: what was not used while there was nothing to do is gone
+            // A new budget for each segment, so that idle time does not accumulate credit.
             let mut budget = Budget::new(bytes_per_second);
             let result = scrub(ring, &pool, &work.job, &mut budget).await;
-            // a shard that stops does not wait for it
+            // a stopping shard does not wait for the result
             drop(work.done.send(result).await);
         }
     });

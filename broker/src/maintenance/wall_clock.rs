@@ -1,34 +1,34 @@
-//! Whether the wall clock runs, or was moved. Pure; both times are parameters.
+//! Detects forward jumps of the wall clock. Pure; both times are parameters.
 //!
-//! Retention deletes by the wall clock: one that is set far ahead by mistake would delete
-//! everything. So after a jump nothing is deleted until somebody had the time to see it.
+//! Retention uses the wall clock, so a clock that is set far ahead by mistake would delete everything. After a jump,
+//! nothing is deleted until an operator has had time to notice.
 
 use std::time::Duration;
 
-/// Ahead of the monotonic clock by more than this between two looks is a jump.
+/// The wall clock has jumped if it gains more than this on the monotonic clock between two checks.
 const JUMP: Duration = Duration::from_secs(600);
 /// How long the clock is not trusted after a jump.
 const DISTRUST: Duration = Duration::from_secs(3_600);
 
-/// See the module.
+/// Compares the wall clock with the monotonic clock from one check to the next.
 #[derive(Debug, Default)]
 pub(crate) struct WallClock {
     last: Option<(i64, Duration)>,
     distrusted_until: Option<Duration>,
 }
 
-/// What a look at the clocks says.
+/// Whether the wall clock can be trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trust {
     Runs,
-    /// It has just jumped ahead by so many milliseconds.
+    /// It has just jumped ahead by this many milliseconds.
     Jumped(i64),
-    /// It jumped some time ago.
+    /// It jumped recently and is not trusted yet.
     NotYet,
 }
 
 impl WallClock {
-    /// Looks at both clocks.
+    /// Records both clocks and compares them with the previous check.
     pub(crate) fn look(&mut self, wall_ms: i64, monotonic: Duration) -> Trust {
         let ahead_ms = self.last.map_or(0, |(last_ms, last)| {
             let passed = monotonic.saturating_sub(last).as_millis();

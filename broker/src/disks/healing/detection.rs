@@ -11,9 +11,9 @@ use crate::partition::Partition;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
-/// About so many partition directories are checked for their presence in one round.
+/// The approximate number of partition directories whose existence is checked in one round.
 const DIRECTORIES_PER_ROUND: usize = 128;
-/// A follower that stays at one offset for so many rounds may be rejecting what it is sent.
+/// A follower that stays at one offset for this many rounds may be rejecting the batch that it is sent.
 const STUCK_ROUNDS: u32 = 2;
 
 /// For how many rounds some follower of a partition has been at an offset that is read from the disk.
@@ -101,7 +101,8 @@ fn lagging_followers(partition: &Partition) -> Vec<i64> {
     offsets.unwrap_or_default()
 }
 
-/// A follower verifies checksums and a leader does not, and the protocol has no way to tell the leader.
+/// Verifies the batch at which a follower is stuck. Followers verify checksums and leaders do not, and the protocol has
+/// no way to report a bad one to the leader.
 async fn verify(log: Rc<Log>, offset: i64) {
     if log.is_corrupt_at(offset).await && !log.has_failed() {
         tracing::error!(partition = %log.id(), offset, "a follower cannot fetch past a corrupt batch");

@@ -1,4 +1,4 @@
-//! The directories that were set aside, and when they are deleted. Shell.
+//! Tracks the replica directories that were set aside, and decides when they are deleted. Shell.
 //!
 //! One may hold the only copy of some records, because the leader may be corrupt too without knowing it. That is ruled out
 //! once the new replica has fetched and verified the leader's whole log.
@@ -13,14 +13,14 @@ use storage::store::{SetAside, Store};
 use crate::metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 use crate::shard::Shard;
 
-/// How long a directory stays whose records the broker cannot prove to be elsewhere.
+/// How long a directory is kept if the broker cannot prove that its records exist elsewhere.
 const RETENTION_MS: i64 = 7 * 24 * 60 * 60 * 1_000;
 /// The shard that deletes the directories of unknown topics.
 const UNKNOWN_OWNER: usize = 0;
 
 #[derive(Debug, Default)]
 pub(super) struct Leftovers {
-    /// Those of one partition are in the order of their age.
+    /// The directories of one partition are ordered by age.
     all: RefCell<Vec<Leftover>>,
 }
 
@@ -38,7 +38,7 @@ struct Leftover {
 }
 
 impl Leftovers {
-    /// Finds those from before a restart.
+    /// Finds the directories that were set aside before a restart.
     pub(super) fn find(&self, shard: &Shard) {
         let image = shard.image();
         for (disk, store) in shard.disks.online() {
@@ -58,8 +58,8 @@ impl Leftovers {
         for leftover in self.all.borrow_mut().iter_mut() {
             // a partition that is not assigned here has no new replica yet
             leftover.may_be_last_copy = leftover
-                .placed(&image)
-                .is_some_and(|placed| placed.replicas.contains(&shard.settings.node_id));
+                .assignment(&image)
+                .is_some_and(|assignment| assignment.replicas.contains(&shard.settings.node_id));
         }
     }
 
@@ -80,12 +80,14 @@ impl Leftovers {
         });
     }
 
-    /// Starts to delete those that are no longer needed.
+    /// Starts deleting the directories that are no longer needed.
     pub(super) fn sweep(&self, shard: &Shard) {
         let image = shard.image();
         let mut all = self.all.borrow_mut();
         for leftover in all.iter_mut() {
-            let leader = leftover.placed(&image).map(|placed| placed.leader);
+            let leader = leftover
+                .assignment(&image)
+                .map(|assignment| assignment.leader);
             leftover.may_be_last_copy |=
                 leader == Some(shard.settings.node_id) || leader == Some(NO_LEADER);
         }
@@ -98,7 +100,7 @@ impl Leftovers {
 }
 
 impl Leftover {
-    fn placed<'a>(&self, image: &'a ClusterImage) -> Option<&'a PartitionImage> {
+    fn assignment<'a>(&self, image: &'a ClusterImage) -> Option<&'a PartitionImage> {
         super::partition_in(image, (self.topic_id?, self.directory.partition))
     }
 
@@ -108,16 +110,21 @@ impl Leftover {
             return is_old;
         };
         let id = (topic_id, self.directory.partition);
-        let Some(placed) = self.placed(image) else {
+        let Some(assignment) = self.assignment(image) else {
             return true;
         };
         let own = shard.settings.node_id;
         let is_in_sync =
-            placed.isr.contains(&own) && !shard.healing.replicas.borrow().contains_key(&id);
-        let has_leader = placed.leader != NO_LEADER;
+            assignment.isr.contains(&own) && !shard.healing.replicas.borrow().contains_key(&id);
+        let has_leader = assignment.leader != NO_LEADER;
         let has_caught_up = is_in_sync && has_leader && !self.may_be_last_copy;
-        let has_expired = is_old && has_leader && (is_in_sync || !placed.replicas.contains(&own));
-        let others_in_sync = placed.isr.iter().filter(|replica| **replica != own).count();
+        let has_expired =
+            is_old && has_leader && (is_in_sync || !assignment.replicas.contains(&own));
+        let others_in_sync = assignment
+            .isr
+            .iter()
+            .filter(|replica| **replica != own)
+            .count();
         let is_space_needed = others_in_sync >= 2 && shard.disks.all[self.disk].space.is_short();
         self.is_superseded || has_caught_up || has_expired || is_space_needed
     }

@@ -37,10 +37,10 @@ use crate::shard::stalls::Activity;
 
 /// Steps are retried this often when nothing else happens.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The minimum between two requests to the controller.
+/// The minimum interval between two requests to the controller.
 const REQUEST_PAUSE: Duration = Duration::from_millis(20);
 
-/// One disk takes thousands of replicas with it.
+/// Limits log lines, because one failed disk affects thousands of replicas.
 static LINES: LineLimit = LineLimit::new(50);
 
 /// The replicas of one shard that need attention.
@@ -69,7 +69,7 @@ impl Healing {
         self.closed.borrow().contains(&id)
     }
 
-    /// The metadata or the state of a log has changed.
+    /// Schedules a pass, after the metadata or the state of a log has changed.
     pub(crate) fn wake(&self) {
         self.is_due.set(true);
         self.changed.notify();
@@ -96,19 +96,20 @@ fn partition_in(image: &ClusterImage, (topic, index): PartitionId) -> Option<&Pa
     image.topic_by_id(topic)?.partition(index)
 }
 
-/// Whether this broker has a replica of the partition, and another one that does not just copy it.
+/// Whether this broker has a replica of the partition, and there is another one that a reassignment is not still
+/// adding.
 fn is_replicated(shard: &Shard, id: PartitionId) -> bool {
     let own = shard.settings.node_id;
-    partition_in(&shard.image(), id).is_some_and(|placed| {
-        let is_peer = |other: &i32| *other != own && !placed.adding_replicas.contains(other);
-        placed.replicas.contains(&own) && placed.replicas.iter().any(is_peer)
+    partition_in(&shard.image(), id).is_some_and(|partition| {
+        let is_peer = |other: &i32| *other != own && !partition.adding_replicas.contains(other);
+        partition.replicas.contains(&own) && partition.replicas.iter().any(is_peer)
     })
 }
 
 /// Whether the controller can elect another replica cleanly.
-pub(super) fn has_successor(image: &ClusterImage, placed: &PartitionImage, own: i32) -> bool {
-    let mut others = placed.isr.iter().filter(|replica| **replica != own);
-    others.any(|replica| image.is_replica_online(placed, *replica))
+pub(super) fn has_successor(image: &ClusterImage, partition: &PartitionImage, own: i32) -> bool {
+    let mut others = partition.isr.iter().filter(|replica| **replica != own);
+    others.any(|replica| image.is_replica_online(partition, *replica))
 }
 
 /// Whether a replica of this shard is known to be unable to return all of its records.
@@ -133,7 +134,7 @@ pub(crate) fn report(shard: &Shard, id: &LogId, fault: Fault) {
     shard.healing.wake();
 }
 
-/// Whether a log may be opened, as far as the marker of an offline repair goes.
+/// Whether a log may be opened, given the marker that an offline repair may have left.
 ///
 /// # Errors
 /// The marker cannot be read or removed.
@@ -151,14 +152,15 @@ pub(crate) async fn check_marker(shard: &Shard, store: &Store, id: &LogId) -> io
 
 /// Called for each partition of this shard that is new in the image, or has changed.
 pub(crate) fn assignment_changed(shard: &Shard, topic: &TopicImage, index: i32, is_new: bool) {
-    let placed = topic.partition(index);
-    let needs_attention = match placed.and_then(|placed| placed.directory(shard.settings.node_id)) {
-        Some(directory) => {
-            classify(&shard.disks, directory).is_some_and(|state| state != Directory::Online)
-        }
-        // reassigned while this broker was down
-        None => is_new && is_listed(shard, &log_id(topic, index)),
-    };
+    let partition = topic.partition(index);
+    let needs_attention =
+        match partition.and_then(|partition| partition.directory(shard.settings.node_id)) {
+            Some(directory) => {
+                classify(&shard.disks, directory).is_some_and(|state| state != Directory::Online)
+            }
+            // reassigned while this broker was down
+            None => is_new && is_listed(shard, &log_id(topic, index)),
+        };
     if needs_attention {
         shard.healing.update(&log_id(topic, index), |_| ());
     }
@@ -169,10 +171,10 @@ fn is_listed(shard: &Shard, id: &LogId) -> bool {
 }
 
 /// A replica that has left the ISR for a fault must not fetch, or its leader would add it again.
-pub(crate) fn may_follow(shard: &Shard, id: PartitionId, placed: &PartitionImage) -> bool {
+pub(crate) fn may_follow(shard: &Shard, id: PartitionId, partition: &PartitionImage) -> bool {
     let is_online = |directory| classify(&shard.disks, directory) == Some(Directory::Online);
     shard.healing.fault(id) <= Some(Fault::Degraded)
-        || placed
+        || partition
             .directory(shard.settings.node_id)
             .is_some_and(is_online)
 }

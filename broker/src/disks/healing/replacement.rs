@@ -1,4 +1,4 @@
-//! Sets the files of replicas aside and opens their logs again, empty. Shell; `storage::store::SetAside` has the files' part.
+//! Sets the files of replicas aside and reopens their logs empty. Shell; `storage::store::SetAside` handles the files.
 
 use std::io;
 use std::rc::Rc;
@@ -13,7 +13,7 @@ use crate::replication;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
 
-/// The shard that rewrites salvage files, for all.
+/// The shard that rewrites salvage files on behalf of all shards.
 const SALVAGE_OWNER: usize = 0;
 
 /// Takes the replicas offline at once; a task does the rest, with the same checkpoints for all of them.
@@ -70,7 +70,7 @@ async fn release_journals(
     partitions: Arc<[PartitionId]>,
 ) -> io::Result<()> {
     for store in shard.disks.stores().filter(|_| !logs.is_empty()) {
-        // this only completes the files that are set aside; a lasting error comes again below
+        // This only completes the files that are set aside. A persistent error is returned below.
         drop(store.checkpoint().await);
     }
     for log in logs {

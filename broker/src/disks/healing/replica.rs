@@ -19,7 +19,7 @@ use crate::replication;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
 
-/// A leader with a fault of its own reports it within this time, as a rule.
+/// A leader normally reports a fault of its own within this time.
 const LEADER_SETTLES_AFTER: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
@@ -63,7 +63,7 @@ impl Replica {
         }
     }
 
-    /// Adds its next step to the plan; says whether it still needs attention.
+    /// Adds the replica's next step to the plan. Returns whether it still needs attention.
     pub(super) fn advance(
         &mut self,
         shard: &Rc<Shard>,
@@ -71,10 +71,10 @@ impl Replica {
         plan: &mut Plan,
     ) -> bool {
         let id = self.id.partition_id();
-        let Some(placed) = partition_in(image, id) else {
+        let Some(assignment) = partition_in(image, id) else {
             return false;
         };
-        let Some(assigned) = placed.directory(shard.settings.node_id) else {
+        let Some(assigned) = assignment.directory(shard.settings.node_id) else {
             return self.advance_unassigned(shard, plan);
         };
         let Some(directory) = classify(&shard.disks, assigned) else {
@@ -86,7 +86,7 @@ impl Replica {
             }
             return !shard.partitions.is_offline(id);
         }
-        let facts = self.facts(shard, image, placed, directory);
+        let facts = self.facts(shard, image, assignment, directory);
         let step = rules::next_step(&facts);
         let actual = actual_directory(shard, id, assigned);
         self.has_volunteered = matches!(step, Step::Volunteer | Step::Accept);
@@ -98,7 +98,7 @@ impl Replica {
             Step::Withdraw => actual.map(withdrawn_id),
             Step::DeclareLost => {
                 self.former_log = shard.partitions.get(id).map(|partition| FormerLog {
-                    leader_epoch: placed.leader_epoch,
+                    leader_epoch: assignment.leader_epoch,
                     high_watermark: partition.high_watermark().get(),
                 });
                 Some(LOST)
@@ -109,7 +109,7 @@ impl Replica {
             }
             Step::Volunteer if directory == Directory::Online => None,
             Step::Restore | Step::Volunteer => {
-                let without_leader = actual.filter(|_| placed.leader == NO_LEADER);
+                let without_leader = actual.filter(|_| assignment.leader == NO_LEADER);
                 plan.repeated
                     .extend(without_leader.map(|actual| (id, actual)));
                 actual
@@ -140,16 +140,17 @@ impl Replica {
         &mut self,
         shard: &Shard,
         image: &ClusterImage,
-        placed: &PartitionImage,
+        assignment: &PartitionImage,
         mut directory: Directory,
     ) -> Facts {
-        let membership = membership(image, placed, shard.settings.node_id);
+        let membership = membership(image, assignment, shard.settings.node_id);
         let has_data_fault = self.fault > Some(Fault::Degraded);
         if image.metadata_version() < DIRECTORIES
             && has_data_fault
             && membership == Membership::Excluded
         {
-            // such a controller cannot be told, but the leader has dropped the replica for its lag
+            // This metadata version has no directory assignments, but the leader has removed the replica from the ISR
+            // for its lag.
             directory = Directory::Lost;
         }
         let partition = shard.partitions.get(self.id.partition_id());
@@ -158,35 +159,41 @@ impl Replica {
         Facts {
             fault: self.fault,
             directory,
-            leader: self.leader(shard, image, placed),
+            leader: self.leader(shard, image, assignment),
             membership,
-            absence: self.absence(shard, image, placed),
+            absence: self.absence(shard, image, assignment),
             has_volunteered: self.has_volunteered,
-            is_former_log_fenced: former.is_none_or(|log| log.leader_epoch < placed.leader_epoch),
+            is_former_log_fenced: former
+                .is_none_or(|log| log.leader_epoch < assignment.leader_epoch),
             has_passed_former_log: former.is_none_or(|log| log.high_watermark <= durable),
         }
     }
 
-    fn absence(&self, shard: &Shard, image: &ClusterImage, placed: &PartitionImage) -> Absence {
+    fn absence(&self, shard: &Shard, image: &ClusterImage, assignment: &PartitionImage) -> Absence {
         let topic = image.topic_by_id(self.id.topic_id);
         let min_isr = topic.map_or(1, |topic| {
             shard.topic_config(image, topic).min_insync_replicas as usize
         });
-        if placed.isr.len() <= min_isr && placed.isr.len() < placed.replicas.len() {
+        if assignment.isr.len() <= min_isr && assignment.isr.len() < assignment.replicas.len() {
             Absence::StopsWrites
         } else {
             Absence::Acceptable
         }
     }
 
-    fn leader(&mut self, shard: &Shard, image: &ClusterImage, placed: &PartitionImage) -> Leader {
+    fn leader(
+        &mut self,
+        shard: &Shard,
+        image: &ClusterImage,
+        assignment: &PartitionImage,
+    ) -> Leader {
         let own = shard.settings.node_id;
         let before = self.leader_since.take();
-        if placed.leader == own {
-            let has_successor = has_successor(image, placed, own);
+        if assignment.leader == own {
+            let has_successor = has_successor(image, assignment, own);
             return Leader::Here { has_successor };
         }
-        if placed.leader == NO_LEADER {
+        if assignment.leader == NO_LEADER {
             let topic = image.topic_by_id(self.id.topic_id);
             let allows_unclean_election =
                 topic.is_some_and(|topic| shard.topic_config(image, topic).unclean_leader_election);
@@ -195,11 +202,11 @@ impl Replica {
             };
         }
         let now = clock::monotonic();
-        let same = before.filter(|(leader, _)| *leader == placed.leader);
+        let same = before.filter(|(leader, _)| *leader == assignment.leader);
         let since = same.map_or(now, |(_, since)| since);
-        self.leader_since = Some((placed.leader, since));
-        let is_settled =
-            image.is_replica_online(placed, placed.leader) && now >= since + LEADER_SETTLES_AFTER;
+        self.leader_since = Some((assignment.leader, since));
+        let is_settled = image.is_replica_online(assignment, assignment.leader)
+            && now >= since + LEADER_SETTLES_AFTER;
         Leader::Elsewhere { is_settled }
     }
 
@@ -234,15 +241,15 @@ impl Replica {
     }
 }
 
-fn membership(image: &ClusterImage, placed: &PartitionImage, own: i32) -> Membership {
+fn membership(image: &ClusterImage, assignment: &PartitionImage, own: i32) -> Membership {
     // without eligible leader replicas the last member stays in the ISR, whatever becomes of it
-    let is_isr_current = placed.leader != NO_LEADER || image.feature(ELR) > 0;
-    let mut eligible = placed
+    let is_isr_current = assignment.leader != NO_LEADER || image.feature(ELR) > 0;
+    let mut eligible = assignment
         .isr
         .iter()
-        .chain(&placed.elr)
-        .chain(&placed.last_known_elr);
-    if placed.isr.contains(&own) && is_isr_current {
+        .chain(&assignment.elr)
+        .chain(&assignment.last_known_elr);
+    if assignment.isr.contains(&own) && is_isr_current {
         Membership::InSync
     } else if eligible.any(|replica| *replica == own) {
         Membership::Eligible

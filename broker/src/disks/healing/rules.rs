@@ -1,4 +1,4 @@
-//! The next step for a replica that has a fault, or that the metadata does not count on. Pure.
+//! Decides the next step for a replica that has a fault, or whose directory is not online in the metadata. Pure.
 //!
 //! The directory id of the replica in the metadata is the durable state. Controllers, Apache Kafka's too, remove a replica
 //! from the ISR when it is assigned to a directory that its broker has not registered, and do not elect it while it is there.
@@ -38,7 +38,7 @@ impl Fault {
     }
 }
 
-/// Where the metadata has the replica.
+/// The state of the replica's directory in the metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Directory {
     Online,
@@ -62,7 +62,7 @@ pub(super) enum Leader {
     },
 }
 
-/// What the controller believes of the replica's log.
+/// The replica's eligibility for leadership, according to the controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Membership {
     InSync,
@@ -104,14 +104,15 @@ pub(super) enum Step {
     SetAside,
     /// Assign the replica to the directory that it is in.
     Restore,
-    /// The same for an incomplete replica, which only an unclean election can make the leader then.
+    /// Like `Restore`, for an incomplete replica. Only an unclean election can then make it the leader.
     Volunteer,
     /// An unclean election has chosen the incomplete replica: serve it as it is.
     Accept,
     Done,
 }
 
-/// A corrupt follower still stores new records, so it does not stop the partition's writes for the sake of its old ones.
+/// Whether a corrupt follower stays in the ISR for now. It can still store new records, and leaving would stop writes
+/// to the partition.
 pub(super) fn is_postponed(facts: &Facts) -> bool {
     facts.fault == Some(Fault::Corrupt)
         && facts.directory == Directory::Online
@@ -161,8 +162,8 @@ pub(super) fn next_step(facts: &Facts) -> Step {
     }
 }
 
-/// For a replica whose log is open. One that was lost may lack committed records, so its directory stays offline for as long
-/// as the controller would elect it for what the former log had.
+/// The next step for a replica whose log is open. One that was lost may lack committed records, so its directory stays
+/// offline for as long as the controller would elect it on the basis of its former log.
 fn rejoin(facts: &Facts) -> Step {
     let is_unclean_leader_wanted = match facts.leader {
         Leader::Here { .. } => true,

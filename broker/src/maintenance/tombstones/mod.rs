@@ -29,7 +29,8 @@ pub(crate) struct Tombstones {
 struct Waiting {
     leader_epoch: i32,
     since: Duration,
-    /// Followers that began with an empty log in this leader epoch: all that they have is from this broker's log.
+    /// Followers that began with an empty log in this leader epoch, so that all their records come from this broker's
+    /// log.
     copying: Vec<i32>,
 }
 
@@ -58,11 +59,11 @@ impl Tombstones {
 pub(super) fn removable_below(shard: &Shard, id: PartitionId) -> i64 {
     let image = shard.image();
     let (topic_id, index) = id;
-    let placed = image
+    let assignment = image
         .topic_by_id(topic_id)
         .and_then(|topic| topic.partition(index));
-    placed.map_or(0, |placed| {
-        rules::removable_below(placed, shard.high_watermarks.purge_offset(id))
+    assignment.map_or(0, |assignment| {
+        rules::removable_below(assignment, shard.high_watermarks.purge_offset(id))
     })
 }
 
@@ -151,8 +152,9 @@ pub(super) fn report_missing_replica(
     };
     let (topic_id, index) = id;
     let topic = image.topic_by_id(topic_id);
-    let placed = topic.and_then(|topic| topic.partition(index));
-    let is_in_isr = |follower: &i32| placed.is_some_and(|placed| placed.isr.contains(follower));
+    let assignment = topic.and_then(|topic| topic.partition(index));
+    let is_in_isr =
+        |follower: &i32| assignment.is_some_and(|assignment| assignment.isr.contains(follower));
     let since = |waiting: &mut Waiting| {
         // a follower that has finished its copy may be restored from a backup later
         waiting.copying.retain(|follower| !is_in_isr(follower));
@@ -183,18 +185,19 @@ pub(super) fn forget_complete(shard: &Shard) {
     });
 }
 
-/// Of a compacted partition that this broker leads: a replica that is not in the ISR, and `delete.retention.ms`.
+/// For a compacted partition that this broker leads, returns a replica that is not in the ISR, and
+/// `delete.retention.ms`.
 fn awaited_replica(
     shard: &Shard,
     image: &ClusterImage,
     (topic_id, index): PartitionId,
 ) -> Option<(i32, Duration)> {
     let topic = image.topic_by_id(topic_id)?;
-    let placed = topic.partition(index)?;
-    if placed.leader != shard.settings.node_id {
+    let assignment = topic.partition(index)?;
+    if assignment.leader != shard.settings.node_id {
         return None;
     }
-    let replica = rules::missing_replica(placed)?;
+    let replica = rules::missing_replica(assignment)?;
     let config = shard.topic_config(image, topic);
     let delete_retention = Duration::from_millis(config.delete_retention_ms);
     let is_compacted = config.cleanup_policy.compact;

@@ -15,9 +15,9 @@
 use crate::metadata::image::PartitionImage;
 
 /// An assigned replica that is not in the ISR.
-pub(crate) fn missing_replica(placed: &PartitionImage) -> Option<i32> {
-    let mut replicas = placed.replicas.iter().copied();
-    replicas.find(|replica| !placed.isr.contains(replica))
+pub(crate) fn missing_replica(assignment: &PartitionImage) -> Option<i32> {
+    let mut replicas = assignment.replicas.iter().copied();
+    replicas.find(|replica| !assignment.isr.contains(replica))
 }
 
 /// What the purge offset depends on in a replica's log.
@@ -32,17 +32,17 @@ pub(crate) struct LogOffsets {
 /// follower below it discards its log.
 pub(crate) fn next_purge_offset(
     before: Option<i64>,
-    placed: &PartitionImage,
+    assignment: &PartitionImage,
     own: i32,
     log: LogOffsets,
 ) -> Option<i64> {
     let Some(before) = before else {
         // A new replica lacks whatever its leader had removed.
-        return placed.isr.contains(&own).then_some(log.high_watermark);
+        return assignment.isr.contains(&own).then_some(log.high_watermark);
     };
     // An unclean leader election may have truncated the log.
     let before = before.min(log.end_offset);
-    if missing_replica(placed).is_some() {
+    if missing_replica(assignment).is_some() {
         return Some(before);
     }
     // A tombstone or marker is removed only after an earlier round has set its delete horizon.
@@ -50,10 +50,10 @@ pub(crate) fn next_purge_offset(
 }
 
 /// The offset below which the cleaner may remove expired tombstones and markers now.
-pub(crate) fn removable_below(placed: &PartitionImage, saved_purge_offset: Option<i64>) -> i64 {
-    if placed.replicas.len() <= 1 {
+pub(crate) fn removable_below(assignment: &PartitionImage, saved_purge_offset: Option<i64>) -> i64 {
+    if assignment.replicas.len() <= 1 {
         i64::MAX
-    } else if missing_replica(placed).is_some() {
+    } else if missing_replica(assignment).is_some() {
         0
     } else {
         saved_purge_offset.unwrap_or(0)
@@ -63,12 +63,12 @@ pub(crate) fn removable_below(placed: &PartitionImage, saved_purge_offset: Optio
 /// Whether a follower whose log ends at `fetch_offset` may hold records whose tombstones or markers the leader no longer has.
 /// A replica that may be elected has every committed record, and must never lose one.
 pub(crate) fn may_have_missed(
-    placed: &PartitionImage,
+    assignment: &PartitionImage,
     follower: i32,
     fetch_offset: i64,
     purge_offset: Option<i64>,
 ) -> bool {
-    let is_electable = placed.isr.contains(&follower) || placed.elr.contains(&follower);
+    let is_electable = assignment.isr.contains(&follower) || assignment.elr.contains(&follower);
     !is_electable && purge_offset.is_some_and(|purge_offset| fetch_offset < purge_offset)
 }
 
@@ -76,7 +76,7 @@ pub(crate) fn may_have_missed(
 mod tests {
     use super::*;
 
-    fn placed(replicas: &[i32], isr: &[i32], elr: &[i32]) -> PartitionImage {
+    fn assignment(replicas: &[i32], isr: &[i32], elr: &[i32]) -> PartitionImage {
         PartitionImage {
             replicas: replicas.to_vec(),
             directories: Vec::new(),
@@ -102,15 +102,15 @@ mod tests {
 
     #[test]
     fn the_purge_offset_passes_neither_the_compacted_part_nor_the_log_end() {
-        let full = placed(&[1, 2], &[1, 2], &[]);
+        let full = assignment(&[1, 2], &[1, 2], &[]);
         assert_eq!(next_purge_offset(Some(10), &full, 2, log(90)), Some(60));
         assert_eq!(next_purge_offset(Some(500), &full, 2, log(90)), Some(100));
     }
 
     #[test]
     fn the_purge_offset_advances_only_with_a_full_isr() {
-        let full = placed(&[1, 2, 3], &[3, 2, 1], &[]);
-        let shrunk = placed(&[1, 2, 3], &[1, 2], &[]);
+        let full = assignment(&[1, 2, 3], &[3, 2, 1], &[]);
+        let shrunk = assignment(&[1, 2, 3], &[1, 2], &[]);
         assert_eq!(next_purge_offset(Some(10), &full, 2, log(50)), Some(50));
         assert_eq!(next_purge_offset(Some(10), &full, 2, log(5)), Some(10));
         assert_eq!(next_purge_offset(Some(10), &shrunk, 2, log(50)), Some(10));
@@ -118,25 +118,31 @@ mod tests {
 
     #[test]
     fn a_new_replica_gets_its_purge_offset_when_it_joins_the_isr() {
-        let shrunk = placed(&[1, 2, 3], &[1, 2], &[]);
+        let shrunk = assignment(&[1, 2, 3], &[1, 2], &[]);
         assert_eq!(next_purge_offset(None, &shrunk, 3, log(50)), None);
         assert_eq!(next_purge_offset(None, &shrunk, 2, log(50)), Some(50));
     }
 
     #[test]
     fn nothing_is_removed_while_a_replica_is_out_of_the_isr() {
-        assert_eq!(removable_below(&placed(&[1, 2], &[1], &[]), Some(50)), 0);
         assert_eq!(
-            removable_below(&placed(&[1, 2], &[1, 2], &[]), Some(50)),
+            removable_below(&assignment(&[1, 2], &[1], &[]), Some(50)),
+            0
+        );
+        assert_eq!(
+            removable_below(&assignment(&[1, 2], &[1, 2], &[]), Some(50)),
             50
         );
-        assert_eq!(removable_below(&placed(&[1, 2], &[1, 2], &[]), None), 0);
-        assert_eq!(removable_below(&placed(&[1], &[1], &[]), None), i64::MAX);
+        assert_eq!(removable_below(&assignment(&[1, 2], &[1, 2], &[]), None), 0);
+        assert_eq!(
+            removable_below(&assignment(&[1], &[1], &[]), None),
+            i64::MAX
+        );
     }
 
     #[test]
     fn only_a_follower_that_cannot_be_elected_is_replicated_again() {
-        let partition = placed(&[1, 2, 3, 4], &[1, 2], &[3]);
+        let partition = assignment(&[1, 2, 3, 4], &[1, 2], &[3]);
         assert!(may_have_missed(&partition, 4, 49, Some(50)));
         assert!(!may_have_missed(&partition, 4, 50, Some(50)));
         assert!(!may_have_missed(&partition, 4, 49, None));
