@@ -41,8 +41,8 @@ def configuration_page() -> str:
     sections = re.sub(r"(?m)^# ", "## ", output(paths.MILLRACE, "config", "--doc"))
     return page(
         "Configuration reference",
-        "Every setting that Millrace knows, as `millrace config --doc` prints them. Settings that begin with `millrace.` are its own; the others are\n"
-        "Apache Kafka's. [Running Millrace](README.md) says where settings come from.",
+        "Every setting that Millrace knows, as `millrace config --doc` prints them. Settings that begin with `millrace.` are\n"
+        "its own; the others are Apache Kafka's. [Running Millrace](README.md) says where settings come from.",
         sections.strip())
 
 
@@ -77,9 +77,9 @@ def metrics_page(exposition: str) -> str:
     rows = [[f"`{name}`", kind, ", ".join(sorted(labels[name])), meaning] for name, meaning, kind in sorted(described)]
     return page(
         "Metrics reference",
-        "The metrics at `/metrics` of a node that is broker and controller. A metric without a series, such as the lag while there is no group, is left\n"
-        "out of the response. Metrics that clients push (`kafka_client_*`) are named by the clients. [monitoring.md](monitoring.md) has the port, the\n"
-        "dashboard and the alerts.",
+        "The metrics at `/metrics` of a node that is broker and controller. A metric without a series, such as the lag while there\n"
+        "is no group, is left out of the response. Metrics that clients push (`kafka_client_*`) are named by the clients.\n"
+        "[monitoring.md](monitoring.md) has the port, the dashboard and the alerts.",
         table(["name", "type", "labels", "meaning"], rows))
 
 
@@ -100,8 +100,8 @@ def compatibility_page(servers: Servers, port: int) -> str:
         "Kafka compatibility",
         "[differences.md](differences.md) lists the known differences from Apache Kafka.",
         "## APIs",
-        "The versions that `ApiVersions` advertises with the default settings. As in Kafka 4, Produce is advertised from version 0 because older\n"
-        "librdkafka needs that, but versions below 3 are rejected.",
+        "The versions that `ApiVersions` advertises with the default settings. As in Kafka 4, Produce is advertised from version 0\n"
+        "because older librdkafka needs that, but versions below 3 are rejected.",
         table(["key", "API", "broker listener", "controller listener"], apis),
         "## Tools",
         "The binary acts as these scripts, without a JVM: see [commands.md](commands.md). Use Apache Kafka's own for the others.",
