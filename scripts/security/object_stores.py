@@ -12,7 +12,8 @@ import urllib.parse
 from collections.abc import Callable, Iterator
 
 import paths
-from caller import PATIENCE, Caller, soon
+import usual
+from caller import PATIENCE, Caller, errors, soon
 from servers import Servers, until
 
 from broker import Broker
@@ -142,6 +143,11 @@ class Node(Broker):
         with contextlib.closing(Caller(self.port)) as caller:
             return int(caller.must("ListOffsets", 8, request)["topics"][0]["partitions"][0]["offset"])
 
+    def can_read(self, offset: int) -> bool:
+        request = usual.fetch("t", offset, 1) | {"max_wait_ms": 30_000, "min_bytes": 1}
+        with contextlib.closing(Caller(self.port)) as caller:
+            return not errors(caller.call("Fetch", 12, request))
+
 
 def has_copied(configured: Store, other: Store) -> bool:
     return bool(configured.keys("manifest") or other.requests)
@@ -188,13 +194,21 @@ def denied_objects(servers: Servers) -> str:
         assert "has lost" not in node.log.read_text(), "a revoked permission was taken for a lost object"
 
         lost = store.keys(".indexes")[-1]
-        del store.objects[lost]
+        indexes = store.objects.pop(lost)
         store.denies_reads = False
         soon("the local retention proceeds", lambda: node.local_start() >= 3)
         offsets = [int(key.rpartition("/")[2][:20]) for key in store.keys(".indexes")]
         assert offsets[:3] == [0, 1, 2], f"{lost} was not copied again: {offsets}"
+
+        node.stop()
+        node.settings["remote.log.manager.task.interval.ms"] = "30000"  # each round forgets which copies are lost
+        second_copy = store.keys(".indexes")[1]
+        store.objects[lost] = indexes
+        del store.objects[second_copy.removesuffix("indexes") + "log"]
+        node.start(PATIENCE)
+        soon("the first copy is read when the second is lost", lambda: node.can_read(1))
         soon("no probe is left", lambda: not store.keys(".probe"))
-    return "a revoked permission deletes and copies nothing; an object that is lost behind a 403 is copied again"
+    return "a revoked permission deletes and copies nothing; an object that is lost behind a 403 is copied again, or read from another copy"
 
 
 def plugin_settings(servers: Servers) -> str:

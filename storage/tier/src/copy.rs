@@ -75,13 +75,10 @@ impl Bucket {
         {
             Ok(producers) => Ok((before.offsets.end, producers)),
             Err(error) => {
-                let is_lost = match error.downcast_ref() {
-                    Some(object_store::Error::PermissionDenied { .. }) => {
-                        !self.has(&before).await?
-                    }
-                    Some(_) => is_missing(&error),
-                    None => true, // corrupt
-                };
+                let is_corrupt = !error.is::<object_store::Error>();
+                let is_lost = is_corrupt
+                    || is_missing(&error)
+                    || self.is_lost_behind_denial(&before, &error).await?;
                 if !is_lost {
                     return Err(error);
                 }

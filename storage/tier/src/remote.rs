@@ -178,7 +178,16 @@ impl Remote {
     ) -> Result<Bytes> {
         let offsets = link.offsets.clone();
         self.run(&link.segment, async move |bucket, segment| {
-            bucket.read(&segment, offsets, bytes_max, next).await
+            match bucket.read(&segment, offsets, bytes_max, next).await {
+                Err(error) if bucket.is_lost_behind_denial(&segment, &error).await? => {
+                    let missing = object_store::Error::NotFound {
+                        path: segment.id.to_string(),
+                        source: error.into(),
+                    };
+                    Err(missing.into())
+                }
+                read => read,
+            }
         })
         .await
     }
@@ -240,6 +249,19 @@ impl Bucket {
             }
         }
         Ok(true)
+    }
+
+    /// Whether a read was denied because an object of the segment is missing.
+    pub(crate) async fn is_lost_behind_denial(
+        &self,
+        segment: &Segment,
+        error: &anyhow::Error,
+    ) -> Result<bool> {
+        let is_denied = matches!(
+            error.downcast_ref(),
+            Some(object_store::Error::PermissionDenied { .. })
+        );
+        Ok(is_denied && !Box::pin(self.has(segment)).await?)
     }
 
     /// Without `s3:ListBucket`, S3 responds with 403 both for a missing object and for a revoked permission. The object counts
