@@ -1,13 +1,14 @@
-//! The share of the disk, and of its thread, that background work may take: bytes a second. Shell.
+//! Throttles background work to a rate in bytes per second, which limits its share of the disk and
+//! of its thread. Shell.
 
 use std::time::Duration;
 
 use runtime::{clock, tasks};
 
-/// How long the work may be ahead of its share before it waits.
+/// How far the work may run ahead of its rate before it sleeps.
 const AHEAD: Duration = Duration::from_millis(20);
 
-/// See the module.
+/// A rate limiter for one run of background work.
 #[derive(Debug)]
 pub struct Budget {
     bytes_per_second: f64,
@@ -25,7 +26,7 @@ impl Budget {
         }
     }
 
-    /// Waits when the work is ahead of its share.
+    /// Accounts for `bytes`, and sleeps if the work is ahead of its rate.
     #[expect(clippy::cast_precision_loss, reason = "a rate")]
     pub async fn spend(&mut self, bytes: usize) {
         self.spent += bytes as f64;

@@ -1,15 +1,15 @@
-//! Replaces a small file so that a crash leaves the old one or the new one, never a part. Shell; plain
-//! calls, for what works without a ring.
+//! Replaces a small file atomically: a crash leaves either the old or the new file. Shell; it uses
+//! blocking system calls, for callers without a ring.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-/// Writes beside, syncs, renames, and syncs the directory.
+/// Writes a temporary file, syncs it, renames it and syncs the directory.
 ///
 /// # Errors
-/// One of these failed: the name may stand for either file.
+/// A step failed. The name may refer to either the old or the new file.
 pub fn replace(directory: &Path, name: &str, content: &[u8]) -> io::Result<()> {
     replace_using(directory, name, content, |part| File::create(part))
 }
@@ -44,10 +44,10 @@ fn replace_using(
     sync_directory(directory)
 }
 
-/// Leaves a file with its first `bytes`, as a new one: another name of it keeps all.
+/// Replaces a file with a copy of its first `bytes`, so that hard links to it keep all the data.
 ///
 /// # Errors
-/// One of the steps failed: the name may stand for either file.
+/// A step failed. The name may refer to either the old or the new file.
 pub(crate) fn replace_by_part(path: &Path, bytes: u64) -> io::Result<()> {
     let part = path.with_extension("tmp");
     let mut file = File::create(&part)?;

@@ -1,26 +1,28 @@
 //! The inventory of a data directory: the partitions that have, or had, a segment. Pure; a shard's
-//! `store` adds to it, `recovery` reads it and writes it anew.
+//! `store` appends to it, and `recovery` reads and rewrites it.
 //!
-//! A directory that is lost takes with it everything that could tell of its records: an open would find
-//! nothing and begin the log again, empty. The metadata log does not know which partitions were ever
-//! written to, and the journal forgets what a segment has. So a partition is listed here, durably, when
-//! its first segment has a name and before anything in it counts as written, once in its life; and taken
-//! off the list when its topic is deleted. A listed partition without its files is not opened.
+//! A lost partition directory leaves no evidence of its records, so opening the log would silently
+//! create an empty one. The metadata log does not know which partitions were ever written to, and
+//! the journal drops entries once they are in a segment. A partition is therefore listed here,
+//! durably and only once, after its first segment has been created and before anything in it counts
+//! as written. It is removed when its topic is deleted. A listed partition without files is not
+//! opened.
 //!
-//! `inventory` is what the last start found. What a shard adds until the next start, which folds it in,
-//! is appended to `inventory.<shard>`. Both are lines, each with a checksum:
+//! `inventory` holds the state at the last startup. Each shard appends its changes to
+//! `inventory.<shard>`, which the next startup merges. Both consist of checksummed lines:
 //!
 //! ```text
 //! + <topic id> <partition> <topic> <crc32c>     listed
 //! - <topic id> <partition> <topic> <crc32c>     taken off the list
 //! ```
 //!
-//! A partition that is taken off the list and listed again at once has been truncated: what the last start noted of it does not
-//! count any more.
+//! A partition that is removed and immediately listed again has been truncated, which invalidates
+//! the notes that the last startup kept for it.
 //!
-//! A line that is not whole was torn by a power cut, or is damaged: then a start lists what it finds on
-//! the disk beside the whole ones. So it does without the file, as in a directory of an older version.
-//! Nothing of a partition is lost with its line, only the knowledge that it must be there.
+//! An invalid line was torn by a power failure or is corrupt. Startup then lists the partitions
+//! that it finds on disk in addition to the valid lines. It does the same if the file is missing,
+//! as in a directory of an older version. A lost line loses no data, only the knowledge that the
+//! partition must exist.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -31,17 +33,17 @@ use protocol::types::Uuid;
 use crate::log::LogId;
 use crate::log::tail_scan::DurableEnd;
 
-/// What the last start found; what shards add has a suffix.
+/// The file written at startup. The shards' files add a suffix to this name.
 pub(crate) const FILE: &str = "inventory";
 
 /// A topic's partition.
 pub(crate) type PartitionId = (Uuid, i32);
 
-/// What a start found of a listed partition.
+/// A listed partition, as found at startup.
 #[derive(Debug, Clone, Copy)]
 pub struct ListedPartition {
     pub(crate) id: PartitionId,
-    /// What the journals said of it, as long as its files do not.
+    /// The durable end according to the journals, until the partition's own files record it.
     pub(crate) noted: Option<DurableEnd>,
 }
 
@@ -57,7 +59,7 @@ pub(crate) fn shard_path(data_dir: &Path, shard: u32) -> PathBuf {
     data_dir.join(format!("{FILE}.{shard}"))
 }
 
-/// Whether a file name is that of what a shard has added.
+/// Whether this is the name of a shard's inventory file.
 pub(crate) fn is_of_shard(name: &str) -> bool {
     let shard = name
         .strip_prefix(FILE)
@@ -65,7 +67,7 @@ pub(crate) fn is_of_shard(name: &str) -> bool {
     shard.is_some_and(|shard| shard.parse::<u32>().is_ok())
 }
 
-/// A line, with its end.
+/// Encodes a line, including the newline.
 pub(crate) fn line(change: Change, id: &LogId) -> String {
     let sign = match change {
         Change::Listed => '+',
@@ -76,7 +78,7 @@ pub(crate) fn line(change: Change, id: &LogId) -> String {
     format!("{fields} {crc:08x}\n")
 }
 
-/// What a line says; `None` when it is not whole.
+/// Parses a line; returns `None` if it is incomplete or corrupt.
 fn parse(line: &str) -> Option<(Change, LogId)> {
     let mut fields = line.split(' ');
     let change = match fields.next()? {
@@ -96,12 +98,12 @@ fn parse(line: &str) -> Option<(Change, LogId)> {
 #[derive(Debug, Default)]
 pub(crate) struct Inventory {
     pub(crate) listed: BTreeMap<PartitionId, Arc<str>>,
-    /// What was taken off the list, though it may be listed again.
+    /// Partitions that were removed from the list, even if they were listed again later.
     pub(crate) removed: BTreeSet<PartitionId>,
 }
 
 impl Inventory {
-    /// Takes up what a file says; whether all of its lines are whole.
+    /// Applies the lines of a file. Returns whether all of them are valid.
     pub(crate) fn add_lines(&mut self, file: &[u8]) -> bool {
         let text = String::from_utf8_lossy(file);
         let mut is_whole = text.is_empty() || text.ends_with('\n');
@@ -134,7 +136,7 @@ impl Inventory {
             })
     }
 
-    /// As a file that says the same.
+    /// Encodes the inventory as a file.
     pub(crate) fn to_text(&self) -> String {
         self.ids().map(|id| line(Change::Listed, &id)).collect()
     }

@@ -1,4 +1,4 @@
-//! One partition's durable log, and the journal of a core.
+//! Durable partition logs, and the journal that the logs of one shard share.
 
 pub mod budget;
 pub mod compaction;

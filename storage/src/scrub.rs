@@ -1,9 +1,9 @@
-//! Looks for bit rot in sealed segments before a reader meets it: every batch of a segment is read
-//! from the disk, past the page cache, at a given rate, and its checksum compared. Shell.
+//! Detects corruption in sealed segments before a reader hits it. Reads every batch of a segment
+//! from disk at a given rate, bypassing the page cache, and verifies its checksum. Shell.
 //!
-//! Whoever runs it has a thread and a ring of its own; a log gives out [`ScrubJob`]s and is told what
-//! they found: `log::damage`. The places of the damage come from the same walk as `millrace log
-//! verify` has.
+//! The caller runs this on its own thread and ring. A log hands out [`ScrubJob`]s and receives the
+//! results (`log::damage`). Corrupt ranges are located by the same scan that `millrace log verify`
+//! uses.
 
 use std::io;
 use std::path::PathBuf;
@@ -22,18 +22,18 @@ pub struct ScrubJob {
     pub base_offset: i64,
     pub(crate) end_offset: i64,
     pub(crate) bytes: u64,
-    /// How often segments of the log had been replaced.
+    /// How many times the log's segments had been replaced when the job was created.
     pub(crate) swaps: u64,
 }
 
-/// What a check found.
+/// The result of scrubbing a segment.
 #[derive(Debug)]
 pub enum Scrubbed {
     Sound,
-    /// It is not there any more.
+    /// The segment no longer exists.
     Gone,
     Damaged(Vec<Hole>),
-    /// From this byte on.
+    /// The segment cannot be read from `position` on.
     Unreadable {
         position: u64,
         error: io::Error,
@@ -77,8 +77,8 @@ pub async fn scrub(
     }
 }
 
-/// The check ended at this byte of the segment. Pages that cannot be read are a damaged place too: what
-/// lies around them is served.
+/// Handles a scan that failed at `position`. Unreadable pages also count as a corrupt range, so the
+/// data around them is still served.
 fn failed(job: &ScrubJob, position: u64, error: ScanError) -> Scrubbed {
     match error {
         ScanError::Io(error) if error.kind() == io::ErrorKind::NotFound => Scrubbed::Gone,
@@ -90,7 +90,7 @@ fn failed(job: &ScrubJob, position: u64, error: ScanError) -> Scrubbed {
     }
 }
 
-/// Every damaged place of a segment. Rare, so that it may take its time.
+/// Locates every corrupt range of a segment. This is rare, so it may be slow.
 fn damaged(job: &ScrubJob, position: u64) -> Scrubbed {
     match holes_of(job) {
         Ok(holes) => Scrubbed::Damaged(holes),

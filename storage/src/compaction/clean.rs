@@ -1,5 +1,5 @@
-//! A round over one log: learn where each key was last, then copy without what that replaces.
-//! Shell; it reads sealed segments and writes files of its own.
+//! One round of compaction of one log: builds the offset map, then copies the segments without
+//! superseded records. Shell; it reads sealed segments and writes its own files.
 
 use std::io;
 use std::path::PathBuf;
@@ -25,11 +25,11 @@ use crate::log::{ReadError, directory, is_full};
 use runtime::extent::ExtentPool;
 use runtime::ring::{Ring, is_shortage};
 
-/// What a round is about; the log makes it.
+/// The input of a round, created by the log.
 #[derive(Debug, Clone)]
 pub struct CleanJob {
     pub(crate) dir: PathBuf,
-    /// All of them before the end of the cleanable part, oldest first.
+    /// All segments before the end of the cleanable range, oldest first.
     pub(crate) segments: Vec<Candidate>,
     /// How often the log had been truncated.
     pub(crate) truncations: u64,
@@ -60,12 +60,12 @@ pub struct CleanLimits {
 /// Segments and the files that are to replace them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CleanedGroup {
-    /// Of the segments that are replaced; the new one has the first of them.
+    /// The base offsets of the replaced segments. The new segment takes the first.
     pub(crate) bases: Vec<i64>,
     /// How often the log had been truncated.
     pub(crate) truncations: u64,
     pub(crate) end_offset: i64,
-    /// Of the new segment.
+    /// The size of the new segment.
     pub(crate) bytes: u64,
     pub(crate) max_timestamp: Option<i64>,
 }
@@ -82,7 +82,7 @@ pub struct Round {
     pub keys_count: usize,
 }
 
-/// Why a round ends early; the log is as it was, but for groups that have been replaced.
+/// Why a round was aborted. The log is unchanged, except for the groups already swapped in.
 #[derive(Debug, Error)]
 pub enum CleanError {
     #[error(transparent)]
@@ -98,7 +98,7 @@ pub enum CleanError {
 }
 
 impl CleanError {
-    /// Whether only space, descriptors or memory were missing, so that a later round may succeed.
+    /// Whether the error is retriable: a lack of space, file descriptors or memory.
     #[must_use]
     pub fn is_shortage(&self) -> bool {
         match self {
@@ -127,7 +127,7 @@ pub async fn clean(
         budget: Budget::new(job.limits.bytes_per_second),
         round: Round::default(),
     };
-    let (keys, remains) = cleaner.learn().await?;
+    let (keys, remains) = cleaner.build_offset_map().await?;
     let end_offset = keys.latest_offset().saturating_add(1);
     let touched = job
         .segments
@@ -170,9 +170,9 @@ impl Cleaner<'_> {
         SegmentScan::open(self.ring, self.pool, &path, base_offset, bytes).await
     }
 
-    /// Where each key of the dirty part was last, as far as there is room for the keys, and which parts
-    /// of it have something that stays.
-    async fn learn(&mut self) -> Result<(KeyMap, Remains), CleanError> {
+    /// Maps each key of the dirty range to its last offset, until the map is full, and finds the
+    /// parts of the range that have retained records.
+    async fn build_offset_map(&mut self) -> Result<(KeyMap, Remains), CleanError> {
         let job = self.job;
         let (limits, first_dirty) = (&job.limits, job.first_dirty);
         let end_offset = job.segments.last().map_or(0, |last| last.end_offset);
@@ -193,11 +193,11 @@ impl Cleaner<'_> {
                 let Some((header, batch)) = scan.next().await? else {
                     break;
                 };
-                let has_room = learn(&mut keys, &mut transactions, &header, batch, first_dirty)?;
+                let has_room = map_keys(&mut keys, &mut transactions, &header, batch, first_dirty)?;
                 if !has_room {
                     break 'all;
                 }
-                // what decides on these is not their keys alone
+                // Keys alone do not determine whether these batches are retained.
                 let stays = header.is_control()
                     || header.is_transactional()
                     || header.base_offset < first_dirty;
@@ -214,7 +214,8 @@ impl Cleaner<'_> {
         Ok((keys, remains))
     }
 
-    /// Copies what stays of the first segment, and of as many behind it as still fit, into a new one.
+    /// Copies the retained records of the first segment, and of as many following ones as fit, into
+    /// a new segment.
     async fn copy(
         &mut self,
         segments: &[Candidate],
@@ -268,7 +269,7 @@ impl Cleaner<'_> {
                 && let Some((header, batch)) = scan.next().await?
             {
                 let begin = output.buffer().len();
-                write_left(rules, transactions, &header, batch, output.buffer())?;
+                write_retained(rules, transactions, &header, batch, output.buffer())?;
                 self.round.records_before += u64::from(header.records_count.unsigned_abs());
                 let written = output.buffer().len() - begin;
                 if written > 0 {
@@ -285,8 +286,8 @@ impl Cleaner<'_> {
     }
 }
 
-/// Notes the keys of a batch; `false` when there is no room for one of them.
-fn learn(
+/// Adds the keys of a batch to the map. Returns `false` if the map is full.
+fn map_keys(
     keys: &mut KeyMap,
     transactions: &mut CleanedTransactions,
     header: &BatchHeader,
@@ -311,8 +312,7 @@ fn learn(
     Ok(true)
 }
 
-/// Whether the records of a batch were aborted, or it is a marker whose transaction has left
-/// nothing.
+/// Whether a batch was aborted, or is a marker whose transaction has no records left.
 fn is_discardable(
     transactions: &mut CleanedTransactions,
     header: &BatchHeader,
@@ -325,8 +325,8 @@ fn is_discardable(
     }
 }
 
-/// Appends what stays of a batch.
-fn write_left(
+/// Appends the retained part of a batch to `out`.
+fn write_retained(
     rules: &RetainRules<'_>,
     transactions: &mut CleanedTransactions,
     header: &BatchHeader,

@@ -1,9 +1,9 @@
-//! What the cleaner knows of transactions while it walks over a log: whose batches were aborted,
-//! and which markers nobody needs any more. Pure.
+//! Tracks transactions while the cleaner scans a log: which batches were aborted, and which markers
+//! are no longer needed. Pure.
 //!
-//! A marker stays as long as a batch of its transaction is there, because a reader tells by it how
-//! the transaction ended; then for `delete.retention.ms`, so that a reader that is under way
-//! sees it.
+//! A marker is retained while any batch of its transaction remains, because it tells consumers how
+//! the transaction ended. It is then retained for `delete.retention.ms`, so that consumers in the
+//! middle of the log still see it.
 
 use foldhash::{HashMap, HashSet};
 use protocol::records::BatchHeader;
@@ -11,11 +11,11 @@ use protocol::records::BatchHeader;
 use crate::log::aborted::AbortedTransaction;
 use crate::log::transactions::TransactionEnd;
 
-/// See the module.
+/// The transaction state of one cleaner pass.
 #[derive(Debug, Default)]
 pub struct CleanedTransactions {
-    /// Not begun yet, the last one first.
-    to_come: Vec<AbortedTransaction>,
+    /// Aborted transactions that the scan has not reached, in reverse order.
+    upcoming: Vec<AbortedTransaction>,
     aborted: HashMap<i64, Aborted>,
     /// Producers of which a batch was seen whose transaction is not known as aborted.
     committed: HashSet<i64>,
@@ -34,12 +34,12 @@ impl CleanedTransactions {
     pub fn new(mut aborted: Vec<AbortedTransaction>) -> Self {
         aborted.sort_unstable_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
         Self {
-            to_come: aborted,
+            upcoming: aborted,
             ..Self::default()
         }
     }
 
-    /// Notes a batch of records; says whether they were aborted.
+    /// Records a data batch. Returns whether it was aborted.
     pub fn see_batch(&mut self, header: &BatchHeader) -> bool {
         self.begin_up_to(header.last_offset());
         if !header.is_transactional() {
@@ -53,12 +53,11 @@ impl CleanedTransactions {
         false
     }
 
-    /// Notes a control batch and what it ends, if anything; says whether nothing of its
-    /// transaction is there.
+    /// Records a control batch. Returns whether its transaction has no batches left.
     pub fn see_marker(&mut self, header: &BatchHeader, end: Option<TransactionEnd>) -> bool {
         self.begin_up_to(header.last_offset());
         match end {
-            // emptied before, or not about transactions
+            // The batch was emptied earlier, or is not a transaction marker.
             None => header.records_count == 0,
             Some(end) if end.committed => !self.committed.remove(&header.producer_id),
             Some(_) => match self.aborted.remove(&header.producer_id) {
@@ -71,14 +70,14 @@ impl CleanedTransactions {
         }
     }
 
-    /// The aborted transactions whose markers were passed since the last call and that are still
-    /// to be listed.
+    /// Takes the aborted transactions whose markers were passed since the last call and that must
+    /// stay in the transaction index.
     pub fn take_kept(&mut self) -> Vec<AbortedTransaction> {
         std::mem::take(&mut self.kept)
     }
 
     fn begin_up_to(&mut self, offset: i64) {
-        while let Some(transaction) = self.to_come.pop_if(|next| next.first_offset <= offset) {
+        while let Some(transaction) = self.upcoming.pop_if(|next| next.first_offset <= offset) {
             let aborted = Aborted {
                 transaction,
                 has_batches: false,

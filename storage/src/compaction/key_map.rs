@@ -1,8 +1,8 @@
-//! Up to which offset each key has been seen, in a bounded amount of memory: 24 bytes a key,
-//! whatever the keys' length. Pure.
+//! The cleaner's offset map: the latest offset of each key, in bounded memory. Each key takes 24
+//! bytes, regardless of its length. Pure.
 //!
-//! Keys are told apart by a keyed hash of 128 bits: whoever does not know the seed cannot make
-//! two of them collide, and by chance it does not happen.
+//! Keys are identified by a keyed 128-bit hash. Without the seed a collision cannot be constructed,
+//! and an accidental one is negligible.
 
 use std::hash::Hasher as _;
 
@@ -14,7 +14,7 @@ pub const ENTRY_BYTES: usize = size_of::<Slot>();
 #[derive(Debug, Clone, Copy)]
 struct Slot {
     hash: [u64; 2],
-    /// Negative where no key is.
+    /// Negative in a free slot.
     offset: i64,
 }
 
@@ -23,14 +23,14 @@ const FREE: Slot = Slot {
     offset: -1,
 };
 
-/// See the module.
+/// A hash table with linear probing from key hash to latest offset.
 #[derive(Debug)]
 pub struct KeyMap {
     slots: Vec<Slot>,
     keys_count: usize,
     keys_max: usize,
     seed: [u64; 2],
-    /// Records beyond it have not been looked at.
+    /// The last offset that has been scanned.
     latest_offset: i64,
 }
 
@@ -52,7 +52,7 @@ impl KeyMap {
         }
     }
 
-    /// Notes that a key is at an offset, the highest so far. `false` when there is no room for it.
+    /// Sets the latest offset of a key. Returns `false` if the map is full.
     pub fn put(&mut self, key: &[u8], offset: i64) -> bool {
         let hash = self.hash(key);
         let at = self.find(hash);
@@ -75,12 +75,12 @@ impl KeyMap {
         (slot.offset >= 0).then_some(slot.offset)
     }
 
-    /// Everything up to an offset has been looked at, whether it has a key or not.
+    /// Records that everything up to `offset` has been scanned, including records without a key.
     pub fn note_seen(&mut self, offset: i64) {
         self.latest_offset = self.latest_offset.max(offset);
     }
 
-    /// Up to here everything has been looked at; -1 at the beginning.
+    /// The last offset that has been scanned; initially -1.
     #[must_use]
     pub fn latest_offset(&self) -> i64 {
         self.latest_offset

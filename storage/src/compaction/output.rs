@@ -1,5 +1,5 @@
-//! The segment that a group of segments becomes, written past the page cache under another name:
-//! batches, index, aborted transactions, all synced when it is finished. Shell.
+//! Writes the segment that replaces a group of segments, with direct I/O and under a temporary
+//! name. Its batches, index and transaction index are all synced when it is finished. Shell.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use runtime::extent::{ExtentPool, PAGE_BYTES};
 use runtime::ring::{File, FileOptions, Ring, WriteSync};
 use runtime::tasks::{self, Task};
 
-/// Written at once.
+/// The size of one write.
 const WRITE_BYTES: usize = 1024 * 1024;
 
 pub(super) struct Output {
@@ -30,7 +30,7 @@ pub(super) struct Output {
     pending: Vec<u8>,
     /// Handed to the disk.
     written: u64,
-    /// The last write, which goes on while more is gathered.
+    /// The write in flight, while more data is buffered.
     writing: Option<Task<io::Result<()>>>,
 }
 
@@ -95,7 +95,7 @@ impl Output {
         }
     }
 
-    /// Makes all three files durable; `end_offset` is where the segments end that it replaces.
+    /// Makes all three files durable. `end_offset` is the end of the replaced segments.
     pub(super) async fn finish(mut self, end_offset: i64) -> io::Result<()> {
         let bytes = self.bytes();
         self.write(self.pending.len()).await?;

@@ -6,18 +6,18 @@
 use super::clean::CleanLimits;
 use crate::log::index::ENTRY_BYTES;
 
-/// A sealed segment as the plan looks at it.
+/// The properties of a sealed segment that the plan needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Candidate {
     pub base_offset: i64,
     /// The offset after its last one.
     pub end_offset: i64,
     pub bytes: u64,
-    /// Of all its records.
+    /// The largest timestamp of its records.
     pub max_timestamp: i64,
 }
 
-/// The settings that decide it.
+/// The settings that determine when a log is compacted.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Lags {
     pub min_compaction_lag_ms: i64,
@@ -31,11 +31,11 @@ pub struct Cleanable {
     /// Its dirty part, by offset.
     pub first_dirty: i64,
     pub end_offset: i64,
-    /// How many of the segments, from the first one on.
+    /// The number of cleanable segments, from the first one on.
     pub segments_count: usize,
     /// Dirty bytes to all bytes before `end_offset`.
     pub dirty_ratio: f64,
-    /// A record waits longer than it may.
+    /// Whether a record has exceeded `max.compaction.lag.ms`.
     pub is_overdue: bool,
 }
 
@@ -91,7 +91,7 @@ fn ratio(part: u64, whole: u64) -> f64 {
     part as f64 / whole as f64
 }
 
-/// A segment that is being made of others.
+/// The output segment so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Made {
     pub base_offset: i64,
@@ -99,8 +99,8 @@ pub struct Made {
 }
 
 impl Made {
-    /// Whether a segment of which at most `bytes` stay still goes into this one: no more than a
-    /// segment and its index may hold, and no offset too far from the first.
+    /// Whether a segment that retains at most `bytes` still fits into this one, given the limits on
+    /// segment size, index size and relative offset.
     #[must_use]
     pub fn takes(&self, next: &Candidate, bytes: u64, limits: &CleanLimits) -> bool {
         let all = self.bytes + bytes;

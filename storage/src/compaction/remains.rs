@@ -1,8 +1,8 @@
-//! Which parts of the dirty segments have a record that stays: only these are read again for the
-//! copy. Pure.
+//! Tracks which parts of the dirty segments have retained records, so that the copy reads only
+//! those again. Pure.
 //!
-//! The walk that learns the keys notes where the batches lie, several of them as one span when there
-//! are very many; then each offset that stays is marked.
+//! The scan that builds the offset map records the position of each batch, merging several into one
+//! span if there are very many. Each retained offset is then marked.
 
 use std::ops::Range;
 
@@ -10,7 +10,7 @@ use protocol::records::BatchHeader;
 
 use super::plan::Candidate;
 
-/// 24 bytes each, whatever the size of the dirty part.
+/// The limit on spans, of 24 bytes each, regardless of the size of the dirty range.
 const SPANS_MAX: u64 = 1 << 19;
 
 /// Batches that lie next to each other in a segment.
@@ -26,11 +26,11 @@ struct Span {
 struct SegmentSpans {
     base_offset: i64,
     spans: Vec<Span>,
-    /// What lies behind was not noted.
+    /// The end of the recorded batches.
     end_position: u64,
 }
 
-/// See the module.
+/// The spans of the dirty segments, and whether each has retained records.
 #[derive(Debug)]
 pub struct Remains {
     segments: Vec<SegmentSpans>,
@@ -41,7 +41,7 @@ pub struct Remains {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Parts {
     pub positions: Vec<Range<u64>>,
-    /// Of all parts.
+    /// The total size of the parts.
     pub bytes: u64,
     /// Records outside of them.
     pub records_gone: u64,
@@ -57,7 +57,7 @@ impl Remains {
         }
     }
 
-    /// Notes the next batch; `stays` when it is to be read whatever its keys are.
+    /// Records the next batch. With `stays`, it is read again regardless of its keys.
     pub fn note(&mut self, segment_base: i64, position: u64, header: &BatchHeader, stays: bool) {
         let is_same = |last: &SegmentSpans| last.base_offset == segment_base;
         if !self.segments.last().is_some_and(is_same) {
@@ -86,7 +86,7 @@ impl Remains {
         }
     }
 
-    /// The batch with this offset has something that stays; nothing happens when it was not noted.
+    /// Marks the batch that contains `offset` as retained, if it was recorded.
     pub fn mark(&mut self, offset: i64) {
         let behind = |segment: &SegmentSpans| segment.base_offset <= offset;
         let segment = self.segments.partition_point(behind).checked_sub(1);
@@ -99,7 +99,7 @@ impl Remains {
         }
     }
 
-    /// What is to be read of a segment: all that was not noted, and what has something that stays.
+    /// The parts of a segment to read: everything unrecorded, and the spans with retained records.
     #[must_use]
     pub fn parts_of(&self, segment: &Candidate) -> Parts {
         let mut parts = Parts::default();
@@ -127,7 +127,7 @@ impl Remains {
 }
 
 impl Parts {
-    /// Adds what follows; parts that touch become one.
+    /// Appends a range, merging it with the previous one if they are adjacent.
     fn add(&mut self, part: Range<u64>) {
         self.bytes += part.end - part.start;
         match self.positions.last_mut() {

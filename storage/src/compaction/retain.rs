@@ -1,9 +1,9 @@
-//! What compaction leaves of one batch. Pure; Kafka's rules, in Kafka's order.
+//! Decides what compaction retains of one batch. Pure; Kafka's rules, in Kafka's order.
 //!
-//! Of each key the record with the highest offset stays; a tombstone (no value) stays until the
-//! batch's delete horizon, which is set when a round first keeps it (KIP-534); records without a
-//! key and aborted ones go. A batch without records stays, empty, where it says what its producer
-//! wrote last, or where the round ended.
+//! The record with the highest offset of each key is retained. A tombstone (no value) is retained
+//! until the batch's delete horizon, which is set by the first round that retains it (KIP-534).
+//! Aborted records and records without a key are removed. An empty batch is retained if it is its
+//! producer's last, or the last of the round.
 //!
 //! Unlike in Kafka, a tombstone or marker that another replica may lack outlives its delete horizon.
 
@@ -12,10 +12,10 @@ use protocol::records::{BatchHeader, Record};
 
 use super::key_map::KeyMap;
 
-/// What a log knows of a producer that is still active.
+/// The last write of a producer that is still active.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LastWritten {
-    /// Of its last batch of records in this epoch, if any.
+    /// The last offset of its last data batch in this epoch, if any.
     pub last_data_offset: Option<i64>,
     pub producer_epoch: i16,
 }
@@ -43,14 +43,14 @@ pub enum Left<'a> {
     All,
     Some {
         records: Vec<Record<'a>>,
-        /// To be set.
+        /// The delete horizon to set, if any.
         delete_horizon: Option<i64>,
     },
 }
 
 impl RetainRules<'_> {
-    /// Whether the records of a batch need not be looked at: all of them stay. `is_discardable` says
-    /// that they were aborted, or that they are a marker nobody needs.
+    /// Whether the whole batch is retained without examining its records. `is_discardable` means
+    /// that it was aborted, or is a marker that is no longer needed.
     #[must_use]
     pub fn keeps_all(&self, header: &BatchHeader, is_discardable: bool) -> bool {
         let beyond = header.base_offset > self.keys.latest_offset();
@@ -97,7 +97,7 @@ impl RetainRules<'_> {
         }
     }
 
-    /// Whether a record of a batch that counts stays.
+    /// Whether a record of a batch that was not aborted is retained.
     fn keeps(&self, header: &BatchHeader, record: &Record<'_>) -> bool {
         let delta = i64::from(record.offset_delta);
         let offset = header.base_offset.saturating_add(delta);
@@ -118,7 +118,7 @@ impl RetainRules<'_> {
             && header.last_offset() < self.removable_below
     }
 
-    /// Whether a batch without records has something to say.
+    /// Whether a batch must be retained even if it is empty.
     fn keeps_emptied(&self, header: &BatchHeader) -> bool {
         header.next_offset() == self.end_offset || self.is_last_of_producer(header)
     }

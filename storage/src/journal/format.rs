@@ -1,9 +1,9 @@
-//! The bytes of a journal: superblock pages, commits, and the entries inside a commit.
-//! Pure: bytes in, values out; nothing here trusts a number that it reads.
+//! The on-disk format of a journal: superblocks, commits and their entries. Pure: it encodes and
+//! decodes bytes, and validates every number that it reads.
 //!
-//! A commit is what one write carries: a header, then entries back to back, then zeros up to the
-//! next page. One checksum covers all of it, so a commit counts as a whole or not at all; the
-//! incarnation (a random number of the file) keeps user bytes from posing as a commit.
+//! A commit is one write: a header, then entries back to back, then zeros up to the next page. One
+//! checksum covers all of it, so a commit is atomic. The incarnation, a random number for each
+//! file, prevents user data from being mistaken for a commit.
 
 use std::ops::Range;
 
@@ -11,13 +11,13 @@ use protocol::checksum::crc32c_append;
 use protocol::types::Uuid;
 use thiserror::Error;
 
-/// Every write to the journal is a multiple of this, at a multiple of this.
+/// The size and alignment unit of every journal write.
 pub const PAGE_BYTES: u64 = 4096;
 /// The two superblock pages; the region of commits follows.
 pub const SUPERBLOCKS_BYTES: u64 = 2 * PAGE_BYTES;
-/// The front of a commit, before its entries.
+/// The size of a commit header.
 pub const COMMIT_HEADER_BYTES: usize = 40;
-/// The front of an entry, before the bytes that it carries.
+/// The size of an entry header.
 pub const ENTRY_HEADER_BYTES: usize = 80;
 
 const PAGE: usize = 4096;
@@ -32,7 +32,7 @@ const COMMIT_CRC_COVERS_FROM: usize = 8;
 const FLAG_RELAXED: u32 = 1;
 const FLAG_PREWRITTEN: u32 = 2;
 
-/// Why bytes of a journal are not what they should be.
+/// Why journal data is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum FormatError {
     #[error("no superblock here")]
@@ -48,14 +48,15 @@ pub enum FormatError {
 /// Where the live region begins. Two pages alternate, so that a torn write leaves the older one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Superblock {
-    /// Rises by one with every superblock written; the higher valid one counts.
+    /// Increases by one with every superblock written. The valid one with the higher generation
+    /// wins.
     pub generation: u64,
     /// Random number of this file, repeated in each commit.
     pub incarnation: u64,
-    /// Bytes between the superblocks and the end of the file.
+    /// The size of the commit region. The file may be shorter, because a lap uses only its front.
     pub region_bytes: u64,
-    /// Logical position of the first live commit: it only rises, modulo `region_bytes` it is the
-    /// place in the region.
+    /// The logical position of the first live commit. It only increases; modulo `region_bytes` it
+    /// is the offset in the region.
     pub live_start: u64,
     /// Sequence of the commit at `live_start`.
     pub next_sequence: u64,
@@ -128,7 +129,7 @@ impl Superblock {
         })
     }
 
-    /// Of the two pages at the front of a journal, the one that counts.
+    /// Returns the newest valid superblock of the two pages at the start of a journal.
     ///
     /// # Errors
     /// Neither page holds a superblock.
@@ -149,7 +150,7 @@ impl Superblock {
     }
 }
 
-/// The front of a commit.
+/// The header of a commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CommitHeader {
     pub incarnation: u64,
@@ -208,7 +209,7 @@ impl CommitHeader {
     }
 }
 
-/// The front of an entry: which bytes of which segment it carries.
+/// The header of an entry: which bytes of which segment it carries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EntryHeader {
     pub topic_id: Uuid,
@@ -269,7 +270,7 @@ impl EntryHeader {
         (u32_at(fields, 0) == ENTRY_MAGIC && ordered).then_some(entry)
     }
 
-    /// It stands for no append: it only tells what was durable.
+    /// Whether this is a note, which records only a durable offset and no append.
     #[must_use]
     pub fn is_note(&self) -> bool {
         self.append_offset == self.end_offset
@@ -294,10 +295,11 @@ impl EntryHeader {
     }
 }
 
-/// The entries of a commit whose checksum is right, in order, and where in it are the bytes that they carry.
+/// Decodes the entries of a commit with a valid checksum, in order, each with the range of its data
+/// in the commit.
 ///
 /// # Errors
-/// An entry does not add up: the writer was broken, or the checksum collided.
+/// An entry is malformed, because of a bug in the writer or a checksum collision.
 pub fn entries(
     commit: &[u8],
     header: &CommitHeader,

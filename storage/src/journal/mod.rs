@@ -1,10 +1,12 @@
-//! The journal of one shard: one file, written in a circle with direct, synchronous writes, one
-//! at a time. Shell; `format` and `space` hold the rules, `staging` the memory of a commit.
+//! The journal of one shard: a circular file, written with direct, synchronous writes, one at a
+//! time. Shell; `format` and `space` hold the rules, `staging` the memory of a commit.
 //!
-//! A new journal is only reserved space, so that it is there in milliseconds; zeros are written
-//! a bounded way ahead of the head, so that a commit is a plain overwrite and needs no metadata.
+//! A new journal is only preallocated, so creating it takes milliseconds. Zeros are written a
+//! bounded distance ahead of the head, so that a commit is a plain overwrite and needs no file
+//! system metadata update.
 //!
-//! Where a checkpoint finds many logs, each with little, the file gets longer: the next ones find more.
+//! If a checkpoint finds many logs with little data each, the file grows, so that later checkpoints
+//! find more per log.
 
 pub mod format;
 mod prewrite;
@@ -26,7 +28,7 @@ use crate::log::units::to_usize;
 use runtime::extent::{ExtentPool, ExtentSlice};
 use runtime::ring::{File, FileOptions, Ring, WriteSync};
 
-/// A journal cannot be smaller.
+/// The minimum size of a journal.
 pub const JOURNAL_BYTES_MIN: u64 = SUPERBLOCKS_BYTES + JournalSpace::REGION_BYTES_MIN;
 
 /// Why a journal cannot be used.
@@ -48,19 +50,19 @@ pub enum JournalError {
     },
 }
 
-/// A place in the journal: everything before it is in earlier commits.
+/// A position in the journal, between two commits.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct JournalMark {
     position: u64,
-    /// Of the first commit behind the place.
+    /// The sequence of the first commit after the mark.
     pub(crate) sequence: u64,
 }
 
-/// A commit that has its place and only needs to be written.
+/// A commit that has been assigned its position and only needs to be written.
 #[derive(Debug)]
 pub(crate) struct PlacedCommit {
     slices: Vec<ExtentSlice>,
-    /// In the region.
+    /// The byte offset in the region.
     place: u64,
     bytes: u64,
 }
@@ -71,7 +73,7 @@ impl PlacedCommit {
     }
 }
 
-/// See the module's documentation.
+/// An open journal file and its write position.
 #[derive(Debug)]
 pub(crate) struct Journal {
     ring: Ring,
@@ -87,8 +89,8 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    /// Opens the journal at `path`, which recovery has emptied, or makes one of `bytes`. An
-    /// existing one of another size is replaced, also when it has grown.
+    /// Opens the journal at `path`, which recovery has emptied, or creates one of `bytes`. An
+    /// existing journal of another size is replaced, even if it differs only because it has grown.
     pub(crate) async fn open(
         ring: &Ring,
         pool: &ExtentPool,
@@ -163,7 +165,7 @@ impl Journal {
         Staging::new(&self.pool, self.space.borrow().commit_bytes_max())
     }
 
-    /// Gives a commit its sequence and its place.
+    /// Assigns a commit its sequence and position.
     pub(crate) fn place(&self, staging: Staging) -> PlacedCommit {
         let bytes = staging.padded_bytes();
         let place = {
@@ -181,7 +183,7 @@ impl Journal {
         }
     }
 
-    /// Writes a commit; when it returns the commit is durable. One at a time.
+    /// Writes a commit, which is durable on return. Only one write may be in flight.
     pub(crate) async fn write(&self, commit: &PlacedCommit) -> io::Result<()> {
         self.prewriter
             .stay_out_of(commit.place..commit.place + commit.bytes)
@@ -208,7 +210,7 @@ impl Journal {
         }
     }
 
-    /// Forgets the commits before the mark: their segments are synced.
+    /// Releases the commits before the mark. Their segments must be synced.
     pub(crate) async fn release(&self, mark: JournalMark) -> io::Result<()> {
         let next = Superblock {
             live_start: mark.position,
@@ -221,12 +223,12 @@ impl Journal {
         Ok(())
     }
 
-    /// Whether entries of `pending` bytes have room for sure.
+    /// Whether entries of `pending` bytes are guaranteed to fit.
     pub(crate) fn fits(&self, pending: u64) -> bool {
         self.space.borrow().fits(pending)
     }
 
-    /// What is waited for at most, so that an empty journal has it.
+    /// The most room that an append waits for, so that an empty journal always has enough.
     pub(crate) fn admitted_bytes_max(&self) -> u64 {
         self.space.borrow().lap_bytes() / 4
     }
@@ -236,16 +238,17 @@ impl Journal {
         self.space.borrow().takes_notes(logs)
     }
 
-    /// How much of each of so many logs may be without a recovery point.
+    /// How many bytes each of `logs` logs may have beyond its recovery point.
     pub(crate) fn unsaved_bytes_max(&self, logs: usize) -> u64 {
         self.space.borrow().unsaved_bytes_max(logs)
     }
 
-    /// Makes the file longer when the last checkpoint found many logs, each with little, so that there may be up to
-    /// `most` live bytes; returns how many more there may be. It is a tenth of what as many segments reserve.
+    /// Grows the file if the last checkpoint found many logs with little data each, to allow up to
+    /// `most` live bytes. Returns the additional live bytes. The space is a tenth of what as many
+    /// segments preallocate.
     ///
     /// # Errors
-    /// There is no space for it: the journal stays as it is.
+    /// There is not enough space. The journal is unchanged.
     pub(crate) async fn grow_for(&self, logs: usize, most: u64) -> io::Result<u64> {
         let before = self.space.borrow().lap_bytes();
         let wanted = self.space.borrow().wanted_lap_bytes(logs, 2 * most);
@@ -254,7 +257,7 @@ impl Journal {
         };
         let end = SUPERBLOCKS_BYTES + before;
         if let Err(error) = self.extend_file(end, wanted - before).await {
-            self.ring.truncate(&self.file, end).await?; // a part of it may be there
+            self.ring.truncate(&self.file, end).await?; // undo a partial allocation
             return Err(error);
         }
         tracing::info!(
@@ -302,7 +305,7 @@ impl Journal {
         self.prewriter.wants_more(head, lap_bytes)
     }
 
-    /// The place of the next commit, and the length of a lap.
+    /// The region offset of the next commit, and the length of a lap.
     fn head_in_lap(&self) -> (u64, u64) {
         let space = self.space.borrow();
         (space.place_of(space.head()), space.lap_bytes())
@@ -326,7 +329,8 @@ pub(crate) struct JournalOptions {
     pub(crate) relaxed: bool,
 }
 
-/// A number that tells the commits of this journal from whatever else its pages held before.
+/// Returns a random number that distinguishes this journal's commits from older content of its
+/// pages.
 #[must_use]
 pub(crate) fn new_incarnation() -> u64 {
     RandomState::new().hash_one(std::process::id())
@@ -372,7 +376,8 @@ pub(crate) async fn put_superblock(
         .await
 }
 
-/// Makes an empty journal under another name and renames it, so that a journal is always whole.
+/// Creates an empty journal under a temporary name and renames it, so that a journal is always
+/// complete.
 async fn create(
     ring: &Ring,
     pool: &ExtentPool,
@@ -391,7 +396,7 @@ async fn create(
     let file = ring.open(&unfinished, options).await?;
     let bytes = SUPERBLOCKS_BYTES + lap_bytes;
     match ring.allocate(&file, 0, bytes).await {
-        // ramfs and ext3 take the space only when it is written
+        // ramfs and ext3 cannot preallocate, and allocate space when it is written.
         Err(error) if error.raw_os_error() == Some(libc::EOPNOTSUPP) => {
             ring.truncate(&file, bytes).await?;
         }

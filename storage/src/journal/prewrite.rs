@@ -1,8 +1,8 @@
-//! Which part of a new journal is overwritten with zeros next, and that no commit and no zeros
-//! are ever written to the same page at once. Pure but for the wait.
+//! Decides which part of a new journal is zeroed next, and prevents a commit and zeros from being
+//! written to the same page concurrently. Pure but for the wait.
 //!
-//! Zeros go where no entry has ever been: behind everything that a lap has reached so far, not far ahead of
-//! the head.
+//! Zeros are only written where no entry has ever been: beyond everything that a lap has reached,
+//! and not far ahead of the head.
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -10,16 +10,16 @@ use std::ops::Range;
 use super::format::Superblock;
 use runtime::event::Event;
 
-/// How far ahead of the head zeros are written: a broker that is hardly used writes no more.
+/// How far ahead of the head zeros are written. A nearly idle broker writes no more than this.
 const AHEAD_BYTES: u64 = 16 * 1024 * 1024;
 const WRITE_BYTES_MAX: u64 = 1024 * 1024;
 
-/// Everything here is a place in the region.
+/// The progress of prewriting. All positions are offsets in the region.
 #[derive(Debug)]
 pub(crate) struct Prewriter {
     /// Everything before this has been written.
     done_to: Cell<u64>,
-    /// The write under way.
+    /// The range of the write in flight.
     writing: Cell<Option<(u64, u64)>>,
     idle: Event,
 }
@@ -57,12 +57,12 @@ impl Prewriter {
         self.idle.notify();
     }
 
-    /// A commit has its place, up to here.
+    /// Records that the region is written, or assigned to a commit, up to `end`.
     pub(crate) fn reached(&self, end: u64) {
         self.done_to.set(self.done_to.get().max(end));
     }
 
-    /// Waits until no zeros are on their way to `range`.
+    /// Waits until no write of zeros to `range` is in flight.
     pub(crate) async fn stay_out_of(&self, range: Range<u64>) {
         let overlaps = |(start, end): (u64, u64)| start < range.end && range.start < end;
         self.idle

@@ -1,31 +1,33 @@
-//! How a journal's region is used as a circle, and how much may still be promised. Pure.
+//! Manages a journal's region as a circular buffer, and decides how much more can be admitted.
+//! Pure.
 //!
-//! Positions are logical: they only rise, and modulo the region they are places in it. A lap uses the front of
-//! the region, as much as has been asked for. A commit never straddles the end of a lap: what does not fit
-//! begins at the next one.
+//! Positions are logical: they only increase, and modulo the region size they are offsets in the
+//! region. A lap uses a configured length at the front of the region. A commit never straddles the
+//! end of a lap; one that does not fit begins the next lap.
 
 use super::format::{COMMIT_HEADER_BYTES, ENTRY_HEADER_BYTES, PAGE_BYTES};
 
-/// From this many pending bytes on, a segment's pages are written straight to its file and only
-/// the partial last page goes through the journal. From 16 KiB on gained nothing; only from 256 KiB or 1 MiB on made
-/// batches of 16 KiB 5 and 23 % slower.
+/// With this many pending bytes, a segment's pages are written directly to its file, and only the
+/// partial last page goes through the journal. A threshold of 16 KiB gained nothing; 256 KiB and 1
+/// MiB made batches of 16 KiB 5 % and 23 % slower.
 pub const DIRECT_BYTES_MIN: u64 = 64 * 1024;
-/// What an entry without bytes takes: it only tells up to where a segment is synced.
+/// The size of a note: an entry without data that records how far a segment is synced.
 pub(crate) const NOTE_BYTES: u64 = ENTRY_HEADER_BYTES as u64;
-/// Notes have at most this part of a lap.
+/// Notes may use at most a lap divided by this.
 const NOTES_SHARE: u64 = 16;
-/// A start scans so many times a lap, at most, behind the recovery points of a few logs, each when it is first used.
+/// With few logs, recovery scans at most this many laps' worth of data beyond their recovery
+/// points. Each log is scanned when it is first used.
 const SCANNED_LAPS: u64 = 8;
-/// Of each of many logs it may scan this much. With half of it checkpoints make more small files, which costs 8 % more
-/// CPU, and a start after a kill is hardly shorter.
+/// With many logs, recovery may scan this much of each. With half of it, checkpoints write more
+/// small files and cost 8 % more CPU, while startup after a kill is hardly faster.
 const UNSAVED_BYTES_MIN: u64 = 1024 * 1024;
 /// No commit is larger, unless the laps are short.
 const COMMIT_BYTES_MAX: u64 = 1024 * 1024;
 
-/// A lap is longer at most by this factor than what a journal begins with.
+/// The maximum factor by which a lap grows from its initial length.
 pub(crate) const GROWTH_MAX: u64 = 16;
-/// A checkpoint should find so much of each log: a write and a sync for less cost nearly as much, and commits wait
-/// for them.
+/// The target data per log and checkpoint. A write and a sync of less cost nearly as much, and
+/// commits wait for them.
 const LOG_BYTES: u64 = 1024 * 1024;
 
 /// The live part of a region.
@@ -73,7 +75,7 @@ impl JournalSpace {
         share.min(COMMIT_BYTES_MAX)
     }
 
-    /// Takes the place of a commit of `bytes` (padded) and returns its logical position.
+    /// Allocates a commit of `bytes` (padded) and returns its logical position.
     ///
     /// # Panics
     /// There is no room: the caller promised more than [`Self::fits`] allowed.
@@ -98,13 +100,14 @@ impl JournalSpace {
         }
     }
 
-    /// The place of a position in the region.
+    /// The offset in the region of a logical position.
     #[must_use]
     pub fn place_of(&self, position: u64) -> u64 {
         position % self.region_bytes
     }
 
-    /// How long laps should be after a checkpoint of so many logs, at most `most`; `None` when they are, nearly.
+    /// The lap length that suits a checkpoint of `logs` logs, up to `most`. Returns `None` if the
+    /// current length is close enough.
     #[must_use]
     pub fn wanted_lap_bytes(&self, logs: usize, most: u64) -> Option<u64> {
         let most = most.min(self.region_bytes) / PAGE_BYTES * PAGE_BYTES;
@@ -112,7 +115,7 @@ impl JournalSpace {
         (wanted > self.lap_bytes / 2 * 3).then_some(wanted)
     }
 
-    /// Makes this lap and those after it longer: there is never less room for it.
+    /// Lengthens this and all later laps. This never reduces the free room.
     ///
     /// # Panics
     /// They would be shorter, or longer than the region, or not of whole pages.
@@ -125,7 +128,7 @@ impl JournalSpace {
         self.lap_bytes = lap_bytes;
     }
 
-    /// Whether `pending` bytes of entries can be committed for sure, however they are cut into
+    /// Whether `pending` bytes of entries are guaranteed to fit, however they are split into
     /// commits and wherever the lap ends.
     #[must_use]
     pub fn fits(&self, pending: u64) -> bool {
@@ -134,13 +137,13 @@ impl JournalSpace {
         self.live_bytes() + pending + overhead + self.commit_bytes_max() <= self.lap_bytes
     }
 
-    /// Whether notes of so many logs leave the laps to the records.
+    /// Whether the notes of `logs` logs leave enough of a lap for records.
     #[must_use]
     pub fn takes_notes(&self, logs: usize) -> bool {
         logs as u64 * NOTE_BYTES <= self.lap_bytes / NOTES_SHARE
     }
 
-    /// How much of each of so many logs may lie behind its recovery point after a checkpoint.
+    /// How many bytes each of `logs` logs may have beyond its recovery point after a checkpoint.
     #[must_use]
     pub fn unsaved_bytes_max(&self, logs: usize) -> u64 {
         let share = self.lap_bytes * SCANNED_LAPS / (logs as u64).max(1);
@@ -163,7 +166,7 @@ impl JournalSpace {
         self.live_bytes() >= self.lap_bytes / 2
     }
 
-    /// What must not be overwritten, with what was left at the end of the lap.
+    /// The bytes that must not be overwritten, including the unused end of the previous lap.
     #[must_use]
     pub fn live_bytes(&self) -> u64 {
         if self.live_start / self.region_bytes == self.head / self.region_bytes {
@@ -198,7 +201,8 @@ pub fn append_bytes(batch: u64) -> u64 {
     entry_bytes(batch) + NOTE_BYTES
 }
 
-/// What `pending` bytes of one segment will take in the journal, commit header and padding apart.
+/// The journal bytes that `pending` bytes of one segment need, excluding the commit header and
+/// padding.
 #[must_use]
 pub(crate) fn entry_bytes(pending: u64) -> u64 {
     match pending {

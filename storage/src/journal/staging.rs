@@ -60,7 +60,7 @@ impl Staging {
         self.bytes.next_multiple_of(PAGE_BYTES)
     }
 
-    /// Writes the header over its place, with the checksum of everything.
+    /// Fills in the header, with the checksum of the whole commit, and returns the slices to write.
     pub(crate) fn finish(mut self, incarnation: u64, sequence: u64) -> Vec<ExtentSlice> {
         let header = CommitHeader {
             incarnation,

@@ -1,8 +1,8 @@
 //! The aborted transactions of one segment, and Kafka's `.txnindex` file of them. Pure.
 //!
-//! A transaction is listed in the segment of its marker, in the order of the markers. What the
-//! list begins with stays known when the list itself is not in memory, so that a reader need not
-//! load what cannot concern it.
+//! A transaction is listed in the segment that holds its marker, in marker order. The lowest first
+//! offset stays in memory when the entries are dropped, so a reader can skip indexes that cannot
+//! affect it.
 
 use super::producers::Ended;
 
@@ -10,22 +10,22 @@ use super::producers::Ended;
 pub const ENTRY_BYTES: usize = 34;
 const VERSION: i16 = 0;
 
-/// Records of this producer between these offsets were never committed.
+/// An aborted transaction: the producer's records between these offsets were never committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AbortedTransaction {
     pub producer_id: i64,
     pub first_offset: i64,
-    /// Of the marker.
+    /// The offset of the abort marker.
     pub last_offset: i64,
-    /// What it became with this marker: no transaction that begins before it is listed later.
+    /// The last stable offset after this marker. No later entry begins before it.
     pub last_stable_offset: i64,
 }
 
-/// See the module.
+/// The transaction index of one segment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AbortedIndex {
     entries: Vec<AbortedTransaction>,
-    /// No entry begins before it; `None` when there is no entry.
+    /// The lowest first offset of any entry; `None` if there are no entries.
     lowest_first_offset: Option<i64>,
 }
 
@@ -39,7 +39,7 @@ impl AbortedIndex {
         }
     }
 
-    /// Lists a transaction that was aborted; a committed one is passed over.
+    /// Adds an aborted transaction; ignores a committed one.
     pub fn note(&mut self, ended: &Ended, last_stable_offset: i64) {
         if ended.committed {
             return;
@@ -58,7 +58,7 @@ impl AbortedIndex {
         self.entries.push(entry);
     }
 
-    /// Forgets the entries, but not that there are some.
+    /// Drops the entries from memory, but keeps their lowest first offset.
     pub fn forget_entries(&mut self) {
         self.entries = Vec::new();
     }
@@ -80,8 +80,8 @@ impl AbortedIndex {
             .is_some_and(|lowest| lowest < offset)
     }
 
-    /// Adds the transactions that touch offsets from `from` to before `upto`. Says whether later
-    /// segments cannot add more.
+    /// Adds the transactions that overlap `from..upto` to `found`. Returns true if later segments
+    /// cannot add any more.
     pub fn collect(&self, from: i64, upto: i64, found: &mut Vec<AbortedTransaction>) -> bool {
         for entry in &self.entries {
             if entry.last_offset >= from && entry.first_offset < upto {
@@ -94,7 +94,7 @@ impl AbortedIndex {
         false
     }
 
-    /// The bytes of the entries from a given one on.
+    /// Encodes the entries from index `entry` on.
     #[must_use]
     pub fn encode_from(&self, entry: usize) -> Vec<u8> {
         let entries = self.entries.get(entry..).unwrap_or_default();
@@ -109,15 +109,15 @@ impl AbortedIndex {
         bytes
     }
 
-    /// Reads the file of a sealed segment. `None` when it is damaged.
+    /// Decodes the file of a sealed segment. Returns `None` if it is corrupt.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let index = Self::decode_before(bytes, i64::MAX);
         (index.entries.len() == bytes.len() / ENTRY_BYTES).then_some(index)
     }
 
-    /// Reads the entries whose markers come before `end_offset`, which the file is known to have
-    /// whole. What a stop left behind them may be anything, zeros for example.
+    /// Decodes the entries whose markers are before `end_offset`, which are known to be complete.
+    /// After a crash, the rest of the file may hold anything, such as zeros.
     #[must_use]
     pub fn decode_before(bytes: &[u8], end_offset: i64) -> Self {
         let mut index = Self::default();
@@ -148,7 +148,7 @@ fn decode_entry(bytes: &[u8]) -> Option<AbortedTransaction> {
         last_offset: i64::from_be_bytes(*last_offset),
         last_stable_offset: i64::from_be_bytes(*last_stable_offset),
     };
-    // A marker has a record before it.
+    // A transaction has at least one record before its marker.
     let is_whole = i16::from_be_bytes(*version) == VERSION
         && entry.first_offset >= 0
         && entry.first_offset < entry.last_offset;

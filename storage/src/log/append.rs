@@ -1,4 +1,4 @@
-//! How a batch enters a log, wherever it comes from. Shell.
+//! Appends batches from producers, transaction coordinators and the partition leader. Shell.
 
 use std::cell::RefMut;
 use std::rc::Rc;
@@ -11,47 +11,47 @@ use crate::log::state::State;
 use crate::log::transactions::{Marker, TransactionEnd};
 use crate::log::{Log, LogConfig, gap, writer};
 
-/// Where a batch comes from: that decides what is checked, and who gives out its offsets.
+/// The source of a batch, which determines how it is validated and who assigns its offsets.
 #[derive(Debug, Clone, Copy)]
 pub enum Origin<'a> {
-    /// A client. The batch is valid; this log gives it the next offsets.
+    /// A producer. The batch has been validated, and this log assigns its offsets.
     Client {
         batch: &'a [u8],
         valid: &'a ValidBatch,
         leader_epoch: i32,
     },
-    /// A transaction's coordinator: a marker that ends the transaction that its producer has open here. A full disk does
-    /// not keep it out as long as the journal has room.
+    /// A transaction coordinator, with a marker that ends the producer's open transaction. It is
+    /// accepted even on a full disk, as long as the journal has room.
     Coordinator {
         marker: &'a Marker,
         leader_epoch: i32,
     },
-    /// The partition's leader, which this broker follows. The batch keeps its offsets and its epoch. Offsets that the leader
-    /// has left out before it are those of a batch without records here.
+    /// The partition leader, which this broker follows. The batch keeps its offsets and leader
+    /// epoch. A gap in the leader's offsets before it is filled with an empty batch.
     Leader { batch: &'a [u8] },
 }
 
-/// Where a batch went.
+/// The result of an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Appended {
     pub base_offset: i64,
     /// Inclusive; the batch is acknowledged when the watermark is above it.
     pub last_offset: i64,
-    /// -1 unless the topic's timestamps are the broker's.
+    /// -1 unless the topic uses `LogAppendTime`.
     pub log_append_time_ms: i64,
     pub log_start_offset: i64,
-    /// The batch was in the log already, at these offsets.
+    /// The batch is a duplicate of the one at these offsets.
     pub duplicate: bool,
 }
 
-/// Why a batch is not appended.
+/// Why an append was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum AppendError {
     #[error(transparent)]
     Sequence(#[from] SequenceError),
     #[error("the leader's batch is damaged: {0}")]
     Damaged(#[from] BatchError),
-    /// It begins before the end of the log, or has offsets that no log has.
+    /// The batch begins before the log end offset, or its offsets are implausible.
     #[error("the leader's batch begins at offset {got}, the log ends at {end}")]
     NotNext { end: i64, got: i64 },
     #[error("the log is being truncated")]
@@ -69,12 +69,12 @@ pub enum AppendError {
     Closing,
 }
 
-/// A batch on its way into the log.
+/// A batch that is about to be appended.
 struct Entry<'a> {
     batch: &'a [u8],
-    /// Its header as it will stand in the log.
+    /// The header as it will be stored.
     placed: BatchHeader,
-    /// What it says when it is a marker.
+    /// The transaction result, if the batch is a marker.
     end: Option<TransactionEnd>,
     now_ms: i64,
 }
@@ -84,8 +84,8 @@ impl Log {
     /// [`Self::high_watermark`] is.
     ///
     /// # Errors
-    /// What its producer, its coordinator or its leader did before forbids the batch, or there is no room, or the
-    /// storage failed.
+    /// The batch conflicts with the producer state or the log end offset, there is no room, or the
+    /// storage has failed.
     pub fn append(
         self: &Rc<Self>,
         origin: Origin<'_>,
@@ -93,22 +93,22 @@ impl Log {
     ) -> Result<Appended, AppendError> {
         let config = self.config.get();
         let state = self.state.borrow_mut();
-        self.check_in_service(&state)?;
+        self.check_writable(&state)?;
         match origin {
             Origin::Client {
                 batch,
                 valid,
                 leader_epoch,
-            } => self.append_of_client(state, &config, (batch, valid, leader_epoch), now_ms),
+            } => self.append_from_client(state, &config, (batch, valid, leader_epoch), now_ms),
             Origin::Coordinator {
                 marker,
                 leader_epoch,
             } => self.append_marker(state, &config, (marker, leader_epoch), now_ms),
-            Origin::Leader { batch } => self.append_of_leader(state, &config, batch, now_ms),
+            Origin::Leader { batch } => self.append_as_follower(state, &config, batch, now_ms),
         }
     }
 
-    fn append_of_client(
+    fn append_from_client(
         self: &Rc<Self>,
         state: RefMut<'_, State>,
         config: &LogConfig,
@@ -171,8 +171,9 @@ impl Log {
         Ok(self.enter(state, &entry, config))
     }
 
-    /// The leader has checked producers, sizes and space; what is checked here is that the batch came whole and follows.
-    fn append_of_leader(
+    /// Appends as a follower. The leader has checked producer state, size and space, so this only
+    /// verifies the checksum and that the offsets follow the log end offset.
+    fn append_as_follower(
         self: &Rc<Self>,
         state: RefMut<'_, State>,
         config: &LogConfig,
@@ -189,12 +190,12 @@ impl Log {
         drop(state);
         let epoch = epoch.unwrap_or(placed.partition_leader_epoch);
         while let Some(filler) = gap::filler(self.end_offset(), got, epoch) {
-            self.append_as_it_is(config, (&filler, writer::header_of(&filler)), now_ms)?;
+            self.append_unchanged(config, (&filler, writer::header_of(&filler)), now_ms)?;
         }
-        self.append_as_it_is(config, (batch, placed), now_ms)
+        self.append_unchanged(config, (batch, placed), now_ms)
     }
 
-    fn append_as_it_is(
+    fn append_unchanged(
         self: &Rc<Self>,
         config: &LogConfig,
         (batch, placed): (&[u8], BatchHeader),
@@ -214,12 +215,12 @@ impl Log {
         Ok(self.enter(state, &entry, config))
     }
 
-    fn check_in_service(&self, state: &State) -> Result<(), AppendError> {
+    fn check_writable(&self, state: &State) -> Result<(), AppendError> {
         if state.failed || self.store.is_failed() || self.deleted.get() {
             return Err(AppendError::StorageFailed);
         }
         if self.store.is_closing() {
-            return Err(AppendError::Closing); // the journal forgets it, and the log may be written out already
+            return Err(AppendError::Closing); // the journal will be emptied, and the log may already be flushed
         }
         if self.is_truncating() {
             return Err(AppendError::Truncating);
@@ -227,7 +228,7 @@ impl Log {
         Ok(())
     }
 
-    /// Puts a batch that has been checked at the end.
+    /// Writes a validated batch at the end of the log.
     fn enter(
         self: &Rc<Self>,
         mut state: RefMut<'_, State>,
@@ -260,7 +261,7 @@ impl Log {
         }
     }
 
-    /// Whether the journal takes a batch of this many bytes now, also when it begins a new segment.
+    /// Checks that the journal has room for a batch of this size, even if it rolls a new segment.
     fn check_room(&self, bytes: usize) -> Result<(), AppendError> {
         if self.store.fits(bytes) {
             Ok(())

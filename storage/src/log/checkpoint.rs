@@ -1,13 +1,14 @@
-//! A checkpoint of one log: everything that the journal holds of it gets into its segments,
-//! synced, and a recovery point says so. Shell.
+//! Checkpoints one log: writes everything that the journal holds for it to its segments, syncs them
+//! and records a recovery point. Shell.
 //!
-//! What is written is captured at one moment at which no byte waits for a commit, so that the
-//! producers, the offsets and the bytes belong together.
+//! The state is captured at a moment when no bytes are waiting for a commit, so that producer
+//! state, offsets and data are consistent.
 //!
-//! A recovery point costs several small files. So a log that has grown little since the last one only
-//! gets its bytes synced, and the journal notes up to where: a start scans what is behind the older
-//! recovery point. Many logs that grow slowly then cost little more than few that grow fast. A log that
-//! has not grown at all has its note written again, for some checkpoints, before it gets a recovery point.
+//! A recovery point costs several small files. A log that has grown little since the last one
+//! therefore only has its data synced, and a note in the journal records how far; startup scans
+//! from the older recovery point. This makes many slow logs cost little more than a few fast ones.
+//! A log that has not grown at all has its note repeated for several checkpoints before it gets a
+//! recovery point.
 
 use std::io;
 use std::path::Path;
@@ -23,16 +24,16 @@ use crate::log::snapshot::{self, RecoveryPoint};
 use crate::log::state::{Note, State};
 use runtime::ring::FileOptions;
 
-/// So often a note is written again. Of ten thousand partitions that are written in turn most rest
-/// during any one checkpoint, and a recovery point for each rest would be most of the work.
+/// How many times a note is repeated. With ten thousand partitions written in turn, most are idle
+/// during any one checkpoint, and a recovery point for each would be most of the work.
 const NOTE_REPEATS: u8 = 16;
 
-/// A capture that somebody waits for.
+/// The state of a checkpoint's request for a capture.
 #[derive(Debug, Default)]
 pub(super) enum Capture {
     #[default]
     NotWanted,
-    /// The next commit that leaves nothing pending makes it.
+    /// The next commit that leaves nothing pending performs the capture.
     Wanted,
     Ready(Box<Captured>),
 }
@@ -43,7 +44,7 @@ pub(super) struct Captured {
     point: RecoveryPoint,
     writer: Rc<SegmentWriter>,
     rest: Option<PageWrite>,
-    /// Without it the journal notes the point.
+    /// If `None`, the point is only recorded as a note in the journal.
     files: Option<PointFiles>,
 }
 
@@ -55,25 +56,25 @@ struct PointFiles {
     aborted: IndexPart,
 }
 
-/// Entries that an index file lacks.
+/// Index entries that have not been written to the index file yet.
 #[derive(Debug)]
 pub(super) struct IndexPart {
     pub(super) position: u64,
     pub(super) bytes: Vec<u8>,
-    /// What the file has afterwards.
+    /// The number of entries in the file after the write.
     pub(super) entries_count: usize,
 }
 
 impl IndexPart {
-    /// The file is made for it.
+    /// Whether writing these entries creates the file.
     pub(super) fn is_new(&self) -> bool {
         self.position == 0 && !self.bytes.is_empty()
     }
 }
 
 impl Log {
-    /// Makes the segments hold, synced, everything that is in the journal by now. Its write takes a turn with
-    /// those of other logs.
+    /// Writes everything that is now in the journal to the segments and syncs them. `writes` limits
+    /// the concurrent writes of all logs.
     pub(crate) async fn checkpoint(self: &Rc<Self>, writes: &Semaphore) -> io::Result<()> {
         let _maintenance = self.maintenance.acquire().await;
         if self.deleted.get() {
@@ -83,7 +84,7 @@ impl Log {
             return Ok(());
         }
         let Some(captured) = self.capture().await else {
-            // Taken from the list, and not looked at: whoever asked has to list it again.
+            // The log left the dirty list without a checkpoint, so the caller must list it again.
             self.state.borrow_mut().listed.dirty = false;
             return if self.deleted.get() {
                 Ok(())
@@ -93,12 +94,12 @@ impl Log {
         };
         let saved = self.save(*captured, writes).await;
         if self.deleted.get() {
-            return Ok(()); // meanwhile: nobody needs what was not written
+            return Ok(()); // deleted meanwhile, so a failed write does not matter
         }
         saved
     }
 
-    /// Has the journal note up to where the checkpoint has synced, where that made no recovery point.
+    /// Queues a journal note of the synced position, if the checkpoint wrote no recovery point.
     pub(crate) fn hand_in_note(self: &Rc<Self>) {
         let mut state = self.state.borrow_mut();
         if let Note::Synced(point) = state.note {
@@ -107,7 +108,7 @@ impl Log {
         }
     }
 
-    /// Whether the note of the last checkpoint is still the whole truth and can just be written again.
+    /// Repeats the last checkpoint's note if it is still accurate. Returns whether it did.
     fn repeats_note(&self) -> bool {
         let mut state = self.state.borrow_mut();
         let point = state.end_point();
@@ -123,20 +124,20 @@ impl Log {
         repeats
     }
 
-    /// Whether a checkpoint makes a recovery point: when a start would scan much without it, at the end,
-    /// and when the log has come to rest, so that the journal need not go on telling of it.
+    /// Whether this checkpoint writes a recovery point. It does if startup would otherwise scan too
+    /// much, at shutdown, and once the log is idle, so that its note need not be repeated forever.
     fn wants_recovery_point(&self, state: &State) -> bool {
         state.unsaved_bytes() >= self.store.unsaved_bytes_max()
             || state.note == Note::Written(state.end_point())
             || !self.takes_notes()
     }
 
-    /// Whether the next start may learn from the journal what was durable.
+    /// Whether the durable position may be recorded as a journal note for the next startup.
     fn takes_notes(&self) -> bool {
         !self.store.is_closing() && !self.is_truncating() && self.store.takes_notes()
     }
 
-    /// A checkpoint of a log that stops: its file ends where its last batch does.
+    /// Runs the final checkpoint at shutdown, and trims the active segment to its last batch.
     pub(crate) async fn close(self: &Rc<Self>, writes: &Semaphore) -> io::Result<()> {
         if self.state.borrow().closed_at == Some(self.end_offset()) {
             return Ok(());
@@ -156,7 +157,7 @@ impl Log {
         Ok(())
     }
 
-    /// Waits for a moment at which nothing is pending, and captures it.
+    /// Waits until nothing is pending, and captures the state.
     async fn capture(&self) -> Option<Box<Captured>> {
         {
             let mut state = self.state.borrow_mut();
@@ -177,7 +178,7 @@ impl Log {
         }
     }
 
-    /// A commit has taken everything: the moment to capture.
+    /// Performs a requested capture. Called when a commit has taken all pending bytes.
     pub(super) fn fill_capture(&self, state: &mut State) {
         let wanted = matches!(*self.capture.borrow(), Capture::Wanted);
         if wanted {
@@ -205,8 +206,8 @@ impl Log {
         }
     }
 
-    /// What was taken is written first, because it has been taken for good; everything after
-    /// that may be tried again.
+    /// Writes a capture. The captured pages go first, because they cannot be taken again; every
+    /// later step can be retried.
     async fn save(self: &Rc<Self>, captured: Captured, writes: &Semaphore) -> io::Result<()> {
         let Captured {
             point,
@@ -235,7 +236,7 @@ impl Log {
         }
     }
 
-    /// Writes the small files of a recovery point; the segments are synced up to there.
+    /// Writes the small files of a recovery point. The segments are already synced up to it.
     async fn save_point(&self, point: &RecoveryPoint, files: PointFiles) -> io::Result<()> {
         let PointFiles {
             snapshot,
@@ -247,13 +248,15 @@ impl Log {
         self.save_aborted(base, &aborted).await?;
         let has_epochs = self.save_epochs().await?;
         if has_epochs || index.is_new() || aborted.is_new() {
-            // What a recovery point covers is not looked at again, so it must not come to be alone.
+            // Recovery does not rescan what a recovery point covers, so these files must be durable
+            // before the snapshot.
             self.store.ring.sync_dir(&self.dir.path).await?;
         }
         self.save_snapshot(point, &snapshot).await
     }
 
-    /// Writes the leader epochs when their file lacks some; says whether it did. Its name is the caller's to sync.
+    /// Writes the leader epoch checkpoint if it is out of date, and returns whether it did. The
+    /// caller syncs the directory.
     pub(super) async fn save_epochs(&self) -> io::Result<bool> {
         let text = {
             let mut state = self.state.borrow_mut();
@@ -271,7 +274,7 @@ impl Log {
         written.map(|()| true)
     }
 
-    /// Writes what was taken of a segment and waits until the file has everything before `end`.
+    /// Writes the captured pages of a segment and waits until the file has everything before `end`.
     pub(super) async fn write_out(
         &self,
         base: i64,
@@ -281,7 +284,7 @@ impl Log {
     ) -> io::Result<()> {
         if let Some(write) = rest {
             let made = self.make_files_before(base).await;
-            // it has been announced, so it is made in any case
+            // `begin_rest` has blocked other writes, so this one must run even after an error.
             let written = writer.write_rest(&self.store, &write).await;
             if let Err(error) = made.and(written) {
                 self.fail(&format!("write of segment {base}: {error}"));
@@ -301,7 +304,7 @@ impl Log {
         Ok(())
     }
 
-    /// Adds entries to a segment's index file; with `bytes` the file ends there.
+    /// Appends entries to a segment's index file, and truncates it to `file_bytes` if given.
     pub(super) async fn save_index(
         &self,
         base: i64,
@@ -316,7 +319,7 @@ impl Log {
         Ok(())
     }
 
-    /// Adds entries to the file of a segment's aborted transactions.
+    /// Appends entries to a segment's transaction index file.
     pub(super) async fn save_aborted(&self, base: i64, part: &IndexPart) -> io::Result<()> {
         let path = directory::txn_index_path(&self.dir.path, base);
         self.save_entries(&path, part, None).await?;
@@ -349,8 +352,8 @@ impl Log {
         store.ring.sync_data(&file).await
     }
 
-    /// Writes a recovery point, into the file of one that is not kept any more: making and removing a
-    /// file for each is dear.
+    /// Writes a snapshot. It reuses the file of a discarded one, because creating and removing a
+    /// file each time is expensive.
     pub(super) async fn save_snapshot(
         &self,
         point: &RecoveryPoint,
@@ -389,7 +392,7 @@ impl PointFiles {
     }
 }
 
-/// The log failed before.
+/// The error for a log that is offline after an earlier failure.
 pub(super) fn fenced() -> io::Error {
     io::Error::other("the log is fenced")
 }

@@ -1,4 +1,4 @@
-//! What a round of compaction is told about a log. Shell; `compaction::plan` decides.
+//! Collects a log's input for a round of compaction. Shell; `compaction::plan` decides.
 
 use foldhash::HashMap;
 
@@ -14,7 +14,7 @@ impl Log {
         state.first_dirty.max(state.gaps_below)
     }
 
-    /// What could be compacted now.
+    /// Returns the range that can be compacted now, if any.
     ///
     /// # Errors
     /// An index cannot be read.
@@ -36,7 +36,7 @@ impl Log {
         Ok(plan::cleanable(&sealed, first_dirty, stable, lags, now_ms))
     }
 
-    /// The round that compacts it.
+    /// Builds the job that compacts `cleanable`.
     ///
     /// # Errors
     /// A list of aborted transactions cannot be read, or the log changed meanwhile.
@@ -70,7 +70,7 @@ impl Log {
         })
     }
 
-    /// Every sealed segment before the first that is not, without its timestamps.
+    /// Returns the leading sealed segments, without their timestamps.
     fn sealed_segments(&self) -> Vec<Candidate> {
         let state = self.state.borrow();
         let sealed = state.segments.iter().enumerate();

@@ -1,5 +1,6 @@
-//! How appended bytes become durable: gathered into the shard's commit, or written straight to
-//! the segment when there are many, and the watermark that rises when both are done. Shell.
+//! Makes appended bytes durable. They are gathered into the shard's journal commit, or written
+//! directly to the segment if there are many. The durable offset advances when both writes have
+//! completed. Shell.
 
 use std::io;
 use std::ops::Range;
@@ -13,13 +14,13 @@ use crate::log::state::{Note, State};
 use crate::log::units::page_floor;
 use crate::log::{Log, is_full};
 
-/// This many bytes of whole pages are worth a write of their own; with 1 MiB nothing sure was gained.
+/// The minimum size of a separate write of whole pages. 1 MiB showed no clear gain.
 pub(crate) const FLUSH_BYTES_MIN: u64 = 256 * 1024;
 
 /// What a commit took from one log.
 #[derive(Debug)]
 pub(crate) struct Gathered {
-    /// Commits of the log of which the journal's write is a part.
+    /// The log's commits that this journal write is part of.
     pub(crate) commits: Range<u64>,
     /// Nothing is left for the next commit.
     pub(crate) complete: bool,
@@ -30,7 +31,7 @@ pub(crate) struct Gathered {
 }
 
 impl Gathered {
-    /// Commits of a log follow each other.
+    /// Adds a commit. The commit ids of a log are consecutive.
     fn add(&mut self, commit: u64) {
         if self.commits.is_empty() {
             self.commits.start = commit;
@@ -40,7 +41,7 @@ impl Gathered {
 }
 
 impl Log {
-    /// Puts everything appended since the last commit into this one, as far as it has room.
+    /// Adds everything appended since the last commit to this commit, as far as it fits.
     pub(crate) fn gather(self: &Rc<Self>, staging: &mut Staging) -> Gathered {
         let mut state = self.state.borrow_mut();
         let mut gathered = Gathered {
@@ -57,7 +58,7 @@ impl Log {
             gathered.released += discard_pending(&mut state, first);
             return gathered;
         }
-        // In the order of the offsets: after a crash the log ends at the first commit that is missing.
+        // Gather in offset order: after a crash, the log ends at the first missing commit.
         for at in first..state.segments.len() {
             let end_offset = state.end_of(at);
             let (append_offset, durable_offset) = (state.gathered_offset, state.committed_offset);
@@ -114,7 +115,7 @@ impl Log {
         gathered
     }
 
-    /// The note that a checkpoint wants; says whether it had room.
+    /// Adds the note that a checkpoint has queued, if any. Returns false if it does not fit.
     fn gather_note(
         &self,
         state: &mut State,
@@ -136,7 +137,7 @@ impl Log {
         true
     }
 
-    /// The journal's write is durable.
+    /// Called when the journal write of these commits is durable.
     pub(crate) fn committed(&self, commits: Range<u64>) {
         for id in commits {
             self.part_done(id);
@@ -157,8 +158,7 @@ impl Log {
         self.changed.notify();
     }
 
-    /// Writes whole pages so that they are durable; a task of its own, because other partitions
-    /// do not wait for it.
+    /// Writes whole pages durably, in a separate task so that other partitions do not wait for it.
     fn start_direct(self: &Rc<Self>, segment_base: i64, write: PageWrite, commit: u64) {
         let log = Rc::clone(self);
         runtime::tasks::spawn(async move {
@@ -170,7 +170,8 @@ impl Log {
         .detach();
     }
 
-    /// Pages to write to the segments now, oldest first: many, or what the memory waits for.
+    /// Takes the oldest pages that are due for a write: either enough have accumulated, or their
+    /// memory is needed.
     pub(crate) fn take_flush(&self) -> Option<(i64, PageWrite)> {
         let mut state = self.state.borrow_mut();
         let bytes_min = if state.blocks_waiting > 0 {
@@ -192,7 +193,8 @@ impl Log {
         None
     }
 
-    /// Writes pages of a segment; an error fences the log. Says whether they were written.
+    /// Writes pages of a segment and returns whether that succeeded. An error takes the log
+    /// offline.
     pub(crate) async fn write_pages(
         &self,
         segment_base: i64,
@@ -219,8 +221,8 @@ impl Log {
         }
     }
 
-    /// Segments get their files in their order. A log whose first one was missing would begin behind it after a stop: without
-    /// the records that its leader has there.
+    /// Creates the files of earlier segments first. If the first file were missing after a crash,
+    /// the log would start after it and lack records that its leader has.
     pub(super) async fn make_files_before(&self, segment_base: i64) -> io::Result<()> {
         loop {
             let missing = {
@@ -243,7 +245,7 @@ impl Log {
         }
     }
 
-    /// The storage under this log is not to be trusted any more: nothing more is acknowledged.
+    /// Takes the log offline after a storage error. Nothing more is acknowledged.
     pub(crate) fn fail(&self, why: &str) {
         let failed = std::mem::replace(&mut self.state.borrow_mut().failed, true);
         if !failed && !self.deleted.get() {
@@ -257,19 +259,20 @@ impl Log {
         self.changed.notify();
     }
 
-    /// A write or sync of one of its files failed: what its segments lack stays in the journal.
+    /// Whether the log is offline after a failed write or sync. Data that its segments lack stays
+    /// in the journal.
     pub(crate) fn is_fenced(&self) -> bool {
         self.state.borrow().failed && !self.deleted.get()
     }
 
-    /// Whether a commit may still take something of this log.
+    /// Whether the log has data that is waiting for a commit.
     pub(crate) fn has_pending(&self) -> bool {
         self.state.borrow().has_pending()
     }
 }
 
-/// Nobody will acknowledge what is pending, and the files get nothing more. Returns what it was
-/// counted for in the journal.
+/// Discards pending data, which will be neither acknowledged nor written. Returns the journal bytes
+/// that were reserved for it.
 fn discard_pending(state: &mut State, first: usize) -> u64 {
     state.listed.pending = false;
     let segments = state.segments.range_mut(first..);

@@ -18,13 +18,13 @@ pub struct LogConfig {
     pub timestamp_type: TimestampType,
     /// `producer.id.expiration.ms`.
     pub producer_expiration_ms: i64,
-    /// Idempotent producers remembered; beyond that the longest silent ones are forgotten.
+    /// The maximum number of idempotent producers to track. The longest idle ones are evicted.
     pub producers_max: usize,
     /// `retention.ms` and `retention.bytes`, where `cleanup.policy` has `delete`.
     pub retention: Retention,
     /// How long the files of deleted segments stay: `file.delete.delay.ms`.
     pub file_delete_delay_ms: u64,
-    /// Appends go on while the disk is full, for as long as the journal has room.
+    /// Whether appends continue on a full disk, for as long as the journal has room.
     pub uses_reserve: bool,
 }
 

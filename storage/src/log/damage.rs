@@ -1,6 +1,7 @@
-//! Places of sealed segments that the scrub found damaged: a read ends before such a place, and fails
-//! when it would begin in it, so that its bytes are not sent to anybody. Shell only in that it is the
-//! log's. Also the other checks of a log's files, whose findings make the broker replace the replica.
+//! Tracks the corrupt ranges that the scrubber found in sealed segments. A read stops before such a
+//! range and fails if it starts inside one, so corrupt bytes are never served. Shell only because
+//! it is part of the log. Also has the other file checks whose failure makes the broker replace the
+//! replica.
 
 use std::io;
 use std::ops::Range;
@@ -16,7 +17,7 @@ use crate::scrub::ScrubJob;
 const VERIFIED_BYTES: usize = 1 << 20;
 
 impl ReadError {
-    /// Whether the log's files do not give back what was written to them.
+    /// Whether the error means that the log's files do not return what was written to them.
     #[must_use]
     pub fn is_corruption(&self) -> bool {
         match self {
@@ -27,11 +28,11 @@ impl ReadError {
     }
 }
 
-/// Bytes that are not what was written.
+/// A corrupt byte range of a segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DamagedPlace {
     pub(crate) positions: Range<u64>,
-    /// The offset that was there first.
+    /// The first offset that the range held.
     pub(crate) first_offset: i64,
 }
 
@@ -60,7 +61,7 @@ impl Log {
         self.store.ring.sync_dir(&self.dir.path).await
     }
 
-    /// Whether the marker of [`Self::mark_corrupt`] is there.
+    /// Whether the marker file of [`Self::mark_corrupt`] exists.
     pub fn is_marked_corrupt(&self) -> bool {
         let marker = self.dir.path.join(directory::CORRUPT_FILE);
         self.dir.exists() && self.store.ring.file_info(&marker).is_ok()
@@ -98,7 +99,7 @@ impl Log {
         is_corrupt && self.truncations.get() == truncations
     }
 
-    /// Its sealed segments, oldest first.
+    /// Returns a job for each sealed segment, oldest first.
     #[must_use]
     pub fn scrub_jobs(&self) -> Vec<ScrubJob> {
         let state = self.state.borrow();
@@ -115,9 +116,8 @@ impl Log {
             .collect()
     }
 
-    /// Takes up what a check found: a read that would give these bytes fails from now on, one of what
-    /// an earlier check found no more. Says whether it counts: the segment may have been replaced or
-    /// deleted meanwhile.
+    /// Records the result of a scrub, replacing the previous one: reads of these ranges fail from
+    /// now on. Returns false if the segment was replaced or deleted in the meantime.
     #[must_use]
     pub fn note_damage(&self, job: &ScrubJob, holes: &[Hole]) -> bool {
         if self.swaps.get() != job.swaps || self.swapping.get() {
@@ -135,7 +135,7 @@ impl Log {
         true
     }
 
-    /// The first damaged place within a range of a segment, which has something before it.
+    /// Returns the first corrupt range within `range`, or an error if `range` starts inside one.
     pub(super) fn damage_within(
         &self,
         base: i64,
@@ -153,8 +153,8 @@ impl Log {
         }
     }
 
-    /// Whether a segment may have nothing between its last batch and the offset at which the next one
-    /// begins: only compaction and repair leave offsets out, else a segment is missing.
+    /// Checks that a gap between a segment's last batch and the next segment is allowed. Only
+    /// compaction and repair leave gaps; any other gap means that a segment is missing.
     pub(super) fn check_gap(
         &self,
         base: i64,

@@ -1,4 +1,4 @@
-//! The end of a log: renamed at once, removed in the background. Shell.
+//! Deletes a log: renames its directory at once and removes it in the background. Shell.
 
 use std::io;
 use std::path::PathBuf;
@@ -11,23 +11,23 @@ use crate::store::Store;
 use runtime::ring::is_shortage;
 use runtime::tasks;
 
-/// Without a descriptor to list its files a directory stays for a moment.
+/// The retry backoff when no file descriptor is available to list the directory.
 const TRY_AGAIN_AFTER: Duration = Duration::from_millis(200);
 
 impl Log {
-    /// Takes the log out of service, because its topic is deleted; [`Self::delete`] does the rest, perhaps later. The next
-    /// topic of this name need not wait for that.
+    /// Takes the log offline because its topic was deleted. [`Self::delete`] does the rest,
+    /// possibly later; a new topic of the same name need not wait for it.
     pub fn begin_deletion(&self) {
         self.deleted.set(true);
         self.fail("deleted");
         self.dir.note_removed();
-        // the report must not be taken for one of this partition's next log
+        // A corruption report must not be attributed to this partition's next log.
         let mut corrupt = self.store.corrupt.borrow_mut();
         corrupt.remove(&self.id.partition_id());
     }
 
-    /// Deletes the log. When this returns, its name is free; the files go afterwards. Reads under
-    /// way keep the memory and the files that they have.
+    /// Deletes the log. On return its name is free, and the files are removed later. Reads in
+    /// flight keep their memory and open files.
     ///
     /// # Errors
     /// The directory cannot be renamed.
@@ -39,21 +39,23 @@ impl Log {
         if !self.dir.exists() {
             return Ok(());
         }
-        // before its name is gone: the metadata log says already that the topic is
+        // Unlist before the rename. The metadata log already records the topic's deletion.
         self.store.unlist(&self.id).await;
         let store = Rc::clone(&self.store);
         let found = topic_of(&store.ring, &self.dir.path)?;
         if found != DirectoryTopic::Is(self.id.topic_id) {
-            return Ok(()); // the next topic of this name was faster, or somebody has exchanged it
+            return Ok(()); // a new topic of this name has taken it, or it was replaced externally
         }
         let renamed = take_name(&store.ring, &self.dir.path).await?;
-        // the journal may know this log for long, and with the last descriptor a large file would go at once
+        // Close the files now: the journal may hold this log for a long time, and closing the last
+        // descriptor of an unlinked file would free all of a large file at once.
         self.state.borrow_mut().close_files();
         remove_in_background(store, renamed);
         Ok(())
     }
 
-    /// Takes the log out of service for good and leaves its files. Nothing is written to them after this returns.
+    /// Takes the log offline permanently and keeps its files. Nothing is written to them after this
+    /// returns.
     pub async fn shut_down(&self) {
         self.begin_deletion();
         self.store.note_deleted();
@@ -62,19 +64,19 @@ impl Log {
         self.state.borrow_mut().close_files();
     }
 
-    /// The journal goes on holding entries of this log; says whether that is news.
+    /// Marks the log as still having entries in the journal. Returns whether the mark is new.
     pub(crate) fn set_dirty(&self) -> bool {
         !std::mem::replace(&mut self.state.borrow_mut().listed.dirty, true)
     }
 }
 
-/// Removes a directory that has lost its name.
+/// Removes a directory that has been renamed for deletion.
 pub(super) fn remove_in_background(store: Rc<Store>, renamed: PathBuf) {
     tasks::spawn(async move {
         while let Err(error) = store.remove_dir(&renamed).await {
             if !is_shortage(&error) || store.is_closing() {
                 tracing::warn!("cannot remove {}: {error}", renamed.display());
-                return; // the next start does
+                return; // the next startup removes it
             }
             tasks::sleep(TRY_AGAIN_AFTER).await;
         }

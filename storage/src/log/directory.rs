@@ -1,4 +1,4 @@
-//! Names and small texts of a partition's directory. Pure.
+//! File names and small text formats of a partition directory. Pure.
 
 use std::path::{Path, PathBuf};
 
@@ -10,55 +10,57 @@ pub(crate) const METADATA_FILE: &str = "partition.metadata";
 pub(crate) const EPOCHS_FILE: &str = "leader-epoch-checkpoint";
 /// Holds the log start offset.
 pub(crate) const OFFSETS_FILE: &str = "partition.offsets";
-/// The file of a recovery point that is not kept any more: the next one is written over it.
+/// A discarded snapshot file, which the next snapshot overwrites.
 pub(crate) const SPARE_SNAPSHOT: &str = "spare.tmp";
-/// What ends the name of a directory that is being deleted.
+/// The suffix of a directory that is being deleted.
 pub(crate) const DELETED_SUFFIX: &str = "-delete";
-/// What ends the name of a directory that was in the place of a partition and belongs to a topic that is not
-/// known to be deleted: Kafka's word. Nothing removes it.
+/// The suffix, as in Kafka, of a directory that had a partition's name but belongs to another topic
+/// that is not known to be deleted. It is never removed automatically.
 pub(crate) const STRAY_SUFFIX: &str = "-stray";
-/// What ends the name of a replica's directory that the broker no longer uses: it was corrupt, incomplete or reassigned.
+/// The suffix of a replica directory that is no longer used because it was corrupt, incomplete or
+/// reassigned.
 pub(crate) const ASIDE_SUFFIX: &str = "-aside";
-/// What ends the name of a copy that is being made in another data directory: Kafka's word.
+/// The suffix, as in Kafka, of a copy that is being made in another data directory.
 pub(crate) const FUTURE_SUFFIX: &str = "-future";
-/// What ends the name of a directory whose log is in another data directory now.
+/// The suffix of a directory whose log has moved to another data directory.
 pub(crate) const MOVED_SUFFIX: &str = "-moved";
-/// Keeps the broker away from a partition while its files are repaired.
+/// Prevents the broker from opening a partition while its files are being repaired.
 pub(crate) const DAMAGED_FILE: &str = "damaged.txt";
 /// The broker has found this replica corrupt, and has not yet replicated it again.
 pub(crate) const CORRUPT_FILE: &str = "corrupt-replica";
-/// The metadata file before it is whole.
+/// The temporary name of the metadata file.
 pub(crate) const UNFINISHED_METADATA: &str = "partition.tmp";
 
-/// `<data dir>/<topic>-<partition>`; a topic whose partitions would have the names of our own files
-/// gets a sign that no topic may have.
+/// Returns `<data dir>/<topic>-<partition>`. If that could collide with one of the store's own
+/// files, `%` is added, which is illegal in topic names.
 pub(crate) fn partition_path(data_dir: &Path, topic: &str, partition: i32) -> PathBuf {
     let is_ours = matches!(topic, "journal" | "reserve") || topic.starts_with("salvage-");
     let sign = if is_ours { "%" } else { "" };
     data_dir.join(format!("{topic}{sign}-{partition}"))
 }
 
-/// The name of a partition's directory that has lost its place: it waits to be removed, or is set aside.
+/// The new name of a partition directory that is renamed for deletion or set aside.
 pub(crate) fn displaced_path(partition: &Path, now_ms: i64, suffix: &str) -> PathBuf {
     with_suffix(partition, &format!(".{now_ms:x}{suffix}"))
 }
 
-/// The name that such a directory had. Kafka's own names of this kind have 32 digits and are not ours.
+/// The original name of a renamed directory. Kafka's names of this kind have 32 digits and do not
+/// match.
 pub(crate) fn name_before(displaced: &str, suffix: &str) -> Option<String> {
     let (partition, time) = displaced.strip_suffix(suffix)?.rsplit_once('.')?;
     let is_time = i64::from_str_radix(time, 16).is_ok_and(|ms| format!("{ms:x}") == time);
     (is_time && partition_in(partition).is_some()).then(|| partition.to_owned())
 }
 
-/// The number of a partition, in the name of its directory.
+/// Parses the partition number from a directory name.
 pub(crate) fn partition_in(name: &str) -> Option<i32> {
     let (_, partition) = name.rsplit_once('-')?;
     let number: i32 = partition.parse().ok()?;
     (number >= 0 && number.to_string() == partition).then_some(number)
 }
 
-/// Whether a file in a partition's directory has a name that a log gives to its files. Any other file is
-/// somebody else's.
+/// Whether a file in a partition directory has a name that the log uses. Any other file does not
+/// belong to the log.
 pub(crate) fn is_own_file(name: &str) -> bool {
     let suffixes = [
         CLEANED_SUFFIX,
@@ -101,7 +103,7 @@ pub(crate) fn snapshot_path(dir: &Path, end_offset: i64) -> PathBuf {
     dir.join(format!("{end_offset:020}.snapshot"))
 }
 
-/// A recovery point that counts as soon as the log starts at its offset.
+/// A snapshot that takes effect once the log starts at its offset.
 pub(crate) fn staged_path(dir: &Path, end_offset: i64) -> PathBuf {
     dir.join(format!("{end_offset:020}.staged"))
 }
@@ -115,23 +117,23 @@ pub(crate) fn segment_files(dir: &Path, base_offset: i64) -> [PathBuf; 3] {
     ]
 }
 
-/// A file of a compacted segment before it counts.
+/// The name of a compacted segment's file before the swap is committed.
 pub(crate) fn cleaned(path: &Path) -> PathBuf {
     with_suffix(path, CLEANED_SUFFIX)
 }
 
-/// A file of a compacted segment that takes the place of others.
+/// The name of a compacted segment's file once it replaces the original segments.
 pub(crate) fn swap(path: &Path) -> PathBuf {
     with_suffix(path, SWAP_SUFFIX)
 }
 
-/// What ends the name of a file of a compacted segment that does not count yet.
+/// The suffix of a compacted segment's file before the swap is committed.
 pub(crate) const CLEANED_SUFFIX: &str = ".cleaned";
-/// What ends the name of a file of a compacted segment that counts instead of others.
+/// The suffix of a compacted segment's file once it replaces the original segments.
 pub(crate) const SWAP_SUFFIX: &str = ".swap";
-/// What ends the name of a file that only waits to be removed.
+/// The suffix of a file that is waiting to be removed.
 pub(crate) const DELETED_FILE_SUFFIX: &str = ".deleted";
-/// What ends the name of a file of a repair before it takes its place.
+/// The suffix of a repaired file before it replaces the original.
 pub(crate) const REPAIRED_SUFFIX: &str = ".repaired";
 
 /// The name of a file that only waits to be removed.
@@ -158,8 +160,8 @@ pub(crate) fn offset_in(name: &str, extension: &str) -> Option<i64> {
 
 const METADATA_CHECKSUM: &str = "crc32c: ";
 
-/// Kafka's `partition.metadata`, with a checksum behind it: a directory of another topic loses its
-/// place, so a changed id must not look like one.
+/// Encodes Kafka's `partition.metadata`, followed by a checksum. A directory of another topic gets
+/// renamed, so a corrupt id must not be mistaken for another topic's.
 pub(crate) fn metadata_text(topic_id: Uuid) -> String {
     let fields = format!("version: 0\ntopic_id: {topic_id}\n");
     let crc = crc32c::crc32c(fields.as_bytes());

@@ -1,9 +1,9 @@
-//! The directory of a partition and the files of its unsealed segments: made by the first write,
-//! written past the page cache. Shell.
+//! The directory of a partition and the files of its unsealed segments. They are created by the
+//! first write and written with direct I/O. Shell.
 //!
-//! A full disk is no failure: a direct write that found no space wrote nothing that counts, so
-//! it is tried again until there is space, while the store refuses new appends. A process that is out of
-//! descriptors waits for one (`ring::shortage`).
+//! A full disk is not a failure. A direct write that ran out of space is retried until there is
+//! space, and meanwhile the store rejects new appends. If the process is out of file descriptors,
+//! it waits for one (`ring::shortage`).
 
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -22,12 +22,12 @@ use runtime::event::Event;
 use runtime::extent::{ExtentPool, ExtentSlice, PAGE_BYTES};
 use runtime::ring::{File, FileOptions, Ring, WriteSync};
 
-/// Space is reserved ahead, because a write that makes a file longer goes to a kernel thread (30 % of the CPU with
-/// batches of 16 KiB). The steps grow with the segment, between these.
+/// Space is preallocated, because a write that extends a file is handed to a kernel thread (30 % of
+/// the CPU with batches of 16 KiB). The step grows with the segment, within these bounds.
 const GROW_BYTES_MIN: u64 = 1024 * 1024;
 const GROW_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
-/// A partition's directory; made when the first of its files is.
+/// A partition's directory, created together with its first file.
 #[derive(Debug)]
 pub(crate) struct PartitionDir {
     pub(crate) path: PathBuf,
@@ -35,12 +35,12 @@ pub(crate) struct PartitionDir {
     exists: Cell<bool>,
     removed: Cell<bool>,
     making: Semaphore,
-    /// Those who use its name just now: the next topic of this name must not meet them.
+    /// Operations in flight that use the path. They must finish before a new topic reuses the name.
     users: Cell<usize>,
     unused: Event,
 }
 
-/// A use of a partition's directory by its name.
+/// A guard held while the directory is accessed by path.
 #[derive(Debug)]
 pub(crate) struct DirUse<'a>(&'a PartitionDir);
 
@@ -64,7 +64,7 @@ impl PartitionDir {
         }
     }
 
-    /// Announces a use of the directory by its name; there is none when the log is deleted.
+    /// Registers an access by path. Fails if the log is deleted.
     pub(crate) fn enter(&self) -> io::Result<DirUse<'_>> {
         if self.removed.get() {
             return Err(io::ErrorKind::NotFound.into());
@@ -73,12 +73,12 @@ impl PartitionDir {
         Ok(DirUse(self))
     }
 
-    /// From now on no new use of the directory by its name begins.
+    /// Rejects all further accesses by path.
     pub(crate) fn note_removed(&self) {
         self.removed.set(true);
     }
 
-    /// Returns when the uses under way have ended.
+    /// Waits until the accesses in flight have finished.
     pub(crate) async fn wait_until_unused(&self) {
         self.unused.until(|| self.users.get() == 0).await;
     }
@@ -109,19 +109,20 @@ pub(crate) struct SegmentWriter {
     this: Weak<Self>,
     dir: Rc<PartitionDir>,
     base_offset: i64,
-    /// Closed when it rests and others need the descriptor.
+    /// Closed when it is idle and the descriptor is needed elsewhere.
     file: RefCell<Option<OpenFile>>,
-    /// Since the store last looked for files to close.
+    /// Whether the file was used since the store last scanned for files to close.
     used: Cell<bool>,
     /// The file has a durable name, and the inventory knows of it.
     made: Cell<bool>,
     opening: Semaphore,
-    /// The file is at least so long, with space for all of it.
+    /// The preallocated length of the file.
     reserved: Cell<u64>,
     reserving: Cell<bool>,
-    /// The first page that no write has taken: behind it there is space at most.
+    /// The position of the first page that no write has covered. Beyond it there is only
+    /// preallocated space.
     fresh_from: Cell<u64>,
-    /// A partial last page is being written: no other write may hold it.
+    /// A partial last page is being written, so no other write may include that page.
     writes_rest: Cell<bool>,
     idle: Event,
 }
@@ -148,8 +149,8 @@ impl SegmentWriter {
         directory::segment_path(&self.dir.path, self.base_offset)
     }
 
-    /// The file, opened or made now when it is not open; its name is durable then, and the inventory
-    /// says that there must be one.
+    /// Returns the file, opening or creating it if necessary. On return its name is durable and the
+    /// partition is in the inventory.
     pub(crate) async fn file(&self, store: &Store) -> io::Result<File> {
         if self.made.get()
             && let Some(file) = self.open_file()
@@ -165,14 +166,15 @@ impl SegmentWriter {
         self.open(store).await
     }
 
-    /// Nothing here keeps a descriptor while it waits for another: with few of them left all writers could
-    /// wait for each other.
+    /// Creates the file. No step holds a descriptor while it waits for another, because writers
+    /// could deadlock when few are left.
     async fn make(&self, store: &Store) -> io::Result<()> {
         self.dir.ensure(store).await?;
         self.open(store).await?;
         store.ring.sync_dir(&self.dir.path).await?;
         if !store.is_listed(&self.dir.id) {
-            // without its inode the name would not outlast a power cut on every file system
+            // Sync the inode too: on some file systems the name alone would not survive a power
+            // failure.
             let file = self.open(store).await?;
             store.ring.sync_all(&file).await?;
             drop(file);
@@ -212,7 +214,7 @@ impl SegmentWriter {
         self.file.borrow().is_some()
     }
 
-    /// Closes the file unless an operation is under way with it, or it was used since this was last asked; says
+    /// Closes the file unless an operation is in flight or it was used since the last call. Returns
     /// whether it is closed.
     pub(crate) fn closes(&self) -> bool {
         let mut file = self.file.borrow_mut();
@@ -236,7 +238,7 @@ impl SegmentWriter {
         self.write(store, write, sync).await
     }
 
-    /// From now on other writes wait until [`Self::write_rest`] is done.
+    /// Blocks other writes until [`Self::write_rest`] has completed.
     pub(crate) fn begin_rest(&self) {
         assert!(!self.writes_rest.replace(true), "one last page at a time");
     }
@@ -245,7 +247,7 @@ impl SegmentWriter {
     pub(crate) async fn write_rest(&self, store: &Store, write: &PageWrite) -> io::Result<()> {
         let whole_pages_end = page_floor(write.range.end);
         if write.range.start < whole_pages_end {
-            // a log of a few records needs no space for many
+            // Preallocate only for a log that has filled a page.
             self.reserve(store, write.range.end).await;
         }
         let written = self.write(store, write, WriteSync::None).await;
@@ -258,8 +260,9 @@ impl SegmentWriter {
         let fresh_from = self.fresh_from.get();
         let end = write.range.end.next_multiple_of(PAGE_BYTES as u64);
         self.fresh_from.set(fresh_from.max(end));
-        // The kernel does a write over a page that is there, or over space, at once; one over both it hands to a
-        // thread. A synced write stays whole, because each costs the disk a flush.
+        // The kernel completes a write inline if it covers only written pages or only preallocated
+        // space, but hands a mixed one to a thread, so that case is split. A synchronous write is
+        // not split, because each part would cost a disk flush.
         let apart = write.range.start < fresh_from && sync == WriteSync::None;
         let (first, others) = write.slices.split_at(usize::from(apart));
         let others_at = write.range.start + if apart { PAGE_BYTES as u64 } else { 0 };
@@ -286,10 +289,10 @@ impl SegmentWriter {
         }
     }
 
-    /// Makes the file longer than a write up to `end` needs: a write that makes it longer itself is
-    /// handed to a kernel thread, one at a time. The file reads as zeros behind what is written, and
-    /// is cut when it is sealed, closed or recovered. Without space nothing is lost yet, but
-    /// appends are refused from now on.
+    /// Preallocates space beyond `end`, because writes that extend a file are handed to a kernel
+    /// thread, one at a time. The extra space reads as zeros and is truncated when the segment is
+    /// sealed, closed or recovered. If the disk is full nothing is lost yet, but further appends
+    /// are rejected.
     async fn reserve(&self, store: &Store, end: u64) {
         if self.reserving.get() || end <= self.reserved.get() {
             return;
@@ -310,7 +313,7 @@ impl SegmentWriter {
         match allocated {
             Ok(()) => self.reserved.set(grown),
             Err(error) if is_full(&error) => store.set_disk_full(),
-            // A file system without reservations: writes grow the file then.
+            // The file system does not support preallocation, so writes extend the file.
             Err(_) => self.reserved.set(u64::MAX / 2),
         }
         self.reserving.set(false);
@@ -329,8 +332,8 @@ impl SegmentWriter {
     }
 }
 
-/// Writes a small file under another name, makes it durable and renames it, so that the name
-/// always stands for a whole file. The directory is the caller's to sync.
+/// Writes a small file atomically: under a temporary name, synced, then renamed. The caller syncs
+/// the directory.
 pub(crate) async fn write_file(
     ring: &Ring,
     pool: &ExtentPool,
@@ -341,7 +344,7 @@ pub(crate) async fn write_file(
     write_file_over(ring, pool, &unfinished, path, bytes).await
 }
 
-/// The same, over what is at `unfinished`.
+/// Like [`write_file`], but overwrites and renames the file at `unfinished`.
 pub(crate) async fn write_file_over(
     ring: &Ring,
     pool: &ExtentPool,
@@ -356,7 +359,7 @@ pub(crate) async fn write_file_over(
     };
     let mut file = ring.open(unfinished, options).await?;
     if ring.has_other_name(&file) {
-        // what was kept to be written over is a part of a backup too
+        // The spare file is hard-linked, for example from a backup, so do not overwrite it.
         ring.unlink(unfinished).await?;
         file = ring.open(unfinished, options).await?;
     }
@@ -385,7 +388,8 @@ pub(crate) async fn write_at(
         .await
 }
 
-/// No space, or no quota. By kind, because some libraries keep nothing else of the kernel's answer.
+/// Whether the disk is full or the quota is exceeded. Compares the error kind, because some
+/// libraries discard the OS error code.
 #[must_use]
 pub fn is_full(error: &io::Error) -> bool {
     use io::ErrorKind::{QuotaExceeded, StorageFull};

@@ -1,7 +1,8 @@
-//! Retention at work: the log start offset moves behind what is no longer kept, durably, then
-//! the segments before it leave the log, and their files the disk. Shell; `retention` decides.
+//! Enforces retention: advances the log start offset durably, removes the segments before it from
+//! the log, then deletes their files. Shell; `retention` decides.
 //!
-//! Reads under way keep the files that they have: a file is renamed, and goes later (`store::removal`).
+//! Reads in flight keep their open files: a file is renamed first and removed later
+//! (`store::removal`).
 
 use std::io;
 use std::path::PathBuf;
@@ -20,10 +21,11 @@ use crate::log::{Log, ReadError, directory, writer};
 use crate::store::Store;
 use runtime::tasks;
 
-/// Segments that one check deletes; the next goes on. Bounds the check's memory.
+/// The maximum number of segments that one check deletes, which bounds its memory. The next check
+/// continues.
 const SEGMENTS_PER_CHECK: usize = 1_000;
 
-/// Why retention does not get further.
+/// Why retention could not be enforced.
 #[derive(Debug, Error)]
 pub enum RetentionError {
     #[error(transparent)]
@@ -35,15 +37,15 @@ pub enum RetentionError {
 }
 
 impl Log {
-    /// Deletes what `retention.ms`, `retention.bytes` and the log start offset no longer keep;
-    /// returns how many segments that were. An active segment that is due is rolled first, as
-    /// Kafka does.
+    /// Deletes the segments that breach `retention.ms` or `retention.bytes`, or lie before the log
+    /// start offset, and returns their number. As in Kafka, an expired active segment is rolled
+    /// first.
     ///
     /// # Errors
     /// An index cannot be read, or the new start could not be made durable; nothing is deleted
     /// then.
     pub async fn enforce_retention(self: &Rc<Self>, now_ms: i64) -> Result<usize, RetentionError> {
-        // what is in the remote tier is older, and goes first
+        // Data in the remote tier is older and must be deleted first.
         let retention = match self.state.borrow().tier_start {
             Some(_) => Retention::default(),
             None => self.config.get().retention,
@@ -57,7 +59,8 @@ impl Log {
         Ok(self.drop_deleted().await)
     }
 
-    /// Up to where a retention lets segments go. They are sealed when this returns.
+    /// Returns the offset below which `retention` allows segments to be deleted. Those segments are
+    /// sealed on return.
     ///
     /// # Errors
     /// An index cannot be read, or a segment cannot be sealed.
@@ -116,7 +119,7 @@ impl Log {
         Some((segment.base_offset, old))
     }
 
-    /// The largest timestamp of a segment; of one without timestamps, when its file was written.
+    /// The largest timestamp of a segment, or its file's modification time if it has no timestamps.
     pub(super) async fn last_written(&self, base: i64) -> Result<i64, ReadError> {
         if let Some(max) = self.segment_max_timestamp(base).await?
             && max >= 0
@@ -133,7 +136,7 @@ impl Log {
         state.by_base(base).map_or(0, |segment| segment.created_ms)
     }
 
-    /// Begins a new segment at the end of the log, if that is still where it was.
+    /// Rolls a new segment if the log still ends at `end_offset`.
     pub(super) fn roll_at(&self, end_offset: i64, now_ms: i64) -> bool {
         let mut state = self.state.borrow_mut();
         let rolls = state.end_offset == end_offset
@@ -152,7 +155,8 @@ impl Log {
         self.seal_before(active).await
     }
 
-    /// Takes the segments before the log start offset out of the log; their files go later.
+    /// Removes the segments before the log start offset from the log. Their files are deleted
+    /// later.
     pub async fn drop_deleted(&self) -> usize {
         let _saving = self.saving_offsets.acquire().await;
         let dropped = take_deleted(&mut self.state.borrow_mut());
@@ -175,7 +179,7 @@ impl Log {
         dropped.len()
     }
 
-    /// Removes retired files after `file.delete.delay.ms`. A stop meanwhile leaves them to the next open.
+    /// Removes retired files after `file.delete.delay.ms`. After a shutdown, the next open does it.
     pub(super) fn remove_later(&self, files: Vec<PathBuf>) {
         let delay = Duration::from_millis(self.config.get().file_delete_delay_ms);
         tasks::spawn(unlink_after(delay, Rc::clone(&self.store), files)).detach();

@@ -1,23 +1,25 @@
-//! Offsets that the leader of a log does not have, because compaction has left them out there. Pure.
+//! Fills offset gaps that compaction has left in the leader's log. Pure.
 //!
-//! The follower puts a batch without records in their place, as compaction leaves them too: readers pass over it, and the next
-//! round removes it. So every offset follows the one before, and a start tells a batch that is missing from one that never was.
+//! The follower fills a gap with an empty batch, like those that compaction leaves: readers skip
+//! it, and the next round removes it. Offsets thus stay contiguous, so recovery can distinguish a
+//! missing batch from one that never existed.
 
 use bytes::Bytes;
 use protocol::records::{BatchBuilder, BatchHeader, BatchOptions, check_crc};
 
-/// One batch has no more offsets.
+/// The maximum number of offsets in one batch.
 const OFFSETS_MAX: i64 = 1 << 31;
-/// Years of records. The checksum of a batch does not cover its offset: a larger gap is damage, and would take memory for nothing.
+/// Years' worth of records. A batch's checksum does not cover its offset, so a larger gap is
+/// treated as corruption; filling it would waste memory.
 const GAP_MAX: i64 = 1 << 41;
 
-/// Whether a leader's batch may come behind a log that ends here.
+/// Whether a batch from the leader may be appended to a log that ends at `end_offset`.
 pub(super) fn may_follow(end_offset: i64, batch: &BatchHeader) -> bool {
     let gap = batch.base_offset.saturating_sub(end_offset);
     (0..GAP_MAX).contains(&gap) && batch.last_offset_delta >= 0
 }
 
-/// The next batch without records before the one that begins at `next`; none when nothing is left out.
+/// Builds the next empty batch for the gap before `next`. Returns `None` if there is no gap.
 pub(super) fn filler(end_offset: i64, next: i64, leader_epoch: i32) -> Option<Bytes> {
     let offsets = (next - end_offset).min(OFFSETS_MAX);
     let last_offset_delta = i32::try_from(offsets - 1)
@@ -43,7 +45,7 @@ pub fn remainder(batch: &[u8], offset: i64, last_epoch: i32) -> Option<Bytes> {
     if !is_gap || !is_inside || check_crc(batch, &header).is_err() {
         return None;
     }
-    // epochs never fall within a log
+    // Leader epochs never decrease within a log.
     let epoch = header.partition_leader_epoch.max(last_epoch);
     filler(offset, header.next_offset(), epoch)
 }

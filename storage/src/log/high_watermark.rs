@@ -1,12 +1,12 @@
-//! Up to where a log is committed: the least of what is durable here and what the other replicas have. Shell only in that it
-//! wakes who waits.
+//! The high watermark: the minimum of the durable offset and the offset that the other replicas
+//! have reached. Shell only because it wakes waiting tasks.
 
 use crate::high_watermarks::Committed;
 use crate::log::Log;
 use runtime::watermark::Watermark;
 
 impl Log {
-    /// First offset that no record has yet. Followers read up to here, durable or not.
+    /// The log end offset. Followers read up to it, whether the data is durable or not.
     pub fn appended(&self) -> &Watermark {
         &self.appended
     }
@@ -16,21 +16,23 @@ impl Log {
         &self.durable
     }
 
-    /// First offset that is not committed yet: consumers must not see it, and nothing from it on may be deleted.
+    /// The first uncommitted offset. Consumers must not see records from it on, and they must not
+    /// be deleted.
     pub fn high_watermark(&self) -> &Watermark {
         &self.high_watermark
     }
 
-    /// Says up to where the other replicas have the log: the high watermark is the least of this and the durable end.
-    /// Never moves the high watermark back. `i64::MAX`, the value after [`Log::open`] and [`Log::create`]: there is no other
-    /// replica that counts.
+    /// Sets the offset that the other replicas have reached. The high watermark is the minimum of
+    /// this and the durable offset, and never moves back. `i64::MAX`, the value after [`Log::open`]
+    /// and [`Log::create`], means that there is no other replica to wait for.
     pub fn set_replicated(&self, offset: i64) {
         self.replicated.set(offset);
         self.advance_high_watermark();
     }
 
-    /// For a log that has other replicas, right after it was opened: what is committed is not known yet. The high watermark
-    /// and the last stable offset go back to the log's start, and [`Self::set_replicated`] raises them.
+    /// Resets the high watermark and the last stable offset to the log start offset. Called right
+    /// after opening a replicated log, when it is not yet known what is committed;
+    /// [`Self::set_replicated`] raises them again.
     pub fn forget_high_watermark(&self) {
         let start_offset = self.start_offset();
         self.replicated.set(start_offset);
@@ -62,7 +64,7 @@ impl Log {
         }
     }
 
-    /// Everything before an offset is durable here.
+    /// Records that everything before `end_offset` is durable on this broker.
     pub(super) fn advance_durable(&self, end_offset: i64) {
         self.durable.advance(end_offset);
         self.advance_high_watermark();
@@ -74,8 +76,8 @@ impl Log {
         self.advance_last_stable();
     }
 
-    /// The log has another start or end after a truncation, and all of it is durable. Whoever waits for an offset that is gone
-    /// waits until it is there again.
+    /// Resets the watermarks after a truncation, when the whole log is durable. A task that waits
+    /// for a truncated offset keeps waiting until the log reaches it again.
     pub(super) fn reset_watermarks(&self) {
         let (start, end) = (self.start_offset(), self.end_offset());
         self.appended.reset(end);

@@ -1,11 +1,11 @@
-//! Which partition a log is of. Pure.
+//! The identity of a log. Pure.
 
 use std::fmt;
 use std::sync::Arc;
 
 use protocol::types::Uuid;
 
-/// Which partition a log is of.
+/// The topic partition that a log belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct LogId {
     pub topic_id: Uuid,
@@ -14,7 +14,7 @@ pub struct LogId {
 }
 
 impl LogId {
-    /// What names the partition for good: a topic may be made again under its name.
+    /// The permanent identity of the partition. A topic name can be reused, but a topic id cannot.
     pub fn partition_id(&self) -> (Uuid, i32) {
         (self.topic_id, self.partition)
     }

@@ -1,7 +1,8 @@
 //! The marker of a replica that may lack records which it once had. Shell.
 //!
-//! An offline repair writes it before it drops anything. The broker replicates such a replica again when another one is
-//! healthy, and serves it as it is when it is the only one. Only the file's presence counts; its text is for the operator.
+//! An offline repair writes the marker before it drops any data. The broker replicates such a
+//! replica again if another one is healthy, and serves it as it is if it is the only one. Only the
+//! file's presence matters; its text is for the operator.
 
 use std::io;
 use std::path::Path;
@@ -25,7 +26,8 @@ pub fn is_marked(ring: &Ring, partition_dir: &Path) -> io::Result<bool> {
     }
 }
 
-/// Removes the marker durably, if there is one, and that of the corruption which the repair has dropped.
+/// Durably removes the marker, if there is one, together with the marker of the corruption that the
+/// repair removed.
 ///
 /// # Errors
 /// The marker cannot be removed, or the directory cannot be synced.

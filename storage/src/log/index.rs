@@ -1,8 +1,8 @@
 //! The sparse index of one segment: from offset, position or timestamp to a batch boundary. Pure.
 //!
-//! An entry stands for the batch that begins at its position; its timestamp is the largest of all
-//! batches *before* it. On disk each entry has a checksum seeded with the segment's base offset,
-//! so a torn, foreign or stale entry ends the index instead of misleading a read.
+//! An entry refers to the batch that begins at its position; its timestamp is the largest of all
+//! batches *before* it. On disk each entry has a checksum seeded with the segment's base offset, so
+//! a torn, foreign or stale entry ends the index instead of misdirecting a read.
 
 /// Bytes of an entry on disk: offset delta 4, position 4, timestamp 8, checksum 4.
 pub const ENTRY_BYTES: usize = 20;
@@ -20,7 +20,7 @@ pub struct IndexEntry {
 }
 
 impl IndexEntry {
-    /// The entry of every segment that is not stored: its beginning.
+    /// The implicit first entry of every segment. It is not stored.
     pub const START: Self = Self {
         offset_delta: 0,
         position: 0,
@@ -54,7 +54,7 @@ fn seed(base_offset: i64) -> u32 {
     crc32c::crc32c(&base_offset.to_be_bytes())
 }
 
-/// The entries of one segment, rising in offset, position and (weakly) timestamp.
+/// The entries of one segment. Offsets and positions increase, and timestamps never decrease.
 #[derive(Debug, Clone, Default)]
 pub struct Index {
     entries: Vec<IndexEntry>,
@@ -64,8 +64,8 @@ pub struct Index {
 }
 
 impl Index {
-    /// Notes a batch that was appended at the end. An entry is made when at least
-    /// `interval_bytes` lie between it and the entry before.
+    /// Records an appended batch. Adds an entry if the batch is at least `interval_bytes` past the
+    /// previous entry.
     ///
     /// # Panics
     /// The batch does not begin where the one before it ends.
@@ -127,7 +127,7 @@ impl Index {
         self.max_timestamp
     }
 
-    /// Where the noted batches end.
+    /// The end of the last recorded batch.
     #[must_use]
     pub fn end_position(&self) -> u64 {
         self.end_position
@@ -148,7 +148,7 @@ impl Index {
         self.entries.len() as u64 * ENTRY_BYTES as u64
     }
 
-    /// The entries from the `first`-th on, as they are stored.
+    /// Encodes the entries from index `first` on.
     #[must_use]
     pub fn encode_from(&self, first: usize, base_offset: i64) -> Vec<u8> {
         let entries = self.entries.get(first..).unwrap_or_default();
@@ -172,8 +172,8 @@ impl Index {
         bytes
     }
 
-    /// Reads stored entries as far as they are valid, rise, and lie before `end_position`.
-    /// The result ends at its last entry: batches from there on must be noted again.
+    /// Decodes entries while they are valid, increasing and before `end_position`. The result ends
+    /// at its last entry, so the caller must record the batches from there on again.
     #[must_use]
     pub fn decode(bytes: &[u8], base_offset: i64, end_position: u64) -> Self {
         let mut index = Self::default();
@@ -216,7 +216,7 @@ impl Index {
 }
 
 impl Index {
-    /// Where a sealed segment ends, as the last entry of its stored index says.
+    /// The end offset of a sealed segment, according to the last entry of its index file.
     #[must_use]
     pub fn sealed_end(bytes: &[u8], base_offset: i64, segment_bytes: u64) -> Option<i64> {
         let at = bytes.len().checked_sub(ENTRY_BYTES)?;
@@ -226,7 +226,7 @@ impl Index {
     }
 }
 
-/// Where a batch lies and what the index needs to know of it.
+/// The position of a batch and the fields that the index needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BatchPlace {
     /// Base offset relative to the segment's.

@@ -1,6 +1,7 @@
-//! Whole pages of a log are written as they fill, so its file ends inside of a batch. When the log has come to rest
-//! it gets the rest of that batch and a closing header: programs that read the files of a running broker, Kafka's own
-//! tools among them, then find whole batches and their end. Nothing of the broker depends on it. Shell.
+//! Completes the last batch in the file of an idle log. Pages are written as they fill, so the file
+//! usually ends inside a batch. Writing the remainder and a closing header lets programs that read
+//! a running broker's files, such as Kafka's tools, find whole batches and their end. The broker
+//! itself does not depend on this. Shell.
 
 use std::rc::Weak;
 use std::time::Duration;
@@ -8,14 +9,14 @@ use std::time::Duration;
 use crate::log::Log;
 use runtime::tasks;
 
-/// A log to which nothing was appended for this long rests.
-const REST: Duration = Duration::from_secs(1);
+/// A log is idle after this long without an append.
+const IDLE_AFTER: Duration = Duration::from_secs(1);
 
 impl Log {
-    /// Completes the last batch in the file as soon as the log rests.
+    /// Completes the last batch in the file as soon as the log is idle.
     pub(super) fn complete_file_later(&self) {
         if !self.completing.replace(true) {
-            tasks::spawn(complete_at_rest(Weak::clone(&self.this))).detach();
+            tasks::spawn(complete_when_idle(Weak::clone(&self.this))).detach();
         }
     }
 
@@ -35,12 +36,12 @@ impl Log {
             (base, segment.appended, writer, rest)
         };
         writer.begin_rest();
-        // an error has fenced the log, and was told
+        // An error has already been logged and has taken the log offline.
         let _written = self.write_out(base, end, &writer, Some(rest)).await;
     }
 }
 
-async fn complete_at_rest(log: Weak<Log>) {
+async fn complete_when_idle(log: Weak<Log>) {
     let mut seen = None;
     while let Some(log) = log.upgrade() {
         let end_offset = log.end_offset();
@@ -50,6 +51,6 @@ async fn complete_at_rest(log: Weak<Log>) {
         }
         seen = Some(end_offset);
         drop(log);
-        tasks::sleep(REST).await;
+        tasks::sleep(IDLE_AFTER).await;
     }
 }

@@ -1,19 +1,19 @@
-//! Where the largest timestamp of a log rises: of its sealed segments those whose largest timestamp is above that of
-//! every segment before them. The first segment that has a timestamp, or a later one, is always among these, and is
-//! found without a look at the others. Pure.
+//! Speeds up timestamp lookups by tracking the sealed segments whose largest timestamp exceeds that
+//! of all earlier segments. The first segment with a timestamp at or after a given one is always
+//! among these, so the others need not be examined. Pure.
 
-/// See the module.
+/// The running maximum of the timestamps of a log's sealed segments.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(crate) struct LatestTimestamps {
-    /// Base offset and largest timestamp; both rise.
+    /// Pairs of base offset and largest timestamp, both increasing.
     rises: Vec<(i64, i64)>,
-    /// The segments that were looked at are one after the other, from here to before there.
+    /// The segments recorded so far cover the offsets `begin..end`.
     begin: i64,
     end: i64,
 }
 
 impl LatestTimestamps {
-    /// Has looked at nothing of a log whose first segment begins at this offset.
+    /// Creates an empty instance for a log whose first segment has the base offset `begin`.
     pub(crate) fn new(begin: i64) -> Self {
         Self {
             rises: Vec::new(),
@@ -22,17 +22,17 @@ impl LatestTimestamps {
         }
     }
 
-    /// The base offset of the first segment that was looked at.
+    /// The base offset of the first recorded segment.
     pub(crate) fn begin(&self) -> i64 {
         self.begin
     }
 
-    /// The base offset of the next segment to look at.
+    /// The base offset of the next segment to record.
     pub(crate) fn end(&self) -> i64 {
         self.end
     }
 
-    /// Notes the next segment: where it ends, and its largest timestamp if it has any.
+    /// Records the next segment's end offset and its largest timestamp, if any.
     pub(crate) fn note(&mut self, end_offset: i64, max_timestamp: Option<i64>) {
         if let Some(max) = max_timestamp
             && self.rises.last().is_none_or(|(_, before)| max > *before)
@@ -42,13 +42,13 @@ impl LatestTimestamps {
         self.end = end_offset;
     }
 
-    /// The first segment with a timestamp of at least this; none when no segment that was looked at has one.
+    /// The first recorded segment with a timestamp of at least `timestamp`, if any.
     pub(crate) fn first_with(&self, timestamp: i64) -> Option<i64> {
         let above = self.rises.partition_point(|(_, max)| *max < timestamp);
         self.rises.get(above).map(|(base, _)| *base)
     }
 
-    /// The largest timestamp of all segments that were looked at.
+    /// The largest timestamp of all recorded segments.
     pub(crate) fn max(&self) -> Option<i64> {
         self.rises.last().map(|(_, max)| *max)
     }

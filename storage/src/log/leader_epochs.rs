@@ -1,5 +1,5 @@
-//! Where each leader epoch begins in the log (KIP-101, KIP-320), and Kafka's text file of it.
-//! Pure. Entries rise strictly in epoch and in start offset.
+//! The leader epoch cache (KIP-101, KIP-320) and its checkpoint file in Kafka's format. Pure.
+//! Entries increase strictly in both epoch and start offset.
 
 use std::fmt::Write as _;
 
@@ -29,13 +29,13 @@ pub struct LeaderEpochs {
 }
 
 impl LeaderEpochs {
-    /// Notes that the batch at `start_offset` was written under `epoch`; returns whether that is
-    /// news. An older epoch than the latest, or a negative one, is not noted.
+    /// Records that the batch at `start_offset` was written in `epoch`, and returns whether that
+    /// added an entry. Ignores a negative epoch and one that is not newer than the latest.
     pub fn assign(&mut self, epoch: i32, start_offset: i64) -> bool {
         if epoch < 0 || self.latest().is_some_and(|latest| epoch <= latest) {
             return false;
         }
-        // An epoch under which nothing was written gives way.
+        // Replace any epoch that has no records.
         self.truncate_from_end(start_offset);
         self.starts.push(EpochStart {
             epoch,
@@ -49,8 +49,8 @@ impl LeaderEpochs {
         self.starts.last().map(|start| start.epoch)
     }
 
-    /// KIP-101: the largest epoch known that is not above `epoch`, and the offset after its last
-    /// record. `None` when the log knows nothing of such an epoch.
+    /// Returns the largest known epoch that is not above `epoch`, and the offset after its last
+    /// record (KIP-101). Returns `None` if the epoch is unknown to this log.
     #[must_use]
     pub fn end_offset_for(&self, epoch: i32, log_end_offset: i64) -> Option<(i32, i64)> {
         let latest = self.latest()?;
@@ -76,7 +76,7 @@ impl LeaderEpochs {
         above.checked_sub(1).map(|at| self.starts[at].epoch)
     }
 
-    /// Forgets what begins at `end_offset` or later.
+    /// Removes the epochs that begin at or after `end_offset`.
     pub fn truncate_from_end(&mut self, end_offset: i64) {
         let keep = self
             .starts
@@ -84,7 +84,7 @@ impl LeaderEpochs {
         self.starts.truncate(keep);
     }
 
-    /// Forgets epochs that end at or before `start_offset`, the new beginning of the log.
+    /// Removes the epochs that end at or before `start_offset`, the new log start offset.
     pub fn truncate_from_start(&mut self, start_offset: i64) {
         let above = self
             .starts
@@ -114,7 +114,7 @@ impl LeaderEpochs {
     /// Reads what [`Self::to_text`] or Kafka wrote.
     ///
     /// # Errors
-    /// Another version, a missing line, or lines that do not rise.
+    /// The version is unknown, a line is missing, or the entries do not increase.
     pub fn from_text(text: &str) -> Result<Self, EpochFileError> {
         let mut lines = text.lines();
         if lines.next() != Some("0") {

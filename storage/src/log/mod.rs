@@ -94,7 +94,7 @@ use crate::store::Store;
 use runtime::event::Event;
 use runtime::watermark::Watermark;
 
-/// Why a read returns nothing.
+/// Why a read failed.
 #[derive(Debug, Error)]
 pub enum ReadError {
     #[error("offset outside {start}..={end}")]
@@ -103,48 +103,49 @@ pub enum ReadError {
     Io(#[from] std::io::Error),
     #[error("segment {segment_base} is damaged at byte {position}")]
     Damaged { segment_base: i64, position: u64 },
-    /// Its checksum is right, so every replica has the same batch.
+    /// The batch's checksum is valid, so every replica has the same batch.
     #[error("the batch at offset {base_offset} is too large or malformed for a timestamp lookup")]
     Unsearchable { base_offset: i64 },
 }
 
-/// See the module's documentation.
+/// The log of one partition replica: its segments, offsets and producer state.
 pub struct Log {
     this: Weak<Self>,
     id: LogId,
-    /// A move to another data directory replaces these two.
+    /// A move to another data directory replaces `store` and `dir`.
     store: Replaceable<Rc<Store>>,
     dir: Replaceable<Rc<PartitionDir>>,
     config: Cell<LogConfig>,
     state: RefCell<State>,
-    /// First offset that no record has.
+    /// The log end offset.
     appended: Watermark,
     /// First offset that is not durable on this broker.
     durable: Watermark,
     /// First offset that the other replicas lack.
     replicated: Cell<i64>,
-    /// First offset that is not committed: consumers read, and retention and compaction take, only what is before it.
+    /// The first uncommitted offset. Consumers, retention and compaction stay below it.
     high_watermark: Watermark,
     /// The last stable offset.
     stable: Watermark,
     /// Notified when a position in `state` moved.
     changed: Event,
-    /// One checkpoint or seal at a time.
+    /// Serializes checkpoints and sealing.
     maintenance: Semaphore,
-    /// One change of the partition's offsets at a time, or of which segments it has.
+    /// Serializes changes to the partition's offsets and to its set of segments.
     saving_offsets: Semaphore,
-    /// Segments are being replaced, or cut: nobody opens their files meanwhile.
+    /// Segments are being replaced or truncated, so their files must not be opened.
     swapping: Cell<bool>,
-    /// How often segments were replaced, or cut.
+    /// How many times segments were replaced or truncated.
     swaps: Cell<u64>,
-    /// Truncations under way: the log takes no records, and the journal notes nothing of it.
+    /// Truncations in progress. Meanwhile the log rejects appends and writes no notes to the
+    /// journal.
     truncating: Cell<usize>,
     /// How often the log was truncated.
     truncations: Cell<u64>,
-    /// Of the segments as they were after so many replacements.
+    /// A cache of the segments' timestamps, and the value of `swaps` that it is valid for.
     latest_timestamps: RefCell<(u64, LatestTimestamps)>,
     capture: RefCell<Capture>,
-    /// A task waits for the log to rest, to complete the last batch in its file.
+    /// A task is waiting for the log to become idle, to complete the last batch in its file.
     completing: Cell<bool>,
     deleted: Cell<bool>,
 }
@@ -158,7 +159,7 @@ impl fmt::Debug for Log {
 }
 
 impl Log {
-    /// A new, empty partition. Does no I/O: the directory and the files come with the first flush.
+    /// Creates an empty log. Does no I/O: the first flush creates the directory and the files.
     #[must_use]
     pub fn create(store: &Rc<Store>, id: LogId, config: LogConfig) -> Rc<Self> {
         let created_ms = runtime::clock::now_ms();
@@ -171,7 +172,7 @@ impl Log {
         )
     }
 
-    /// Whether a partition has files, or something that keeps that from being known.
+    /// Whether the partition has files. Also true if an error prevents finding out.
     #[must_use]
     pub fn exists(store: &Store, id: &LogId) -> bool {
         let dir = directory::partition_path(&store.options.data_dir, &id.topic, id.partition);
@@ -219,9 +220,9 @@ impl Log {
         log
     }
 
-    /// Reads whole batches from the one that holds `offset`, all below `upto` (exclusive) and
-    /// together at most `bytes_max`; with `at_least_one` the first batch comes whatever its size.
-    /// Empty when there is nothing below `upto`.
+    /// Reads whole batches, starting with the one that contains `offset`. All are below `upto`
+    /// (exclusive) and total at most `bytes_max`; with `at_least_one`, the first batch is returned
+    /// regardless of its size. The result is empty if there is nothing below `upto`.
     ///
     /// # Errors
     /// The offset is not in the log, or the file cannot be read.
@@ -244,7 +245,7 @@ impl Log {
         }
     }
 
-    /// Whether a read from `offset` has to ask the disk.
+    /// Whether a read from `offset` needs disk I/O.
     pub fn is_on_disk(&self, offset: i64) -> bool {
         let state = self.state.borrow();
         let is_there = (state.start_offset..state.end_offset).contains(&offset);
@@ -254,7 +255,7 @@ impl Log {
         }
     }
 
-    /// Reads only from memory: `None` when the disk must be asked.
+    /// Reads from memory only. Returns `None` if the data must be read from disk.
     fn read_tail(&self, want: &reader::Want) -> Result<Option<LogSlice>, ReadError> {
         let state = self.state.borrow();
         let (start, end) = (state.start_offset, state.end_offset);
@@ -278,7 +279,7 @@ impl Log {
         self.deleted.get()
     }
 
-    /// Whether a write has failed: nothing is appended until a restart.
+    /// Whether a write has failed. The log then rejects appends until a restart.
     #[must_use]
     pub fn has_failed(&self) -> bool {
         self.state.borrow().failed || self.store.is_failed()
@@ -297,7 +298,7 @@ impl Log {
         self.state.borrow().start_offset
     }
 
-    /// The offset that the next record gets.
+    /// The log end offset, which the next record will get.
     pub fn end_offset(&self) -> i64 {
         self.state.borrow().end_offset
     }
@@ -312,8 +313,8 @@ impl Log {
         self.state.borrow().epochs.latest()
     }
 
-    /// A new leader takes office: `epoch` begins at the log's end, before any record of it (KIP-101). Older or equal epochs
-    /// change nothing.
+    /// Starts a new leader epoch at the log end offset, before it has any record (KIP-101). An
+    /// older or equal epoch is ignored.
     pub fn begin_epoch(&self, epoch: i32) {
         let state = &mut *self.state.borrow_mut();
         if state.epochs.assign(epoch, state.end_offset) {
@@ -338,7 +339,7 @@ impl Log {
         self.config.set(config);
     }
 
-    /// The writer of an unsealed segment, made now when there is none.
+    /// Returns the writer of an unsealed segment, creating it if necessary.
     fn writer(&self, segment_base: i64) -> Rc<SegmentWriter> {
         self.writer_in(&mut self.state.borrow_mut(), segment_base)
     }
@@ -356,8 +357,8 @@ impl Log {
         }
     }
 
-    /// Gives back the memory of the oldest block that is in a file; `None` when there is none. What stays of it
-    /// is looked at again after the next write.
+    /// Frees the oldest tail block that has been written to its file; returns `None` if there is
+    /// none. Any part that must stay is checked again after the next write.
     pub(crate) fn release_oldest(&self) -> Option<usize> {
         let state = &mut *self.state.borrow_mut();
         let last = state.segments.len() - 1;
@@ -374,7 +375,7 @@ impl Log {
         segment.tail.shrink(&self.store.pool, segment.flushed)
     }
 
-    /// Notes that a write to a segment's file is done.
+    /// Records that a write to a segment's file has completed.
     fn pages_written(&self, segment_base: i64, range: &Range<u64>) {
         if let Some(segment) = self.state.borrow_mut().by_base_mut(segment_base) {
             segment.pages_written(range);
@@ -383,13 +384,13 @@ impl Log {
         self.changed.notify();
     }
 
-    /// Blocks that could not go may be able to now.
+    /// Retries the release of blocks that could not be freed earlier.
     fn look_at_blocks_again(&self) {
         let waiting = std::mem::take(&mut self.state.borrow_mut().blocks_waiting);
         self.store.release_when_due(&self.this, waiting);
     }
 
-    /// Closes the file of a sealed segment and forgets its index until the next read.
+    /// Closes the file of a sealed segment and drops its index until the next read.
     pub(crate) fn forget_sealed(&self, base: i64) {
         let mut state = self.state.borrow_mut();
         let Some(segment) = state.by_base_mut(base) else {
@@ -406,7 +407,7 @@ impl Log {
         }
     }
 
-    /// Asks for a flush when whole pages have not been written to the file.
+    /// Schedules a flush if there are whole pages that have not been written to the file.
     pub(crate) fn want_flush(self: &Rc<Self>) {
         let mut state = self.state.borrow_mut();
         let unwritten = state

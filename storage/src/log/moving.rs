@@ -1,12 +1,12 @@
-//! A log moves to another data directory while it is in use. Shell.
+//! Moves a log to another data directory while it is in use. Shell.
 //!
-//! Sealed segments are copied into a `-future` directory. Then appends rest for these steps:
-//! 1. The journal lets go of the log, and the other files are copied.
-//! 2. The old inventory forgets the log.
-//! 3. The copy gets the partition's name, and its inventory lists it.
-//! 4. The old directory loses its name.
+//! Sealed segments are copied into a `-future` directory. Appends then pause for these steps:
+//! 1. A checkpoint releases the log's journal entries, and the remaining files are copied.
+//! 2. The log is removed from the old inventory.
+//! 3. The copy is renamed to the partition's name and added to the new inventory.
+//! 4. The old directory is renamed for removal.
 //!
-//! A stop between 3 and 4 leaves two equal logs, of which the old one is not listed.
+//! A crash between steps 3 and 4 leaves two identical logs, and only the new one is listed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -24,18 +24,18 @@ use crate::log::units::to_usize;
 use crate::log::{DirectoryTopic, Log, LogId};
 use crate::store::Store;
 
-/// Copied at once: a write of the journal waits behind it.
+/// The size of one copy operation. It is small because journal writes queue behind it.
 const PIECE_BYTES: usize = 256 << 10;
-/// Copied while appends rest, about.
+/// Roughly the most that is left to copy while appends are paused.
 const LAST_BYTES: u64 = 8 << 20;
 
-/// See the module.
+/// A move of one log that is in progress.
 #[derive(Debug)]
 pub struct Move {
     log: Rc<Log>,
     target: Rc<Store>,
     future: PathBuf,
-    /// The sealed segments that are copied, as they were after so many swaps.
+    /// The sealed segments copied so far. Valid while the log's swap count equals `swaps`.
     copied: BTreeSet<i64>,
     swaps: u64,
 }
@@ -49,25 +49,25 @@ fn future(store: &Store, id: &LogId) -> PathBuf {
 }
 
 impl Move {
-    /// Whether a stop has interrupted a move to this store.
+    /// Whether an interrupted move to this store has left a `-future` directory.
     pub fn was_begun(target: &Store, id: &LogId) -> bool {
         topic_of(&target.ring, &future(target, id))
-            .is_ok_and(|it| it == DirectoryTopic::Is(id.topic_id))
+            .is_ok_and(|topic| topic == DirectoryTopic::Is(id.topic_id))
     }
 
     /// # Errors
     /// The target cannot be written.
     pub async fn begin(log: Rc<Log>, target: Rc<Store>) -> io::Result<Self> {
         let (ring, future) = (&target.ring, future(&target, &log.id));
-        // an older copy must not be found there once the metadata names the target
+        // An older copy must not be found in the target once the metadata assigns the log to it.
         if target.is_listed(&log.id) || Log::exists(&target, &log.id) {
             return Err(io::Error::other("an older copy of the partition is there"));
         }
         // A log without records may have no directory yet. After a crash the copy alone would look like a lost disk.
         log.dir.ensure(&log.store).await?;
         if !Self::was_begun(&target, &log.id) {
-            make_dir(ring, &target.pool, &future, log.id.topic_id, &|it| {
-                target.is_deleted_topic(it)
+            make_dir(ring, &target.pool, &future, log.id.topic_id, &|topic_id| {
+                target.is_deleted_topic(topic_id)
             })
             .await?;
         }
@@ -81,10 +81,11 @@ impl Move {
         })
     }
 
-    /// Copies until little is left. `pace` hears of the bytes of each piece, and of the offset up to which all is copied.
+    /// Copies until little is left. Calls `pace` with the size of each piece and the offset up to
+    /// which everything has been copied.
     ///
     /// # Errors
-    /// Those of the disks, and of `pace`.
+    /// A disk operation or `pace` failed.
     pub async fn catch_up(
         &mut self,
         pace: &impl AsyncFn(usize, i64) -> io::Result<()>,
@@ -105,7 +106,7 @@ impl Move {
                     .copy(file, u64::MAX, async |bytes| pace(bytes, base).await)
                     .await
                 {
-                    // not every segment has every file; what should be there is copied at the end
+                    // Not every segment has every file. Any that is required is copied at the end.
                     Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                     copied => copied?,
                 }
@@ -114,7 +115,7 @@ impl Move {
         }
     }
 
-    /// The first one that is not copied and whether it is sealed, unless little is left.
+    /// The first uncopied segment and whether it is sealed, or `None` if little is left.
     fn next_segment(&mut self) -> Option<(i64, bool)> {
         if std::mem::replace(&mut self.swaps, self.log.swaps.get()) != self.swaps {
             self.copied.clear();
@@ -123,23 +124,24 @@ impl Move {
         let next = state
             .segments
             .iter()
-            .find(|it| !self.copied.contains(&it.base_offset))?;
+            .find(|segment| !self.copied.contains(&segment.base_offset))?;
         (self.log.bytes_from(next.base_offset).0 > LAST_BYTES)
             .then(|| (next.base_offset, next.is_sealed()))
     }
 
-    /// Takes the steps, unless much is left to copy; says whether it did. Appends are refused meanwhile. Must not be dropped.
+    /// Runs the final steps and returns true, or returns false if too much is left to copy. Appends
+    /// are rejected meanwhile. The future must not be dropped.
     ///
     /// # Errors
-    /// The log stays where it was. It is fenced when the copy may have got its name.
+    /// The log stays where it was. It goes offline if the copy may already have been renamed.
     pub async fn finish(&mut self) -> io::Result<bool> {
         let log = Rc::clone(&self.log);
         if self.next_segment().is_some() || log.is_truncating() {
             return Ok(false);
         }
-        log.truncating.update(|it| it + 1);
+        log.truncating.update(|count| count + 1);
         let finished = self.take_steps(&log).await;
-        log.truncating.update(|it| it - 1);
+        log.truncating.update(|count| count - 1);
         log.changed.notify();
         finished
     }
@@ -192,16 +194,16 @@ impl Move {
         Ok(true)
     }
 
-    /// Makes the copy have the files of the log and no others, durably.
+    /// Durably brings the copy's set of files in line with the log's.
     async fn copy_rest(&self) -> io::Result<()> {
         let (ring, dir) = (&self.target.ring, &self.log.dir.path);
         let counts = |file: &PathBuf| {
             file.extension()
-                .is_none_or(|it| it != "deleted" && it != "cleaned")
+                .is_none_or(|extension| extension != "deleted" && extension != "cleaned")
         };
         let files = own_files(ring, dir)?.0.into_iter().filter(counts);
         let mut missing: BTreeMap<PathBuf, PathBuf> = files
-            .map(|it| (self.future.join(it.file_name().unwrap_or_default()), it))
+            .map(|path| (self.future.join(path.file_name().unwrap_or_default()), path))
             .collect();
         let mut copied: BTreeSet<PathBuf> = self
             .copied
@@ -288,7 +290,7 @@ impl Move {
         ring.sync_all(&to).await
     }
 
-    /// From now on the log is the target's.
+    /// Switches the log to the target store.
     fn switch(&self, place: PathBuf) {
         let log = &self.log;
         let before = log.state.borrow().memory_bytes();
@@ -307,9 +309,9 @@ impl Move {
         };
         self.target.register(log);
         self.target.memory_taken(log, memory);
-        // readers look for their files again, and a round of compaction under way does not count
-        log.swaps.update(|it| it + 1);
-        log.truncations.update(|it| it + 1);
+        // Make readers reopen their files, and invalidate any compaction in progress.
+        log.swaps.update(|count| count + 1);
+        log.truncations.update(|count| count + 1);
     }
 
     /// Removes the copy.

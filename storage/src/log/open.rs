@@ -1,5 +1,5 @@
-//! Opens an existing partition: finds its segments and its newest recovery point, scans what
-//! comes after that, and leaves files that say nothing else than the log holds. Shell; `tail_scan`
+//! Opens an existing partition: finds its segments and newest recovery point, scans everything
+//! after that point, and makes the files consistent with the recovered log. Shell; `tail_scan`
 //! decides.
 
 use std::io;
@@ -41,12 +41,12 @@ pub(crate) struct Loaded {
     end_offset: i64,
     producers: Producers,
     epochs: LeaderEpochs,
-    /// As their file has them.
+    /// The epochs as read from the checkpoint file.
     stored_epochs: LeaderEpochs,
     offsets: PartitionOffsets,
     /// Segments before the start of the log, or beyond its end.
     surplus: Vec<i64>,
-    /// End offsets of the recovery points that are there, sorted.
+    /// The sorted end offsets of the existing snapshots.
     snapshots: Vec<i64>,
     point: Option<RecoveryPoint>,
     /// The segment that the log begins in.
@@ -71,23 +71,23 @@ pub(super) struct Scanned {
     pub(super) bytes: u64,
     pub(super) file_bytes: u64,
     pub(super) index: Index,
-    /// As its file is.
+    /// The content of the index file.
     pub(super) index_file: Vec<u8>,
     pub(super) aborted: AbortedIndex,
-    /// As its file is.
+    /// The content of the transaction index file.
     pub(super) aborted_file: Vec<u8>,
-    /// A backup made of hard links has the same file.
+    /// The file is hard-linked, for example from a backup.
     pub(super) is_in_backup: bool,
 }
 
-/// What a scan is told.
+/// The parameters of a scan.
 #[derive(Debug)]
 pub(crate) struct LoadRules {
     pub(crate) index_interval_bytes: u64,
     pub(crate) producers_max: usize,
     /// What the journal knows to have been durable.
     pub(crate) durable: DurableEnd,
-    /// Batches that reach it do not count.
+    /// Batches that contain this offset or a later one are discarded.
     pub(crate) end_offset: i64,
 }
 
@@ -95,7 +95,7 @@ impl Log {
     /// Opens a partition whose directory exists, or an empty one when there never was one.
     ///
     /// # Errors
-    /// The files cannot be read, or acknowledged records are damaged or gone.
+    /// The files cannot be read, or acknowledged records are corrupt or missing.
     pub async fn open(
         store: &Rc<Store>,
         id: LogId,
@@ -131,7 +131,7 @@ impl Log {
     }
 }
 
-/// Reads what a partition's directory holds, and leaves files that say nothing else.
+/// Loads a partition's directory and makes its files consistent with the result.
 pub(super) async fn load_state(
     store: &Store,
     dir: &Path,
@@ -176,7 +176,7 @@ async fn load(
         Some(point) => point.segment_base,
         None => bases.first().copied().unwrap_or_default(),
     };
-    // What is deleted still tells of its producers, where no recovery point does.
+    // Deleted segments are still needed to rebuild producer state that no recovery point covers.
     let needed = |base: &i64| *base >= from || Some(*base) >= first_kept;
     let surplus = bases.extract_if(.., |base| !needed(base)).collect();
     let first = bases.partition_point(|base| *base < from);
@@ -220,7 +220,7 @@ async fn load(
 }
 
 impl Loaded {
-    /// Scans the segments that the recovery point does not cover, and judges where they end.
+    /// Scans the segments that the recovery point does not cover, and validates where they end.
     async fn scan_from(
         &mut self,
         ring: &Ring,
@@ -240,7 +240,7 @@ impl Loaded {
             let gap = self.end_offset..=gaps_below;
             let follows = base == self.end_offset || gap.contains(&base);
             if !follows && Some(base) <= self.first_kept {
-                self.pass_over_deleted(base);
+                self.skip_deleted(base);
             }
             if base == self.end_offset || gap.contains(&base) {
                 let (scan, reason) = self.scan_segment(ring, pool, dir, base, rules).await?;
@@ -250,7 +250,7 @@ impl Loaded {
             }
         }
         let (base, scan, reason) = end;
-        // What was deleted need not be there.
+        // Records before the log start offset need not exist.
         if self.durable.offset() > self.offsets.log_start {
             judge_cut(base, &scan, self.durable, reason).map_err(|source| OpenError::Damaged {
                 path: dir.to_owned(),
@@ -260,15 +260,15 @@ impl Loaded {
         Ok(())
     }
 
-    /// Of the deleted segments some files are gone: the next one begins here.
-    fn pass_over_deleted(&mut self, base: i64) {
+    /// Skips a gap among deleted segments whose files are partly gone, and continues at `base`.
+    fn skip_deleted(&mut self, base: i64) {
         let scanned = self.scanned.drain(..).map(|segment| segment.base_offset);
         self.surplus.extend(scanned);
         self.end_offset = base;
     }
 
-    /// Segments wholly before the start of the log do not count. When everything that is there is
-    /// deleted, the log is empty and goes on at its start offset.
+    /// Drops the segments that lie wholly before the log start offset. If that is all of them, the
+    /// log is empty and continues at its start offset.
     fn drop_deleted(&mut self) {
         let start_offset = self.offsets.log_start;
         let sealed = self.sealed.iter().map(|sealed| sealed.base_offset);
@@ -311,7 +311,7 @@ impl Loaded {
         let aborted_path = directory::txn_index_path(dir, base);
         let aborted_file = ring.read_file_if_there(&aborted_path).map_err(io)?;
         let aborted_file = aborted_file.unwrap_or_default();
-        // without a recovery point in this segment nothing of the file counts
+        // Without a recovery point in this segment, no entry of the file is trusted.
         let covered_offset = point.map_or(base, |point| point.end_offset);
         let mut aborted = AbortedIndex::decode_before(&aborted_file, covered_offset);
         let begin = index.by_position(u64::MAX, u64::MAX);
@@ -324,14 +324,14 @@ impl Loaded {
             let position = scan.position();
             let bytes = window.at(position, needed).await.map_err(io)?;
             if bytes.len() < needed {
-                break EndReason::EndOfFile; // whatever its length was a moment ago
+                break EndReason::EndOfFile; // even if the file was longer a moment ago
             }
             needed = BATCH_HEADER_BYTES;
             let before = scan;
             match scan.step(bytes, file_bytes) {
                 Found::Batch(header) if header.last_offset() >= rules.end_offset => {
                     scan = before;
-                    break EndReason::EndOfFile; // as it will be
+                    break EndReason::EndOfFile; // the file will be truncated here
                 }
                 Found::Batch(header) => {
                     index.note(
@@ -339,7 +339,7 @@ impl Loaded {
                         rules.index_interval_bytes,
                     );
                     if position >= covered {
-                        let _news = self
+                        let _is_new = self
                             .epochs
                             .assign(header.partition_leader_epoch, header.base_offset);
                         let batch = bytes.get(..header.size_bytes()).unwrap_or_default();
@@ -364,7 +364,7 @@ impl Loaded {
         Ok((scan, reason))
     }
 
-    /// Remembers the producer of a scanned batch, as the append of it did.
+    /// Replays a scanned batch into the producer state, as its append did.
     fn note_producer(
         &mut self,
         header: &BatchHeader,
@@ -400,9 +400,10 @@ impl Loaded {
         }
     }
 
-    /// Whether the log can go on without a new recovery point, as after a checkpoint that made none: what
-    /// is behind the last one is in one segment, and the small files say nothing wrong of it.
-    fn goes_on(&self) -> bool {
+    /// Whether the log can continue without a new recovery point, as after a checkpoint that wrote
+    /// none. That requires everything after the last point to be in one segment, and the index and
+    /// epoch files to agree with it.
+    fn can_continue(&self) -> bool {
         let [segment] = &self.scanned[..] else {
             return false;
         };
@@ -416,8 +417,8 @@ impl Loaded {
             && aborted.starts_with(&segment.aborted_file)
     }
 
-    /// Makes the files say exactly what was found, durably: cut after the last batch, with their
-    /// indexes and a recovery point where one is needed. Does nothing after a clean stop.
+    /// Durably makes the files match the scan: truncates segments after their last batch, and
+    /// writes indexes and a recovery point where needed. Does nothing after a clean shutdown.
     pub(crate) async fn settle(
         mut self,
         ring: &Ring,
@@ -427,13 +428,14 @@ impl Loaded {
         let written_to = &self.scanned[self.scanned.len() - 1];
         let has_gaps = written_to.base_offset < self.offsets.gaps_below;
         if written_to.bytes > 0 && (written_to.is_in_backup || has_gaps) {
-            // Appends go to a new segment: the backup stays as it is, and to one with gaps the journal adds nothing.
+            // Append to a new segment: a backup must not change, and the journal is not replayed
+            // into a segment with gaps.
             self.scanned.push(Scanned::empty(self.end_offset));
         }
         let last = self.scanned.len() - 1;
         let point = self.end_point();
         let is_covered = self.point == Some(point);
-        if !is_covered && self.goes_on() {
+        if !is_covered && self.can_continue() {
             let segment = &self.scanned[last];
             settle_segment(ring, dir, segment, false).await?;
             if settle_aborted(ring, pool, dir, segment, false).await? {
@@ -468,13 +470,15 @@ impl Loaded {
             .iter()
             .partition(|base| **base > self.end_offset);
         for base in &beyond {
-            // A power cut may bring the name back when the log has come to this offset.
+            // Empty the file first: a power failure could bring it back after the log has reached
+            // this offset.
             make_durable(ring, dir, *base, Some(0)).await?;
             unlink_segment(ring, dir, *base).await?;
             new_names = true;
         }
         if new_names {
-            // What a recovery point covers is not looked at again, so it must not come to be alone.
+            // Recovery does not rescan what a recovery point covers, so these files must be durable
+            // before the snapshot.
             ring.sync_dir(dir).await?;
         }
         if changed || new_names || !is_covered {
@@ -487,7 +491,7 @@ impl Loaded {
             }
             self.point = Some(point);
         }
-        // Last, because the producers that they told of are in the recovery point only now.
+        // Remove these last, because their producer state is only now in a recovery point.
         for base in deleted {
             unlink_segment(ring, dir, base).await?;
         }
@@ -552,8 +556,8 @@ fn has_bytes(ring: &Ring, path: &Path) -> bool {
 }
 
 impl Scanned {
-    /// How many entries the files of the index and of the aborted transactions have: all, when the
-    /// segment was saved since they were read.
+    /// The number of entries in the index file and in the transaction index file. They are complete
+    /// if the segment was saved after they were read.
     fn saved_entries(&self, is_saved: bool) -> (usize, usize) {
         if is_saved {
             (self.index.entries_count(), self.aborted.entries_count())
@@ -580,7 +584,7 @@ impl Scanned {
         }
     }
 }
-/// The timestamp of the first batch, and the partial last page, which goes on being filled.
+/// Reads the timestamp of the first batch, and the partial last page that appends will fill.
 async fn read_ends(store: &Store, dir: &Path, segment: &mut Segment) -> io::Result<()> {
     let (ring, pool) = (&store.ring, &store.pool);
     let file = open_direct(ring, dir, segment.base_offset).await?;

@@ -1,4 +1,4 @@
-//! Why a partition stays closed. Pure.
+//! Errors from opening a partition. Pure.
 
 use std::io;
 use std::path::PathBuf;
@@ -18,19 +18,19 @@ pub enum OpenError {
         #[source]
         source: io::Error,
     },
-    /// Found now.
+    /// Corruption found by this open.
     #[error("{path}: {source}")]
     Damaged {
         path: PathBuf,
         #[source]
         source: Damaged,
     },
-    /// The inventory says that it has had records.
+    /// The inventory lists the partition, but its files are missing.
     #[error(
         "{path} is gone, or empty, with records that were acknowledged: give it back, or let the log begin without them (`millrace log repair`)"
     )]
     Missing { path: PathBuf },
-    /// A repair is under way; the next `millrace log repair` finishes it.
+    /// A repair is in progress; the next `millrace log repair` finishes it.
     #[error("{path}: refused since {marker} was written: {reason}")]
     Refused {
         path: PathBuf,
@@ -52,7 +52,7 @@ impl OpenError {
         }
     }
 
-    /// Whether only space, descriptors or memory were missing, so that another try may succeed.
+    /// Whether the error is retriable: a lack of space, file descriptors or memory.
     #[must_use]
     pub fn is_shortage(&self) -> bool {
         match self {

@@ -1,12 +1,12 @@
-//! What is said to the kernel about the page cache. Shell. It is advice: a failure costs only time.
+//! Page cache hints. Shell. They are only advice, so a failure costs only time.
 #![expect(unsafe_code, reason = "posix_fadvise has no safe wrapper")]
 
 use std::os::fd::AsRawFd as _;
 
 use runtime::ring::File;
 
-/// Reads through this file fetch what they ask for and no more: the kernel reads ahead up to 8 MiB
-/// a file, and the journal's next write waits behind all of that.
+/// Disables readahead for this file. The kernel reads ahead up to 8 MiB per file, and the next
+/// journal write would queue behind all of it.
 pub(super) fn never_ahead(file: &File) {
     advise(file, 0, 0, libc::POSIX_FADV_RANDOM);
 }

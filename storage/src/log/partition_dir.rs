@@ -1,4 +1,4 @@
-//! What recovery and opening do with a partition's directory as a whole. Shell.
+//! Operations on a whole partition directory, used by recovery and when a log is opened. Shell.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,18 +15,18 @@ use crate::log::{OpenError, directory, swap};
 use runtime::extent::ExtentPool;
 use runtime::ring::{DirEntry, Ring};
 
-/// What a directory says of the topic that it belongs to.
+/// The topic that a directory belongs to, according to its files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DirectoryTopic {
     Is(Uuid),
-    /// There is none, or a stop came before it was whole: it holds no records.
+    /// The directory is missing, or a crash interrupted its creation. It holds no records.
     Nothing,
-    /// It has segments, and nothing tells whose they are. Nobody may remove them.
+    /// The directory has segments of an unknown topic. They must not be removed.
     Unreadable,
 }
 
 impl DirectoryTopic {
-    /// What the metadata file says, if there is one, and whether there are segments.
+    /// Classifies a directory by its metadata file, if any, and by whether it has segments.
     pub(crate) fn new(metadata: Option<&[u8]>, has_segments: bool) -> Self {
         let text = metadata.map(String::from_utf8_lossy);
         match text.and_then(|text| directory::topic_id_in(&text)) {
@@ -48,8 +48,8 @@ pub(crate) fn topic_of(ring: &Ring, dir: &Path) -> io::Result<DirectoryTopic> {
     Ok(found)
 }
 
-/// Whether the directory of a topic's partition has what every log leaves that has had a segment: a
-/// segment, a recovery point, or a note on what became of them.
+/// Whether the partition's directory has evidence of a log: a segment, a snapshot, or a swap or
+/// repair file.
 pub(crate) fn has_log(ring: &Ring, dir: &Path, topic_id: Uuid) -> io::Result<bool> {
     match topic_of(ring, dir)? {
         DirectoryTopic::Is(found) if found == topic_id => {
@@ -61,19 +61,19 @@ pub(crate) fn has_log(ring: &Ring, dir: &Path, topic_id: Uuid) -> io::Result<boo
     }
 }
 
-/// Whether a file of this name tells that there is, or was, a segment.
+/// Whether a file of this name shows that there is, or was, a segment.
 pub(crate) fn is_of_log(name: &str) -> bool {
     let named = |extension| directory::offset_in(name, extension).is_some();
     named("log") || named("snapshot") || name.ends_with(SWAP_SUFFIX) || name == DAMAGED_FILE
 }
 
-/// Why a directory is left alone that has segments of nobody knows which topic.
+/// The error for a directory that has segments of an unknown topic.
 pub(crate) fn of_unknown_topic() -> io::Error {
     let what = "partition.metadata is damaged or missing, and the directory has segments";
     io::Error::new(io::ErrorKind::InvalidData, what)
 }
 
-/// What an interrupted repair has left to keep a partition closed.
+/// Returns an error if an interrupted repair has left its marker, which keeps the partition closed.
 pub(crate) fn refused(ring: &Ring, dir: &Path) -> io::Result<Option<OpenError>> {
     let reason = ring.read_file_if_there(&dir.join(DAMAGED_FILE))?;
     Ok(reason.map(|reason| OpenError::Refused {
@@ -83,7 +83,7 @@ pub(crate) fn refused(ring: &Ring, dir: &Path) -> io::Result<Option<OpenError>> 
     }))
 }
 
-/// Removes the files that only waited for that.
+/// Removes the files that were renamed for deletion.
 pub(crate) async fn remove_deleted(ring: &Ring, dir: &Path) -> io::Result<()> {
     for entry in ring.list_dir(dir)? {
         let name = entry.name();
@@ -94,8 +94,7 @@ pub(crate) async fn remove_deleted(ring: &Ring, dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Gives files of segments the names under which they wait to be removed; returns those of the ones
-/// that were there.
+/// Renames segment files for later deletion. Returns the new paths of those that existed.
 pub(crate) async fn retire(
     ring: &Ring,
     files: impl IntoIterator<Item = PathBuf>,
@@ -121,13 +120,13 @@ pub(crate) async fn unlink_segment(ring: &Ring, dir: &Path, base: i64) -> io::Re
     Ok(())
 }
 
-/// Takes its place from a directory that is to be removed, durably: a power cut while its files are removed
-/// must not bring a part of them back there. Returns its new path.
+/// Durably renames a directory for deletion and returns its new path. This way a power failure
+/// during the removal cannot leave some of its files under the partition's name.
 pub(crate) async fn take_name(ring: &Ring, dir: &Path) -> io::Result<PathBuf> {
     displace(ring, dir, directory::DELETED_SUFFIX).await
 }
 
-/// Takes its place from a directory that nothing proves to be dead. It stays whole, under a name that tells.
+/// Renames a directory that is not known to be obsolete to `-stray`, and keeps its content.
 pub(crate) async fn set_aside(ring: &Ring, dir: &Path) -> io::Result<()> {
     let stray = displace(ring, dir, directory::STRAY_SUFFIX).await?;
     tracing::warn!(
@@ -151,8 +150,8 @@ pub(crate) async fn displace(ring: &Ring, dir: &Path, suffix: &str) -> io::Resul
     Ok(displaced)
 }
 
-/// The files in a directory that a log has made, and whether there are others. The one that says which topic
-/// they belong to comes last, so that it outlasts them.
+/// Lists the log's own files in a directory, and returns whether there are others. The metadata
+/// file comes last, so that it is removed last.
 pub(crate) fn own_files(ring: &Ring, dir: &Path) -> io::Result<(Vec<PathBuf>, bool)> {
     let entries = ring.list_dir(dir)?;
     let is_own = |entry: &DirEntry| !entry.is_dir && directory::is_own_file(entry.name());
@@ -162,7 +161,7 @@ pub(crate) fn own_files(ring: &Ring, dir: &Path) -> io::Result<(Vec<PathBuf>, bo
     Ok((paths, !others.is_empty()))
 }
 
-/// Removes the files of a deleted log, and the directory unless somebody else has put something there.
+/// Removes the files of a deleted log, and the directory too unless it has foreign files.
 pub(crate) async fn remove_own(ring: &Ring, dir: &Path) -> io::Result<()> {
     let (files, has_others) = own_files(ring, dir)?;
     for file in files {
@@ -183,20 +182,20 @@ pub(crate) async fn adopt_dir(
 ) -> io::Result<()> {
     if topic_of(ring, dir)? == DirectoryTopic::Is(topic_id) {
         if list(ring, dir)?.0.is_empty() {
-            // Its metadata may have just been written: no segment may last without it.
+            // The metadata file may just have been written. It must be durable before any segment.
             ring.sync_dir(dir).await?;
         }
         return Ok(());
     }
-    // those of deleted topics were removed before
+    // Directories of deleted topics have already been removed.
     make_dir(ring, pool, dir, topic_id, &|_| false).await
 }
 
-/// Makes the directory of a partition, durably but for its name. What is in its place is removed only when it
-/// belongs to a topic that the metadata says is deleted.
+/// Creates a partition directory with durable content; the caller syncs the parent. An existing
+/// directory is removed only if the metadata says that its topic is deleted.
 ///
 /// # Errors
-/// There are records already, of this topic or of nobody knows which; or a file cannot be written.
+/// The directory already has records of this or an unknown topic, or a file cannot be written.
 pub(crate) async fn make_dir(
     ring: &Ring,
     pool: &ExtentPool,
@@ -208,7 +207,8 @@ pub(crate) async fn make_dir(
         ring.make_dir(dir).await?;
     } else if !is_unfinished(ring, dir, topic_id)? {
         match topic_of(ring, dir)? {
-            // A log created over its own records: a bug of the caller that must not cost them.
+            // Creating a log over its own records is a bug in the caller, and must not destroy
+            // them.
             DirectoryTopic::Is(found) if found == topic_id => {
                 return Err(io::ErrorKind::AlreadyExists.into());
             }
@@ -229,7 +229,7 @@ pub(crate) async fn make_dir(
     ring.sync_dir(dir).await
 }
 
-/// Whether a directory is what a stop leaves that came while it was made: empty, or with its metadata alone.
+/// Whether a crash interrupted the directory's creation: it is empty or has only its metadata.
 fn is_unfinished(ring: &Ring, dir: &Path, topic_id: Uuid) -> io::Result<bool> {
     let is_own = topic_of(ring, dir)? == DirectoryTopic::Is(topic_id);
     let mut entries = ring.list_dir(dir)?.into_iter();
@@ -252,10 +252,10 @@ pub(crate) fn list(ring: &Ring, dir: &Path) -> io::Result<(Vec<i64>, Vec<i64>)> 
     Ok((bases, snapshots))
 }
 
-/// What the snapshots of a partition tell.
+/// The state recovered from a partition's snapshots.
 #[derive(Debug, Default)]
 pub(crate) struct Snapshots {
-    /// The newest recovery point that belongs to the segments that are there.
+    /// The newest recovery point that matches the existing segments.
     pub(crate) point: Option<RecoveryPoint>,
     pub(crate) producers: Producers,
     /// Everything before this offset was synced once, whether the segments still have it or not.
@@ -263,12 +263,12 @@ pub(crate) struct Snapshots {
 }
 
 impl Snapshots {
-    /// Reads them, the newest first, until one can be used. `read` reads a file, and `bytes_of` says
-    /// how long one is.
+    /// Reads the snapshots, newest first, until one is usable. `read` reads a file, and `bytes_of`
+    /// returns its size.
     ///
     /// # Errors
-    /// Those of `read`: one that cannot be read is not passed over, because an older one may lack
-    /// what was deleted since.
+    /// `read` failed. An unreadable snapshot is not skipped, because an older one may need segments
+    /// that have since been deleted.
     pub(crate) fn read(
         dir: &Path,
         bases: &[i64],
@@ -320,12 +320,12 @@ fn is_usable(
     bytes_of(&path).is_ok_and(|bytes| bytes >= point.position)
 }
 
-/// The offsets that the segments cannot tell. Without the file the log starts where its segments
-/// do, and nothing counts as compacted.
+/// Reads `partition.offsets`. Without the file, the log starts at its first segment and nothing
+/// counts as compacted.
 ///
 /// # Errors
-/// It cannot be read, or is damaged: then the partition is not opened, because deleted records
-/// would be there again.
+/// The file is unreadable or corrupt. The partition is then not opened, because deleted records
+/// would reappear.
 pub(crate) fn read_offsets(ring: &Ring, dir: &Path) -> io::Result<PartitionOffsets> {
     let path = dir.join(directory::OFFSETS_FILE);
     let Some(text) = ring.read_file_if_there(&path)? else {
@@ -335,7 +335,7 @@ pub(crate) fn read_offsets(ring: &Ring, dir: &Path) -> io::Result<PartitionOffse
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
 }
 
-/// The leader epochs; none when there is no file, or a damaged one.
+/// Reads the leader epochs. The result is empty if the file is missing or corrupt.
 pub(crate) fn read_epochs(ring: &Ring, dir: &Path) -> io::Result<LeaderEpochs> {
     let path = dir.join(directory::EPOCHS_FILE);
     let Some(text) = ring.read_file_if_there(&path)? else {
@@ -348,7 +348,7 @@ pub(crate) fn read_epochs(ring: &Ring, dir: &Path) -> io::Result<LeaderEpochs> {
     }))
 }
 
-/// What the files of a partition have without the journals.
+/// How much of a log its own files cover, without the journals.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Covered {
     /// Segments that begin before this offset are complete, and may have been deleted or compacted since.
@@ -357,8 +357,8 @@ pub(crate) struct Covered {
     pub(crate) durable_before: i64,
 }
 
-/// Looks at what the journals need not tell; a swap of compacted segments that was interrupted is
-/// completed for it.
+/// Determines what need not be replayed from the journals. Completes an interrupted swap of
+/// compacted segments first.
 pub(crate) async fn covered(ring: &Ring, dir: &Path) -> io::Result<Covered> {
     swap::complete(ring, dir).await?;
     let offsets = read_offsets(ring, dir)?;

@@ -1,26 +1,26 @@
-//! The offsets of a partition that its segments cannot tell, `partition.offsets`: where the log
-//! starts, and up to where it has been compacted. Pure: a small text and back.
+//! The file `partition.offsets`, with the offsets that cannot be derived from the segments: the log
+//! start offset and the progress of compaction. Pure: it encodes and decodes a small text.
 //!
-//! The file is replaced as a whole, and is durable before anything relies on it. It has a
-//! checksum: an older value would bring deleted records back.
+//! The file is replaced atomically, and is durable before anything relies on it. It has a checksum,
+//! because an older value would bring deleted records back.
 
 use thiserror::Error;
 
-/// See the module's documentation.
+/// The content of `partition.offsets`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct PartitionOffsets {
     /// Records before this offset are deleted, whether a segment still holds them or not.
     pub log_start: i64,
     /// Kafka's first dirty offset: everything before it has been compacted.
     pub first_dirty: i64,
-    /// Before this offset others may be missing, because segments are being compacted or were: so
-    /// the journal has nothing to add to segments that begin before it.
+    /// Below this offset, compaction may have left gaps. The journal is therefore not replayed into
+    /// segments that begin before it.
     pub gaps_below: i64,
     /// From here to `log_start` the records are in the remote tier only. A file that has it is of version 1.
     pub tier_start: Option<i64>,
 }
 
-/// Why the file does not count.
+/// Why the file is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum OffsetsFileError {
     #[error("partition offsets of version other than 0 and 1")]
@@ -32,7 +32,7 @@ pub enum OffsetsFileError {
 const CHECKSUM: &str = "crc32c: ";
 
 impl PartitionOffsets {
-    /// The log start offset that clients see: of both tiers.
+    /// The log start offset that clients see, including the remote tier.
     #[must_use]
     pub fn earliest(self) -> i64 {
         self.tier_start.unwrap_or(self.log_start)
@@ -56,7 +56,7 @@ impl PartitionOffsets {
     /// Reads what [`Self::to_text`] wrote.
     ///
     /// # Errors
-    /// Another version, or anything that is not exactly as it was written.
+    /// The version is unknown, or the text is not exactly what was written.
     pub fn from_text(text: &str) -> Result<Self, OffsetsFileError> {
         let mut lines = text.lines();
         match lines.next().and_then(|line| line.strip_prefix("version: ")) {

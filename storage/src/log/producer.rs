@@ -1,12 +1,12 @@
-//! What a log remembers of one producer: epoch, last batches, open transaction. Pure.
+//! The state of one producer in a log: its epoch, last batches and open transaction. Pure.
 
 /// Batches remembered per producer: the in-flight maximum of an idempotent Kafka client.
 pub const BATCHES_PER_PRODUCER: usize = 5;
 
-/// The coordinator epoch of a producer whose transactions none has ended.
+/// The coordinator epoch of a producer that has no transaction marker yet.
 pub const NO_COORDINATOR_EPOCH: i32 = -1;
 
-/// One remembered batch.
+/// The metadata of a recent batch, kept to detect duplicates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct BatchMark {
     pub first_sequence: i32,
@@ -16,18 +16,18 @@ pub struct BatchMark {
     pub timestamp: i64,
 }
 
-/// What is remembered of one producer.
+/// The state of one producer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Producer {
     pub epoch: i16,
-    /// When it was heard last, by the clock or by its batches' times, whichever is later; expiry
-    /// counts from it.
+    /// The time of its last activity: the later of the broker's clock and its batch's timestamp.
+    /// Expiration counts from it.
     pub last_timestamp: i64,
-    /// Of whoever ended its last transaction here; [`NO_COORDINATOR_EPOCH`] before.
+    /// The coordinator epoch of its last marker, or [`NO_COORDINATOR_EPOCH`].
     pub coordinator_epoch: i32,
-    /// Where the transaction begins that it has open here.
+    /// The first offset of its open transaction in this partition.
     pub txn_first_offset: Option<i64>,
-    /// Where its last transaction here ended, as far as that is known since the log was opened.
+    /// The offset of its last marker, if one was seen since the log was opened.
     pub last_marker_offset: Option<i64>,
     marks: [BatchMark; BATCHES_PER_PRODUCER],
     marks_count: u8,
@@ -66,7 +66,7 @@ impl Producer {
         }
     }
 
-    /// Takes up the epoch of a batch or marker; sequences begin anew with another one.
+    /// Applies the epoch of a batch or marker. A new epoch resets the sequence.
     pub(super) fn set_epoch(&mut self, epoch: i16) {
         if self.epoch != epoch {
             self.epoch = epoch;

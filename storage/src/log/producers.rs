@@ -1,10 +1,10 @@
-//! What the log remembers of idempotent producers: per producer id the epoch, the last five
-//! batches and the open transaction. It finds duplicates, gaps, stale epochs and what does not
-//! belong into a transaction. Pure; time is a parameter.
+//! The producer state of a log: the epoch, last five batches and open transaction of each producer
+//! id. It detects duplicates, sequence gaps, stale epochs and non-transactional writes during a
+//! transaction. Pure; time is a parameter.
 //!
-//! As in Kafka 4.x an unknown producer may begin with any sequence, because its state may have
-//! expired, and a duplicate older than five batches is out of order. Nobody expires while its
-//! transaction is open.
+//! As in Kafka 4.x, an unknown producer may begin with any sequence, because its state may have
+//! expired, and a duplicate older than five batches is out of order. A producer with an open
+//! transaction never expires.
 
 use std::collections::BTreeMap;
 
@@ -44,11 +44,11 @@ pub enum SequenceError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sequence {
     New,
-    /// Already in the log, there.
+    /// A duplicate of this batch in the log.
     Duplicate(BatchMark),
 }
 
-/// A transaction of which the log has the marker.
+/// A completed transaction, whose marker is in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Ended {
     pub producer_id: i64,
@@ -66,8 +66,7 @@ pub struct Producers {
 }
 
 impl Producers {
-    /// Whether a batch of an idempotent producer follows what is known. A batch without producer
-    /// id is always new.
+    /// Validates a batch against its producer's state. A batch without a producer id is always new.
     ///
     /// # Errors
     /// The sequence leaves a gap or goes back, or the epoch is stale.
@@ -80,7 +79,8 @@ impl Producers {
             return Ok(Sequence::New);
         };
         match Self::follows(producer, header) {
-            // a batch that is known stays known: the producer may only seem silent, to a clock that has jumped
+            // Check expiration only after an error, so that duplicates are still detected: the
+            // producer may only appear idle because the clock jumped.
             Err(_) if expiry.expired(producer) => Ok(Sequence::New),
             checked => checked,
         }
@@ -97,7 +97,7 @@ impl Producers {
         }
         let outside = producer.txn_first_offset.is_some() && !header.is_transactional();
         if header.base_sequence == NO_SEQUENCE {
-            // what a coordinator writes for a producer has no sequences
+            // Batches that a coordinator writes for a producer have no sequence.
             return if outside {
                 Err(SequenceError::OutsideTransaction { producer_id })
             } else {
@@ -116,7 +116,7 @@ impl Producers {
             }
             match producer.marks().last() {
                 Some(mark) => next_sequence(mark.last_sequence),
-                // a marker brought the epoch
+                // The epoch came from a marker, so the sequence starts at 0.
                 None => 0,
             }
         };
@@ -133,7 +133,7 @@ impl Producers {
         Ok(Sequence::New)
     }
 
-    /// Whether a marker may end what its producer has open, or follow what is known of it.
+    /// Validates a marker against its producer's state.
     ///
     /// # Errors
     /// The epoch of the producer or of the coordinator is stale.
@@ -143,7 +143,7 @@ impl Producers {
             return Ok(());
         };
         let (current, got) = (producer.epoch, marker.producer_epoch);
-        // the same epoch is a marker sent again, when nothing is open
+        // With no open transaction, the same epoch means that the marker is a retry.
         let same_is_stale = marker.bumps_epoch && producer.txn_first_offset.is_some();
         if got < current || (got == current && same_is_stale) {
             return Err(SequenceError::StaleEpoch {
@@ -163,14 +163,14 @@ impl Producers {
         Ok(())
     }
 
-    /// Remembers a batch that is in the log now, with its final offsets. At most
-    /// `producers_max` producers are kept; beyond that the longest silent ones are forgotten.
-    /// `now_ms` counts for the age, as records may bring times of long ago.
+    /// Records an appended batch, with its final offsets. Beyond `producers_max` producers, the
+    /// longest idle ones are evicted. Their age also depends on `now_ms`, because records may have
+    /// old timestamps.
     pub fn record(&mut self, header: &BatchHeader, now_ms: i64, producers_max: usize) {
         if !header.has_producer_id() {
             return;
         }
-        let producer = self.heard_of(header, now_ms, producers_max);
+        let producer = self.touch(header, now_ms, producers_max);
         if header.base_sequence != NO_SEQUENCE {
             producer.push(BatchMark {
                 first_sequence: header.base_sequence,
@@ -186,8 +186,7 @@ impl Producers {
         }
     }
 
-    /// Remembers a marker that is in the log now. Returns the transaction that it ended, if its
-    /// producer had one open.
+    /// Records an appended marker. Returns the transaction that it ended, if one was open.
     pub fn record_marker(
         &mut self,
         header: &BatchHeader,
@@ -196,7 +195,7 @@ impl Producers {
         producers_max: usize,
     ) -> Option<Ended> {
         let marker_offset = header.last_offset();
-        let producer = self.heard_of(header, now_ms, producers_max);
+        let producer = self.touch(header, now_ms, producers_max);
         producer.coordinator_epoch = end.coordinator_epoch;
         producer.last_marker_offset = Some(marker_offset);
         let first_offset = producer.txn_first_offset.take()?;
@@ -209,15 +208,15 @@ impl Producers {
         })
     }
 
-    /// The producer of a batch, with its epoch and its time.
-    fn heard_of(
+    /// Returns the producer of a batch, after updating its epoch and last timestamp.
+    fn touch(
         &mut self,
         header: &BatchHeader,
         now_ms: i64,
         producers_max: usize,
     ) -> &mut Producer {
         if self.by_id.len() >= producers_max && !self.by_id.contains_key(&header.producer_id) {
-            self.forget_longest_silent(producers_max);
+            self.evict_longest_idle(producers_max);
         }
         let producer = self
             .by_id
@@ -228,12 +227,12 @@ impl Producers {
         producer
     }
 
-    /// Forgets who has been silent for too long.
+    /// Removes the producers that have been idle for too long.
     pub fn expire(&mut self, expiry: Expiry) {
         self.by_id.retain(|_, producer| !expiry.expired(producer));
     }
 
-    /// Puts back what a snapshot remembered.
+    /// Restores a producer from a snapshot.
     pub fn restore(&mut self, producer_id: i64, producer: Producer) {
         if let Some(first_offset) = producer.txn_first_offset {
             self.open.insert(first_offset, producer_id);
@@ -266,9 +265,9 @@ impl Producers {
         self.by_id.iter().map(|(id, producer)| (*id, producer))
     }
 
-    /// Forgets a sixteenth at once, so that a flood of ids does not pay a search each time. Open
-    /// transactions are not forgotten: their coordinators bound how many there are.
-    fn forget_longest_silent(&mut self, producers_max: usize) {
+    /// Evicts a sixteenth of the limit at once, so that a flood of new ids does not cause a scan
+    /// for each. Producers with open transactions are kept; their coordinators bound their number.
+    fn evict_longest_idle(&mut self, producers_max: usize) {
         let surplus = (self.by_id.len() + 1).saturating_sub(producers_max);
         let forget = surplus.max(producers_max / 16).min(self.by_id.len());
         let mut ages: Vec<(i64, i64)> = self
@@ -292,8 +291,8 @@ pub struct Expiry {
 
 impl Expiry {
     fn expired(self, producer: &Producer) -> bool {
-        let silent_ms = self.now_ms.saturating_sub(producer.last_timestamp);
-        producer.txn_first_offset.is_none() && silent_ms >= self.expiration_ms
+        let idle_ms = self.now_ms.saturating_sub(producer.last_timestamp);
+        producer.txn_first_offset.is_none() && idle_ms >= self.expiration_ms
     }
 }
 

@@ -1,12 +1,12 @@
-//! What those who read committed records only need to know: up to where everything is decided,
-//! and what was aborted before. Shell; `transactions` and `aborted` hold the rules.
+//! Support for `read_committed` consumers: the last stable offset and the aborted transactions
+//! before it. Shell; `transactions` and `aborted` hold the rules.
 
 use crate::log::aborted::AbortedTransaction;
 use crate::log::producer::Producer;
 use crate::log::{Log, ReadError};
 use runtime::watermark::Watermark;
 
-/// A producer as a log knows it.
+/// A summary of one producer's state in a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProducerState {
     pub producer_id: i64,
@@ -14,16 +14,16 @@ pub struct ProducerState {
     /// -1 when it has written nothing in this epoch.
     pub last_sequence: i32,
     pub last_timestamp: i64,
-    /// -1 when no coordinator has ended a transaction of it.
+    /// -1 if the producer has no transaction marker yet.
     pub coordinator_epoch: i32,
     /// Where its open transaction begins.
     pub txn_first_offset: Option<i64>,
-    /// Where its last transaction ended, as far as that is known since the log was opened.
+    /// The offset of its last marker, if one was seen since the log was opened.
     pub last_marker_offset: Option<i64>,
 }
 
 impl Log {
-    /// First offset that those who read committed records only must not see yet.
+    /// The last stable offset: the first that `read_committed` consumers must not see yet.
     pub fn last_stable(&self) -> &Watermark {
         &self.stable
     }
@@ -35,7 +35,7 @@ impl Log {
         Some(state_of(producer_id, producer))
     }
 
-    /// Every producer that is remembered, in the order of the ids.
+    /// All tracked producers, sorted by id.
     pub fn producers(&self) -> Vec<ProducerState> {
         let state = self.state.borrow();
         let producers = state.producers.iter();
@@ -46,7 +46,7 @@ impl Log {
         all
     }
 
-    /// The aborted transactions with offsets from `from` to before `upto`, by their first offset.
+    /// The aborted transactions that overlap `from..upto`, sorted by first offset.
     ///
     /// # Errors
     /// A file cannot be read.
@@ -58,7 +58,7 @@ impl Log {
         loop {
             let swaps = self.swaps.get();
             let found = self.collect_aborted(from, upto).await;
-            // Segments that were replaced meanwhile may have been passed over.
+            // Retry if segments were replaced meanwhile, because some may have been skipped.
             if self.swaps.get() == swaps {
                 return found;
             }
@@ -88,7 +88,7 @@ impl Log {
         Ok(found)
     }
 
-    /// The first segment that may list such a transaction, or the next one after another.
+    /// The next segment, after `after` if given, that may list a transaction in `from..upto`.
     fn next_aborted(&self, after: Option<i64>, from: i64, upto: i64) -> Option<i64> {
         let state = self.state.borrow();
         let first = state.segment_of(from);
@@ -100,7 +100,7 @@ impl Log {
         found.map(|segment| segment.base_offset)
     }
 
-    /// Follows the high watermark, or a log start offset that has moved: more transactions may be decided by that.
+    /// Updates the last stable offset after the high watermark or the log start offset has moved.
     pub(super) fn advance_last_stable(&self) {
         let high_watermark = self.high_watermark.get();
         let mut state = self.state.borrow_mut();

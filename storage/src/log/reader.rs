@@ -1,6 +1,6 @@
 //! Reads of one segment: from the tail when it is in memory, else from the file. Shell.
 //!
-//! A sealed segment is answered with a file range; an unsealed one is read past the page cache,
+//! A read of a sealed segment returns a file range. An unsealed segment is read with direct I/O,
 //! because its file still changes.
 
 use std::ops::Range;
@@ -16,10 +16,10 @@ use crate::log::{Log, ReadError};
 use runtime::extent::ExtentSlice;
 use runtime::ring::File;
 
-/// How much is read at once in search of a batch.
+/// The size of one read while searching for a batch.
 const WINDOW_BYTES: u64 = 16 * 1024;
 
-/// What a read asks for.
+/// The parameters of a read.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Want {
     pub(super) offset: i64,
@@ -42,7 +42,7 @@ impl First {
     }
 }
 
-/// What a read of a sealed segment came to.
+/// The result of reading a sealed segment.
 enum Sealed {
     Read(LogSlice),
     /// There is no batch from the wanted offset to before this one.
@@ -78,11 +78,11 @@ impl Bounds {
 /// What a read found in memory.
 pub(super) struct InMemory {
     pub(super) slice: LogSlice,
-    /// It begins in the older half of what the log has there, so it would soon not be there any more.
+    /// The read begins in the older half of the tail, so the data will soon be evicted.
     pub(super) is_late: bool,
 }
 
-/// The answer when the tail has all of it.
+/// Serves a read from the tail, if all of the data is there.
 pub(super) fn from_memory(state: &State, want: &Want) -> Option<InMemory> {
     let at = state.segment_of(want.offset);
     let segment = &state.segments[at];
@@ -91,7 +91,8 @@ pub(super) fn from_memory(state: &State, want: &Want) -> Option<InMemory> {
     let first = find_first(u64::from(entry.position), want.offset, header_at)?;
     let bounds = bounds_of(state, at);
     if !bounds.holds(&first.header) {
-        // The last page came from the file at the start: whoever reads files names its damage.
+        // The last page was loaded from the file at startup. Let the file path report the
+        // corruption.
         return None;
     }
     let end = find_end(&segment.index, &first, want, bounds, header_at);
@@ -102,7 +103,8 @@ pub(super) fn from_memory(state: &State, want: &Want) -> Option<InMemory> {
     Some(InMemory { slice, is_late })
 }
 
-/// Where a search for `offset` begins, behind the start of what is in memory; `None` when it begins before.
+/// Returns the start of the tail and the index entry at which a search for `offset` begins, or
+/// `None` if that entry is not in the tail.
 pub(super) fn entry_in_memory(segment: &Segment, offset: i64) -> Option<(u64, IndexEntry)> {
     let start = segment.tail.start()?;
     if !segment.has_index() {
@@ -152,7 +154,8 @@ struct End {
     offset: i64,
 }
 
-/// The last boundary within all limits. `header_at` may know no header: then the index decides.
+/// Finds the last batch boundary within all limits. If `header_at` returns no header, only the
+/// index is used.
 fn find_end(
     index: &Index,
     first: &First,
@@ -189,7 +192,7 @@ fn find_end(
     end
 }
 
-/// The segment is not in the log any more.
+/// The error for a segment that is no longer in the log.
 fn out_of_range(state: &State) -> ReadError {
     ReadError::OutOfRange {
         start: state.start_offset,
@@ -207,7 +210,7 @@ impl Segment {
 }
 
 impl Log {
-    /// The answer when a part of it is no longer in memory.
+    /// Serves a read whose data is not all in memory.
     pub(super) async fn read_files(&self, mut want: Want) -> Result<LogSlice, ReadError> {
         loop {
             self.not_swapping().await;
@@ -229,7 +232,8 @@ impl Log {
                 if self.is_unsealed(bounds.base_offset) && !is_cut() {
                     return read;
                 }
-                // Sealed meanwhile, and perhaps replaced by compaction: what was read may be of both.
+                // The segment was sealed meanwhile and may have been compacted, so the data may mix
+                // both versions. Retry.
                 continue;
             }
             let read = self.read_sealed(bounds.base_offset, want).await;
@@ -238,7 +242,7 @@ impl Log {
             }
             match read? {
                 Sealed::Read(slice) => return Ok(slice),
-                // Compaction left nothing from the offset on: the next segment has what follows.
+                // Compaction removed the rest of this segment, so continue in the next one.
                 Sealed::NothingBefore(offset) => want.offset = offset,
                 Sealed::Replaced => {}
             }
@@ -313,8 +317,9 @@ impl Log {
         Ok(LogSlice::from_memory(slices.into_iter(), end.offset))
     }
 
-    /// A range of a segment: from memory what is there, from the file what precedes it. What is in
-    /// memory is taken before the wait, because only what is in the file is ever dropped.
+    /// Loads a range of a segment, from memory where possible and from the file before that. The
+    /// part in memory is taken before awaiting, because only data that is in the file is ever
+    /// evicted.
     async fn load(
         &self,
         base: i64,
@@ -338,9 +343,9 @@ impl Log {
         Ok(slices)
     }
 
-    /// Walks over the headers of a segment from a boundary to the batch that holds `offset`, or the
-    /// first one behind it. `None` when there is none. Batches of other offsets than the segment
-    /// has, or a gap that compaction did not make, are damage.
+    /// Scans batch headers from a boundary to the batch that contains `offset`, or the first one
+    /// after it; returns `None` if there is none. A batch outside the segment's offsets, or a gap
+    /// that compaction did not make, is corruption.
     async fn find_in_file(
         &self,
         bounds: Bounds,
@@ -379,7 +384,7 @@ impl Log {
                 .iter()
                 .flat_map(|piece| piece.iter().copied())
                 .collect();
-            // A header that the window cuts is read again at the front of the next one.
+            // A header that straddles the end of the window is read again in the next one.
             while let Some(front) = window.get(to_usize(position - start)..)
                 && front.len() >= BATCH_HEADER_BYTES
             {

@@ -1,4 +1,5 @@
-//! A value that can be replaced while it is borrowed. The former ones stay in memory, so it is for what happens seldom. Pure.
+//! A value that can be replaced while it is borrowed. Old values stay in memory, so it suits only
+//! rare changes. Pure.
 
 use std::cell::OnceCell;
 use std::ops::Deref;

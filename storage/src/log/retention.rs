@@ -1,15 +1,15 @@
-//! Which segments a log no longer keeps. Pure; Kafka's rules: what lies wholly before the log
-//! start offset, what is beyond `retention.bytes`, what is older than `retention.ms` by its
-//! largest timestamp. Always a prefix of the log, and never anything that is not committed.
+//! Decides which segments retention deletes. Pure; it follows Kafka's rules: segments wholly before
+//! the log start offset, beyond `retention.bytes`, or older than `retention.ms` by their largest
+//! timestamp. It only deletes a prefix of the log, and never uncommitted records.
 
-/// `retention.ms` and `retention.bytes`; none keeps records whatever their age, or their size.
+/// `retention.ms` and `retention.bytes`. `None` means no limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Retention {
     pub ms: Option<i64>,
     pub bytes: Option<u64>,
 }
 
-/// A segment as retention looks at it.
+/// The properties of a segment that retention needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OldSegment {
     /// The offset after its last one.
@@ -17,22 +17,22 @@ pub struct OldSegment {
     pub bytes: u64,
 }
 
-/// Judges the segments of a log, oldest first, until one is kept.
+/// Checks the segments of a log, oldest first, until one is kept.
 #[derive(Debug, Clone, Copy)]
 pub struct RetentionCheck {
     retention: Retention,
     log_start_offset: i64,
     high_watermark: i64,
     now_ms: i64,
-    /// Of the segments not yet deleted.
+    /// The size of the segments that are not deleted yet.
     bytes_left: u64,
 }
 
-/// What becomes of a segment.
+/// The retention decision for a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
     Delete,
-    /// It goes when its largest timestamp is before this.
+    /// Delete it if its largest timestamp is before this time.
     DeleteIfBefore(i64),
     Keep,
 }
@@ -56,7 +56,7 @@ impl RetentionCheck {
         }
     }
 
-    /// What becomes of the next segment, all before it being deleted.
+    /// Decides on the next segment, given that all earlier ones are deleted.
     #[must_use]
     pub fn judge(&self, segment: OldSegment) -> Verdict {
         if segment.end_offset > self.high_watermark || segment.bytes == 0 {
@@ -76,7 +76,7 @@ impl RetentionCheck {
         }
     }
 
-    /// The segment is deleted.
+    /// Records that the segment is deleted.
     pub fn note_deleted(&mut self, segment: OldSegment) {
         self.bytes_left = self.bytes_left.saturating_sub(segment.bytes);
     }

@@ -1,5 +1,5 @@
-//! When a new segment begins. Pure; Kafka's rules: by size, by age of the first batch, when the
-//! index is full, and when an offset would no longer fit next to the segment's base offset.
+//! Decides when to roll a new segment. Pure; it follows Kafka's rules: by size, by age of the first
+//! batch, when the index is full, and when an offset relative to the base offset would overflow.
 
 /// What the active segment looks like before an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,10 +30,10 @@ pub struct RollLimits {
     pub index_bytes_max: u64,
 }
 
-/// No segment is longer, whatever the configuration says: Kafka's positions are of 31 bits.
+/// The hard limit on a segment's size, because Kafka's positions have 31 bits.
 const SEGMENT_BYTES_MAX: u64 = i32::MAX as u64;
 
-/// Whether the arrival begins a new segment. An empty segment takes any batch.
+/// Whether this append must roll a new segment. An empty segment accepts any batch.
 #[must_use]
 pub fn must_roll(segment: &SegmentAge, arrival: &Arrival, limits: &RollLimits) -> bool {
     if segment.bytes == 0 {

@@ -1,4 +1,4 @@
-//! Walks over the batches of a sealed segment, each with its checksum. Shell.
+//! Iterates over the batches of a sealed segment and verifies their checksums. Shell.
 
 use std::io;
 use std::path::Path;
@@ -11,7 +11,7 @@ use runtime::extent::ExtentPool;
 use runtime::ring::{File, FileOptions, Ring};
 use thiserror::Error;
 
-/// Why a walk ends before the segment does.
+/// Why a scan stopped before the end of the segment.
 #[derive(Debug, Error)]
 pub enum ScanError {
     #[error("segment {segment_base} is damaged at byte {position}: {reason}")]
@@ -40,7 +40,7 @@ impl From<ScanError> for ReadError {
     }
 }
 
-/// A walk over a segment from its beginning.
+/// A scan of a segment from its beginning.
 pub(crate) struct SegmentScan {
     window: Window,
     base_offset: i64,
@@ -75,7 +75,7 @@ impl SegmentScan {
         self.position
     }
 
-    /// Passes over everything before a batch that begins at `position`.
+    /// Skips to the batch that begins at `position`.
     pub(crate) fn skip_to(&mut self, position: u64) {
         self.position = position;
     }

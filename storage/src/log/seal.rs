@@ -1,5 +1,5 @@
-//! The end of a segment's growth: its file gets everything, is cut to its size and synced; from
-//! then on it is immutable and may be read through the page cache. Shell.
+//! Seals a rolled segment: writes its remaining data, truncates the file to size and syncs it. The
+//! file is then immutable and may be read through the page cache. Shell.
 
 use std::io;
 use std::rc::Rc;

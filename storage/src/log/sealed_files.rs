@@ -1,4 +1,5 @@
-//! The files of sealed segments as reads need them: opened on the first read, their index loaded or built again. Shell.
+//! Opens the files of sealed segments on the first read, and loads or rebuilds their indexes.
+//! Shell.
 
 use crate::log::aborted::AbortedIndex;
 use crate::log::index::{BatchPlace, Index};
@@ -21,8 +22,8 @@ use std::time::Duration;
 const SECOND_FILE_WITHIN: Duration = Duration::from_secs(1);
 
 impl Log {
-    /// The file and the index of a sealed segment that belong together; `None` when the segment is
-    /// no longer in the log.
+    /// Returns a sealed segment's bounds, file and index, consistent with each other, or `None` if
+    /// the segment is no longer in the log.
     pub(super) async fn sealed_parts(
         &self,
         base: i64,
@@ -46,8 +47,8 @@ impl Log {
         }
     }
 
-    /// Resolves when no segment is being replaced; returns how often that has happened. Whoever
-    /// opens a file looks again afterwards: what it has may be of a segment that is gone.
+    /// Waits until no segment is being replaced, and returns the swap count. After opening a file,
+    /// the caller must check the count again, because the segment may have been replaced.
     pub(super) async fn not_swapping(&self) -> u64 {
         self.changed.until(|| !self.swapping.get()).await;
         self.swaps.get()
@@ -102,7 +103,7 @@ impl Log {
         Ok((index, self.read_aborted(base).await?))
     }
 
-    /// An index that is damaged or missing is made again, in memory, from the batches of its segment.
+    /// Rebuilds a corrupt or missing index in memory from the segment's batches.
     pub(super) async fn rebuild_index(&self, base: i64, bytes: u64) -> Result<Index, ReadError> {
         tracing::error!("{}: the index of segment {base} is damaged", self.id);
         let path = directory::segment_path(&self.dir.path, base);
@@ -146,7 +147,7 @@ impl Log {
         }
     }
 
-    /// The aborted transactions of a sealed segment, when its file is to be read.
+    /// Reads the transaction index of a sealed segment, if it has one.
     pub(super) async fn read_aborted(&self, base: i64) -> io::Result<Option<AbortedIndex>> {
         let has_some = {
             let state = self.state.borrow();
@@ -197,7 +198,7 @@ impl Log {
         }
     }
 
-    /// A file of a segment cannot be read: no error when the segment is not in the log any more.
+    /// Handles a read error: ignores it if the segment is no longer in the log.
     pub(super) fn unreadable(&self, base: i64, error: ReadError) -> Result<(), ReadError> {
         match self.state.borrow().by_base(base) {
             Some(_) => Err(error),
@@ -214,7 +215,8 @@ impl Log {
         };
         loop {
             let direct = self.store.ring.open(path, options).await?;
-            // With few descriptors left, readers that each keep one and wait for another would wait for ever.
+            // Time out and retry: with few descriptors left, readers that each hold one and wait
+            // for another would deadlock.
             if let Ok(cached) = tasks::timeout(SECOND_FILE_WITHIN, self.open_by_name(path)).await {
                 return Ok(SegmentFile::new(direct, cached?, path.to_owned()));
             }

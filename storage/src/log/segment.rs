@@ -1,6 +1,6 @@
-//! One segment as its log knows it: how far it is appended, gathered into the journal, written
-//! to its file and durable; its index; its part of the tail. Holds no rule but the order of
-//! these positions, and does no I/O.
+//! The in-memory state of one segment: its index, its part of the tail, and how far it has been
+//! appended, gathered into the journal, written and made durable. It only keeps these positions in
+//! order, and does no I/O.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -27,35 +27,35 @@ pub(crate) struct Segment {
     pub(crate) first_timestamp: Option<i64>,
     /// Bytes appended.
     pub(crate) appended: u64,
-    /// Bytes that a journal entry or a direct write has taken charge of.
+    /// Bytes that have been handed to a journal entry or a direct write.
     pub(crate) gathered: u64,
 
     /// Start of the first page that no write to the file has taken yet.
     pub(crate) issued: u64,
-    /// Writes to the file under way, in order: where each ends, and whether it is done.
+    /// Writes in flight, in order: the end of each and whether it has completed.
     writes: VecDeque<(u64, bool)>,
     /// Bytes that are in the file, synced or not.
     pub(crate) flushed: u64,
-    /// Shared with the reads under way of a sealed segment.
+    /// Shared with reads in flight once the segment is sealed.
     pub(crate) index: Rc<Index>,
     /// Entries that the index file has already.
     pub(crate) index_saved: usize,
     /// Transactions that were aborted by a marker in this segment.
     pub(crate) aborted: AbortedIndex,
-    /// Entries of it that the file has already.
+    /// The number of those entries that are already in the file.
     pub(crate) aborted_saved: usize,
     pub(crate) tail: Tail,
-    /// What the scrub found in its file, in the order of the file.
+    /// Corrupt ranges that the scrubber found, in file order.
     pub(crate) damaged: Vec<DamagedPlace>,
     pub(crate) stage: Stage,
 }
 
-/// The life of a segment.
+/// The lifecycle stage of a segment.
 #[derive(Debug)]
 pub(crate) enum Stage {
-    /// Written to. The writer is made by the first flush.
+    /// The active segment. The first flush creates the writer.
     Open(Option<Rc<SegmentWriter>>),
-    /// Complete, but its file is not. The producers are those at its end.
+    /// Rolled, but the file is not complete yet. `producers` is the state at the segment's end.
     Closing {
         writer: Option<Rc<SegmentWriter>>,
         producers: Box<Producers>,
@@ -68,8 +68,8 @@ pub(crate) enum Stage {
     },
 }
 
-/// Pages on their way to the segment's file. The first one is a slice of its own, and the last one is padded
-/// when the range ends inside of it.
+/// A write of pages to the segment's file. The first page is a separate slice, and the last one is
+/// padded if the range ends inside it.
 #[derive(Debug)]
 pub(crate) struct PageWrite {
     pub(crate) slices: Vec<ExtentSlice>,
@@ -110,7 +110,7 @@ impl Segment {
         segment
     }
 
-    /// Says that `bytes` are in the file and synced.
+    /// Records that `bytes` are in the file and synced.
     pub(crate) fn set_all_written(&mut self, bytes: u64) {
         self.appended = bytes;
         self.gathered = bytes;
@@ -151,14 +151,14 @@ impl Segment {
         Some(PageWrite { slices, range })
     }
 
-    /// Takes everything that no write has taken yet: whole pages, and behind them a copy of the partial last one
-    /// with a closing header, when the file does not have all of it. Of a segment that fills its last page only the
-    /// header is missing then.
+    /// Takes everything that is not yet being written: whole pages, then a copy of the partial last
+    /// page with a closing header, unless the file already has it. If the data ends at a page
+    /// boundary, only the header remains to be written.
     pub(crate) fn take_rest(&mut self, pool: &ExtentPool) -> Option<PageWrite> {
         let range = self.issued..self.appended;
         if self.appended > self.flushed {
             if range.is_empty() {
-                return None; // under way
+                return None; // already in flight
             }
             self.issued = page_floor(range.end);
             self.writes.push_back((range.end, false));
@@ -178,7 +178,7 @@ impl Segment {
             .collect()
     }
 
-    /// Notes that a write is done.
+    /// Records that a write has completed.
     pub(crate) fn pages_written(&mut self, range: &Range<u64>) {
         if let Some(write) = self.writes.iter_mut().find(|(end, _)| *end == range.end) {
             write.1 = true;

@@ -1,4 +1,5 @@
-//! What opening a log leaves on the disk: segments that end where the log ends, with indexes that are whole. Shell.
+//! Fixes up the files when a log is opened, so that segments end where the log ends and indexes are
+//! complete. Shell.
 
 use crate::durable_file;
 use crate::log::directory;
@@ -9,8 +10,9 @@ use runtime::ring::{FileOptions, Ring};
 use std::io;
 use std::path::Path;
 
-/// Cuts a segment after its last batch; says whether something was behind it. What a recovery point does
-/// not cover may be in the page cache alone, as a killed process left it: batches, or the cut itself.
+/// Truncates a segment after its last batch, and returns whether that removed anything. It also
+/// syncs what no recovery point covers, because a killed process may have left batches, or the
+/// truncation itself, only in the page cache.
 pub(super) async fn settle_segment(
     ring: &Ring,
     dir: &Path,
@@ -26,7 +28,8 @@ pub(super) async fn settle_segment(
     Ok(is_cut)
 }
 
-/// Syncs a segment, cut there first if anywhere. A backup made of hard links keeps the whole one.
+/// Syncs a segment, after truncating it to `cut_at` if given. A hard-linked backup keeps all its
+/// data.
 pub(super) async fn make_durable(
     ring: &Ring,
     dir: &Path,
@@ -48,8 +51,8 @@ pub(super) async fn make_durable(
     ring.sync_all(&file).await
 }
 
-/// Makes the file of a segment's aborted transactions say what the scan found, durably; says whether
-/// its name may be new. What a recovery point covers already is durable.
+/// Durably makes a segment's transaction index file match the scan, and returns whether the
+/// directory needs a sync. Entries that a recovery point covers are already durable.
 pub(super) async fn settle_aborted(
     ring: &Ring,
     pool: &ExtentPool,

@@ -1,5 +1,5 @@
-//! What a read returns: memory of the tail, or a range of a sealed segment's file. Never copied,
-//! and free to be sent on by another thread. Shell: it reads files.
+//! The result of a read: tail memory or a range of a sealed segment's file. It is never copied, and
+//! another thread may send it. Shell: it reads files.
 
 use std::io;
 use std::ops::Range;
@@ -12,19 +12,19 @@ use crate::log::units::{page_ceil, page_floor, to_usize};
 use runtime::extent::{ExtentPool, ExtentSlice};
 use runtime::ring::{File, Ring};
 
-/// What is read from a file at once: the next write of the journal waits behind it.
+/// The size of one file read. It is limited because the next journal write queues behind it.
 const PIECE_BYTES: u64 = 256 * 1024;
 
-/// The file of a sealed segment. It never changes any more; it may be unlinked while it is read.
+/// The file of a sealed segment. It is immutable, but may be unlinked while it is being read.
 #[derive(Debug)]
 pub struct SegmentFile {
-    /// Past the page cache, for those who read it for the first time.
+    /// Opened for direct I/O, for data that is read for the first time.
     direct: File,
-    /// Through it, for `sendfile` to the others.
+    /// Opened through the page cache, for `sendfile` of data that is read again.
     cached: File,
     /// The end of what was sent so far.
     sent_upto: AtomicU64,
-    /// Where it was when it was opened.
+    /// The path at the time it was opened.
     path: PathBuf,
 }
 
@@ -63,14 +63,14 @@ impl FileRange {
         self.position + u64::from(self.bytes)
     }
 
-    /// Notes that the range is sent; whether it was before, so that it is worth its place in the
-    /// page cache.
+    /// Records that the range is being sent. Returns whether it was sent before, which makes it
+    /// worth caching.
     #[must_use]
     pub fn is_sent_again(&self) -> bool {
         self.file.sent_upto.fetch_max(self.end(), Ordering::Relaxed) >= self.end()
     }
 
-    /// Reads the range past the page cache.
+    /// Reads the range with direct I/O.
     ///
     /// # Errors
     /// As pread(2); a file shorter than the range is an unexpected end. The log names the file.
@@ -94,7 +94,7 @@ impl FileRange {
             .inspect_err(|error| self.log_unreadable(error))
     }
 
-    /// Reads the range by the page cache, for one who needs its bytes in memory.
+    /// Reads the range into memory through the page cache.
     ///
     /// # Errors
     /// As [`Self::load`].
@@ -169,9 +169,9 @@ pub enum LogPart {
 #[derive(Debug, Clone, Default)]
 pub struct LogSlice {
     pub parts: Vec<LogPart>,
-    /// Of all parts together.
+    /// The total size of all parts.
     pub bytes: usize,
-    /// Exclusive: no batch goes on to it. Means nothing when there are no bytes.
+    /// The exclusive upper bound of the batches' offsets. Meaningless if the slice is empty.
     pub end_offset: i64,
 }
 
@@ -191,7 +191,7 @@ impl LogSlice {
         }
     }
 
-    /// All bytes in one piece of memory, for whoever must look inside.
+    /// Copies all parts into one buffer, for callers that need to parse the batches.
     ///
     /// # Errors
     /// As [`FileRange::load`].

@@ -1,7 +1,9 @@
-//! The recovery point of a partition, `<end offset>.snapshot`: up to where its segments are
-//! synced, and the producers at that point with their open transactions. Pure: bytes to values and back.
+//! The recovery point of a partition, `<end offset>.snapshot`: the position up to which its
+//! segments are synced, and the producer state there, including open transactions. Pure: it encodes
+//! and decodes bytes.
 //!
-//! Written at most checkpoints, at each roll and close; everything before it need not be scanned again.
+//! It is written at most checkpoints, and at each roll and close. Recovery need not scan anything
+//! before it.
 
 use protocol::types::Uuid;
 use thiserror::Error;
@@ -16,12 +18,12 @@ const HEADER_BYTES: usize = 48;
 const CRC_COVERS_FROM: usize = 8;
 const PRODUCER_BYTES: usize = 31;
 const MARK_BYTES: usize = 32;
-/// Older ones are kept for the case that the newest is damaged.
+/// How many snapshots to keep. An older one is the fallback if the newest is corrupt.
 const KEPT: usize = 2;
 /// Stands for no open transaction.
 const NO_OFFSET: i64 = -1;
 
-/// Why a snapshot file does not count; an older one is taken, or the log is scanned.
+/// Why a snapshot file is invalid. Recovery then uses an older one, or scans the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum SnapshotError {
     #[error("not a snapshot, or a damaged one")]
@@ -42,8 +44,8 @@ pub struct RecoveryPoint {
 }
 
 impl RecoveryPoint {
-    /// An entry without bytes: what a journal notes of a log of which everything before this point is
-    /// durable in its segments.
+    /// Builds a note: a journal entry without data which says that everything before this point is
+    /// durable in the segments.
     #[must_use]
     pub(crate) fn to_note(self, topic_id: Uuid, partition: i32) -> EntryHeader {
         EntryHeader {
@@ -60,8 +62,8 @@ impl RecoveryPoint {
     }
 }
 
-/// Takes those out that need no file any more, of all end offsets, the newest last. A log may be truncated to its high
-/// watermark, so one that was made before is kept, or the oldest while there is none.
+/// Removes and returns the snapshots that are no longer needed from the ascending `end_offsets`. A
+/// log may be truncated to its high watermark, so one at or before it is kept, or else the oldest.
 pub(crate) fn take_surplus(end_offsets: &mut Vec<i64>, high_watermark: i64) -> Vec<i64> {
     let newest = end_offsets.len().saturating_sub(KEPT);
     let committed = end_offsets.partition_point(|end| *end <= high_watermark);

@@ -1,4 +1,4 @@
-//! The log start offset moves forward: by `DeleteRecords`, by retention. Shell.
+//! Advances the log start offset, for `DeleteRecords` and retention. Shell.
 
 use std::io;
 
@@ -8,7 +8,7 @@ use crate::log::disk::{is_full, write_file};
 use crate::log::partition_offsets::PartitionOffsets;
 use crate::log::{Log, directory};
 
-/// Why the log start offset stays where it is.
+/// Why the log start offset could not be advanced.
 #[derive(Debug, Error)]
 pub enum StartOffsetError {
     /// Kafka's `OFFSET_OUT_OF_RANGE`: the offset is beyond the high watermark, or negative.
@@ -26,20 +26,20 @@ impl Log {
     /// offset may be anything up to the high watermark, the middle of a batch
     /// too.
     ///
-    /// When this returns, the new start is durable: it outlives `kill -9` and a power cut, and
-    /// [`Self::earliest_offset`] says it. Reads below it are out of range from then on; reads under
-    /// way go on with what they have. Leader epochs that ended before it are forgotten; idempotent
-    /// producers are remembered although their batches are gone, as Kafka does. Segments wholly
-    /// below go with the next retention check, or at the next open.
+    /// On return the new start is durable, even across `kill -9` or a power failure, and
+    /// [`Self::earliest_offset`] returns it. Later reads below it are out of range; reads in flight
+    /// continue. Leader epochs that ended before it are removed. As in Kafka, producer state is
+    /// kept even if its batches are gone. Segments wholly below it are deleted by the next
+    /// retention check or the next open.
     ///
     /// # Errors
-    /// The offset is not in the log, or the new start could not be made durable. After an error
-    /// other than a full disk the log is fenced, because it is not known which start is on disk.
+    /// The offset is not in the log, or the new start could not be made durable. Any I/O error
+    /// other than a full disk takes the log offline, because it is unknown which start is on disk.
     pub async fn advance_start_offset(&self, offset: i64) -> Result<i64, StartOffsetError> {
         self.advance_starts(offset, offset).await
     }
 
-    /// The same where the records from `earliest` to `offset` stay in the remote tier.
+    /// Like [`Self::advance_start_offset`], but keeps `earliest..offset` in the remote tier.
     pub(super) async fn advance_starts(
         &self,
         earliest: i64,
@@ -61,7 +61,8 @@ impl Log {
             return Ok(start);
         }
         self.save_offsets(offsets).await?;
-        // A log fenced meanwhile keeps what it showed last: its watermarks do not move any more.
+        // If the log went offline meanwhile, keep its last visible state: its watermarks no longer
+        // move.
         self.check_may_start_later()?;
         let mut state = self.state.borrow_mut();
         state.start_offset = offset;
@@ -80,7 +81,7 @@ impl Log {
         Ok(())
     }
 
-    /// Changes what the partition says of compaction, durably.
+    /// Durably updates the partition's compaction offsets.
     pub(super) async fn change_offsets(
         &self,
         change: impl FnOnce(&mut PartitionOffsets),
@@ -105,7 +106,7 @@ impl Log {
         }
     }
 
-    /// Makes the offsets durable; whoever calls this is the only one who does.
+    /// Makes the offsets durable. The caller must exclude concurrent calls.
     pub(super) async fn save_offsets(&self, offsets: PartitionOffsets) -> io::Result<()> {
         let mut saved = self.replace_offsets(offsets).await;
         if saved.as_ref().is_err_and(is_full) {
@@ -128,8 +129,8 @@ impl Log {
         let (ring, pool) = (&self.store.ring, &self.store.pool);
         write_file(ring, pool, &path, offsets.to_text().as_bytes()).await?;
         ring.sync_dir(&self.dir.path).await?;
-        // Of a file system that has just failed xfs says that a directory is synced, though its new
-        // name is lost; of a file it says the truth.
+        // Sync the file too. Just after a file system failure, xfs reports a directory sync as
+        // successful although the new name is lost; a file sync reports the error.
         ring.sync_all(&self.open_by_name(&path).await?).await
     }
 }

@@ -1,5 +1,5 @@
-//! What changes in a log: its segments, offsets, producers, epochs, and the commits under way.
-//! Pure but for the pool memory of the tail.
+//! The mutable state of a log: its segments, offsets, producers, epochs and commits in flight. Pure
+//! but for the pool memory of the tail.
 
 use std::collections::VecDeque;
 
@@ -17,50 +17,50 @@ pub(crate) struct State {
     pub(crate) segments: VecDeque<Segment>,
     /// The first offset on this broker's disk.
     pub(crate) start_offset: i64,
-    /// From here to there the records are in the remote tier only.
+    /// The records from this offset to `start_offset` are only in the remote tier.
     pub(crate) tier_start: Option<i64>,
     /// Up to here the log has been compacted.
     pub(crate) first_dirty: i64,
     /// Below this offset compaction may have removed records.
     pub(crate) gaps_below: i64,
     pub(crate) end_offset: i64,
-    /// What commits have taken ends here.
+    /// The end of the records that commits have gathered.
     pub(crate) gathered_offset: i64,
-    /// What is durable ends here.
+    /// The end of the durable records.
     pub(crate) committed_offset: i64,
     pub(crate) producers: Producers,
     pub(crate) unsettled: Unsettled,
     pub(crate) epochs: LeaderEpochs,
-    /// The epochs' file has what `epochs` has.
+    /// Whether the checkpoint file matches `epochs`.
     pub(crate) epochs_saved: bool,
     /// The newest recovery point among the files.
     pub(crate) saved: RecoveryPoint,
     /// End offsets of the recovery points that have a file, the newest last.
     pub(crate) snapshots: Vec<i64>,
     pub(crate) note: Note,
-    /// How often it was written again for a log that did not grow.
+    /// How many times the note was repeated while the log did not grow.
     pub(crate) note_repeats: u8,
     pub(crate) commits: Commits,
     /// Which of the store's lists hold this log.
     pub(crate) listed: QueuedFor,
-    /// Blocks that were to go, but could not, or not wholly: looked at again after the next write.
+    /// Blocks that could not be fully freed. They are retried after the next write.
     pub(crate) blocks_waiting: usize,
-    /// The end offset at which the files were left as a clean stop leaves them.
+    /// The end offset at which the files were last left in their clean shutdown state.
     pub(crate) closed_at: Option<i64>,
     /// A write or sync failed: nothing is appended any more.
     pub(crate) failed: bool,
 }
 
-/// What the journal tells of a log whose last checkpoint made no recovery point.
+/// The state of the journal note for a log whose last checkpoint wrote no recovery point.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Note {
     #[default]
     Nothing,
-    /// The segments are synced up to here; the checkpoint will ask for the note.
+    /// The segments are synced up to this point, and the checkpoint will queue the note.
     Synced(RecoveryPoint),
-    /// The next commit takes it.
+    /// The note is queued for the next commit.
     Waiting(RecoveryPoint),
-    /// A commit has taken it.
+    /// The note is in a commit.
     Written(RecoveryPoint),
 }
 
@@ -112,7 +112,7 @@ impl State {
         self.tier_start.unwrap_or(self.start_offset)
     }
 
-    /// Lets go of all descriptors; what is under way has its own.
+    /// Drops all file descriptors. Operations in flight hold their own.
     pub(crate) fn close_files(&mut self) {
         for segment in &mut self.segments {
             match &mut segment.stage {
@@ -122,8 +122,8 @@ impl State {
         }
     }
 
-    /// Remembers the producer of a batch that is in the active segment now; `end` is what it says
-    /// when it is a marker.
+    /// Updates the producer state for a batch that was appended to the active segment. `end` is set
+    /// if the batch is a marker.
     pub(crate) fn note_producer(
         &mut self,
         header: &BatchHeader,
@@ -145,11 +145,11 @@ impl State {
         self.active().aborted.note(&ended, stable);
     }
 
-    /// First offset that is not yet decided, for what is committed up to the high watermark.
+    /// The last stable offset for a given high watermark.
     pub(crate) fn last_stable_offset(&self, high_watermark: i64) -> i64 {
         let open = self.producers.first_open_offset();
         let stable = self.unsettled.last_stable_offset(open, high_watermark);
-        // records of an open transaction may have been deleted
+        // Records of an open transaction may have been deleted.
         stable.max(self.start_offset.min(high_watermark))
     }
 
@@ -171,7 +171,7 @@ impl State {
             .map_or(0, |segment| segment.base_offset)
     }
 
-    /// The position of the segment that holds `offset`, or would.
+    /// The index of the segment that contains, or would contain, `offset`.
     pub(crate) fn segment_of(&self, offset: i64) -> usize {
         self.segments
             .partition_point(|segment| segment.base_offset <= offset)
@@ -199,7 +199,7 @@ impl State {
             .map_or(self.end_offset, |next| next.base_offset)
     }
 
-    /// Segments that have bytes which no commit has taken.
+    /// Whether any segment has bytes that no commit has gathered.
     pub(crate) fn has_pending(&self) -> bool {
         self.unsealed().any(|segment| segment.pending() > 0)
     }
@@ -214,7 +214,7 @@ impl State {
         }
     }
 
-    /// Bytes of the active segment that a start would scan.
+    /// Bytes of the active segment that recovery would have to scan.
     pub(crate) fn unsaved_bytes(&self) -> u64 {
         let end = self.end_point();
         if self.saved.segment_base == end.segment_base {
@@ -224,7 +224,7 @@ impl State {
         }
     }
 
-    /// From the active segment backwards.
+    /// The unsealed segments, newest first.
     pub(crate) fn unsealed(&self) -> impl Iterator<Item = &Segment> {
         self.segments
             .iter()
@@ -233,11 +233,11 @@ impl State {
     }
 }
 
-/// The commits of one log that are under way, in the order of their offsets. A commit counts
-/// when all its parts are durable and so are all commits before it.
+/// The commits of one log that are in flight, in offset order. A commit is complete when all its
+/// parts and all earlier commits are durable.
 #[derive(Debug, Default)]
 pub(crate) struct Commits {
-    under_way: VecDeque<Commit>,
+    in_flight: VecDeque<Commit>,
     first_id: u64,
 }
 
@@ -248,23 +248,23 @@ struct Commit {
 }
 
 impl Commits {
-    /// Begins a commit of so many parts, of what ends at an offset; returns its id.
+    /// Begins a commit of `parts` writes that ends at `end_offset`, and returns its id.
     pub(crate) fn begin(&mut self, end_offset: i64, parts: u8) -> u64 {
-        self.under_way.push_back(Commit {
+        self.in_flight.push_back(Commit {
             end_offset,
             parts_left: parts,
         });
-        self.first_id + self.under_way.len() as u64 - 1
+        self.first_id + self.in_flight.len() as u64 - 1
     }
 
-    /// Notes that a part is durable; returns up to which offset everything is because of that.
+    /// Records that one part is durable. Returns the new durable offset if it has advanced.
     pub(crate) fn part_done(&mut self, id: u64) -> Option<i64> {
         let at = crate::log::units::to_usize(id - self.first_id);
-        if let Some(commit) = self.under_way.get_mut(at) {
+        if let Some(commit) = self.in_flight.get_mut(at) {
             commit.parts_left -= 1;
         }
         let mut durable = None;
-        while let Some(first) = self.under_way.pop_front_if(|first| first.parts_left == 0) {
+        while let Some(first) = self.in_flight.pop_front_if(|first| first.parts_left == 0) {
             self.first_id += 1;
             durable = Some(first.end_offset);
         }

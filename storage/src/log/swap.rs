@@ -1,15 +1,15 @@
-//! A compacted segment takes the place of those that it was made of. Shell; may be interrupted
-//! at every step.
+//! Replaces a group of segments with their compacted segment. Shell; it is safe to crash at any
+//! step.
 //!
 //! 1. The new files are synced, under names that an open removes (`.cleaned`).
-//! 2. `partition.offsets` says that offsets may be missing from here on, and that the journal has
-//!    nothing to add.
-//! 3. They are renamed to `.swap`, the segment itself last: from then on they are what counts.
+//! 2. `partition.offsets` records that the range may have gaps and must not be replayed from the
+//!    journal.
+//! 3. The files are renamed to `.swap`, the segment last. This commits the swap.
 //! 4. The old segments are retired (`.deleted`), and the new files get their final names, the segment last.
 //!    What is retired goes after `file.delete.delay.ms`: removing a large file takes long on some file systems.
 //!
-//! [`complete`] does step 4, here and at an open that finds a `.swap`. Readers have the old files
-//! or the new ones, never a mixture: whoever opens a file waits until step 4 is over.
+//! [`complete`] does step 4, both here and when an open finds a `.swap` file. Readers see either
+//! the old or the new files, never a mixture, because opening a file waits for step 4 to finish.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -25,11 +25,11 @@ use crate::log::state::State;
 use runtime::ring::Ring;
 
 impl Log {
-    /// Puts a compacted segment in the place of those that it was made of.
+    /// Replaces the group's segments with the compacted segment.
     ///
     /// # Errors
-    /// The segments are not there any more, or a file cannot be renamed. An error after the point
-    /// of no return fences the log: the next open completes it.
+    /// The segments no longer exist, or a file cannot be renamed. An error after the point of no
+    /// return takes the log offline, and the next open completes the swap.
     pub async fn swap(&self, group: CleanedGroup) -> Result<(), CleanError> {
         let _maintenance = self.maintenance.acquire().await;
         let base = group.bases[0];
@@ -60,7 +60,7 @@ impl Log {
         Ok(())
     }
 
-    /// A round is over: everything before its end is compacted.
+    /// Records the end of a round: everything before `end_offset` is compacted.
     ///
     /// # Errors
     /// The partition's offsets cannot be written.
@@ -69,7 +69,7 @@ impl Log {
             .await
     }
 
-    /// What a round left behind that ended early.
+    /// Removes the files that an aborted round left behind.
     ///
     /// # Errors
     /// A file cannot be removed.
@@ -78,8 +78,8 @@ impl Log {
         self.remove_cleaned().await
     }
 
-    /// In a log that has failed a swap may be beyond its point of no return: the next open completes
-    /// it, or removes what is left.
+    /// Removes unfinished files, unless the log is offline: its swap may be past the point of no
+    /// return, so the next open completes it or cleans up.
     async fn remove_cleaned(&self) -> io::Result<()> {
         if self.deleted.get() || self.state.borrow().failed || !self.dir.exists() {
             return Ok(());
@@ -124,7 +124,8 @@ async fn commit(ring: &Ring, dir: &Path, base: i64) -> io::Result<()> {
     ring.sync_dir(dir).await
 }
 
-/// Step 4, for every segment that has come that far; then removes what has not. Returns what is retired.
+/// Runs step 4 for every committed swap, then removes the uncommitted files. Returns the retired
+/// files.
 pub(crate) async fn complete(ring: &Ring, dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut retired = Vec::new();
     for (name, base) in swaps_in(ring, dir)? {
@@ -163,7 +164,7 @@ fn swaps_in(ring: &Ring, dir: &Path) -> io::Result<Vec<(PathBuf, i64)>> {
     Ok(swaps)
 }
 
-/// Where the segments end that a compacted one replaces: its index says it.
+/// Reads from its index the end offset of the segments that a compacted segment replaces.
 fn end_of_swap(ring: &Ring, index: &Path, base: i64, bytes: u64) -> io::Result<i64> {
     for path in [directory::swap(index), index.to_owned()] {
         let stored = match ring.read_file(&path) {
@@ -196,7 +197,7 @@ fn bases_in(ring: &Ring, dir: &Path) -> io::Result<Vec<i64>> {
     Ok(bases)
 }
 
-/// Removes what has not come as far as step 3.
+/// Removes the files of swaps that did not complete step 3.
 async fn remove_unfinished(ring: &Ring, dir: &Path) -> io::Result<()> {
     for entry in ring.list_dir(dir)? {
         let name = entry.name();
@@ -208,7 +209,7 @@ async fn remove_unfinished(ring: &Ring, dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The log has the new segment instead of the old ones, which are returned.
+/// Replaces the old segments with the new one in memory, and returns the old ones.
 fn replace(state: &mut State, group: &CleanedGroup) -> Vec<Segment> {
     let first = state.segment_of(group.bases[0]);
     let mut cleaned = Segment::sealed(group.bases[0], group.bytes);

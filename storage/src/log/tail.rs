@@ -1,6 +1,6 @@
-//! The part of a segment that is in memory: blocks aligned to positions of the file. What is
-//! appended is copied in once; readers, the journal and the segment writes use the same memory.
-//! Shell only in that it takes pool memory.
+//! The tail: the part of a segment that is in memory, in blocks aligned to file positions. Appended
+//! data is copied in once, and reads, the journal and segment writes share that memory. Shell only
+//! in that it takes pool memory.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -9,8 +9,8 @@ use crate::log::tail_scan::CLOSING_HEADER;
 use crate::log::units::{page_floor, to_usize};
 use runtime::extent::{ExtentPool, ExtentSlice, ExtentWriter};
 
-/// A block has room for half of what is in memory already, up to this: of ten thousand logs that grow slowly
-/// each has one that is not full. A large batch takes one that holds it.
+/// A new block is half the size of the data already in memory, up to this limit, because each of
+/// ten thousand slow logs holds a partly filled one. A large batch gets a block that fits it.
 const GROWN_BYTES_MAX: usize = 256 * 1024;
 const BLOCK_BYTES_MAX: usize = 1024 * 1024;
 const PAGE_BYTES: usize = 4096;
@@ -60,7 +60,7 @@ impl Tail {
         taken
     }
 
-    /// Takes a block for `bytes` to come when the last one is full; returns its size.
+    /// Allocates a block for the next `bytes` if the last one is full, and returns its size.
     pub(crate) fn reserve(&mut self, pool: &ExtentPool, position: u64, bytes: usize) -> usize {
         let last = self.extents.back().map(|extent| &extent.block);
         if last.is_some_and(|block| block.remaining() > 0) {
@@ -135,8 +135,9 @@ impl Tail {
         copied
     }
 
-    /// A copy of the partial page at `end`, with a closing header and zeros behind it: the page itself goes on
-    /// changing while the write is under way. Where the header does not fit there is a second page.
+    /// Copies the partial page at `end` and adds a closing header and zeros. A copy is needed
+    /// because the page keeps changing while the write is in flight. If the header does not fit, it
+    /// spills into a second page.
     pub(crate) fn last_page(&self, pool: &ExtentPool, end: u64) -> ExtentSlice {
         let partial = page_floor(end)..end;
         let bytes = to_usize(partial.end - partial.start) + CLOSING_HEADER.len();
@@ -149,8 +150,8 @@ impl Tail {
         page.padded_slice(0..page.len())
     }
 
-    /// Drops the oldest block when the segment's file has all of it and it is not the one that
-    /// is written to. Returns the memory given back.
+    /// Drops the oldest block if it is fully written to the file and is not being appended to.
+    /// Returns the bytes freed.
     pub(crate) fn drop_oldest(&mut self, flushed: u64, growing: bool) -> Option<usize> {
         let oldest = self.extents.front()?;
         let last = self.extents.len() == 1;
@@ -162,8 +163,8 @@ impl Tail {
             .map(|extent| extent.block.capacity())
     }
 
-    /// Replaces the only block, when its whole pages are in the file, by a copy of its last page.
-    /// Returns the memory given back.
+    /// Replaces the only block with a copy of its last page, if its whole pages are in the file.
+    /// Returns the bytes freed.
     pub(crate) fn shrink(&mut self, pool: &ExtentPool, flushed: u64) -> Option<usize> {
         let [only] = self.extents.make_contiguous() else {
             return None;

@@ -1,8 +1,8 @@
-//! How the end of a log is found after a stop: which batches still count, and whether what is
-//! missing may be cut or is damage. Pure.
+//! Finds the end of a log during recovery: which batches are valid, and whether the invalid rest
+//! may be truncated or is corruption. Pure.
 //!
-//! Only bytes beyond the known durable end may be cut. Anything invalid below it was once
-//! acknowledged: that partition is refused, loudly, and never shortened.
+//! Only bytes beyond the known durable end may be truncated. Invalid data below it was once
+//! acknowledged, so the partition fails to open with an error and is never shortened.
 
 use protocol::records::{BatchError, BatchHeader, check_crc};
 use thiserror::Error;
@@ -10,9 +10,9 @@ use thiserror::Error;
 use crate::journal::format::EntryHeader;
 use crate::log::partition_offsets::PartitionOffsets;
 
-/// Stands behind the last batch of a segment that is written to, with zeros from there on: base offset 0 and the
-/// largest length that a batch can say it has. Kafka's tools take it for a batch that is not whole yet, and end there;
-/// a length of zero is damage to them.
+/// Follows the last batch of an active segment, and is followed by zeros. It has base offset 0 and
+/// the maximum batch length. Kafka's tools treat it as an incomplete batch and stop there, whereas
+/// they report a length of zero as corruption.
 pub(crate) const CLOSING_HEADER: [u8; 12] = [0, 0, 0, 0, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff];
 
 /// Walks over the batches of one segment from a known boundary.
@@ -20,22 +20,22 @@ pub(crate) const CLOSING_HEADER: [u8; 12] = [0, 0, 0, 0, 0, 0, 0, 0, 0x7f, 0xff,
 pub struct TailScan {
     position: u64,
     next_offset: i64,
-    /// Batches that begin before it may leave offsets out: compaction does.
+    /// Batches that begin before this offset may follow a gap left by compaction.
     gaps_below: i64,
 }
 
-/// What stands at the position of a [`TailScan`].
+/// What a [`TailScan`] found at its position.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Found {
-    /// A batch that counts; the scan has moved behind it.
+    /// A valid batch. The scan has advanced past it.
     Batch(BatchHeader),
-    /// So many bytes from the position on are needed to judge.
+    /// The scan needs this many bytes from its position to decide.
     NeedsBytes(usize),
-    /// No batch that counts: the log ends here.
+    /// No valid batch: the log ends here.
     End(EndReason),
 }
 
-/// Why no batch counts from here on.
+/// Why there is no valid batch at a position.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum EndReason {
     #[error("end of the file")]
@@ -64,10 +64,10 @@ impl TailScan {
         }
     }
 
-    /// Judges what begins at the position. `window` holds the bytes from there on, as many as the
-    /// caller has; `file_bytes` is where the file ends.
+    /// Validates the batch at the current position. `window` holds the available bytes from there
+    /// on, and `file_bytes` is the file's length.
     pub fn step(&mut self, window: &[u8], file_bytes: u64) -> Found {
-        match self.judge(window, file_bytes) {
+        match self.validate(window, file_bytes) {
             Ok(Ok(header)) => {
                 self.position += header.size_bytes() as u64;
                 self.next_offset = header.next_offset();
@@ -78,7 +78,7 @@ impl TailScan {
         }
     }
 
-    fn judge(
+    fn validate(
         &self,
         window: &[u8],
         file_bytes: u64,
@@ -133,16 +133,17 @@ impl TailScan {
     }
 }
 
-/// Which records of a partition are known to have been durable, gathered from its journal
-/// entries in the order of their sequences.
+/// The offset up to which a partition is known to have been durable, derived from its journal
+/// entries in sequence order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DurableEnd(i64);
 
 impl DurableEnd {
-    /// Notes an entry of a commit that counts.
+    /// Applies an entry of a valid commit.
     pub fn note(&mut self, entry: &EntryHeader) {
         self.note_offset(entry.durable_offset);
-        // Carried whole, and everything before it is durable: so is what it carries.
+        // If the entry holds the whole append and everything before it is durable, so is the
+        // append.
         if entry.is_whole() && entry.append_offset <= self.0 {
             self.note_offset(entry.end_offset);
         }
@@ -153,14 +154,14 @@ impl DurableEnd {
         self.0 = self.0.max(durable_offset);
     }
 
-    /// First offset of which that is not known.
+    /// The first offset that is not known to have been durable.
     #[must_use]
     pub fn offset(self) -> i64 {
         self.0
     }
 }
 
-/// An acknowledged part of a log is not there any more.
+/// Acknowledged records are corrupt or missing.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error(
     "acknowledged records are damaged: those before offset {durable_offset} were durable, valid batches end at offset {end_offset}, byte {position} of segment {segment_base} ({reason})"
@@ -173,8 +174,9 @@ pub struct Damaged {
     pub reason: EndReason,
 }
 
-/// Whether the log may begin with its first segment: deleted records are noted before their segment goes,
-/// so where neither that nor compaction tells why it begins later, a segment is missing.
+/// Checks that the log may begin with its first segment. The log start offset is saved before
+/// segments are deleted, so if neither it nor compaction explains a later beginning, a segment is
+/// missing.
 ///
 /// # Errors
 /// Records that were durable are gone.
@@ -197,7 +199,7 @@ pub fn judge_begin(
     })
 }
 
-/// Whether the log may be cut where its valid batches end.
+/// Checks that the log may be truncated at the end of its valid batches.
 ///
 /// # Errors
 /// Records that were durable would be lost.

@@ -1,4 +1,5 @@
-//! A log whose older segments are in the remote tier: what there is to copy, and what may leave the disk. Shell.
+//! The local side of tiered storage: which segments can be copied to the remote tier, and which can
+//! be deleted locally. Shell.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -26,7 +27,7 @@ pub struct Copyable {
     pub aborted: Vec<u8>,
 }
 
-/// What a log knows at the end of a remote segment.
+/// The state of a log at the end of a remote segment.
 #[derive(Debug)]
 pub struct TierEnd {
     pub earliest_offset: i64,
@@ -36,7 +37,7 @@ pub struct TierEnd {
 }
 
 impl Log {
-    /// The log start offset that clients see: of both tiers.
+    /// The log start offset that clients see, including the remote tier.
     pub fn earliest_offset(&self) -> i64 {
         self.state.borrow().earliest_offset()
     }
@@ -50,18 +51,18 @@ impl Log {
         self.state.borrow().epochs.epoch_of(offset)
     }
 
-    /// Bytes of the segments that begin at an offset or later: of all, and of the sealed ones.
+    /// The total size, and the sealed size, of the segments that begin at or after `offset`.
     pub fn bytes_from(&self, offset: i64) -> (u64, u64) {
         let state = self.state.borrow();
         let later = state
             .segments
             .iter()
             .rev()
-            .take_while(|it| it.base_offset >= offset);
-        later.fold((0, 0), |(all, sealed), it| {
+            .take_while(|segment| segment.base_offset >= offset);
+        later.fold((0, 0), |(all, sealed), segment| {
             (
-                all + it.appended,
-                sealed + it.appended * u64::from(it.is_sealed()),
+                all + segment.appended,
+                sealed + segment.appended * u64::from(segment.is_sealed()),
             )
         })
     }
@@ -117,7 +118,8 @@ impl Log {
         Ok(self.drop_deleted().await)
     }
 
-    /// Moves a log that has no records. The write of its offsets decides: producers and epochs are there with it.
+    /// Moves an empty log to the end of the remote tier. Writing the offsets commits the move,
+    /// together with the producer state and the leader epochs.
     pub(super) async fn begin_behind(&self, tier: &TierEnd) -> io::Result<()> {
         let (ring, pool, dir) = (&self.store.ring, &self.store.pool, &self.dir.path);
         let end_offset = tier.end_offset;
@@ -150,7 +152,7 @@ impl Log {
     }
 }
 
-/// Gives a staged recovery point its place, if the log has come to start there.
+/// Renames a staged snapshot into place if the log now starts at its offset.
 pub(super) async fn complete(ring: &Ring, dir: &Path, offsets: PartitionOffsets) -> io::Result<()> {
     let staged = directory::staged_path(dir, offsets.log_start);
     if offsets.tier_start.is_none() || !ring.exists(&staged) {

@@ -1,5 +1,5 @@
-//! From a timestamp to an offset, through the segments' largest timestamps and their indexes to
-//! the records of a batch. Shell.
+//! Looks up an offset by timestamp: first by the segments' largest timestamps, then in an index,
+//! then in the records of a batch. Shell.
 
 use protocol::records::{BatchIter, DECOMPRESSED_BYTES_MAX, check_crc, first_at_or_after};
 
@@ -21,7 +21,7 @@ impl Log {
     /// The first durable record whose timestamp is at least `timestamp`.
     ///
     /// # Errors
-    /// A file cannot be read or is damaged.
+    /// A file is unreadable or corrupt.
     pub async fn offset_for_timestamp(
         &self,
         timestamp: i64,
@@ -29,7 +29,7 @@ impl Log {
         loop {
             let swaps = self.swaps.get();
             let found = self.search(timestamp).await;
-            // Segments that were replaced meanwhile may have been passed over.
+            // Retry if segments were replaced meanwhile, because some may have been skipped.
             if self.swaps.get() == swaps {
                 return found;
             }
@@ -37,7 +37,7 @@ impl Log {
     }
 
     async fn search(&self, timestamp: i64) -> Result<Option<TimestampOffset>, ReadError> {
-        self.look_at_sealed(timestamp).await?;
+        self.load_sealed_timestamps(timestamp).await?;
         let mut next = {
             let (_, latest) = &*self.latest_timestamps.borrow();
             Some(latest.first_with(timestamp).unwrap_or_else(|| latest.end()))
@@ -59,9 +59,9 @@ impl Log {
     /// The first record that has the largest timestamp of the log.
     ///
     /// # Errors
-    /// A file cannot be read or is damaged.
+    /// A file is unreadable or corrupt.
     pub async fn max_timestamp(&self) -> Result<Option<TimestampOffset>, ReadError> {
-        self.look_at_sealed(i64::MAX).await?;
+        self.load_sealed_timestamps(i64::MAX).await?;
         let (mut max, mut next) = {
             let (_, latest) = &*self.latest_timestamps.borrow();
             (latest.max(), Some(latest.end()))
@@ -76,9 +76,9 @@ impl Log {
         }
     }
 
-    /// Notes the largest timestamps of the sealed segments, at least up to the first that has `timestamp` or a
-    /// later one.
-    async fn look_at_sealed(&self, timestamp: i64) -> Result<(), ReadError> {
+    /// Caches the largest timestamps of the sealed segments, at least up to the first that reaches
+    /// `timestamp`.
+    async fn load_sealed_timestamps(&self, timestamp: i64) -> Result<(), ReadError> {
         while let Some(unread) = self.note_read_timestamps() {
             let is_found = {
                 let (_, latest) = &*self.latest_timestamps.borrow();
@@ -97,7 +97,8 @@ impl Log {
         Ok(())
     }
 
-    /// Notes those that are in memory; returns the first sealed segment whose index has to be read for it.
+    /// Caches the timestamps that are in memory. Returns the first sealed segment whose index must
+    /// be read.
     fn note_read_timestamps(&self) -> Option<i64> {
         let state = self.state.borrow();
         let (swaps, latest) = &mut *self.latest_timestamps.borrow_mut();

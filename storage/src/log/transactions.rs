@@ -1,4 +1,4 @@
-//! What a log knows of transactions: markers, and up to where everything is decided. Pure.
+//! Transaction markers and the last stable offset of a log. Pure.
 //!
 //! The last stable offset is the first offset of the oldest transaction that is open, or whose
 //! marker is not committed yet; without any it is the high watermark.
@@ -20,7 +20,7 @@ pub struct TransactionEnd {
 }
 
 impl TransactionEnd {
-    /// What a control batch says of a transaction; `None` when it is about something else.
+    /// Parses a control batch. Returns `None` if it is not a transaction marker.
     #[must_use]
     pub fn of_batch(batch: &[u8], header: &BatchHeader) -> Option<Self> {
         let payload = records_of(batch, header, MARKER_BYTES_MAX).ok()?;
@@ -55,7 +55,7 @@ pub struct Marker {
 }
 
 impl Marker {
-    /// The control batch that says so.
+    /// Encodes the marker as a control batch.
     #[must_use]
     pub fn to_batch(&self, timestamp: i64) -> bytes::Bytes {
         let coordinator_epoch = self.end.coordinator_epoch;
@@ -74,7 +74,7 @@ impl Marker {
     }
 }
 
-/// Transactions that have ended, while their marker may still be lost.
+/// Completed transactions whose markers are not committed yet and may still be lost.
 #[derive(Debug, Default)]
 pub struct Unsettled {
     /// In the order of their markers.
@@ -92,7 +92,7 @@ impl Unsettled {
         while self.ended.pop_front_if(settled).is_some() {}
     }
 
-    /// The markers from an offset on are cut off: those transactions are open again.
+    /// Drops the markers at or after `end_offset`, which reopens their transactions.
     pub fn truncate(&mut self, end_offset: i64) {
         self.ended.retain(|ended| ended.marker_offset < end_offset);
     }

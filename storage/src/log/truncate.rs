@@ -1,14 +1,17 @@
-//! A follower gives up what its leader does not have: the log is cut, or begins anew. Shell.
+//! Truncates a follower's log where it diverges from the leader's, or restarts it at a new offset.
+//! Shell.
 //!
-//! A start refuses a log that has less than was durable once, and several files remember that. So these forget it first, each
-//! durably, before the segments get shorter:
-//! 1. Everything is written to the segments, and the journal lets go of it.
-//! 2. The inventory lists the partition anew: what the last start noted of it does not count any more.
-//! 3. Recovery points behind the new end go.
-//! 4. The partition's offsets say nothing of compaction behind the new end.
-//! 5. The log is loaded as an open does it, but only up to the new end. That cuts the files and writes a recovery point.
+//! Recovery rejects a log that is shorter than what was once durable, and several files record that
+//! offset. Each of them is therefore updated durably before the segments are shortened:
+//! 1. Everything is written to the segments, and the journal releases it.
+//! 2. The partition is listed again in the inventory, which invalidates the notes of the last
+//!    startup.
+//! 3. Recovery points after the new end are removed.
+//! 4. The partition's compaction offsets are lowered to the new end.
+//! 5. The log is loaded as on open, but only up to the new end. That truncates the files and writes
+//!    a recovery point.
 //!
-//! A stop between any two steps, or within one, leaves the old log or the front of it.
+//! A crash during or between any steps leaves the old log or a prefix of it.
 
 use std::io;
 use std::rc::Rc;
@@ -30,21 +33,21 @@ use crate::log::{Log, OpenError, directory, is_full};
 /// Why a log was not truncated.
 #[derive(Debug, Error)]
 pub enum TruncateError {
-    /// It is as it was, and another try may succeed.
+    /// The log is unchanged, and the error is retriable.
     #[error("the log cannot be written out: {0}")]
     Io(#[from] io::Error),
     #[error("a write or sync failed, a restart is needed")]
     StorageFailed,
 }
 
-/// What becomes of a log.
+/// The kind of truncation.
 #[derive(Debug)]
-enum Cut {
-    /// Batches that reach this offset go.
+enum Truncation {
+    /// Remove the batches that contain this offset or a later one.
     EndBefore(i64),
-    /// Everything goes, and the log begins at this offset.
+    /// Remove everything, and restart the log at this offset.
     BeginAt(i64),
-    /// Everything goes, and the log goes on behind what the remote tier has.
+    /// Remove everything, and continue after the end of the remote tier.
     Behind(Box<TierEnd>),
 }
 
@@ -53,56 +56,59 @@ impl Log {
     /// new end. Producers, open transactions, aborted transactions, leader epochs, timestamps and watermarks are those of the
     /// shorter log.
     ///
-    /// Only the follower's fetcher calls this, and it appends nothing meanwhile: such appends are refused. The truncation goes
-    /// on when the future is dropped.
+    /// Only the follower's fetcher calls this. Appends are rejected meanwhile. The truncation
+    /// continues if the future is dropped.
     ///
     /// # Errors
-    /// The log cannot be written out first, or a file cannot be cut, which fences the log.
+    /// The log cannot be flushed first, or a file cannot be truncated, which takes the log offline.
     pub async fn truncate(self: &Rc<Self>, end_offset: i64) -> Result<i64, TruncateError> {
         if end_offset >= self.end_offset() {
             self.forget_epochs_without_records();
             return Ok(self.end_offset());
         }
-        self.cut(Cut::EndBefore(end_offset.max(0))).await?;
+        self.cut(Truncation::EndBefore(end_offset.max(0))).await?;
         Ok(self.end_offset())
     }
 
-    /// Drops everything and begins anew at an offset, because the leader has nothing older: an empty log whose start and end
-    /// are `start_offset`. Otherwise as [`Self::truncate`].
+    /// Empties the log and restarts it at `start_offset`, because the leader has nothing older.
+    /// Otherwise like [`Self::truncate`].
     ///
     /// # Errors
     /// As [`Self::truncate`].
     pub async fn restart_at(self: &Rc<Self>, start_offset: i64) -> Result<(), TruncateError> {
-        self.cut(Cut::BeginAt(start_offset.max(0))).await
+        self.cut(Truncation::BeginAt(start_offset.max(0))).await
     }
 
-    /// The same where the leader has the older records in the remote tier only. They end behind the end of this log.
+    /// Like [`Self::restart_at`], when the leader has the older records only in the remote tier.
+    /// They end after the end of this log.
     ///
     /// # Errors
     /// As [`Self::truncate`].
     pub async fn restart_behind(self: &Rc<Self>, tier: TierEnd) -> Result<(), TruncateError> {
-        self.cut(Cut::Behind(Box::new(tier))).await
+        self.cut(Truncation::Behind(Box::new(tier))).await
     }
 
-    /// Whether records are there that are about to go.
+    /// Whether a truncation is in progress.
     pub fn is_truncating(&self) -> bool {
         self.truncating.get() > 0
     }
 
-    /// Returns when no truncation is under way.
+    /// Waits until no truncation is in progress.
     pub async fn until_truncated(&self) {
         self.changed.until(|| !self.is_truncating()).await;
     }
 
-    /// This broker may have become the leader and lost that before it appended anything.
+    /// Drops epochs without records: this broker may have gained and lost leadership without an
+    /// append.
     fn forget_epochs_without_records(&self) {
         let state = &mut *self.state.borrow_mut();
         state.epochs.truncate_from_end(state.end_offset);
         state.epochs_saved = false;
     }
 
-    /// In a task of its own: half a truncation must not be left to somebody who appends.
-    async fn cut(self: &Rc<Self>, cut: Cut) -> Result<(), TruncateError> {
+    /// Runs the truncation in its own task, so that cancellation cannot expose a half-truncated log
+    /// to appends.
+    async fn cut(self: &Rc<Self>, cut: Truncation) -> Result<(), TruncateError> {
         let (done, result) = async_channel::bounded(1);
         let log = Rc::clone(self);
         self.truncating.set(self.truncating.get() + 1);
@@ -110,7 +116,7 @@ impl Log {
             let cut = log.write_out_and_cut(cut).await;
             log.truncating.set(log.truncating.get() - 1);
             log.changed.notify();
-            let _nobody_waits = done.send(cut).await;
+            let _caller_gone = done.send(cut).await;
         })
         .detach();
         result
@@ -119,7 +125,7 @@ impl Log {
             .unwrap_or(Err(TruncateError::StorageFailed))
     }
 
-    async fn write_out_and_cut(self: &Rc<Self>, cut: Cut) -> Result<(), TruncateError> {
+    async fn write_out_and_cut(self: &Rc<Self>, cut: Truncation) -> Result<(), TruncateError> {
         self.leave_journal().await?;
         let _maintenance = self.maintenance.acquire().await;
         let _saving = self.saving_offsets.acquire().await;
@@ -132,7 +138,7 @@ impl Log {
         let state = self.cut_files_when_there_is_space(cut).await;
         let done = match state {
             Ok(state) => {
-                self.take_over(state);
+                self.replace_state(state);
                 Ok(())
             }
             Err(error) => {
@@ -146,7 +152,8 @@ impl Log {
         done
     }
 
-    /// Step 1. A checkpoint makes a recovery point of a log that is being truncated, so the journal notes nothing of it.
+    /// Step 1. The checkpoint writes a recovery point for a log that is being truncated, so the
+    /// journal keeps no note of it.
     pub(super) async fn leave_journal(&self) -> Result<(), TruncateError> {
         let is_committed = || {
             let state = self.state.borrow();
@@ -162,8 +169,8 @@ impl Log {
         Ok(())
     }
 
-    /// The steps may be taken again from the first on.
-    async fn cut_files_when_there_is_space(&self, cut: Cut) -> Result<State, OpenError> {
+    /// Retries on a full disk. The steps can safely be repeated from the first.
+    async fn cut_files_when_there_is_space(&self, cut: Truncation) -> Result<State, OpenError> {
         loop {
             match self.cut_files(&cut).await {
                 Err(OpenError::Io { path, source }) if is_full(&source) => {
@@ -176,14 +183,14 @@ impl Log {
     }
 
     /// Steps 2 to 5.
-    async fn cut_files(&self, cut: &Cut) -> Result<State, OpenError> {
+    async fn cut_files(&self, cut: &Truncation) -> Result<State, OpenError> {
         let dir = &self.dir.path;
         let io = |source| OpenError::Io {
             path: dir.clone(),
             source,
         };
         self.store.forget_noted(&self.id).await.map_err(io)?;
-        if let Cut::EndBefore(end_offset) = *cut
+        if let Truncation::EndBefore(end_offset) = *cut
             && end_offset >= self.start_offset()
         {
             return self.cut_segments(self.cut_place(end_offset)).await;
@@ -194,17 +201,18 @@ impl Log {
             self.cut_segments(i64::MIN).await?;
         }
         let begun = match cut {
-            // from within the tier it goes back to where that begins, or it would forget the tier
-            Cut::EndBefore(offset) => self.begin_at(self.earliest_offset().min(*offset)).await,
-            Cut::BeginAt(offset) => self.begin_at(*offset).await,
-            Cut::Behind(tier) => self.begin_behind(tier).await,
+            // For an offset within the remote tier, restart at the tier's start so that the tier is
+            // not lost.
+            Truncation::EndBefore(offset) => self.begin_at(self.earliest_offset().min(*offset)).await,
+            Truncation::BeginAt(offset) => self.begin_at(*offset).await,
+            Truncation::Behind(tier) => self.begin_behind(tier).await,
         };
         begun.map_err(io)?;
         self.load_before(i64::MAX).await
     }
 
-    /// Where the log may be cut. A compacted segment goes as a whole: the journal adds nothing to it, so it cannot be
-    /// appended to.
+    /// The offset at which the log can be truncated. A compacted segment is removed entirely: the
+    /// journal is not replayed into it, so it cannot be appended to.
     fn cut_place(&self, end_offset: i64) -> i64 {
         let state = self.state.borrow();
         let segment = &state.segments[state.segment_of(end_offset)];
@@ -215,7 +223,7 @@ impl Log {
         }
     }
 
-    /// Steps 3 to 5, for what reaches an offset.
+    /// Steps 3 to 5, for the batches that contain `end_offset` or a later offset.
     async fn cut_segments(&self, end_offset: i64) -> Result<State, OpenError> {
         let io = |source| OpenError::Io {
             path: self.dir.path.clone(),
@@ -227,7 +235,8 @@ impl Log {
             gaps_below: before.gaps_below.min(end_offset.max(0)),
             ..before
         };
-        // compaction has changed what lies around those before the gaps
+        // Recovery points before `gaps_below` are stale, because compaction has rewritten their
+        // segments.
         let stays = |point: i64| (before.gaps_below..=end_offset).contains(&point);
         self.remove_points(stays).await.map_err(io)?;
         if offsets != before || end_offset < before.log_start {
@@ -246,8 +255,8 @@ impl Log {
         ring.sync_dir(dir).await
     }
 
-    /// Moves the start and the end of a log that has no records. Whatever a stop leaves, the offsets do not say that it begins
-    /// before its recovery point: records would be missing there.
+    /// Moves the start and end of an empty log. The order ensures that after a crash the log start
+    /// offset is never before the recovery point, where records would appear to be missing.
     async fn begin_at(&self, start_offset: i64) -> io::Result<()> {
         let offsets = PartitionOffsets {
             log_start: start_offset,
@@ -277,7 +286,7 @@ impl Log {
         Ok(())
     }
 
-    /// What the files hold before an offset; they hold nothing else then.
+    /// Loads the log up to `end_offset`, and truncates the files there.
     async fn load_before(&self, end_offset: i64) -> Result<State, OpenError> {
         let config = self.config.get();
         let rules = LoadRules {
@@ -289,8 +298,8 @@ impl Log {
         load_state(&self.store, &self.dir.path, &rules).await
     }
 
-    /// The log is what its files are now.
-    fn take_over(self: &Rc<Self>, mut state: State) {
+    /// Replaces the in-memory state with the one loaded from the files.
+    fn replace_state(self: &Rc<Self>, mut state: State) {
         let memory = state.memory_bytes();
         let before = {
             let current = &mut *self.state.borrow_mut();

@@ -1,5 +1,4 @@
-//! A part of a file in memory that moves forward with a scan, and reads on while the scan works.
-//! Shell.
+//! A sliding window over a file that moves forward with a scan and reads ahead. Shell.
 
 use std::io;
 
@@ -8,20 +7,20 @@ use runtime::extent::{ExtentPool, ExtentWriter};
 use runtime::ring::{File, Ring};
 use runtime::tasks::{self, Task};
 
-/// Most scans end soon; one that goes on reads more and more at once.
+/// Most scans are short, so reads start at this size and grow.
 const BYTES_MIN: usize = 64 * 1024;
 const BYTES_MAX: usize = 1024 * 1024;
 
-/// See the module's documentation.
+/// The buffered part of a file that is being scanned.
 pub(crate) struct Window {
     ring: Ring,
     pool: ExtentPool,
     file: File,
     start: u64,
     bytes: Vec<u8>,
-    /// How much the next read takes.
+    /// The size of the next read.
     next_bytes: usize,
-    /// The next read, when the scan has gone on for long.
+    /// The readahead in flight, once the scan is long enough.
     ahead: Option<Task<io::Result<ExtentWriter>>>,
     ended: bool,
 }
@@ -41,12 +40,12 @@ impl Window {
         }
     }
 
-    /// The bytes from `position` on: at least `needed` of them, if the file has them. What lies
-    /// before it is forgotten.
+    /// Returns the bytes from `position` on, at least `needed` if the file has them. Earlier bytes
+    /// are discarded.
     pub(crate) async fn at(&mut self, position: u64, needed: usize) -> io::Result<&[u8]> {
         let end = position + needed as u64;
         if position >= self.end() + self.next_bytes as u64 {
-            // the scan has skipped more than the next read would bring
+            // The scan has skipped beyond the next read, so restart there.
             *self = Self::new(&self.ring, &self.pool, &self.file, position);
         }
         if self.end() < end && !self.ended {
@@ -55,7 +54,7 @@ impl Window {
             self.start += passed as u64;
         }
         while self.end() < end && !self.ended {
-            self.read_on().await?;
+            self.read_more().await?;
         }
         let skipped = to_usize(position - self.start);
         Ok(self.bytes.get(skipped..).unwrap_or_default())
@@ -65,7 +64,7 @@ impl Window {
         self.start + self.bytes.len() as u64
     }
 
-    async fn read_on(&mut self) -> io::Result<()> {
+    async fn read_more(&mut self) -> io::Result<()> {
         let asked = self.next_bytes;
         let block = match self.ahead.take() {
             Some(ahead) => ahead.await?,

@@ -1,5 +1,5 @@
-//! How a batch enters a log: its final header, the roll of a segment, the copy into the tail.
-//! No I/O: what the disk needs is gathered later, by the commit.
+//! The in-memory part of an append: builds the final header, rolls the segment and copies the batch
+//! into the tail. Does no I/O; the commit gathers the bytes later.
 
 use std::rc::Rc;
 
@@ -17,10 +17,10 @@ use runtime::extent::ExtentPool;
 
 /// `attributes`, bit 3.
 const LOG_APPEND_TIME_BIT: i16 = 1 << 3;
-/// Where the checksum of a batch begins to cover.
+/// The first byte of a batch that its checksum covers.
 const CRC_COVERS_FROM: usize = 21;
 
-/// The header with which a batch enters the log.
+/// Builds the header that a batch is stored with.
 pub(crate) fn place(
     batch: &[u8],
     header: &BatchHeader,
@@ -59,8 +59,8 @@ pub(crate) fn log_append_time(config: &LogConfig, now_ms: i64) -> Option<i64> {
     (config.timestamp_type == TimestampType::LogAppendTime).then_some(now_ms)
 }
 
-/// What the timestamps of the stored batch become: the broker's time where the log's
-/// configuration says so, else what validation found.
+/// How to rewrite the batch's timestamps: to the broker's time for `LogAppendTime`, otherwise as
+/// validation determined.
 pub(crate) fn rewrite_of(
     batch: &ValidBatch,
     config: &LogConfig,
@@ -82,7 +82,7 @@ pub(crate) fn log_append_time_of(rewrite: Option<TimestampRewrite>) -> i64 {
         .map_or(-1, |rewrite| rewrite.max_timestamp)
 }
 
-/// Begins a new segment when the batch must not enter the active one; says whether it did.
+/// Rolls a new segment if the batch must not go into the active one. Returns whether it did.
 pub(crate) fn roll_if_due(
     state: &mut State,
     placed: &BatchHeader,

@@ -1,8 +1,9 @@
-//! A data directory that no broker has open: its segments and journals are walked, what is found
-//! is judged, and a partition is repaired when somebody asks for that.
+//! Offline verification and repair of a data directory that no broker has open: scans its segments
+//! and journals, classifies the findings, and repairs a partition on request.
 //!
-//! Plain calls and no ring, so that it works where a broker cannot start. The formats and the rules
-//! are those of `journal`, `log` and `recovery`; `judge` adds what a damaged file costs.
+//! It uses blocking system calls and no ring, so it works where a broker cannot start. The formats
+//! and rules are those of `journal`, `log` and `recovery`; `judge` adds the effect of each corrupt
+//! file.
 
 mod check;
 mod finding;

@@ -1,8 +1,9 @@
-//! Partition directories at a start that no topic has in their place. Shell.
+//! Handles renamed and unknown partition directories at startup. Shell.
 //!
-//! Only what the metadata says is deleted is removed. A directory of a topic that the metadata does not know may
-//! come of metadata that was restored from a backup, or of another disk: it stays as it is, and counts again when the
-//! metadata does. One that had to make room meanwhile (`-stray`) then gets its place back.
+//! Only directories of topics that the metadata has deleted are removed. An unknown topic may be
+//! due to metadata restored from a backup, or to a disk from elsewhere, so its directory is left
+//! unchanged and is used again once the metadata knows the topic. If it was renamed to `-stray`
+//! meanwhile, it is renamed back.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,7 +14,7 @@ use crate::log::directory::{self, DELETED_SUFFIX, STRAY_SUFFIX};
 use crate::log::partition_dir::{remove_own, set_aside, take_name, topic_of};
 use runtime::ring::Ring;
 
-/// Goes on with deletions that a stop has interrupted, and gives directories that were set aside their place back.
+/// Resumes interrupted deletions, and restores the `-stray` directories of known topics.
 pub(super) async fn sort_out_displaced(
     ring: &Ring,
     data_dir: &Path,
@@ -24,7 +25,7 @@ pub(super) async fn sort_out_displaced(
         let (name, path) = (entry.name(), data_dir.join(&entry.name));
         if let Some(before) = directory::name_before(name, STRAY_SUFFIX) {
             if is_of_known_topic(ring, &path, &before, topics)? {
-                give_back(ring, &path, &data_dir.join(before), topics).await?;
+                restore_stray(ring, &path, &data_dir.join(before), topics).await?;
             }
         } else if directory::name_before(name, directory::MOVED_SUFFIX).is_some() {
             ring.sync_dir(data_dir).await?;
@@ -42,7 +43,8 @@ pub(super) async fn sort_out_displaced(
                 continue;
             }
             if !is_synced {
-                // Its new name may not be durable: a power cut would bring back a part of it.
+                // The rename may not be durable yet, and a power failure would bring back part of
+                // the log.
                 ring.sync_dir(data_dir).await?;
                 is_synced = true;
             }
@@ -52,8 +54,8 @@ pub(super) async fn sort_out_displaced(
     Ok(())
 }
 
-/// Looks at directories that the inventory does not list. Those of deleted topics are removed; of others that the
-/// metadata does not know a line in the log tells.
+/// Checks the directories that the inventory does not list. Removes those of deleted topics, and
+/// logs those of unknown topics.
 pub(super) async fn sort_out_unlisted(
     ring: &Ring,
     unlisted: impl Iterator<Item = PathBuf>,
@@ -85,7 +87,7 @@ pub(super) async fn sort_out_unlisted(
     Ok(())
 }
 
-/// Whether a topic of the metadata has had its partition under this name.
+/// Whether `dir` belongs to a known topic, and `name` is that partition's directory name.
 fn is_of_known_topic(ring: &Ring, dir: &Path, name: &str, topics: &Topics<'_>) -> io::Result<bool> {
     let DirectoryTopic::Is(topic_id) = topic_of(ring, dir)? else {
         return Ok(false);
@@ -98,7 +100,7 @@ fn is_of_known_topic(ring: &Ring, dir: &Path, name: &str, topics: &Topics<'_>) -
     Ok(place.is_some_and(|place| place == Path::new(name)))
 }
 
-async fn give_back(ring: &Ring, stray: &Path, place: &Path, topics: &Topics<'_>) -> io::Result<()> {
+async fn restore_stray(ring: &Ring, stray: &Path, place: &Path, topics: &Topics<'_>) -> io::Result<()> {
     if ring.exists(place) {
         match topic_of(ring, place)? {
             DirectoryTopic::Is(other) if (topics.name_of)(other).is_none() => {

@@ -1,8 +1,8 @@
-//! The mark of a data directory that says which formats its files have. Shell; a text of two lines.
+//! The `format.version` file of a data directory. Shell; the file has two lines.
 //!
-//! It is one number for all of them: a version that changes a format so that an older one would
-//! misread it writes a higher number, and the older one refuses the directory before it touches
-//! anything. A directory without the mark is from before there was one, and has format 1.
+//! One number covers all file formats. A release that changes a format so that older releases would
+//! misread it writes a higher number, and older releases reject the directory before they modify
+//! anything. A directory without the file predates it and has format 1.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,17 +13,17 @@ use crate::durable_file;
 
 /// The mark's file.
 const FILE: &str = "format.version";
-/// The newest that this version reads.
+/// The newest format that this release reads.
 const FORMAT: u32 = 3;
-/// Of a broker that has never been a node of a cluster.
+/// The format of a broker that has never been part of a cluster.
 const ALONE: u32 = 1;
-/// The metadata log says who the quorum is, and has the records of several nodes.
+/// The metadata log names the quorum's voters, and has records of several nodes.
 const IN_CLUSTER: u32 = 2;
 /// Some records may be elsewhere: in further data directories, or in the remote tier.
 const SPREAD: u32 = 3;
 const FIRST_LINE: &str = "Millrace data directory";
 
-/// Why a directory is not touched.
+/// Why a data directory is rejected.
 #[derive(Debug, Error)]
 pub enum FormatMarkError {
     #[error(
@@ -42,10 +42,10 @@ pub enum FormatMarkError {
     },
 }
 
-/// Refuses a directory of a newer format; marks one that has no mark yet.
+/// Rejects a directory of a newer format, and writes the version file if it is missing.
 ///
 /// # Errors
-/// The format is newer or cannot be told, or the mark cannot be read or written.
+/// The format is newer or unknown, or the file cannot be read or written.
 pub fn check_format(data_dir: &Path) -> Result<(), FormatMarkError> {
     let path = data_dir.join(FILE);
     let io = |source| FormatMarkError::Io {

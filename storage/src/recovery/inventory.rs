@@ -1,5 +1,5 @@
-//! The inventory at a start: which listed partitions have lost their files, and the list as it is from
-//! now on. Shell; `crate::inventory` has the format and the reasons.
+//! Loads the inventory at startup, finds the listed partitions that have lost their files, and
+//! writes the updated list. Shell; `crate::inventory` has the format and the reasons.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -16,23 +16,23 @@ use crate::log::{DirectoryTopic, LogId, OpenError, directory, partition_dir};
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 
-/// See the module.
+/// The inventory of a data directory during recovery.
 pub(super) struct Stock<'a> {
     ring: &'a Ring,
     data_dir: &'a Path,
     topics: Topics<'a>,
     inventory: Inventory,
-    /// What shards have added since the last start, folded in now.
+    /// The shards' files since the last startup, which are merged now.
     folded: Vec<String>,
     /// The names of the directories.
     directories: BTreeSet<String>,
-    /// The file says something else.
+    /// Whether the inventory file must be rewritten.
     changed: bool,
 }
 
 impl<'a> Stock<'a> {
-    /// Reads what is listed. Deleted topics are forgotten; without a whole list everything that is there is
-    /// taken up.
+    /// Reads the inventory and drops deleted topics. If it is missing or corrupt, every partition
+    /// on disk is added.
     pub(super) async fn take(
         ring: &'a Ring,
         data_dir: &'a Path,
@@ -66,7 +66,7 @@ impl<'a> Stock<'a> {
         Ok(stock)
     }
 
-    /// Says whether everything could be read as it was written.
+    /// Reads the inventory files. Returns whether all were present and valid.
     fn read(&mut self) -> io::Result<bool> {
         let first = self
             .ring
@@ -88,7 +88,7 @@ impl<'a> Stock<'a> {
                 continue;
             };
             if has_log(self.ring, &dir, id.topic_id)? {
-                // its names are durable before the list is
+                // The directory's entries must be durable before the inventory lists it.
                 self.ring.sync_dir(&dir).await?;
                 self.inventory.list(&id);
             }
@@ -175,7 +175,7 @@ impl<'a> Stock<'a> {
         }
     }
 
-    /// Writes the list as it is now, durably, when the directories that it lists are.
+    /// Durably writes the inventory. The directories that it lists must already be durable.
     pub(super) async fn save(&mut self, pool: &ExtentPool) -> io::Result<()> {
         if !self.changed {
             return Ok(());
@@ -190,17 +190,18 @@ impl<'a> Stock<'a> {
         for name in self.folded.drain(..) {
             self.ring.unlink(&self.data_dir.join(name)).await?;
         }
-        // with one that came back the notes of this start would not count
+        // A shard's file that reappeared would invalidate the notes of this startup.
         self.ring.sync_dir(self.data_dir).await
     }
 
-    /// Whether an entry of a journal counts. What an earlier start noted does not when the log has been truncated since.
+    /// Whether a journal entry is still valid. A note of an earlier startup is not if the log has
+    /// been truncated since.
     pub(super) fn counts(&self, journal: &Path, entry: &EntryHeader) -> bool {
         let id = (entry.topic_id, entry.partition);
         !is_notes(journal) || !self.inventory.removed.contains(&id)
     }
 
-    /// What is listed, sorted, with what the notes say of it.
+    /// Returns the sorted partitions, each with the durable end from its note.
     pub(super) fn into_listed(self, notes: &[EntryHeader]) -> Arc<[ListedPartition]> {
         let id_of = |note: &EntryHeader| (note.topic_id, note.partition);
         let durable: BTreeMap<PartitionId, &EntryHeader> =

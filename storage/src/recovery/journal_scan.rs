@@ -1,5 +1,5 @@
-//! Reads the live commits of one journal in order, tells a torn end from damage, and empties it.
-//! Shell.
+//! Reads the live commits of one journal in order, distinguishes a torn last write from corruption,
+//! and empties the journal. Shell.
 
 use std::path::{Path, PathBuf};
 
@@ -12,10 +12,10 @@ use crate::log::units::to_usize;
 use runtime::extent::{ExtentPool, ExtentSlice};
 use runtime::ring::{File, Ring};
 
-/// Read at once: many commits.
+/// The size of one read, which covers many commits.
 const WINDOW_BYTES: u64 = 1024 * 1024;
 
-/// One commit, whole and with a right checksum.
+/// A complete commit with a valid checksum.
 #[derive(Debug)]
 pub(super) struct ScannedCommit {
     pub(super) header: CommitHeader,
@@ -47,7 +47,7 @@ pub(super) struct JournalScan {
     /// Where the next commit should be, and its sequence.
     position: u64,
     sequence: u64,
-    /// What was read last, and its place.
+    /// The region offset and the bytes of the last read.
     window: (u64, ExtentSlice),
 }
 
@@ -93,7 +93,8 @@ impl JournalScan {
         self.ring.has_other_name(&self.file)
     }
 
-    /// Acknowledged before it was durable: what the entries say of that does not count.
+    /// Whether the writer acknowledged before syncing, so that the entries' durable offsets cannot
+    /// be trusted.
     pub(super) fn is_relaxed(&self) -> bool {
         self.superblock.relaxed
     }
@@ -115,7 +116,7 @@ impl JournalScan {
         Ok(None)
     }
 
-    /// Nothing after the end may be a later commit: one write is under way at a time, so only
+    /// Checks that no later commit follows the end. Only one write is in flight at a time, so only
     /// the last commit can be torn.
     pub(super) async fn check_end(&mut self) -> Result<(), RecoveryError> {
         if self.superblock.relaxed {
@@ -129,7 +130,7 @@ impl JournalScan {
                 path: self.path.clone(),
                 source,
             })?;
-        // the file may be shorter than its region
+        // The file may be shorter than its region.
         for page in 0..file_bytes.saturating_sub(SUPERBLOCKS_BYTES) / PAGE_BYTES {
             let place = page * PAGE_BYTES;
             let Some(header) = self.header_at(place).await? else {
@@ -148,10 +149,10 @@ impl JournalScan {
         Ok(())
     }
 
-    /// Forgets all commits: the segments have them. A relaxed writer may have left whole commits
-    /// behind one that is missing: under another incarnation they never follow what is written now.
-    /// Also when there are none: what was read of a killed process may not be durable, and the
-    /// commits before it must not count once more after a power cut.
+    /// Discards all commits, which the segments now hold. A relaxed writer may have left valid
+    /// commits after a missing one; a new incarnation ensures that they never follow new commits.
+    /// The superblock is written even if there were no commits: the one read after a killed process
+    /// may not be durable, and older commits must not become live again after a power failure.
     pub(super) async fn empty(&self) -> Result<(), RecoveryError> {
         let next = Superblock {
             generation: self.superblock.generation + 1,
@@ -167,7 +168,7 @@ impl JournalScan {
         })
     }
 
-    /// The commit with a sequence at a place of the region, when it is whole.
+    /// Reads the commit at region offset `place`, if it is valid and has this sequence.
     async fn commit_at(
         &mut self,
         place: u64,
@@ -191,7 +192,7 @@ impl JournalScan {
         Ok(CommitHeader::parse(&page, self.superblock.incarnation))
     }
 
-    /// Bytes of the region; what follows them is read along.
+    /// Reads bytes of the region, with readahead.
     async fn at(&mut self, place: u64, bytes: u64) -> Result<ExtentSlice, RecoveryError> {
         let (start, window) = &self.window;
         if place < *start || place + bytes > start + window.len() as u64 {

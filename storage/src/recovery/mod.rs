@@ -1,10 +1,10 @@
-//! What happens before any store opens: every journal found is replayed into the segments, then the
-//! journals are emptied. A partition whose files cannot be used is left aside, with what the journals have
-//! of it. Shell. Its work is bounded by the journals' size.
+//! Crash recovery, which runs before any store opens: replays every journal into the segments, then
+//! empties the journals. A partition whose files are unusable stays offline, and its journal
+//! entries are kept. Shell. The work is bounded by the size of the journals.
 //!
-//! Whether a partition has lost records is found when it is opened, which also cuts its files after the
-//! last valid batch: who waits for one partition need not wait for all. Until then a small journal of
-//! notes tells what was durable of it.
+//! Lost records are detected only when a partition is opened, which also truncates its files after
+//! the last valid batch, so no partition has to wait for the others. Until then, a small journal of
+//! notes records its durable end.
 
 mod displaced;
 mod format_mark;
@@ -34,10 +34,10 @@ use runtime::ring::Ring;
 
 /// Density of the indexes that recovery and repair rebuild; Kafka's default.
 pub(crate) const INDEX_INTERVAL_BYTES: u64 = 4096;
-/// Whose copies those are that recovery makes.
+/// The shard number in the names of the salvage files that recovery writes.
 pub(crate) const SALVAGE_SHARD: u32 = 0;
 
-/// Why nothing can be opened.
+/// Why recovery failed. No log may be opened then.
 #[derive(Debug, Error)]
 pub enum RecoveryError {
     #[error("{path}: {source}")]
@@ -52,7 +52,7 @@ pub enum RecoveryError {
         #[source]
         source: FormatError,
     },
-    /// Records may have been acknowledged that are in the damaged part.
+    /// The corrupt part may hold acknowledged records.
     #[error(
         "{path}: commit {sequence} is damaged, but commit {later} after it is not: acknowledged records are lost; `millrace log verify` tells which, and `millrace log repair` keeps the rest"
     )]
@@ -67,7 +67,7 @@ pub enum RecoveryError {
 #[derive(Debug, Default)]
 pub struct RecoveryReport {
     pub journals: usize,
-    /// Of records: notes that an earlier start left are not counted.
+    /// Commits of records. The notes of an earlier startup are not counted.
     pub commits: u64,
     pub entries: u64,
     pub bytes: u64,
@@ -77,7 +77,7 @@ pub struct RecoveryReport {
     pub skipped_entries: u64,
     /// Paths of partitions whose files are gone, or cannot be read or written.
     pub refused: Vec<(String, OpenError)>,
-    /// The same partitions; nobody may open them before the next start.
+    /// The ids of the same partitions. They must not be opened before a restart.
     pub fenced: Vec<(Uuid, i32)>,
     /// Partitions that have had a segment, sorted: for [`crate::store::Store::open`].
     pub listed: Arc<[ListedPartition]>,
@@ -90,8 +90,8 @@ struct PartitionKey {
     partition: i32,
 }
 
-/// What the metadata says of topics. One that is neither known nor deleted may belong to other metadata than is there
-/// now, so nothing of it is removed.
+/// The metadata's view of topics. A topic that is neither known nor deleted may belong to a
+/// different version of the metadata, so none of its data is removed.
 #[derive(Clone, Copy)]
 pub struct Topics<'a> {
     /// The name of a topic that exists.
@@ -105,11 +105,11 @@ impl fmt::Debug for Topics<'_> {
     }
 }
 
-/// Replays every journal in `data_dir`, whatever the number of shards that wrote them. Entries of deleted topics are
-/// skipped, those of unknown ones kept for another start.
+/// Replays every journal in `data_dir`, regardless of how many shards wrote them. Entries of
+/// deleted topics are skipped, and those of unknown topics are kept for a later startup.
 ///
 /// # Errors
-/// A journal cannot be read or is damaged in its middle; then nothing may be opened.
+/// A journal is unreadable, or corrupt before its end. No log may be opened then.
 pub async fn recover(
     ring: &Ring,
     pool: &ExtentPool,
@@ -150,21 +150,21 @@ pub async fn recover(
         .iter()
         .filter_map(|(key, touched)| touched.note(key));
     let notes: Vec<EntryHeader> = notes.collect();
-    // Each step below may be the last before a crash. The journals are emptied at the very end, when everything that they
-    // are needed for is durable elsewhere: a start in between replays them again.
+    // A crash may follow any step below. The journals are emptied last, when everything in them is
+    // durable elsewhere, so a restart before that replays them again.
     keep_entries(ring, pool, &stock, &journals, &fenced).await?;
     let replaced = salvage::replace_notes(ring, pool, data_dir, &notes).await;
     replaced.map_err(io)?;
     for (key, error) in fenced.into_iter().chain(missing) {
         report.refuse(&key, error);
     }
-    // the inventory must not list a partition whose directory a power cut could take away
+    // The inventory must not list a partition whose directory a power failure could lose.
     ring.sync_dir(data_dir).await.map_err(io)?;
     stock.save(pool).await.map_err(io)?;
     report.listed = stock.into_listed(&notes);
     for scan in journals.iter().filter(|scan| !is_notes(scan.path())) {
         if scan.is_in_backup() {
-            // a store makes a new one, and the backup's stays as it is
+            // Leave the backup's file unchanged; the store creates a new journal.
             ring.unlink(scan.path()).await.map_err(io)?;
         } else {
             scan.empty().await?;
@@ -178,13 +178,14 @@ pub async fn recover(
         for scan in copies {
             ring.unlink_if_there(scan.path()).await.map_err(io)?;
         }
-        // the logs may be truncated from now on, and must not get back what is cut off
+        // The logs may be truncated from now on, so a salvage file must not reappear and restore
+        // truncated data.
         ring.sync_dir(data_dir).await.map_err(io)?;
     }
     Ok(report)
 }
 
-/// Copies what the journals have of fenced partitions, before the journals are emptied.
+/// Copies the entries of offline partitions to salvage files before the journals are emptied.
 async fn keep_entries(
     ring: &Ring,
     pool: &ExtentPool,
@@ -234,8 +235,8 @@ fn is_salvage(path: &Path) -> bool {
     name.is_some_and(salvage::is_copy)
 }
 
-/// The journals of a data directory in the order in which they are replayed: copies of old
-/// entries first. What a stop left unfinished there is removed.
+/// Lists the journals of a data directory in replay order, salvage files first. Removes unfinished
+/// salvage files.
 async fn list_journals(ring: &Ring, data_dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut journals = Vec::new();
     let entries = match ring.list_dir(data_dir) {
@@ -256,7 +257,7 @@ async fn list_journals(ring: &Ring, data_dir: &Path) -> io::Result<Vec<PathBuf>>
     Ok(journals)
 }
 
-/// Whether a path is that of a journal, or of a copy of entries of one.
+/// Whether a path is a journal, a salvage file or the notes file.
 pub(crate) fn is_journal(path: &Path) -> bool {
     let name = path.file_name().and_then(OsStr::to_str);
     let shard = name.and_then(|name| name.strip_prefix("journal-"));
@@ -267,12 +268,12 @@ pub(crate) fn is_notes(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name == salvage::NOTES)
 }
 
-/// Whether a path is that of entries which were in another journal.
+/// Whether a path is a salvage file or the notes file.
 fn is_copy(path: &Path) -> bool {
     is_salvage(path) || is_notes(path)
 }
 
-/// Copies of old entries first.
+/// Sorts salvage files and notes before journals, because their entries are older.
 pub(crate) fn sort_for_replay(journals: &mut [PathBuf]) {
     journals.sort_unstable_by_key(|path| (!is_copy(path), path.clone()));
 }

@@ -1,8 +1,8 @@
-//! Puts the bytes that the journals carry where they belong in the segments. Shell.
+//! Replays the data of journal entries into the segments. Shell.
 //!
-//! Many commits are held in memory and then written partition by partition, several at a time: through
-//! the page cache, because an entry begins anywhere, and synced before the first direct read. A partition
-//! whose files cannot be used is left aside, and the others go on.
+//! Many commits are buffered and then written by partition, several partitions at a time. The
+//! writes use the page cache, because entries are not aligned, and are synced before the first
+//! direct read. A partition whose files are unusable stays offline, and the others continue.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,11 +20,12 @@ use runtime::extent::{ExtentPool, ExtentSlice};
 use runtime::ring::{FileOptions, Ring, WriteSync, is_shortage};
 use runtime::tasks;
 
-/// Partitions that are written to together: their syncs are made as one.
+/// Partitions that are written concurrently, so that their syncs are batched.
 const AT_ONCE: usize = 512;
-/// Of the kernel, for what is still synced alone.
+/// Kernel worker threads, for the syncs that are not batched.
 const THREADS: u32 = 64;
-/// What the commits may take in memory until they are written: once for each partition, as a rule.
+/// The memory limit for buffered commits. It is large enough that each partition is usually written
+/// once.
 const HELD_BYTES_MAX: usize = 512 << 20;
 
 /// Entries of one partition, in order, and what they carry.
@@ -36,7 +37,7 @@ pub(super) struct Redo<'a> {
     data_dir: &'a Path,
     topics: Topics<'a>,
     stock: &'a Stock<'a>,
-    places: BTreeMap<PartitionKey, Place>,
+    targets: BTreeMap<PartitionKey, Target>,
     /// What was read and is not written yet.
     held: BTreeMap<PartitionKey, Held>,
     held_bytes: usize,
@@ -45,19 +46,19 @@ pub(super) struct Redo<'a> {
     bytes: u64,
 }
 
-/// A partition that the journals mention, and that is used.
+/// A partition that has journal entries and can be replayed.
 #[derive(Debug)]
 pub(super) struct Touched {
     dir: PathBuf,
     covered: Covered,
-    /// The journals have more than notes of it.
+    /// Whether the journals have data for it, and not only notes.
     has_appends: bool,
     durable: DurableEnd,
 }
 
 impl Touched {
-    /// What is to be remembered of it without the journals: what was durable, until its files say it. Only
-    /// its first open looks whether they have it all.
+    /// The note that preserves the partition's durable end once the journals are emptied, unless
+    /// its files already record it. Only the first open checks that the files are complete.
     pub(super) fn note(&self, key: &PartitionKey) -> Option<EntryHeader> {
         let end_offset = self.durable.offset();
         let end = RecoveryPoint {
@@ -70,12 +71,13 @@ impl Touched {
     }
 }
 
-/// What becomes of the entries of a partition.
-enum Place {
+/// How a partition's entries are handled.
+enum Target {
     /// The topic is deleted.
     Deleted,
     Touched(Touched),
-    /// Its files cannot be used, or its topic is unknown: the entries are kept for the next start.
+    /// Its files are unusable or its topic is unknown, so the entries are kept for the next
+    /// startup.
     Fenced(OpenError),
 }
 
@@ -97,7 +99,7 @@ impl<'a> Redo<'a> {
             data_dir,
             topics,
             stock,
-            places: BTreeMap::default(),
+            targets: BTreeMap::default(),
             held: BTreeMap::default(),
             held_bytes: 0,
             entries: 0,
@@ -106,7 +108,7 @@ impl<'a> Redo<'a> {
         }
     }
 
-    /// Takes up one commit of a journal.
+    /// Replays one commit of a journal.
     pub(super) async fn commit(
         &mut self,
         commit: &ScannedCommit,
@@ -138,14 +140,14 @@ impl<'a> Redo<'a> {
             topic_id: header.topic_id,
             partition: header.partition,
         };
-        if !self.places.contains_key(&key) {
-            let place = self.touch(&key).await?;
-            self.places.insert(key.clone(), place);
+        if !self.targets.contains_key(&key) {
+            let target = self.touch(&key).await?;
+            self.targets.insert(key.clone(), target);
         }
-        let touched = match self.places.get_mut(&key) {
-            Some(Place::Touched(touched)) => touched,
-            Some(Place::Fenced(_)) => return Ok(()),
-            Some(Place::Deleted) | None => {
+        let touched = match self.targets.get_mut(&key) {
+            Some(Target::Touched(touched)) => touched,
+            Some(Target::Fenced(_)) => return Ok(()),
+            Some(Target::Deleted) | None => {
                 self.skipped += 1;
                 return Ok(());
             }
@@ -166,43 +168,43 @@ impl<'a> Redo<'a> {
     }
 
     /// Finds or makes the directory of a partition.
-    async fn touch(&self, key: &PartitionKey) -> io::Result<Place> {
+    async fn touch(&self, key: &PartitionKey) -> io::Result<Target> {
         let Some(topic) = (self.topics.name_of)(key.topic_id) else {
-            // a deletion takes a partition off the list
+            // Deleting a partition removes it from the inventory.
             if (self.topics.is_deleted)(key.topic_id) || !self.stock.lists(key) {
-                return Ok(Place::Deleted);
+                return Ok(Target::Deleted);
             }
             let what = format!("the metadata does not know the topic {}", key.topic_id);
-            return Ok(Place::Fenced(OpenError::Io {
+            return Ok(Target::Fenced(OpenError::Io {
                 path: self.data_dir.to_owned(),
                 source: io::Error::new(io::ErrorKind::NotFound, what),
             }));
         };
         let dir = directory::partition_path(self.data_dir, &topic, key.partition);
-        match self.keeps_closed(key, &dir) {
+        match self.reason_to_skip(key, &dir) {
             Ok(None) => {}
-            Ok(Some(refused)) => return Ok(Place::Fenced(refused)),
+            Ok(Some(refused)) => return Ok(Target::Fenced(refused)),
             Err(source) if concerns_all(&source) => return Err(source),
-            Err(source) => return Ok(Place::Fenced(OpenError::Io { path: dir, source })),
+            Err(source) => return Ok(Target::Fenced(OpenError::Io { path: dir, source })),
         }
         let adopted = match adopt_dir(self.ring, self.pool, &dir, key.topic_id).await {
             Ok(()) => covered(self.ring, &dir).await,
             Err(error) => Err(error),
         };
         match adopted {
-            Ok(covered) => Ok(Place::Touched(Touched {
+            Ok(covered) => Ok(Target::Touched(Touched {
                 dir,
                 covered,
                 has_appends: false,
                 durable: DurableEnd::default(),
             })),
             Err(source) if concerns_all(&source) => Err(source),
-            Err(source) => Ok(Place::Fenced(OpenError::Io { path: dir, source })),
+            Err(source) => Ok(Target::Fenced(OpenError::Io { path: dir, source })),
         }
     }
 
-    /// What is found in the directory that the journals must not be replayed into.
-    fn keeps_closed(&self, key: &PartitionKey, dir: &Path) -> io::Result<Option<OpenError>> {
+    /// Returns the reason, if any, why the journals must not be replayed into this directory.
+    fn reason_to_skip(&self, key: &PartitionKey, dir: &Path) -> io::Result<Option<OpenError>> {
         let refused = refused(self.ring, dir)?;
         if refused.is_some() || !self.stock.lists(key) || has_log(self.ring, dir, key.topic_id)? {
             return Ok(refused);
@@ -216,7 +218,7 @@ impl<'a> Redo<'a> {
         self.held_bytes = 0;
         let mut writes = Vec::new();
         for (key, held) in std::mem::take(&mut self.held) {
-            if let Some(Place::Touched(touched)) = self.places.get(&key) {
+            if let Some(Target::Touched(touched)) = self.targets.get(&key) {
                 writes.push((key, touched.dir.clone(), held));
             }
         }
@@ -231,34 +233,34 @@ impl<'a> Redo<'a> {
                 Err((_, source)) if concerns_all(&source) => return Err(source),
                 // The other partitions go on without this one.
                 Err((path, source)) => {
-                    let fenced = Place::Fenced(OpenError::Io { path, source });
-                    self.places.insert(key, fenced);
+                    let fenced = Target::Fenced(OpenError::Io { path, source });
+                    self.targets.insert(key, fenced);
                 }
             }
         }
         Ok(())
     }
 
-    /// Writes the rest, and tells what was replayed.
+    /// Writes the remaining entries and fills in the report.
     pub(super) async fn finish(mut self, report: &mut RecoveryReport) -> io::Result<Outcome> {
         self.write_held().await?;
         report.entries = self.entries;
         report.skipped_entries = self.skipped;
         report.bytes = self.bytes;
         let mut outcome = Outcome::default();
-        for (key, place) in self.places {
-            match place {
-                Place::Deleted => {}
-                Place::Touched(touched) => outcome.touched.push((key, touched)),
-                Place::Fenced(error) => outcome.fenced.push((key, error)),
+        for (key, target) in self.targets {
+            match target {
+                Target::Deleted => {}
+                Target::Touched(touched) => outcome.touched.push((key, touched)),
+                Target::Fenced(error) => outcome.fenced.push((key, error)),
             }
         }
         Ok(outcome)
     }
 }
 
-/// Writes to the segments of one partition, durably, as are the names of its files then. An error comes with
-/// the path of what it is about.
+/// Durably writes the entries of one partition and syncs its directory. An error includes the path
+/// that failed.
 async fn write(ring: &Ring, dir: &Path, held: &Held) -> Result<(), (PathBuf, io::Error)> {
     for entries in held.chunk_by(|(a, _), (b, _)| a.segment_base == b.segment_base) {
         let path = directory::segment_path(dir, entries[0].0.segment_base);
@@ -296,7 +298,7 @@ pub(super) struct Outcome {
     pub(super) fenced: Vec<(PartitionKey, OpenError)>,
 }
 
-/// Not the fault of one partition's files: no space, no quota, no descriptors, no memory.
+/// Whether an error affects all partitions: a lack of space, quota, descriptors or memory.
 pub(super) fn concerns_all(error: &io::Error) -> bool {
     is_full(error) || is_shortage(error)
 }

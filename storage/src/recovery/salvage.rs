@@ -1,8 +1,8 @@
-//! Copies the entries of some partitions out of a journal that goes on being written into a
-//! small journal of its own, which the next recovery replays before the others. Shell.
+//! Salvage files: small journals with the entries of some partitions, copied from a journal that
+//! stays in use. The next recovery replays them before the other journals. Shell.
 //!
-//! A partition whose file failed can be released from the shard's journal in no other way: its
-//! segments lack what only the journal has.
+//! This is the only way to release the shard's journal when a partition's file has failed, because
+//! its segments lack data that only the journal has.
 
 use std::path::{Path, PathBuf};
 
@@ -17,9 +17,9 @@ use runtime::ring::{DirEntry, File, FileOptions, Ring, WriteSync};
 
 /// Names of copies begin with this; the shard and a number follow.
 const PREFIX: &str = "salvage-";
-/// The journal of notes that a start leaves; it carries no records.
+/// The journal of notes that startup writes. It has no records.
 pub(super) const NOTES: &str = "notes";
-/// What follows the name of a copy until it is whole.
+/// The extension of a salvage file until it is complete.
 const UNFINISHED: &str = "new";
 
 /// Where a shard's copy goes; the number rises from copy to copy.
@@ -32,13 +32,13 @@ pub(crate) fn unfinished(to: &Path) -> PathBuf {
     to.with_extension(UNFINISHED)
 }
 
-/// A number that is above those of a shard's copies that are there.
+/// Returns a number higher than that of any existing salvage file of the shard.
 pub(crate) fn next_number(ring: &Ring, data_dir: &Path, shard: u32) -> u64 {
     let entries = ring.list_dir(data_dir).unwrap_or_default();
     number_above(entries.iter().map(DirEntry::name), shard)
 }
 
-/// The same, of the names of files.
+/// Like [`next_number`], for a list of file names.
 pub(crate) fn number_above<'a>(names: impl Iterator<Item = &'a str>, shard: u32) -> u64 {
     let prefix = format!("{PREFIX}{shard}-");
     let numbers = names.filter_map(|name| name.strip_prefix(&prefix)?.parse::<u64>().ok());
@@ -56,15 +56,15 @@ pub(super) fn is_copy(name: &str) -> bool {
     shard.is_some() && number.is_some() && numbers.next().is_none()
 }
 
-/// Whether a file name is that of a copy which a stop left unfinished.
+/// Whether a file name is that of a salvage file which a crash left unfinished.
 pub(super) fn is_unfinished(name: &str) -> bool {
     let copy = name.strip_suffix(UNFINISHED);
     copy.and_then(|name| name.strip_suffix('.'))
         .is_some_and(is_copy)
 }
 
-/// Copies the wanted entries of all commits before a sequence; returns how many they were. The
-/// copy is durable then; without entries there is none.
+/// Durably copies the wanted entries of all commits before the sequence `before`, and returns their
+/// number. Creates no file if there are none.
 pub(crate) async fn copy(
     ring: &Ring,
     pool: &ExtentPool,
@@ -132,8 +132,8 @@ pub(crate) async fn drop_entries(
     Ok(())
 }
 
-/// Writes down what the journals note of partitions whose files do not say it yet, durably, in the place
-/// of what an earlier start wrote.
+/// Durably replaces the notes file with the notes of partitions whose files do not record their
+/// durable end yet.
 pub(super) async fn replace_notes(
     ring: &Ring,
     pool: &ExtentPool,
@@ -205,7 +205,7 @@ impl Copy {
         Ok(())
     }
 
-    /// Gives the copy its superblock and its name.
+    /// Writes the superblock and renames the file into place.
     async fn finish(self, to: &Path, relaxed: bool) -> std::io::Result<u64> {
         if self.commits == 0 {
             self.ring.unlink(&self.unfinished).await?;

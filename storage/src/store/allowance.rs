@@ -1,13 +1,14 @@
-//! How much may be written to the segments beside the commits. Pure.
+//! Limits segment writes in proportion to journal commits. Pure.
 //!
-//! Partitions that grow equally fast have enough for a write at the same moment. Given to the disk at once, those
-//! writes keep several commits waiting. So the segments get as much as the commits brought, and a little more for
-//! what was left: then the writes spread over the time until the next ones are due.
+//! Partitions that grow at the same rate become due for a write at the same time. Submitted
+//! together, those writes would delay several commits. Segments may therefore write as many bytes
+//! as were committed, plus a little for the backlog, which spreads the writes over the time until
+//! the next ones are due.
 
-/// What may be saved up in times when nothing is to be written.
+/// The most credit that can accumulate while there is nothing to write.
 const SAVED_BYTES_MAX: i64 = 512 * 1024;
 
-/// See the module. Below zero when the last write was larger than what was left.
+/// The bytes that segments may write now. Negative if the last write exceeded the credit.
 #[derive(Debug)]
 pub(super) struct Allowance(i64);
 
@@ -18,7 +19,7 @@ impl Default for Allowance {
 }
 
 impl Allowance {
-    /// A commit of so many bytes is durable.
+    /// Adds credit for a durable commit of `bytes`.
     pub(super) fn committed(&mut self, bytes: u64) {
         let bytes = i64::try_from(bytes + bytes / 4).unwrap_or(i64::MAX);
         self.0 = self.0.saturating_add(bytes).min(SAVED_BYTES_MAX);

@@ -1,5 +1,5 @@
-//! The checkpoint of a shard: when half of the journal is live, every log that has entries in it
-//! gets its segments written and synced; then the journal forgets those entries. Shell.
+//! Checkpoints a shard. When half of the journal is live, the segments of every log with entries in
+//! it are written and synced, and the journal then releases those entries. Shell.
 
 use std::io;
 use std::rc::{Rc, Weak};
@@ -15,19 +15,20 @@ use crate::log::{FLUSH_BYTES_MIN, Log, is_full};
 use crate::recovery::salvage;
 use runtime::tasks;
 
-/// Logs that are looked at together: this share of them, between these. The ring gathers their syncs
-/// (`ring::together`).
+/// One in this many logs is checkpointed concurrently, within the bounds below. The ring batches
+/// their syncs (`ring::together`).
 const LOGS_SHARE: usize = 8;
 const LOGS_AT_ONCE_MIN: usize = LOGS_PER_WRITE;
 const LOGS_AT_ONCE_MAX: usize = 512;
-/// Of so many that are looked at together one is written at a time: a commit waits behind everything that the
-/// disk was given before.
+/// One write is in flight per this many concurrent logs, because a commit queues behind everything
+/// already submitted to the disk.
 const LOGS_PER_WRITE: usize = 64;
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-/// A journal that grows for many logs holds at most so many times the memory of all tails.
+/// When the journal grows for many logs, its live bytes are limited to this multiple of the tail
+/// memory.
 const LIVE_TAILS: u64 = 2;
 
-/// Checkpoints until the store is gone.
+/// Runs checkpoints until the store is dropped.
 pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
     loop {
         let wanted = |store: &Store| store.stopping.get() || store.wants_checkpoint();
@@ -40,7 +41,7 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
         };
         store.checkpoint_asked.set(false);
         if let Err(error) = store.checkpoint().await {
-            // The journal keeps what the segments lack, so nothing is lost; but it fills up.
+            // Nothing is lost, because the journal keeps what the segments lack, but it fills up.
             tracing::error!("shard {}: checkpoint: {error}", store.options.shard);
             tasks::sleep(RETRY_AFTER).await;
             store.ask_for_checkpoint();
@@ -59,10 +60,10 @@ impl Store {
         self.events.checkpoint.notify();
     }
 
-    /// Writes out every log with entries in the journal, then lets the journal forget them.
+    /// Flushes every log with entries in the journal, then releases those entries.
     ///
     /// # Errors
-    /// Some log could not be written out, or the journal failed: it keeps its entries.
+    /// A log could not be flushed, or the journal failed. The journal keeps its entries.
     pub async fn checkpoint(&self) -> io::Result<()> {
         let _checkpointing = self.checkpointing.acquire().await;
         if self.failed.get() {
@@ -82,7 +83,7 @@ impl Store {
         let unfinished = match &salvaged {
             Ok(done) if *done => others,
             Ok(_) => {
-                // A commit under way may carry more of them: they are looked at once more.
+                // A commit in flight may hold more of their entries, so check them again next time.
                 for (log, _) in fenced {
                     self.list_dirty(log);
                 }
@@ -101,11 +102,12 @@ impl Store {
         Ok(())
     }
 
-    /// A log with little in the journal costs a checkpoint nearly as much as one with much.
+    /// Grows the journal for many logs, because a log with little data costs a checkpoint nearly as
+    /// much as one with a lot.
     async fn grow_journal(&self, logs: usize) {
         let most = LIVE_TAILS * self.options.tail_bytes_max as u64;
         match self.journal.grow_for(logs, most).await {
-            // what is live is in the tails, unless there was so much of a log that it has been written
+            // Live entries are also in the tails, unless their log had enough data for a flush.
             Ok(more) => {
                 let unwritten = logs as u64 * FLUSH_BYTES_MIN;
                 self.memory.grow(to_usize(more.min(unwritten)));
@@ -115,9 +117,9 @@ impl Store {
         }
     }
 
-    /// Copies what the journal has of fenced logs into a file of its own, so that the journal
-    /// can be released without them: one bad file does not stop the shard. Says whether nothing
-    /// of these logs can come behind what was copied.
+    /// Copies the journal entries of offline logs to a salvage file, so that the journal can be
+    /// released and one bad file does not stop the shard. Returns true if no more entries of these
+    /// logs can follow the copied ones.
     async fn salvage(
         &self,
         fenced: &[(Rc<Log>, io::Error)],
@@ -158,7 +160,7 @@ impl Store {
     pub(super) async fn close_logs(&self) -> Result<(), StoreError> {
         let unfinished = {
             let _checkpointing = self.checkpointing.acquire().await;
-            // Some of these may have no other owner any more; the journal still needs them.
+            // Keep these logs alive: the journal still needs them, and some have no other owner.
             let _dirty = self.dirty.take();
             for_each(self.open_logs(), |log, writes| async move {
                 log.close(&writes).await
@@ -178,7 +180,7 @@ impl Store {
     async fn release(&self, mark: JournalMark) -> io::Result<()> {
         if let Err(error) = self.journal.release(mark).await {
             if is_full(&error) {
-                // the older superblock holds: the journal keeps more than it has to
+                // The older superblock stays valid, so the journal merely keeps more than it needs.
                 return Err(error);
             }
             self.fail(&format!("journal: {error}"));
@@ -188,14 +190,14 @@ impl Store {
         Ok(())
     }
 
-    /// Leaves a log to the next checkpoint, unless an append has done so.
+    /// Lists a log for the next checkpoint, unless an append already has.
     fn list_dirty(&self, log: Rc<Log>) {
         if log.set_dirty() {
             self.dirty.borrow_mut().push(log);
         }
     }
 
-    /// Keeps the logs that were not written out for the next checkpoint; returns a reason.
+    /// Lists the logs that were not flushed for the next checkpoint, and returns the first error.
     fn list_again(&self, unfinished: Vec<(Rc<Log>, io::Error)>) -> Option<io::Error> {
         let mut first = None;
         for (log, error) in unfinished {
@@ -212,8 +214,8 @@ impl Store {
     }
 }
 
-/// Runs `work` for each log, a few at once; returns those for which it failed. Whoever writes a log takes its turn
-/// with the semaphore.
+/// Runs `work` for each log with bounded concurrency, and returns the failures. `work` must hold
+/// the semaphore while it writes.
 async fn for_each<W: Future<Output = io::Result<()>> + 'static>(
     logs: Vec<Rc<Log>>,
     work: impl Fn(Rc<Log>, Rc<Semaphore>) -> W + Clone + 'static,

@@ -1,14 +1,16 @@
-//! The commit: at the end of a turn everything that the shard's logs appended goes into one
-//! write of the journal; the next one begins when it is durable and enough has come for it (`pace`). Shell.
+//! Group commit. At the end of a turn, everything that the shard's logs appended goes into one
+//! journal write. The next commit begins when that one is durable and enough appends are pending
+//! (`pace`). Shell.
 //!
-//! The way to an acknowledgement:
+//! The path of an append to its acknowledgement:
 //! 1. `Log::append` puts a batch into the tail and calls [`Store::appended`], which lists the log.
 //! 2. [`run`] waits until a commit is due, at least until the end of the turn.
 //! 3. `Store::gather` has each listed log put its pending bytes into the commit (`Log::gather`); large ones go straight to
 //!    the segment, and the journal has only their last, partial page.
 //! 4. `Store::write_commit` writes the journal, durably.
-//! 5. `Log::committed` counts that write, `Log::start_direct` the other one. When both are done
-//!    `Log::advance_durable` raises the durable end and the high watermark, and the produce requests that wait for it go on.
+//! 5. `Log::committed` records that write, and `Log::start_direct` the direct one. When both have
+//!    completed, `Log::advance_durable` advances the durable offset and the high watermark, which
+//!    wakes the waiting produce requests.
 
 use std::io;
 use std::ops::Range;
@@ -26,14 +28,14 @@ use runtime::tasks;
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
-/// A commit and whose bytes it carries.
+/// A commit and the logs that it covers.
 struct Gathered {
     commit: PlacedCommit,
     covered: Vec<(Rc<Log>, Range<u64>)>,
     notes_count: usize,
 }
 
-/// Commits until the store is gone.
+/// Runs commits until the store is dropped.
 pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
     loop {
         let wanted = |store: &Store| store.stopping.get() || !store.pending.borrow().is_empty();
@@ -65,7 +67,7 @@ pub(super) async fn run_prewrite(store: Weak<Store>, events: Rc<Events>) {
             return;
         };
         match store.journal.prewrite().await {
-            // what is not prewritten is written by its commit
+            // Pages that were not prewritten are allocated by their commit.
             Err(error) if is_full(&error) => tasks::sleep(RETRY_AFTER).await,
             Err(error) => store.fail(&format!("journal: {error}")),
             Ok(_) => {}
@@ -74,7 +76,7 @@ pub(super) async fn run_prewrite(store: Weak<Store>, events: Rc<Events>) {
 }
 
 impl Store {
-    /// Notes that a segment's pending bytes grew from the start of the range to its end.
+    /// Records that a segment's pending bytes grew from `growth.start` to `growth.end`.
     pub(crate) fn appended(&self, log: &Rc<Log>, listed: &mut QueuedFor, growth: Range<u64>) {
         let pending = self.pending_bytes.get() + entry_bytes(growth.end);
         self.pending_bytes.set(pending - entry_bytes(growth.start));
@@ -105,7 +107,7 @@ impl Store {
         }
     }
 
-    /// Lists a log of which the next commit has something, so that the journal will have too.
+    /// Lists a log for the next commit and the next checkpoint.
     pub(super) fn list_for_commit(&self, log: &Rc<Log>, listed: &mut QueuedFor) {
         if !std::mem::replace(&mut listed.pending, true) {
             let mut logs = self.pending.borrow_mut();
@@ -120,7 +122,7 @@ impl Store {
         }
     }
 
-    /// Makes one commit, if there is something for it.
+    /// Performs one commit, if anything is pending.
     async fn commit(&self) {
         let Some(gathered) = self.gather() else {
             return;
@@ -147,12 +149,12 @@ impl Store {
         if self.journal.wants_prewrite() {
             self.events.prewrite.notify();
         }
-        // What left the pending bytes takes less room in the journal than it was counted for.
+        // Committed bytes take less room in the journal than was reserved for them.
         self.events.room.notify();
     }
 
-    /// A file system that copies on write needs space also for what it overwrites. A commit that
-    /// found none is not there, and is written again when there is some.
+    /// Writes a commit, retrying while the disk is full: a copy-on-write file system needs space
+    /// even to overwrite.
     async fn write_commit(&self, commit: &PlacedCommit) -> io::Result<()> {
         loop {
             match self.journal.write(commit).await {

@@ -1,16 +1,16 @@
-//! Deleted logs leave the store's lists, and with them the memory: the journal need not be written out for them.
-//! Each look goes through all lists, so there is one for several deletions. Shell.
+//! Removes deleted logs from the store's lists, which frees their memory without a checkpoint. A
+//! purge scans all lists, so it is done once for several deletions. Shell.
 
 use std::rc::{Rc, Weak};
 
 use super::Store;
 use crate::log::Log;
 
-/// Deleted logs may stay in the lists until they are this part of all.
-const PART_OF_ALL: usize = 16;
+/// The lists are purged when one in this many logs is deleted.
+const PURGE_ONE_IN: usize = 16;
 
 impl Store {
-    /// A log that the journal has nothing of goes to another store.
+    /// Unregisters a log that moves to another store. The journal must have no entries of it.
     pub(crate) fn let_go(&self, log: &Rc<Log>) {
         let is_kept = |other: &Weak<Log>| other.as_ptr() != Rc::as_ptr(log);
         self.logs.borrow_mut().retain(is_kept);
@@ -23,7 +23,7 @@ impl Store {
     /// Notes that a log is deleted.
     pub(crate) fn note_deleted(&self) {
         let count = self.deleted_count.get() + 1;
-        if count * PART_OF_ALL < self.logs.borrow().len() {
+        if count * PURGE_ONE_IN < self.logs.borrow().len() {
             self.deleted_count.set(count);
             return;
         }

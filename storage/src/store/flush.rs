@@ -1,5 +1,5 @@
-//! Writes of whole pages from the tails to the segments: late, large, one at a time, and not
-//! synced; a checkpoint does that. Shell; `allowance` says how many.
+//! Flushes whole pages from the tails to the segments, one large write at a time and as late as
+//! possible. It does not sync; checkpoints do. Shell; `allowance` limits the rate.
 
 use std::rc::{Rc, Weak};
 
@@ -7,7 +7,7 @@ use super::{Events, Store};
 use crate::log::Log;
 use runtime::ring::WriteSync;
 
-/// Flushes until the store is gone.
+/// Runs flushes until the store is dropped.
 pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
     loop {
         let wanted = |store: &Store| {
@@ -29,7 +29,7 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
 }
 
 impl Store {
-    /// Asks for a flush of a log; the log remembers that it has been listed.
+    /// Schedules a flush of a log. The log tracks whether it is already listed.
     pub(crate) fn list_for_flush(&self, log: &Rc<Log>) {
         if self.failed.get() {
             return;
@@ -45,7 +45,7 @@ impl Store {
         let bytes = write.range.end - write.range.start;
         self.allowance.borrow_mut().take(bytes);
         if log.write_pages(segment_base, &write, WriteSync::None).await {
-            // There may be more of it by now.
+            // The log may have more pages by now.
             self.list_for_flush(log);
         }
         self.release_memory();

@@ -1,7 +1,8 @@
-//! What a shard adds to the inventory of the data directory: a line, durable before a partition's first
-//! segment counts, and one when its topic is deleted. Shell; `crate::inventory` has the format.
+//! Appends a shard's changes to the inventory of the data directory: a durable line before a
+//! partition's first segment counts as written, and one when its topic is deleted. Shell;
+//! `crate::inventory` has the format.
 //!
-//! Lines that wait together are written together: many new partitions cost a few writes.
+//! Waiting lines are batched, so many new partitions cost only a few writes.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -16,12 +17,12 @@ use crate::log::LogId;
 use crate::log::tail_scan::DurableEnd;
 use runtime::ring::{File, FileOptions, WriteSync};
 
-/// See the module.
+/// The inventory as one shard sees it: the state at startup and its own changes.
 #[derive(Debug)]
 pub(super) struct ShardInventory {
-    /// Sorted: what recovery found, of all shards.
+    /// The partitions of all shards that recovery found, sorted.
     found: Arc<[ListedPartition]>,
-    /// Of these, what was deleted since. A replica that moves away may come back.
+    /// Those of them that have since been deleted. A reassigned replica may come back.
     deleted: RefCell<BTreeSet<PartitionId>>,
     added: RefCell<BTreeSet<PartitionId>>,
     /// Lines that no write has taken.
@@ -51,18 +52,18 @@ impl Store {
         added.contains(&id.partition_id()) || self.found(id).is_some()
     }
 
-    /// What recovery knows to have been durable of a partition.
+    /// The durable end of a partition, as recovery determined it.
     pub(crate) fn durable_end(&self, id: &LogId) -> DurableEnd {
         if self.inventory.added.borrow().contains(&id.partition_id()) {
-            return DurableEnd::default(); // listed anew
+            return DurableEnd::default(); // listed again since startup
         }
         self.found(id)
             .and_then(|found| found.noted)
             .unwrap_or_default()
     }
 
-    /// Lists a partition anew, durably, when recovery has noted something of it: that does not count any more, here and at
-    /// the next start.
+    /// Invalidates recovery's note for a partition, now and for the next startup, by durably
+    /// listing the partition again.
     pub(crate) async fn forget_noted(&self, id: &LogId) -> io::Result<()> {
         if self.durable_end(id) == DurableEnd::default() {
             return Ok(());
@@ -73,7 +74,8 @@ impl Store {
         Ok(())
     }
 
-    /// Partitions whose files a start has looked at and left as a crash did: to open one settles them.
+    /// Partitions that recovery has left in their post-crash state. Opening them makes their files
+    /// consistent.
     pub fn unsettled(&self) -> Vec<PartitionId> {
         let found = self.inventory.found.iter();
         let unsettled = found.filter(|listed| listed.noted.is_some());
@@ -87,15 +89,15 @@ impl Store {
         (!self.inventory.deleted.borrow().contains(&listed.id)).then_some(listed)
     }
 
-    /// Notes, durably, that a partition has a segment.
+    /// Durably records that a partition has a segment.
     pub(crate) async fn list(&self, id: &LogId) -> io::Result<()> {
         self.write_line(line(Change::Listed, id)).await?;
         self.inventory.added.borrow_mut().insert(id.partition_id());
         Ok(())
     }
 
-    /// Notes that a partition needs no files any more, because its topic is deleted or its replica is elsewhere. Where that
-    /// cannot be written the next start does it.
+    /// Removes a partition from the inventory, because its topic was deleted or its replica has
+    /// moved. If the write fails, the next startup does it.
     pub(crate) async fn unlist(&self, id: &LogId) {
         if !self.is_listed(id) {
             return;
@@ -114,12 +116,12 @@ impl Store {
         inventory.waiting.borrow_mut().insert(line.clone());
         let _writing = inventory.writing.acquire().await;
         if !inventory.waiting.borrow().contains(&line) {
-            return Ok(()); // another took it along
+            return Ok(()); // another write included it
         }
         let lines = inventory.waiting.take();
         let written = self.append_lines(&lines).await;
         if written.is_err() {
-            // the next write begins at the same place, with all of them
+            // The next write retries all these lines at the same position.
             inventory.waiting.borrow_mut().extend(lines);
         }
         written

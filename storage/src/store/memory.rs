@@ -1,6 +1,6 @@
-//! The memory of all tails of a shard and its limit: blocks that are in their segment's file are
-//! dropped oldest first across the logs; what is not in a file is flushed for it, and is not looked at
-//! again before that is done. Shell.
+//! Limits the tail memory of a shard. Blocks that are already in their segment's file are evicted
+//! oldest first, across all logs. A block that is not triggers a flush, and is not retried until
+//! that completes. Shell.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -10,16 +10,18 @@ use super::Store;
 use super::tail_limit::TailLimit;
 use crate::log::Log;
 
-/// Looked at per block taken, so that a long queue of blocks that cannot go costs no more.
+/// The tickets examined per allocation. This bounds the cost of a long queue of blocks that cannot
+/// be evicted.
 const TICKETS_PER_PASS: usize = 64;
-/// Sealed segments that have their two files open, or their index in memory.
+/// The maximum number of sealed segments with open files or a loaded index.
 const SEALED_MAX: usize = 128;
 
 #[derive(Debug)]
 pub(super) struct Memory {
     bytes: Cell<usize>,
     limit: RefCell<TailLimit>,
-    /// One per block taken, in that order: each stands for its log's oldest block then.
+    /// One ticket per allocated block, in allocation order. Redeeming it evicts the log's oldest
+    /// block.
     tickets: RefCell<VecDeque<Weak<Log>>>,
     /// Sealed segments whose index is in memory or whose file is open, in order of first use.
     sealed: RefCell<VecDeque<(Weak<Log>, i64)>>,
@@ -35,7 +37,7 @@ impl Memory {
         }
     }
 
-    /// Forgets what belongs to other logs than these.
+    /// Drops the entries of the logs that `is_kept` rejects.
     pub(super) fn retain(&self, is_kept: impl Fn(&Weak<Log>) -> bool) {
         self.tickets.borrow_mut().retain(&is_kept);
         self.sealed.borrow_mut().retain(|(log, _)| is_kept(log));
@@ -61,22 +63,22 @@ impl Store {
         self.release_memory();
     }
 
-    /// Puts so many blocks of a log behind those that will go before them.
+    /// Queues `count` blocks of a log for eviction again, at the back.
     pub(crate) fn release_when_due(&self, log: &Weak<Log>, count: usize) {
         let tickets = std::iter::repeat_n(Weak::clone(log), count);
         self.memory.tickets.borrow_mut().extend(tickets);
         self.release_memory();
     }
 
-    /// Notes memory that a log's tail gave back.
+    /// Records memory that a log's tail freed.
     pub(crate) fn memory_given_back(&self, bytes: usize) {
         self.memory
             .bytes
             .set(self.memory.bytes.get().saturating_sub(bytes));
     }
 
-    /// Notes that a sealed segment's file was opened or its index loaded; the one that was first
-    /// used longest ago is closed for it.
+    /// Records that a sealed segment's file was opened or its index loaded. Beyond the limit, the
+    /// earliest opened segment is closed.
     pub(crate) fn sealed_used(&self, log: &Weak<Log>, base: i64) {
         let mut sealed = self.memory.sealed.borrow_mut();
         if sealed
@@ -93,7 +95,7 @@ impl Store {
         }
     }
 
-    /// Closes the sealed segment that was first used longest ago; says whether there was one.
+    /// Closes the earliest opened sealed segment. Returns whether there was one.
     pub(super) fn forget_oldest_sealed(&self) -> bool {
         let oldest = self.memory.sealed.borrow_mut().pop_front();
         if let Some(log) = oldest.as_ref().and_then(|(log, _)| log.upgrade())
@@ -104,12 +106,13 @@ impl Store {
         oldest.is_some()
     }
 
-    /// Notes that a consumer is about to fall behind what is in memory, or just has.
+    /// Records that a consumer is about to fall out of the tail, or just has.
     pub(crate) fn note_late_read(&self) {
         self.memory.limit.borrow_mut().note_late_read();
     }
 
-    /// To be called each second: memory that was only kept for late consumers goes when they have caught up.
+    /// Must be called every second. Frees the memory kept for lagging consumers once they have
+    /// caught up.
     pub fn second_passed(&self) {
         self.memory.limit.borrow_mut().second_passed();
         self.release_memory();
@@ -123,8 +126,8 @@ impl Store {
     /// Drops the oldest blocks while there is more than the limit allows.
     pub(crate) fn release_memory(&self) {
         let bytes_max = self.memory.limit.borrow().bytes();
-        let looks = self.memory.tickets.borrow().len().min(TICKETS_PER_PASS);
-        for _ in 0..looks {
+        let attempts = self.memory.tickets.borrow().len().min(TICKETS_PER_PASS);
+        for _ in 0..attempts {
             if self.memory.bytes.get() <= bytes_max {
                 return;
             }

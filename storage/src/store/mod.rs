@@ -63,9 +63,9 @@ pub struct StoreOptions {
     pub data_dir: PathBuf,
     /// Size of the journal's file.
     pub journal_bytes: u64,
-    /// Memory for the tails of all logs.
+    /// The memory limit for the tails of all logs.
     pub tail_bytes_max: usize,
-    /// The same while consumers are about to fall behind it.
+    /// The higher limit that applies while consumers are about to fall out of the tails.
     pub late_tail_bytes_max: usize,
     pub durability: Durability,
     pub shard: u32,
@@ -87,7 +87,7 @@ pub enum StoreError {
 #[error("a write or sync of the journal failed, a restart is needed")]
 pub struct StoreFailed;
 
-/// See the module's documentation.
+/// The storage of one shard in one data directory.
 pub struct Store {
     pub(crate) ring: Ring,
     pub(crate) pool: ExtentPool,
@@ -103,7 +103,7 @@ pub struct Store {
     dirty: RefCell<Vec<Rc<Log>>>,
     notes: Notes,
     to_flush: RefCell<VecDeque<Rc<Log>>>,
-    /// Logs deleted since the lists were last looked through.
+    /// Logs deleted since the lists were last purged.
     deleted_count: Cell<usize>,
     allowance: RefCell<Allowance>,
     memory: Memory,
@@ -111,22 +111,22 @@ pub struct Store {
     disk_space: DiskSpace,
     inventory: ShardInventory,
     checkpointing: Semaphore,
-    /// Files of deleted logs and segments go one after the other.
+    /// Serializes the removal of files of deleted logs and segments.
     removing: Semaphore,
-    /// The last ones, in their order.
+    /// Recently deleted topics, oldest first.
     deleted_topics: RefCell<VecDeque<Uuid>>,
     checkpoint_asked: Cell<bool>,
-    /// Copies made of what the journal had of fenced logs.
+    /// The number for the next salvage file, which holds the journal entries of offline logs.
     salvaged: Cell<u64>,
     rewriting_salvage: Semaphore,
-    /// Partitions with corruption that the broker has not been told about.
+    /// Corrupt partitions that have not been reported to the broker yet.
     pub(crate) corrupt: RefCell<BTreeSet<PartitionId>>,
     failed: Cell<bool>,
     pub(crate) has_fenced_log: Cell<bool>,
-    /// Nothing is appended any more, what is left is written out.
+    /// Appends are rejected, and the remaining data is being flushed.
     closing: Cell<bool>,
     stopping: Cell<bool>,
-    /// Notified when one of the tasks may have something to do, each for its own.
+    /// Wakes the background tasks, each through its own event.
     events: Rc<Events>,
 }
 
@@ -165,8 +165,8 @@ impl fmt::Debug for Store {
 }
 
 impl Store {
-    /// Opens the shard's storage, after [`crate::recovery::recover`] has emptied the journals and told
-    /// which partitions are `listed` in the inventory, sorted.
+    /// Opens the shard's storage. [`crate::recovery::recover`] must have emptied the journals;
+    /// `listed` is the sorted inventory that it returned.
     ///
     /// # Errors
     /// The data directory or the journal cannot be used.
@@ -187,7 +187,7 @@ impl Store {
         };
         let journal = Journal::open(&ring, &pool, &path, journal_options).await?;
         let disk_space = DiskSpace::new(&options);
-        // recovery may have left copies
+        // Recovery may have left salvage files.
         let salvaged = salvage::next_number(&ring, &options.data_dir, options.shard);
         let store = Rc::new(Self {
             memory: Memory::new(options.tail_bytes_max, options.late_tail_bytes_max),
@@ -231,11 +231,11 @@ impl Store {
         Ok(store)
     }
 
-    /// Writes and syncs everything, empties the journal and leaves each log as a clean stop does.
-    /// Appends are refused from here on.
+    /// Shuts down cleanly: flushes and syncs all logs and empties the journal. Appends are rejected
+    /// from now on.
     ///
     /// # Errors
-    /// Something could not be written; recovery will do it from the journal.
+    /// A write failed. Recovery will replay the data from the journal.
     pub async fn close(&self) -> Result<(), StoreError> {
         self.closing.set(true);
         self.close_logs().await?;
@@ -244,13 +244,14 @@ impl Store {
         Ok(())
     }
 
-    /// Ends the store where it stands, as a crash does: nothing is written out any more.
+    /// Stops the store as a crash would, without writing anything more.
     pub fn abandon(&self) {
         self.stopping.set(true);
         self.fail("abandoned");
     }
 
-    /// Resolves when an append of `bytes` has room in the journal, or is refused for another reason.
+    /// Waits until the journal has room for an append of `bytes`, or the append would be rejected
+    /// for another reason.
     ///
     /// # Errors
     /// The storage failed meanwhile.
@@ -258,8 +259,9 @@ impl Store {
         self.admit_all(append_bytes(bytes as u64)).await
     }
 
-    /// The same for appends to several logs that are made together; `room` is the sum of what each takes
-    /// (see [`append_bytes`]). The last of those that want a large part of the journal may still find it full.
+    /// Like [`Self::admit`], for appends to several logs at once; `room` is the sum of their
+    /// [`append_bytes`]. If they need a large part of the journal, the last ones may still find it
+    /// full.
     ///
     /// # Errors
     /// The storage failed meanwhile.
@@ -299,7 +301,7 @@ impl Store {
         &self.pool
     }
 
-    /// How durable the writes of a commit are when they are done.
+    /// The sync mode for the writes of a commit.
     pub(crate) fn commit_sync(&self) -> WriteSync {
         if self.is_relaxed() {
             WriteSync::None
@@ -308,7 +310,7 @@ impl Store {
         }
     }
 
-    /// Whether the journal takes `bytes` from those who need not wait for space on the disk.
+    /// Whether a log that may append on a full disk can append `bytes` now.
     #[must_use]
     pub fn has_reserve(&self, bytes: usize) -> bool {
         !self.is_disk_full() || self.fits(bytes)
@@ -332,7 +334,7 @@ impl Store {
         logs.push(Rc::downgrade(log));
     }
 
-    /// How many logs are open, about.
+    /// The approximate number of open logs.
     pub fn logs_count(&self) -> usize {
         self.logs.borrow().len()
     }
@@ -346,14 +348,14 @@ impl Store {
             .collect()
     }
 
-    /// The journal is not to be trusted any more: no log of the shard acknowledges anything.
+    /// Takes all logs of the store offline after a journal failure.
     fn fail(&self, why: &str) {
         self.failed.set(true);
         tracing::error!("shard {}: storage fenced: {why}", self.options.shard);
         for log in self.open_logs() {
             log.fail(why);
         }
-        // Nothing is written out any more.
+        // Nothing more will be written.
         drop((self.pending.take(), self.dirty.take(), self.to_flush.take()));
         self.events.notify_all();
     }

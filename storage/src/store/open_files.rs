@@ -1,6 +1,6 @@
-//! The files of unsealed segments that stay open between writes: one for each partition that is written to, as long
-//! as these are at most a part of the descriptors that the process may have. Beyond that those go that have not
-//! been used for longest; a write, a sync or a read opens its file again. Shell.
+//! Limits the files of unsealed segments that stay open between writes. Each active partition keeps
+//! one, up to a fraction of the process's descriptor limit. Beyond that, the least recently used
+//! are closed, and the next write, sync or read reopens them. Shell.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -11,15 +11,15 @@ use super::Store;
 use crate::log::SegmentWriter;
 use runtime::ring::{File, descriptors_max};
 
-/// This part of the descriptors is for these files; the others are for connections and for what is read.
-const PART_OF_ALL: u64 = 4;
-/// Closed together when there is no descriptor left for another file.
+/// These files may use one in this many descriptors. The rest are for connections and reads.
+const DESCRIPTORS_ONE_IN: u64 = 4;
+/// How many files are closed at once when the process is out of descriptors.
 const CLOSED_AT_ONCE: usize = 16;
 
-/// Of all shards together.
+/// The number of these files, across all shards.
 static COUNT: AtomicU64 = AtomicU64::new(0);
 
-/// A file that counts among these.
+/// A file that counts towards the limit.
 #[derive(Debug)]
 pub(crate) struct OpenFile(File);
 
@@ -47,13 +47,13 @@ pub(super) struct OpenFiles {
 }
 
 impl OpenFiles {
-    /// Closes up to `count` files that no operation uses, of those that were not used since the last look first;
-    /// returns how many.
+    /// Closes up to `count` idle files, preferring those not used since the last scan. Returns how
+    /// many it closed.
     fn close(&self, count: usize) -> usize {
         let mut closed = 0;
-        // The first look at a file that was used takes the mark off it, the second one closes it.
-        let looks = 2 * self.writers.borrow().len();
-        for _ in 0..looks {
+        // Second chance: the first pass clears a file's used flag, and the second closes it.
+        let attempts = 2 * self.writers.borrow().len();
+        for _ in 0..attempts {
             if closed == count {
                 break;
             }
@@ -74,7 +74,8 @@ impl OpenFiles {
 }
 
 impl Store {
-    /// Notes that the file of an unsealed segment was opened; others are closed for it where there are too many.
+    /// Records that the file of an unsealed segment was opened, and closes another if there are too
+    /// many.
     pub(crate) fn note_open(&self, writer: &Weak<SegmentWriter>) {
         let open = &self.open_files;
         let mut writers = open.writers.borrow_mut();
@@ -83,13 +84,13 @@ impl Store {
         }
         writers.push_back(Weak::clone(writer));
         drop(writers);
-        // the limit may be another one than at the start
-        if COUNT.load(Ordering::Relaxed) > descriptors_max() / PART_OF_ALL {
+        // The limit may have changed since startup.
+        if COUNT.load(Ordering::Relaxed) > descriptors_max() / DESCRIPTORS_ONE_IN {
             open.close(1);
         }
     }
 
-    /// Has the ring close files that rest when there is no descriptor left for another one.
+    /// Lets the ring close idle files when the process is out of descriptors.
     pub(super) fn close_files_when_short(self: &Rc<Self>) {
         let store = Rc::downgrade(self);
         self.ring.close_idle_with(move || {

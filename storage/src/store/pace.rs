@@ -1,17 +1,19 @@
-//! How long the next commit waits for more to carry. Pure.
+//! Decides how long the next commit waits for more appends. Pure.
 //!
-//! A commit costs the disk and the core nearly the same whatever is in it. Clients that wait for an answer before
-//! they send again come back within a moment of the commit that answered them, but not in one turn. A commit that
-//! leaves with the first of them divides them into groups, each with a commit of its own, ever smaller ones.
-//! Only a busy core waits: one that has nothing else to do has time for small commits too.
+//! A commit costs the disk and the core nearly the same regardless of its size. Clients that wait
+//! for a response before sending again return shortly after the commit that acknowledged them, but
+//! not all in one turn. Committing as soon as the first arrives would split them into ever smaller
+//! groups, each with its own commit. Only a busy core waits; an idle one has time for small
+//! commits.
 
 use std::time::Duration;
 
-/// This many bytes do not wait for more: beside their cost that of a commit is small.
+/// A commit of this size does not wait, because its fixed cost is small in comparison.
 const COMMIT_NOW_BYTES: u64 = 512 * 1024;
-/// Fewer appends are not waited for: the answer of each would come later by more than it saves.
+/// With fewer appends the next commit does not wait: the added latency would exceed the saving.
 const APPENDS_MIN: usize = 16;
-/// After the last commit. Clients that have not come back by then do something else meanwhile.
+/// The longest wait after the last commit. Clients that have not returned by then are busy
+/// elsewhere.
 const WAIT_MAX: Duration = Duration::from_millis(2);
 
 /// Decides when the next commit begins.
@@ -30,12 +32,13 @@ impl Pace {
         self.pending += 1;
     }
 
-    /// A commit takes all that came; returns how many, for [`Pace::committed`].
+    /// Takes all pending appends for a commit, and returns their number for [`Pace::committed`].
     pub(super) fn take(&mut self) -> usize {
         std::mem::take(&mut self.pending)
     }
 
-    /// That commit has ended: those whom it answered are expected beside those who came meanwhile.
+    /// Records the end of a commit. The next one expects the clients that it acknowledged, plus
+    /// those that arrived meanwhile.
     pub(super) fn committed(&mut self, taken: usize, now: Duration) {
         self.expected = if taken < APPENDS_MIN {
             0

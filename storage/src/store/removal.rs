@@ -1,7 +1,7 @@
-//! How the files of deleted segments and logs leave the disk: one after the other, and in small steps. Shell.
+//! Removes the files of deleted segments and logs, one at a time and in small steps. Shell.
 //!
-//! Where the file system tells the disk what is free (mounted with `discard`), all writes of the disk wait
-//! meanwhile: half a second for a gigabyte that is unlinked at once, some milliseconds for one step.
+//! On a file system mounted with `discard`, freeing space stalls all writes to the disk: for half a
+//! second if a gigabyte is unlinked at once, but only for milliseconds per step.
 
 use std::io;
 use std::path::Path;
@@ -15,24 +15,24 @@ use runtime::clock;
 use runtime::ring::{Feature, FileOptions, Ring};
 use runtime::tasks;
 
-/// What is freed at once; files are cut at multiples of it. A slow client's socket may still have cached pieces of
-/// the file, from `sendfile`, and the kernel fills with zeros what it cuts off one: a piece is never larger than
-/// this, and begins at a multiple of its size.
+/// The bytes freed per step; files are truncated at multiples of it. A slow client's socket may
+/// still hold cached pieces of the file from `sendfile`, and the kernel zeroes the truncated part
+/// of such a piece. A piece is never larger than this and is aligned to its size, so none is split.
 const STEP_BYTES: u64 = 2 << 20;
-/// A step that takes less does not hold up a write.
+/// A step that is faster than this does not delay writes.
 const SHORT: Duration = Duration::from_millis(1);
-/// Deleted topics that are remembered: until their directories are gone, which takes moments. The directory of a
-/// forgotten one would be set aside instead of removed.
+/// How many deleted topics are remembered. They are needed only briefly, until their directories
+/// are gone. The directory of a forgotten topic would be set aside instead of removed.
 const DELETED_TOPICS_MAX: usize = 65_536;
 
 impl Store {
-    /// Removes a file that nobody opens any more. Who still reads it keeps it.
+    /// Removes a file that will not be opened again. Readers that have it open keep its data.
     ///
     /// # Errors
     /// As unlink(2), but for ENOENT.
     pub(crate) async fn remove_file(&self, path: &Path) -> io::Result<()> {
         let _turn = self.removing.acquire().await;
-        // On a full disk the space is wanted now, and nobody writes.
+        // On a full disk the space is needed now, and there are no writes to delay.
         if !self.is_disk_full()
             && let Err(error) = shorten(&self.ring, path).await
         {
@@ -41,7 +41,8 @@ impl Store {
         self.ring.unlink_if_there(path).await
     }
 
-    /// The same for the directory of a log and the files of the log in it. It stays when there are others.
+    /// Removes a log's directory and files in the same way. The directory stays if it has foreign
+    /// files.
     ///
     /// # Errors
     /// As unlink(2) and rmdir(2).
@@ -60,7 +61,7 @@ impl Store {
         self.ring.remove_dir(path).await
     }
 
-    /// Remembers that the metadata says that a topic is deleted: what is left of it may be removed.
+    /// Records that the metadata has deleted a topic, so that its remaining files may be removed.
     pub fn note_deleted_topic(&self, topic_id: Uuid) {
         let mut deleted = self.deleted_topics.borrow_mut();
         if deleted.back() != Some(&topic_id) {
@@ -71,14 +72,14 @@ impl Store {
         }
     }
 
-    /// Whether the metadata said so, not too long ago.
+    /// Whether the topic was recently recorded as deleted.
     pub(crate) fn is_deleted_topic(&self, topic_id: Uuid) -> bool {
         self.deleted_topics.borrow().contains(&topic_id)
     }
 }
 
-/// Cuts a file from its end, with pauses as long as the steps took. One that has another name, in a backup made
-/// of hard links, stays whole there.
+/// Truncates a file in steps from its end, pausing as long as each step took. A hard-linked file,
+/// as in a backup, is left intact.
 async fn shorten(ring: &Ring, path: &Path) -> io::Result<()> {
     let bytes = ring.file_info(path)?.bytes;
     if bytes <= STEP_BYTES || !ring.features().has(Feature::Truncate) {

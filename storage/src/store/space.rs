@@ -1,6 +1,6 @@
-//! A full disk: appends are refused, reads go on, writes under way wait; a reserve file makes
-//! sure that what was accepted can still be written. A second, small one is for what makes space: a
-//! log start offset has to be written before its segments may go. Shell.
+//! Handles a full disk: appends are rejected, reads continue, and writes in flight wait. A reserve
+//! file ensures that accepted data can still be written. A second, small one lets retention free
+//! space, because the log start offset must be written before segments can be deleted. Shell.
 
 use std::cell::Cell;
 use std::io;
@@ -13,9 +13,9 @@ use runtime::event::Event;
 use runtime::ring::FileOptions;
 use runtime::tasks;
 
-/// Given up when the disk is full.
+/// Released when the disk is full.
 const RESERVE_BYTES: u64 = 7 * 1024 * 1024;
-/// Given up when what makes space finds none.
+/// Released when a write that would free space finds none.
 const LAST_RESERVE_BYTES: u64 = 1024 * 1024;
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
@@ -29,7 +29,7 @@ pub(super) struct DiskSpace {
     retries: Cell<u64>,
 }
 
-/// Looks for space while the disk is full.
+/// Polls for free space while the disk is full.
 pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
     loop {
         let wanted = |store: &Store| store.stopping.get() || store.is_disk_full();
@@ -73,7 +73,7 @@ impl Store {
             tracing::error!("no space left in {data_dir}: appends are refused until there is");
             self.give_up(&self.disk_space.reserve);
             self.events.space.notify();
-            // Whoever waits for room in the journal learns that it may take long.
+            // Wake the appends that wait for room in the journal, so that they see the full disk.
             self.events.room.notify();
         }
     }
@@ -87,14 +87,14 @@ impl Store {
         }
     }
 
-    /// A small write that makes space found none: with what this gives up it is worth another try.
+    /// Releases the last reserve, so that a small write that frees space can be retried.
     pub(crate) fn give_up_last_reserve(&self) {
         self.set_disk_full();
         self.give_up(&self.disk_space.last_reserve);
     }
 
-    /// A write found no space: returns when it is worth trying again. A store that is being closed
-    /// does not wait once the reserve is gone: recovery finds what was acknowledged.
+    /// Waits before a write that found no space is retried. A closing store fails instead once the
+    /// reserve is gone; recovery will replay what was acknowledged.
     pub(crate) async fn wait_for_space(&self) -> io::Result<()> {
         let without_reserve = self.is_disk_full();
         self.set_disk_full();
@@ -116,7 +116,7 @@ impl Store {
         Ok(())
     }
 
-    /// Makes the reserve when it is missing; space that holds it is space enough to go on.
+    /// Recreates the reserve if it is missing. If that succeeds, the disk no longer counts as full.
     pub(crate) async fn keep_reserve(&self) {
         match self.make_reserve().await {
             Ok(()) => {
@@ -126,15 +126,16 @@ impl Store {
             }
             Err(StoreError::Io(error)) if crate::log::is_full(&error) => {
                 self.set_disk_full();
-                // Some file systems keep the part that there was space for: the writes need it.
+                // Some file systems keep a partial allocation, and the writes need that space.
                 self.give_up(&self.disk_space.reserve);
             }
-            // Without reservations there is no reserve.
+            // Without support for preallocation there is no reserve.
             Err(_) => self.disk_space.full.set(false),
         }
     }
 
-    /// The small one first: it is the one that must be there when the space goes.
+    /// Allocates the small reserve first, because it is the one that must exist when space runs
+    /// out.
     async fn make_reserve(&self) -> Result<(), StoreError> {
         let space = &self.disk_space;
         for (reserve, bytes) in [

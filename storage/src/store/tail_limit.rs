@@ -1,16 +1,19 @@
-//! How much memory the newest records of a shard may take: more while consumers would fall behind it otherwise. Pure.
+//! The limit on a shard's tail memory, which rises while consumers would otherwise fall out of the
+//! tail. Pure.
 //!
-//! A consumer that finds its records in memory costs nothing but the sending. One that falls behind must read from the
-//! disk, which is busy with what the producers write, and stays behind. So a late read, one in the older half of what its
-//! log has in memory or just behind that, raises the limit, until the late consumers are in the newer half again.
-//! Memory stays small without them: what was used a moment ago is cheaper than new memory.
+//! A consumer whose records are in memory costs only the send. One that falls behind must read from
+//! a disk that is busy with writes, and stays behind. A late read, one in the older half of its
+//! log's tail or just before the tail, therefore raises the limit until the lagging consumers are
+//! in the newer half again. Otherwise the limit stays low, because reusing recently used memory is
+//! cheaper than using new memory.
 
-/// Seconds without a late read after which the limit is the lowest again.
+/// Seconds without a late read after which the limit returns to its minimum.
 const SECONDS: u32 = 10;
-/// A late read raises the limit by this part of it,
+/// A late read raises the limit by the limit divided by this.
 const RAISE_PART: usize = 4;
-/// but only when the producers have filled this part since the last time. So it doubles before half of it is filled,
-/// which is when the late consumer would find its records gone.
+/// A raise requires that producers have filled the limit divided by this since the last one. The
+/// limit thus doubles before half of it is filled, which is when the lagging consumer's records
+/// would be evicted.
 const FILLED_PART: usize = 8;
 
 #[derive(Debug)]
@@ -38,7 +41,7 @@ impl TailLimit {
         self.now
     }
 
-    /// The journal has become longer, and with it what has to stay in memory.
+    /// Raises the limit after the journal has grown, because more data must then stay in memory.
     pub(super) fn grow(&mut self, more: usize) {
         self.least += more;
         self.now += more;
