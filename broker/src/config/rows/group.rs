@@ -1,4 +1,4 @@
-//! Settings of one group, and of one client-metrics subscription: resources of their own in
+//! Settings of a group and of a client metrics subscription, which are separate resource types in
 //! `DescribeConfigs` and `IncrementalAlterConfigs`. Pure.
 
 use super::{ANY, HONOURED, ONE, ZERO, settings};
@@ -6,46 +6,46 @@ use crate::config::setting::Range;
 
 settings! { GROUP:
 Int "consumer.session.timeout.ms" = "45000", ONE, ClusterWide, HONOURED,
-    "How long a member of this consumer group may be silent.";
+    "Session timeout of the members of this consumer group.";
 Int "consumer.heartbeat.interval.ms" = "5000", ONE, ClusterWide, HONOURED,
-    "How often members of this consumer group call.";
+    "Heartbeat interval of the members of this consumer group.";
 Int "consumer.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
-    "How long an assignment of this consumer group stands at least.";
+    "Minimum interval between two assignments of this consumer group.";
 Int "share.session.timeout.ms" = "45000", ONE, ClusterWide, HONOURED,
-    "How long a member of this share group may be silent.";
+    "Session timeout of the members of this share group.";
 Int "share.heartbeat.interval.ms" = "5000", ONE, ClusterWide, HONOURED,
-    "How often members of this share group call.";
+    "Heartbeat interval of the members of this share group.";
 Int "share.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
-    "How long an assignment of this share group stands at least.";
+    "Minimum interval between two assignments of this share group.";
 Int "share.delivery.count.limit" = "5", Range::AtLeast(2), ClusterWide, HONOURED,
-    "Deliveries after which this share group gives a record up.";
+    "Maximum delivery attempts for a record in this share group.";
 Int "share.partition.max.record.locks" = "2000", Range::AtLeast(100), ClusterWide, HONOURED,
-    "Records of one partition that this share group may hold.";
+    "Maximum record locks per partition in this share group.";
 Bool "share.renew.acknowledge.enable" = "true", ANY, ClusterWide, HONOURED,
-    "Whether members of this share group may hold a record for longer.";
+    "Whether members of this share group may renew the acquisition lock on a record.";
 Int "share.record.lock.duration.ms" = "30000", Range::AtLeast(1000), ClusterWide, HONOURED,
-    "How long a member of this share group may hold a record.";
+    "Duration of the acquisition lock on a record in this share group.";
 String "share.auto.offset.reset" = "latest", ANY, ClusterWide, HONOURED,
-    "Where this share group starts: latest, earliest, or by_duration:PnDTnHnMn.nS.";
+    "Initial offset of this share group: latest, earliest, or by_duration:PnDTnHnMn.nS.";
 String "share.isolation.level" = "read_uncommitted", Range::OneOf(&["read_committed", "read_uncommitted"]), ClusterWide, HONOURED,
-    "Whether this share group sees records of open transactions.";
+    "Whether this share group reads only committed transactional records, or all records.";
 Int "streams.session.timeout.ms" = "45000", ONE, ClusterWide, HONOURED,
-    "How long a member of this streams group may be silent.";
+    "Session timeout of the members of this streams group.";
 Int "streams.heartbeat.interval.ms" = "5000", ONE, ClusterWide, HONOURED,
-    "How often members of this streams group call.";
+    "Heartbeat interval of the members of this streams group.";
 Int "streams.num.standby.replicas" = "0", ZERO, ClusterWide, HONOURED,
-    "Standby copies of this streams group's state.";
+    "Number of standby replicas of each task in this streams group.";
 Int "streams.initial.rebalance.delay.ms" = "3000", ZERO, ClusterWide, HONOURED,
-    "How long this streams group waits for more members when it starts.";
+    "How long the first rebalance of this streams group waits for more members.";
 Int "streams.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
-    "How long an assignment of this streams group stands at least.";
+    "Minimum interval between two assignments of this streams group.";
 }
 
 settings! { CLIENT_METRICS:
 List "metrics" = "", ANY, ClusterWide, HONOURED,
-    "Prefixes of the client metrics that are asked for.";
+    "Name prefixes of the client metrics to subscribe to.";
 Int "interval.ms" = "300000", Range::Between(100, 3_600_000), ClusterWide, HONOURED,
-    "How often clients send their metrics.";
+    "Interval at which clients push their metrics.";
 List "match" = "", ANY, ClusterWide, HONOURED,
-    "Which clients are asked, as name=pattern.";
+    "Clients that the subscription applies to, as name=pattern.";
 }

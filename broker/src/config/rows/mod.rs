@@ -1,4 +1,4 @@
-//! The rows of the table, one file an area: every setting's name, type, default, range, whether it
+//! The rows of the table, one file per area: every setting's name, type, default, range, whether it
 //! can be changed at run time, what Millrace does with it, and a sentence of documentation.
 //!
 //! A row reads: type, name, default, range, update, treatment, documentation. Pure.
@@ -17,7 +17,7 @@ pub(crate) mod topic;
 
 use super::setting::{Range, Treatment};
 
-/// Writes rows as lines; a default is a string or `null`.
+/// Declares a table of settings, one row each. A default is a string or `null`.
 macro_rules! settings {
     ($(#[$meta:meta])* $table:ident: $($kind:ident $name:literal = $default:tt, $range:expr,
         $update:ident, $treatment:expr, $doc:literal;)*) => {
@@ -54,7 +54,7 @@ const ONE: Range = Range::AtLeast(1);
 const MIB: Range = Range::AtLeast(1 << 20);
 const HONOURED: Treatment = Treatment::Honoured;
 const THREADS: Treatment = Treatment::Ignored(
-    "there are no thread pools here: one shard a core does everything (see millrace.shards)",
+    "there are no thread pools: one shard per core does all the work (see millrace.shards)",
 );
 const JVM_PLUGIN: Treatment =
     Treatment::Refused("Java classes cannot be loaded; there is no JVM in this process");

@@ -16,9 +16,9 @@ String "ssl.protocol" = "TLSv1.3", ANY, PerBroker, HONOURED,
 String "ssl.provider" = null, ANY, PerBroker, Treatment::Ignored("names a Java security provider"),
     "Java security provider.";
 List "ssl.cipher.suites" = "", ANY, PerBroker, HONOURED,
-    "Cipher suites that are offered; all that are safe when empty.";
+    "Enabled cipher suites; if empty, all secure ones.";
 List "ssl.enabled.protocols" = "TLSv1.2,TLSv1.3", Range::ListOf(&["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"]), PerBroker, HONOURED,
-    "Versions of TLS that are offered.";
+    "Enabled TLS versions.";
 String "ssl.keystore.type" = "JKS", ANY, PerBroker, HONOURED,
     "Format of the key store: PEM, PKCS12, JKS or JCEKS.";
 String "ssl.keystore.location" = null, ANY, PerBroker, HONOURED,
@@ -28,11 +28,11 @@ Password "ssl.keystore.password" = null, ANY, PerBroker, HONOURED,
 Password "ssl.key.password" = null, ANY, PerBroker, HONOURED,
     "Password of the private key.";
 Password "ssl.keystore.key" = null, ANY, PerBroker, HONOURED,
-    "Private key itself, in PEM.";
+    "Private key, inline in PEM format.";
 Password "ssl.keystore.certificate.chain" = null, ANY, PerBroker, HONOURED,
-    "Certificates themselves, in PEM.";
+    "Certificate chain, inline in PEM format.";
 Password "ssl.truststore.certificates" = null, ANY, PerBroker, HONOURED,
-    "Trusted certificates themselves, in PEM.";
+    "Trusted certificates, inline in PEM format.";
 String "ssl.truststore.type" = "JKS", ANY, PerBroker, HONOURED,
     "Format of the trust store: PEM, PKCS12, JKS or JCEKS.";
 String "ssl.truststore.location" = null, ANY, PerBroker, HONOURED,
@@ -44,91 +44,91 @@ String "ssl.keymanager.algorithm" = "SunX509", ANY, PerBroker, Treatment::Ignore
 String "ssl.trustmanager.algorithm" = "PKIX", ANY, PerBroker, Treatment::Ignored("names a Java algorithm"),
     "Java trust manager.";
 String "ssl.endpoint.identification.algorithm" = "https", ANY, PerBroker, HONOURED,
-    "Whether names in certificates are checked; empty for no.";
+    "Host name verification of server certificates; an empty value disables it.";
 String "ssl.secure.random.implementation" = null, ANY, PerBroker, Treatment::Ignored("names a Java random source"),
     "Java random source.";
 Class "ssl.engine.factory.class" = null, ANY, PerBroker, JVM_PLUGIN,
-    "Java class that makes TLS engines.";
+    "Java class that creates TLS engines.";
 String "ssl.client.auth" = "none", Range::OneOf(&["required", "requested", "none", "REQUIRED", "REQUESTED", "NONE"]), PerBroker, HONOURED,
-    "Whether clients must show a certificate.";
+    "Whether clients must authenticate with a certificate (mutual TLS, mTLS).";
 String "ssl.principal.mapping.rules" = "DEFAULT", ANY, ReadOnly, HONOURED,
-    "How a certificate's name becomes a user's.";
+    "Rules that map the distinguished name of a client certificate to a principal.";
 Bool "ssl.allow.dn.changes" = "false", ANY, ReadOnly, HONOURED,
-    "Whether a new certificate may have another name.";
+    "Whether an updated certificate may have a different distinguished name (DN).";
 Bool "ssl.allow.san.changes" = "false", ANY, ReadOnly, HONOURED,
-    "Whether a new certificate may have other alternative names.";
+    "Whether an updated certificate may have different subject alternative names (SANs).";
 String "security.providers" = null, ANY, ReadOnly, Treatment::Ignored("names Java security providers"),
     "Java classes that add security algorithms.";
 Long "connections.max.reauth.ms" = "0", ANY, ReadOnly, HONOURED,
-    "How long a login is good for; 0 for ever.";
+    "Lifetime of a SASL session, within which the client must re-authenticate; 0 for no limit.";
 Int "sasl.server.max.receive.size" = "524288", ANY, ReadOnly, HONOURED,
-    "Largest message during a login.";
+    "Maximum message size during SASL authentication.";
 List "sasl.enabled.mechanisms" = "GSSAPI", ANY, PerBroker, HONOURED,
-    "Login mechanisms that are offered.";
+    "Enabled SASL authentication mechanisms.";
 String "sasl.mechanism.inter.broker.protocol" = "GSSAPI", ANY, PerBroker, HONOURED,
-    "Login mechanism between brokers.";
+    "SASL mechanism for connections between brokers.";
 String "sasl.mechanism.controller.protocol" = "GSSAPI", ANY, ReadOnly, HONOURED,
-    "Login mechanism towards controllers.";
+    "SASL mechanism for connections to controllers.";
 Password "sasl.jaas.config" = null, ANY, PerBroker, HONOURED,
-    "Users and passwords of a mechanism, in JAAS form.";
+    "JAAS login module and options of a SASL mechanism, such as users and passwords.";
 Class "sasl.server.callback.handler.class" = null, ANY, ReadOnly, HONOURED,
-    "Java class that checks logins.";
+    "Java class of the SASL server callback handler, which verifies credentials.";
 Class "sasl.client.callback.handler.class" = null, ANY, ReadOnly, HONOURED,
-    "Java class that answers login questions.";
+    "Java class of the SASL client callback handler.";
 Class "sasl.login.callback.handler.class" = null, ANY, ReadOnly, HONOURED,
-    "Java class that answers login questions.";
+    "Java class of the SASL login callback handler.";
 Class "sasl.login.class" = null, ANY, ReadOnly, HONOURED,
-    "Java class that logs in.";
+    "Java class that performs the SASL login.";
 String "sasl.kerberos.service.name" = null, ANY, PerBroker, HONOURED,
     "First component of the Kerberos principals of the nodes that this node connects to.";
 String "sasl.kerberos.kinit.cmd" = "/usr/bin/kinit", ANY, PerBroker, KERBEROS,
     "Program that gets Kerberos tickets.";
 Double "sasl.kerberos.ticket.renew.window.factor" = "0.8", ANY, PerBroker, KERBEROS,
-    "When a Kerberos ticket is renewed.";
+    "Fraction of a Kerberos ticket's lifetime after which it is renewed.";
 Double "sasl.kerberos.ticket.renew.jitter" = "0.05", ANY, PerBroker, KERBEROS,
-    "Randomness of that time.";
+    "Random jitter of the renewal time of a Kerberos ticket.";
 Long "sasl.kerberos.min.time.before.relogin" = "60000", ANY, PerBroker, KERBEROS,
-    "Least time between two Kerberos logins.";
+    "Minimum time between two Kerberos logins.";
 List "sasl.kerberos.principal.to.local.rules" = "DEFAULT", ANY, PerBroker, HONOURED,
-    "How a Kerberos principal becomes a user.";
+    "Rules that map a Kerberos principal to a short user name.";
 Double "sasl.login.refresh.window.factor" = "0.8", Range::Ratio(0.5, 1.0), PerBroker, LOGIN,
-    "When a login is refreshed.";
+    "Fraction of a credential's lifetime after which it is refreshed.";
 Double "sasl.login.refresh.window.jitter" = "0.05", Range::Ratio(0.0, 0.25), PerBroker, LOGIN,
-    "Randomness of that time.";
+    "Random jitter of the refresh time of a credential.";
 Short "sasl.login.refresh.min.period.seconds" = "60", Range::Between(0, 900), PerBroker, LOGIN,
-    "Least time between two refreshes.";
+    "Minimum time between two refreshes of a credential.";
 Short "sasl.login.refresh.buffer.seconds" = "300", Range::Between(0, 3600), PerBroker, LOGIN,
-    "Time kept before a login expires.";
+    "Minimum time between the refresh of a credential and its expiry.";
 Int "sasl.login.connect.timeout.ms" = null, ANY, ReadOnly, LOGIN,
-    "How long a connection to an identity provider may take.";
+    "Connect timeout for the identity provider.";
 Int "sasl.login.read.timeout.ms" = null, ANY, ReadOnly, LOGIN,
-    "How long an identity provider's answer may take.";
+    "Read timeout for the identity provider.";
 Long "sasl.login.retry.backoff.max.ms" = "10000", ANY, ReadOnly, HONOURED,
-    "Longest wait before a login is tried again.";
+    "Maximum backoff before a login at the identity provider is retried.";
 Long "sasl.login.retry.backoff.ms" = "100", ANY, ReadOnly, HONOURED,
-    "First wait before a login is tried again.";
+    "Initial backoff before a login at the identity provider is retried.";
 Class "sasl.oauthbearer.jwt.retriever.class" = "org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever", ANY, ReadOnly, HONOURED,
-    "Java class that gets tokens.";
+    "Java class that retrieves JWTs.";
 Class "sasl.oauthbearer.jwt.validator.class" = "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator", ANY, ReadOnly, HONOURED,
-    "Java class that checks tokens.";
+    "Java class that validates JWTs.";
 String "sasl.oauthbearer.scope" = null, ANY, ReadOnly, HONOURED,
-    "Scope asked of an identity provider.";
+    "OAuth scope requested from the identity provider.";
 String "sasl.oauthbearer.client.credentials.client.id" = null, ANY, ReadOnly, HONOURED,
-    "Client id shown to an identity provider.";
+    "OAuth client id sent to the identity provider.";
 Password "sasl.oauthbearer.client.credentials.client.secret" = null, ANY, ReadOnly, HONOURED,
-    "Client secret shown to an identity provider.";
+    "OAuth client secret sent to the identity provider.";
 String "sasl.oauthbearer.assertion.algorithm" = "RS256", Range::OneOf(&["ES256", "RS256"]), ReadOnly, LOGIN,
     "Algorithm that signs an assertion.";
 String "sasl.oauthbearer.assertion.claim.aud" = null, ANY, ReadOnly, LOGIN,
     "Audience in an assertion.";
 Int "sasl.oauthbearer.assertion.claim.exp.seconds" = "300", Range::Between(0, 86_400), ReadOnly, LOGIN,
-    "How long an assertion is good for.";
+    "How long an assertion is valid (exp claim).";
 String "sasl.oauthbearer.assertion.claim.iss" = null, ANY, ReadOnly, LOGIN,
     "Issuer in an assertion.";
 Bool "sasl.oauthbearer.assertion.claim.jti.include" = "false", ANY, ReadOnly, LOGIN,
-    "Put an identity into an assertion.";
+    "Include a unique id (jti claim) in an assertion.";
 Int "sasl.oauthbearer.assertion.claim.nbf.seconds" = "60", Range::Between(0, 3600), ReadOnly, LOGIN,
-    "How far back an assertion is good.";
+    "How long before its creation an assertion becomes valid (nbf claim).";
 String "sasl.oauthbearer.assertion.claim.sub" = null, ANY, ReadOnly, LOGIN,
     "Subject in an assertion.";
 String "sasl.oauthbearer.assertion.file" = null, ANY, ReadOnly, LOGIN,
@@ -136,29 +136,29 @@ String "sasl.oauthbearer.assertion.file" = null, ANY, ReadOnly, LOGIN,
 String "sasl.oauthbearer.assertion.private.key.file" = null, ANY, ReadOnly, LOGIN,
     "File with the key that signs an assertion.";
 Password "sasl.oauthbearer.assertion.private.key.passphrase" = null, ANY, ReadOnly, LOGIN,
-    "Password of that key.";
+    "Passphrase of the key that signs an assertion.";
 String "sasl.oauthbearer.assertion.template.file" = null, ANY, ReadOnly, LOGIN,
-    "File with more fields of an assertion.";
+    "File with additional fields for an assertion.";
 String "sasl.oauthbearer.scope.claim.name" = "scope", ANY, ReadOnly, HONOURED,
-    "Field of a token that has the scope.";
+    "JWT claim that holds the scope.";
 String "sasl.oauthbearer.sub.claim.name" = "sub", ANY, ReadOnly, HONOURED,
-    "Field of a token that has the user.";
+    "JWT claim that holds the subject, which becomes the principal.";
 String "sasl.oauthbearer.token.endpoint.url" = null, ANY, ReadOnly, HONOURED,
-    "Where an identity provider gives tokens.";
+    "URL of the identity provider's token endpoint.";
 String "sasl.oauthbearer.jwks.endpoint.url" = null, ANY, ReadOnly, HONOURED,
-    "Where an identity provider shows its keys.";
+    "URL of the identity provider's JSON Web Key Set (JWKS).";
 Long "sasl.oauthbearer.jwks.endpoint.refresh.ms" = "3600000", ANY, ReadOnly, HONOURED,
-    "How often those keys are read again.";
+    "Interval between refreshes of the JWKS.";
 Long "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms" = "10000", ANY, ReadOnly, HONOURED,
-    "Longest wait before those keys are asked for again.";
+    "Maximum backoff before a JWKS request is retried.";
 Long "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms" = "100", ANY, ReadOnly, HONOURED,
-    "First wait before those keys are asked for again.";
+    "Initial backoff before a JWKS request is retried.";
 Int "sasl.oauthbearer.clock.skew.seconds" = "30", ZERO, ReadOnly, HONOURED,
-    "How far clocks may differ when a token is checked.";
+    "Clock skew allowed when a token is validated.";
 List "sasl.oauthbearer.expected.audience" = "", ANY, ReadOnly, HONOURED,
-    "Audiences of which a token must name one.";
+    "Accepted audiences; a token must name at least one.";
 String "sasl.oauthbearer.expected.issuer" = null, ANY, ReadOnly, HONOURED,
     "Issuer that a token must name.";
 Bool "sasl.oauthbearer.header.urlencode" = "false", ANY, ReadOnly, LOGIN,
-    "Encode client id and secret in the request's header.";
+    "URL-encode the client id and secret in the Authorization header.";
 }

@@ -12,80 +12,80 @@ const LOCAL: Range = Range::AtLeast(-2);
 
 settings! { TOPIC:
 List "cleanup.policy" = "delete", Range::ListOf(&["compact", "delete"]), ClusterWide, HONOURED,
-    "Whether old segments are deleted, or compacted by key, or both.";
+    "Cleanup policy for old segments: deletion by retention, log compaction by key, or both.";
 String "compression.type" = "producer", Range::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]), ClusterWide, HONOURED,
-    "How batches are compressed in the log; producer keeps them as they came.";
+    "Compression codec of batches in the log; producer keeps the codec that the producer used.";
 Int "compression.gzip.level" = "-1", Range::BetweenOr(1, 9, -1), ClusterWide, HONOURED,
-    "Effort of gzip compression.";
+    "Compression level for gzip.";
 Int "compression.lz4.level" = "9", Range::Between(1, 17), ClusterWide, LZ4_LEVEL,
-    "Effort of lz4 compression.";
+    "Compression level for lz4.";
 Int "compression.zstd.level" = "3", Range::Between(-131_072, 22), ClusterWide, HONOURED,
-    "Effort of zstd compression.";
+    "Compression level for zstd.";
 Long "delete.retention.ms" = "86400000", ZERO, ClusterWide, HONOURED,
-    "How long the marks of deleted keys stay readable.";
+    "How long tombstones are retained in a compacted log.";
 Long "file.delete.delay.ms" = "60000", ZERO, ClusterWide, HONOURED,
-    "Wait between a file's removal from the log and from the disk.";
+    "Delay before a file that was removed from the log is deleted from disk.";
 Long "flush.messages" = "9223372036854775807", ONE, ClusterWide, FLUSHED_ALREADY,
-    "Records after which the Java broker syncs the partition.";
+    "Number of records after which the Java broker flushes (fsync) a partition.";
 Long "flush.ms" = "9223372036854775807", ZERO, ClusterWide, FLUSHED_ALREADY,
-    "Time after which the Java broker syncs the partition.";
+    "Time after which the Java broker flushes (fsync) a partition.";
 List "follower.replication.throttled.replicas" = "", ANY, ClusterWide, HONOURED,
     "Replicas whose fetches are throttled, as partition:broker, or * for all.";
 Int "index.interval.bytes" = "4096", ZERO, ClusterWide, HONOURED,
     "Bytes of log between two index entries.";
 List "leader.replication.throttled.replicas" = "", ANY, ClusterWide, HONOURED,
-    "Replicas that a leader serves throttled, as partition:broker, or * for all.";
+    "Replicas whose replication is throttled on the leader, as partition:broker, or * for all.";
 Long "local.retention.bytes" = "-2", LOCAL, ClusterWide, HONOURED,
-    "Size of the partition's local part; -2 follows retention.bytes.";
+    "Maximum local size of a tiered partition; -2 uses retention.bytes.";
 Long "local.retention.ms" = "-2", LOCAL, ClusterWide, HONOURED,
-    "How long copied segments stay local; -2 follows retention.ms.";
+    "How long segments are retained locally once they are in remote storage; -2 uses retention.ms.";
 Long "max.compaction.lag.ms" = "9223372036854775807", ONE, ClusterWide, HONOURED,
-    "How long a record stays uncompacted at most.";
+    "Maximum time that a record stays uncompacted.";
 Int "max.message.bytes" = "1048588", ZERO, ClusterWide, HONOURED,
-    "Largest record batch that is accepted.";
+    "Maximum size of a record batch.";
 Long "message.timestamp.after.max.ms" = "3600000", ZERO, ClusterWide, HONOURED,
-    "How far a record's timestamp may lie in the future.";
+    "How far a record's timestamp may be in the future.";
 Long "message.timestamp.before.max.ms" = "9223372036854775807", ZERO, ClusterWide, HONOURED,
-    "How far a record's timestamp may lie in the past.";
+    "How far a record's timestamp may be in the past.";
 String "message.timestamp.type" = "CreateTime", Range::OneOf(&["CreateTime", "LogAppendTime"]), ClusterWide, HONOURED,
-    "Whether a record keeps the producer's time or gets the time of its arrival.";
+    "Whether a record keeps the producer's timestamp or gets the broker's time of append.";
 Double "min.cleanable.dirty.ratio" = "0.5", Range::Ratio(0.0, 1.0), ClusterWide, HONOURED,
-    "Part of the log that must be uncompacted before it is compacted again.";
+    "Minimum dirty (uncompacted) fraction of a log that makes it eligible for compaction.";
 Long "min.compaction.lag.ms" = "0", ZERO, ClusterWide, HONOURED,
-    "How long a record stays uncompacted at least.";
+    "Minimum time that a record stays uncompacted.";
 Int "min.insync.replicas" = "1", ONE, ClusterWide, HONOURED,
-    "Replicas that must have a record before a producer that waits for all gets its answer.";
-Bool "preallocate" = "false", ANY, ClusterWide, Treatment::Ignored("space is set aside ahead of the writer in any case"),
-    "Set aside a segment's space when it starts.";
+    "Minimum ISR size (in-sync replicas) for a write with acks=all to succeed.";
+Bool "preallocate" = "false", ANY, ClusterWide, Treatment::Ignored("space is always preallocated ahead of the writer"),
+    "Preallocate the file of a new segment.";
 Bool "remote.log.copy.disable" = "false", ANY, ClusterWide, HONOURED,
-    "Copy no more segments to remote storage.";
+    "Stop copying segments to remote storage.";
 Bool "remote.log.delete.on.disable" = "false", ANY, ClusterWide, HONOURED,
-    "Delete the remote part when tiering is switched off.";
+    "Delete the remote segments when tiered storage is disabled for the topic.";
 Bool "remote.storage.enable" = "false", ANY, ClusterWide, HONOURED,
-    "Keep old segments in remote storage.";
+    "Enable tiered storage for this topic, which keeps old segments in remote storage.";
 Long "retention.bytes" = "-1", ANY, ClusterWide, HONOURED,
-    "Size to which the partition is cut back, -1 for no bound.";
+    "Size of a partition above which its oldest segments are deleted, -1 for no limit.";
 Long "retention.ms" = "604800000", Range::AtLeast(-1), ClusterWide, HONOURED,
-    "How long records are kept, -1 for ever.";
+    "How long records are retained, -1 for no limit.";
 Int "segment.bytes" = "1073741824", MIB, ClusterWide, HONOURED,
-    "Size at which a new segment starts.";
+    "Size at which a new segment is rolled.";
 Int "segment.index.bytes" = "10485760", Range::AtLeast(4), ClusterWide, HONOURED,
-    "Largest offset index of a segment.";
+    "Maximum size of a segment's offset index.";
 Long "segment.jitter.ms" = "0", ZERO, ClusterWide, HONOURED,
-    "Most random time taken off the rolling age.";
+    "Maximum random jitter subtracted from the segment roll time.";
 Long "segment.ms" = "604800000", ONE, ClusterWide, HONOURED,
-    "Age at which a new segment starts.";
+    "Age at which a new segment is rolled.";
 Bool "unclean.leader.election.enable" = "false", ANY, ClusterWide, HONOURED,
-    "Whether a replica that is not in sync may lead when no other is left, losing records.";
+    "Whether a replica outside the ISR may be elected leader as a last resort, which can lose records.";
 }
 
 settings! {
-/// Accepted because tools still send them; without effect, and not among the described ones.
+/// Accepted because tools still send them; they have no effect and are not described.
 TOPIC_REMOVED_NAMES:
 String "message.format.version" = null, ANY, ClusterWide, REMOVED,
     "Version of the record format.";
 String "message.downconversion.enable" = null, ANY, ClusterWide, REMOVED,
-    "Turn records into older formats for old clients.";
+    "Down-convert records to older formats for old clients.";
 String "message.timestamp.difference.max.ms" = null, ANY, ClusterWide, REMOVED,
     "How far a record's timestamp may differ from the clock.";
 Int "internal.segment.bytes" = null, ANY, ClusterWide, Treatment::Ignored("for the Java broker's own tests"),
@@ -100,7 +100,7 @@ pub(crate) enum Unit {
     HoursToMs,
 }
 
-/// Broker settings that give a topic setting its default, the first that is set first.
+/// Broker settings that give a topic setting its default, in order of precedence.
 pub(crate) fn broker_synonyms(topic_setting: &str) -> &'static [(&'static str, Unit)] {
     use Unit::{HoursToMs, MinutesToMs, Same};
     match topic_setting {
