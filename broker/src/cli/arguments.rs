@@ -1,4 +1,4 @@
-//! The command line's grammar and its help. Pure: texts in, a command out.
+//! Command-line arguments and their help texts. Pure: strings in, a command out.
 
 use std::path::PathBuf;
 
@@ -19,18 +19,18 @@ use crate::config::load::Override;
     about = "Millrace, a Kafka-compatible broker: one process, durable by default, no JVM.",
     long_about = "Millrace, a Kafka-compatible broker: one process, durable by default, no JVM.\n\n\
                   Without arguments it starts a broker on 127.0.0.1:9092 that keeps its data in \
-                  ./millrace-data. A second start finds the data again.",
+                  ./millrace-data. The data is kept across restarts.",
     after_help = "Examples:\n  \
-        millrace                                       start, with nothing to prepare\n  \
+        millrace                                       start a broker with the defaults\n  \
         millrace start --listen 0.0.0.0:9092 --data /var/lib/millrace\n  \
         millrace start server.properties --override num.partitions=6\n  \
         KAFKA_NUM_PARTITIONS=6 millrace start          as in Kafka's container images\n  \
-        millrace config server.properties              check a file, see what counts\n  \
-        millrace config --doc                          every setting, explained\n  \
+        millrace config server.properties              validate a file, show effective values\n  \
+        millrace config --doc                          describe every setting\n  \
         millrace log verify DIR                        check all files of a data directory\n\n\
-        A value is taken from the first of: flags and --override, environment (KAFKA_*, \
+        Precedence, highest first: flags and --override, environment (KAFKA_*, \
         MILLRACE_*), the file\ngiven, /mnt/shared/config/server.properties, --default, the default.\n\n\
-        Exit codes: 0 stopped as asked, 1 failed while running, 2 wrong usage or configuration.",
+        Exit codes: 0 clean shutdown, 1 runtime failure, 2 invalid usage or configuration.",
     args_conflicts_with_subcommands = true,
     infer_subcommands = false
 )]
@@ -43,57 +43,60 @@ pub(crate) struct CommandLine {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Start a broker (also what `millrace` alone does)
+    /// Start a broker (the default command)
     Start(StartArguments),
-    /// Check a configuration and print what counts; get and set that of a running cluster
+    /// Validate a configuration and print its effective values; get and set the configs of a
+    /// running cluster
     Config(ConfigArguments),
-    /// Run a cluster on this machine, look at one, take a node out
+    /// Run a local cluster, show cluster status, decommission a node, or recover the quorum
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Look at the files of logs, check them, repair them; without a broker
+    /// Dump, verify and repair log files without a running broker
     #[command(subcommand)]
     Log(LogCommand),
-    /// Prepare the directories of a cluster's node, or show whose they are
+    /// Format a node's log directories, or show their cluster and node ids
     #[command(subcommand)]
     Storage(StorageCommand),
     #[command(flatten)]
     Client(ClientCommand),
-    /// Look at this machine's limits, clock, disk and network settings; exits with 3 when something could be better
+    /// Check this machine's limits, clock, disk and network settings; exits with 3 if there are
+    /// recommendations
     Check(CheckArguments),
-    /// Show or set the kernel's settings that `check` finds wanting
+    /// Show or apply recommended kernel settings
     Tune(TuneArguments),
-    /// Make completions, manual pages, and Kafka's scripts
+    /// Generate shell completions, man pages and the kafka-*.sh scripts
     #[command(subcommand)]
     Generate(GenerateCommand),
 }
 
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct StartArguments {
-    /// Configuration in Kafka's format, with Kafka's names
+    /// Configuration file in Kafka's format
     #[arg(value_name = "server.properties")]
     pub(crate) file: Option<PathBuf>,
-    /// Set one value; may be repeated, the last one counts
+    /// Override a setting; may be repeated, and the last value wins
     #[arg(long = "override", value_name = "NAME=VALUE", value_parser = parse_override)]
     pub(crate) overrides: Vec<(String, String)>,
-    /// Set one value for the case that nothing else does, the file included; may be repeated
+    /// Set a default that applies only if no other source, including the file, has a value; may be
+    /// repeated
     #[arg(long = "default", value_name = "NAME=VALUE", value_parser = parse_override)]
     pub(crate) defaults: Vec<(String, String)>,
-    /// Threads that own partitions and connections [default: one a core]
+    /// Number of shards, the threads that own partitions and connections [default: one per core]
     #[arg(long, value_name = "N")]
     pub(crate) shards: Option<String>,
-    /// Directory for everything that is kept [default: ./millrace-data]
+    /// Data directory [default: ./millrace-data]
     #[arg(long, value_name = "DIR")]
     pub(crate) data: Option<String>,
     /// Address to listen on; `:PORT` is every interface, port 0 any free one [default: 127.0.0.1:9092]
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) listen: Option<String>,
-    /// Address that clients are told to connect to [default: the one listened on]
+    /// Address to advertise to clients [default: the listen address]
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) advertise: Option<String>,
-    /// What is logged: a level, or target=level pairs [default: info]
+    /// Log filter: a level, or target=level pairs [default: info]
     #[arg(long, value_name = "FILTER")]
     pub(crate) log_level: Option<String>,
-    /// Form of the log lines: text or json [default: text]
+    /// Log format: text or json [default: text]
     #[arg(long, value_name = "FORM")]
     pub(crate) log_format: Option<String>,
 }
@@ -105,65 +108,68 @@ pub(crate) struct ConfigArguments {
     pub(crate) running: Option<ConfigCommand>,
     #[command(flatten)]
     pub(crate) start: StartArguments,
-    /// Print every setting, not only those that were given
+    /// Print every setting, including those at their defaults
     #[arg(long)]
     pub(crate) all: bool,
     /// Print every setting as JSON
     #[arg(long, conflicts_with = "doc")]
     pub(crate) json: bool,
-    /// Print the table of settings: type, default, values, meaning
+    /// Print the configuration reference: type, default, valid values and description
     #[arg(long)]
     pub(crate) doc: bool,
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum StorageCommand {
-    /// Prepare the directories of a node, and say who the controllers of a new cluster are
+    /// Format a node's log directories and set the initial controllers of a new cluster
     Format(FormatArguments),
-    /// Show whose the data directory is
+    /// Show the cluster, node and directory ids of the log directories
     Info {
-        /// Configuration that names the directory
+        /// Configuration file of the node
         #[arg(short, long, value_name = "server.properties")]
         config: Option<PathBuf>,
     },
-    /// Print an identity for a cluster
+    /// Print a random UUID for use as a cluster id
     RandomUuid,
 }
 
-/// The options of Kafka's tool.
+/// The options of `kafka-storage.sh format`.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct FormatArguments {
-    /// Configuration that names the directories
+    /// Configuration file of the node
     #[arg(short, long, value_name = "server.properties")]
     pub(crate) config: Option<PathBuf>,
-    /// Identity of the cluster, the same for all nodes [default for a node that is alone: a new one]
+    /// Cluster id, the same on all nodes [default for a standalone node: a random id]
     #[arg(short = 't', long, value_name = "ID")]
     pub(crate) cluster_id: Option<String>,
-    /// Leave directories as they are that are formatted for other controllers
+    /// Skip directories that are already formatted for other initial controllers
     #[arg(short = 'g', long)]
     pub(crate) ignore_formatted: bool,
-    /// The node is the first and only controller of a new cluster
+    /// Format the node as the only initial controller of a new cluster
     #[arg(short, long, conflicts_with_all = ["no_initial_controllers", "initial_controllers"])]
     pub(crate) standalone: bool,
-    /// The node joins a cluster
+    /// Format the node to join an existing cluster
     #[arg(short = 'N', long, conflicts_with = "initial_controllers")]
     pub(crate) no_initial_controllers: bool,
-    /// The controllers of a new cluster, as id@host:port:directory-id,... and the same for all of them
+    /// Initial controllers of a new cluster, as id@host:port:directory-id,...; use the same list on
+    /// all of them
     #[arg(short = 'I', long, value_name = "LIST")]
     pub(crate) initial_controllers: Option<String>,
-    /// The features of a new cluster are those of this release of Apache Kafka, as 3.9 [default: the newest]
+    /// Apache Kafka release whose feature levels a new cluster starts with, such as 3.9 [default:
+    /// the latest]
     #[arg(short, long, value_name = "VERSION")]
     pub(crate) release_version: Option<String>,
-    /// The level of one feature of a new cluster; may be repeated
+    /// Initial level of a feature in a new cluster; may be repeated
     #[arg(short, long, value_name = "NAME=LEVEL", value_parser = parse_level)]
     pub(crate) feature: Vec<(String, i16)>,
-    /// A user of a new cluster, as SCRAM-SHA-256=[name=alice,password=secret]; may be repeated
+    /// SCRAM credential to add to a new cluster, as SCRAM-SHA-256=[name=alice,password=secret]; may
+    /// be repeated
     #[arg(short = 'S', long, value_name = "CREDENTIAL")]
     pub(crate) add_scram: Vec<String>,
 }
 
 impl StartArguments {
-    /// The values of all flags; --override beats the others.
+    /// Returns the settings given by flags. `--override` comes last, so it takes precedence.
     pub(crate) fn values(&self) -> Vec<Override> {
         let flags = [
             ("millrace.shards", "--shards", self.shards.clone()),
@@ -222,12 +228,12 @@ pub(super) fn parse_override(text: &str) -> Result<(String, String), String> {
 
 fn parse_level(text: &str) -> Result<(String, i16), String> {
     let (name, level) = parse_override(text)?;
-    let level = level.parse().map_err(|_| "the level is a number")?;
+    let level = level.parse().map_err(|_| "the level must be a number")?;
     Ok((name, level))
 }
 
-/// A flag's short form as Kafka writes it: a port alone is on this machine, `:port` on every
-/// interface, and a text with a listener name stays as it is.
+/// Expands the short form of an address flag into a Kafka listener. A bare port means loopback,
+/// `:port` means every interface, and a value with a listener name is unchanged.
 fn listener(text: &str) -> String {
     if text.contains("://") {
         text.to_owned()

@@ -1,4 +1,4 @@
-//! The few lines that greet whoever started a broker. Pure but for [`show`].
+//! The banner that a broker prints at startup. Pure but for [`show`].
 
 use std::fmt::Write as _;
 use std::io::{self, Write};
@@ -9,32 +9,32 @@ use crate::config::effective::{Durability, LogFormat};
 use crate::config::exposure;
 use crate::config::listeners::{HostPort, SecurityProtocol};
 
-/// Millrace's script asks a broker: it has no `--bootstrap-controller`.
+/// Uses `--bootstrap-server`, because Millrace's script has no `--bootstrap-controller`.
 const DESCRIBE_QUORUM: &str =
     "kafka-metadata-quorum.sh --bootstrap-server BROKER:PORT describe --status";
 
-/// What only a started broker knows.
+/// Facts that are known only after startup.
 #[derive(Clone, Debug)]
 pub(crate) struct Started {
     /// Ports that were bound, in the order of the listeners that are shown.
     pub(crate) ports: Vec<u16>,
-    /// The core of each shard, where they are tied to cores.
+    /// The core of each shard, if shards are pinned.
     pub(crate) cores: Option<Vec<usize>>,
     /// The I/O backend and its features, in one short line.
     pub(crate) io: String,
-    /// From the start of the process to the first connection that could be served.
+    /// Time from process start until the first connection could be served.
     pub(crate) took: Duration,
-    /// Where metrics and the console are.
+    /// URL of the metrics and the console.
     pub(crate) http: Option<String>,
-    /// What that of the data lacks.
+    /// A warning about the file system of the data directory.
     pub(crate) file_system: Option<String>,
 }
 
-/// Prints the banner; as one log event where lines have to be JSON.
+/// Prints the banner, or logs it as one event if the log format is JSON.
 pub(crate) fn show(settings: &Settings, started: &Started) {
     match settings.log_format {
         LogFormat::Text => {
-            // A start does not fail for want of somebody to read this.
+            // A closed stdout must not fail the startup.
             drop(
                 io::stdout()
                     .lock()
@@ -84,15 +84,15 @@ pub(crate) fn text(settings: &Settings, started: &Started) -> String {
             port => port,
         };
         let advertised = HostPort(&listener.advertised_host, advertised_port).to_string();
-        let mut told = match advertised == listening {
+        let mut description = match advertised == listening {
             true => listening,
             false => format!("{listening}, advertised as {advertised}"),
         };
         let protocol = listener.protocol;
         if protocol != SecurityProtocol::Plaintext {
-            let _ = write!(told, " ({})", protocol.name());
+            let _ = write!(description, " ({})", protocol.name());
         }
-        line("listening", &told);
+        line("listening", &description);
         first.get_or_insert((advertised, protocol));
     }
     line("data", &settings.data_dir.display().to_string());

@@ -1,4 +1,5 @@
-//! `millrace check` and `millrace tune`: what of this machine matters to a broker, and setting what can be set. Shell.
+//! `millrace check` and `millrace tune`: check the host settings that affect a broker, and apply
+//! the recommended kernel settings. Shell.
 
 use std::fs;
 use std::ops::Range;
@@ -15,10 +16,11 @@ use crate::host::directory::volume;
 use crate::host::file_system::FileSystem;
 use crate::host::{self, Resource, cores, memory};
 
-/// Something could be better.
-const WANTING: u8 = 3;
+/// Exit code when there is at least one recommendation.
+const HAS_ADVICE: u8 = 3;
 const GIB: u64 = 1 << 30;
-/// A file below `/proc/sys`, the values that are good, what `tune` sets, and why.
+/// Each entry has a file under `/proc/sys`, its acceptable values, the value that `tune` sets, and
+/// the reason.
 const SYSCTLS: [(&str, Range<u64>, u64, &str); 3] = [
     (
         "vm/swappiness",
@@ -42,10 +44,10 @@ const SYSCTLS: [(&str, Range<u64>, u64, &str); 3] = [
 
 #[derive(Args, Debug)]
 pub(crate) struct CheckArguments {
-    /// Where the data is, or will be
+    /// Data directory, or the directory in which it will be created
     #[arg(long, value_name = "DIR", default_value = ".")]
     data: PathBuf,
-    /// One JSON object a line
+    /// Print one JSON object per line
     #[arg(long)]
     json: bool,
 }
@@ -54,16 +56,16 @@ pub(crate) struct CheckArguments {
 pub(crate) struct TuneArguments {
     #[command(flatten)]
     check: CheckArguments,
-    /// Set them, as root, until the machine starts again
+    /// Apply the settings; needs root, and lasts until the next reboot
     #[arg(long)]
     apply: bool,
 }
 
-/// A setting of the kernel.
-struct Knob {
+/// A kernel setting and its current value.
+struct KernelSetting {
     file: PathBuf,
     found: String,
-    /// None: it is good as it is.
+    /// The recommended value, or `None` if the current one is acceptable.
     better: Option<String>,
     why: &'static str,
 }
@@ -71,7 +73,7 @@ struct Knob {
 pub(super) fn check(arguments: &CheckArguments) -> anyhow::Result<u8> {
     let data = &arguments.data;
     ensure!(data.is_dir(), "{} is no directory", data.display());
-    let mut all = of_machine(data)?;
+    let mut all = machine_checks(data)?;
     for (name, resource, wanted) in [
         (
             "descriptors",
@@ -93,7 +95,7 @@ pub(super) fn check(arguments: &CheckArguments) -> anyhow::Result<u8> {
             allowed.shortage(wanted),
         ));
     }
-    for it in knobs(data) {
+    for it in kernel_settings(data) {
         all.push((
             it.file
                 .file_name()
@@ -111,7 +113,7 @@ pub(super) fn check(arguments: &CheckArguments) -> anyhow::Result<u8> {
     )
     .print(arguments.json)?;
     Ok(if all.iter().any(|it| it.2.is_some()) {
-        WANTING
+        HAS_ADVICE
     } else {
         0
     })
@@ -119,12 +121,12 @@ pub(super) fn check(arguments: &CheckArguments) -> anyhow::Result<u8> {
 
 pub(super) fn tune(arguments: &TuneArguments) -> anyhow::Result<u8> {
     let (mut rows, mut code) = (Vec::new(), 0);
-    for Knob {
+    for KernelSetting {
         file,
         found,
         better,
         ..
-    } in knobs(&arguments.check.data)
+    } in kernel_settings(&arguments.check.data)
     {
         let Some(better) = better else { continue };
         let outcome = match arguments.apply.then(|| fs::write(&file, &better)) {
@@ -142,12 +144,12 @@ pub(super) fn tune(arguments: &TuneArguments) -> anyhow::Result<u8> {
         .map(|()| code)
 }
 
-/// Those that this machine has.
-fn knobs(data: &Path) -> Vec<Knob> {
+/// Reads the relevant kernel settings that exist on this machine.
+fn kernel_settings(data: &Path) -> Vec<KernelSetting> {
     let mut all = Vec::new();
-    let mut look = |file: PathBuf, why, better: &dyn Fn(&str) -> Option<String>| {
+    let mut inspect = |file: PathBuf, why, better: &dyn Fn(&str) -> Option<String>| {
         if let Ok(text) = fs::read_to_string(&file) {
-            all.push(Knob {
+            all.push(KernelSetting {
                 file,
                 found: text.trim().to_owned(),
                 better: better(text.trim()),
@@ -156,14 +158,14 @@ fn knobs(data: &Path) -> Vec<Knob> {
         }
     };
     for (name, good, value, why) in SYSCTLS {
-        look(Path::new("/proc/sys").join(name), why, &|it| {
+        inspect(Path::new("/proc/sys").join(name), why, &|it| {
             it.parse()
                 .is_ok_and(|it| !good.contains(&it))
                 .then(|| value.to_string())
         });
     }
     for core in cores::allowed().unwrap_or_default() {
-        look(
+        inspect(
             format!("/sys/devices/system/cpu/cpu{core}/cpufreq/scaling_governor").into(),
             "a core that slows down answers late",
             &|it| (it != "performance").then(|| "performance".into()),
@@ -172,13 +174,13 @@ fn knobs(data: &Path) -> Vec<Knob> {
     let clocks = Path::new("/sys/devices/system/clocksource/clocksource0");
     let has_tsc = fs::read_to_string(clocks.join("available_clocksource"))
         .is_ok_and(|it| it.split_whitespace().any(|it| it == "tsc"));
-    look(
+    inspect(
         clocks.join("current_clocksource"),
         "this one costs a system call for each look",
         &|it| (has_tsc && ["hpet", "acpi_pm", "xen"].contains(&it)).then(|| "tsc".into()),
     );
     let device = fs::metadata(data).map_or(0, |it| it.dev());
-    // a partition has the queue of its disk
+    // A disk partition uses the queue of its parent device.
     for queue in ["queue", "../queue"] {
         let queue = PathBuf::from(format!(
             "/sys/dev/block/{}:{}/{queue}",
@@ -187,7 +189,7 @@ fn knobs(data: &Path) -> Vec<Knob> {
         ));
         let is_solid =
             fs::read_to_string(queue.join("rotational")).is_ok_and(|it| it.trim() == "0");
-        look(
+        inspect(
             queue.join("scheduler"),
             "sorting writes only delays them on an SSD",
             &|it| (is_solid && it.contains('[') && !it.contains("[none]")).then(|| "none".into()),
@@ -196,8 +198,8 @@ fn knobs(data: &Path) -> Vec<Knob> {
     all
 }
 
-/// What was looked at, what was found, and advice.
-fn of_machine(data: &Path) -> anyhow::Result<Vec<(String, String, Option<String>)>> {
+/// Returns the name, the result and any advice of each check.
+fn machine_checks(data: &Path) -> anyhow::Result<Vec<(String, String, Option<String>)>> {
     let (ring, file_system) = (Ring::new(&RingOptions::default())?, FileSystem::of(data));
     let (free, memory) = (
         volume(data).unwrap_or_default().usable_bytes,

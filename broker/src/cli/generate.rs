@@ -1,4 +1,4 @@
-//! `millrace generate`: what a package has beside the binary. Shell.
+//! `millrace generate`: writes the files that a package ships with the binary. Shell.
 
 use std::fs;
 use std::io;
@@ -11,7 +11,7 @@ use tools::scripts::SCRIPTS;
 
 use crate::cli::arguments::CommandLine;
 
-/// Kafka's scripts that are commands of ours.
+/// Kafka scripts that map to a `millrace` subcommand.
 pub(super) const OWN_SCRIPTS: [(&str, &str); 2] = [
     ("kafka-server-start", "start"),
     ("kafka-storage", "storage"),
@@ -23,10 +23,10 @@ pub(crate) enum GenerateCommand {
     Completions { shell: Shell },
     /// Write the manual pages into a directory
     Man { directory: PathBuf },
-    /// Make kafka-topics.sh and its siblings in a directory, as links
+    /// Create kafka-topics.sh and the other Kafka scripts in a directory, as symbolic links
     Scripts {
         directory: PathBuf,
-        /// Where they lead [default: this binary]
+        /// Target of the links [default: this binary]
         #[arg(long, value_name = "PATH")]
         binary: Option<PathBuf>,
     },

@@ -1,7 +1,7 @@
-//! The command line: what `millrace` does when it is called, and with which exit code. Shell.
+//! The command line: dispatches the commands of `millrace` and chooses the exit code. Shell.
 //!
-//! `main` gives [`run`] the function that starts a broker; everything before and after it is here:
-//! parsing, configuration, logging, and telling what went wrong.
+//! `main` passes [`run`] the function that starts a broker. This module handles everything around
+//! it: argument parsing, configuration, logging and error reporting.
 
 mod arguments;
 pub(crate) mod banner;
@@ -35,9 +35,9 @@ use crate::logging;
 use crate::security::outbound;
 use arguments::{Command, CommandLine, ConfigArguments, StartArguments};
 
-/// Failed while starting or running. (0: stopped as asked.)
+/// Exit code for a failure at startup or at run time. A clean shutdown exits with 0.
 const FAILED: u8 = 1;
-/// Wrong usage or configuration: nothing was started or written.
+/// Exit code for invalid usage or configuration. Nothing was started or written.
 const WRONG_CONFIGURATION: u8 = 2;
 
 const PROPERTY_READER: PropertyReader = PropertyReader {
@@ -56,7 +56,7 @@ const PROPERTY_READER: PropertyReader = PropertyReader {
     },
 };
 
-/// Does what the command line says; `start` runs a broker until it is told to stop.
+/// Runs the command on the command line. `start` runs a broker until it shuts down.
 pub(crate) fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
     let mut line: Vec<_> = env::args_os().collect();
     let program = PathBuf::from(line.first().cloned().unwrap_or_default());
@@ -70,8 +70,8 @@ pub(crate) fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCod
     let line = match CommandLine::try_parse_from(line) {
         Ok(line) => line,
         Err(error) => {
-            // Help and version are such errors too, with code 0. Nobody is left to tell when
-            // printing fails.
+            // clap also returns `--help` and `--version` as errors, with exit code 0. A failure to
+            // print cannot be reported anywhere.
             drop(error.print());
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(WRONG_CONFIGURATION));
         }
@@ -120,7 +120,7 @@ fn run_broker(
     }
 }
 
-/// Whether variables of this process are settings too.
+/// Whether environment variables are a source of settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Environment {
     Counts,
@@ -173,7 +173,8 @@ fn print_config(arguments: &ConfigArguments) -> ExitCode {
     }
     let values = show::text(settings.layers(), &notices, arguments.all);
     let printed = print(&format!("{values}{}", show::ports(&settings)));
-    // Only a warning: a file is often checked on a machine that does not have its stores.
+    // This is only a warning, because a file is often checked on a machine that lacks its key
+    // stores and trust stores.
     if let Err(error) = preflight::check_stores(&settings) {
         print_error(&format!("warning: a node would not start here: {error:#}"));
     }
@@ -182,7 +183,7 @@ fn print_config(arguments: &ConfigArguments) -> ExitCode {
 
 fn print(text: &str) -> ExitCode {
     match io::stdout().lock().write_all(text.as_bytes()) {
-        // A reader that has seen enough (`| head`) is no failure.
+        // A reader that closes the pipe early (`| head`) is not a failure.
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             complain(&format!("cannot write: {error}"), FAILED)
         }
@@ -190,7 +191,7 @@ fn print(text: &str) -> ExitCode {
     }
 }
 
-/// One line a problem.
+/// Reports an invalid configuration, one line per problem.
 fn refuse(error: &ConfigError) -> ExitCode {
     let code = complain(&error.to_string(), WRONG_CONFIGURATION);
     drop(writeln!(
@@ -208,7 +209,7 @@ fn complain(text: &str, code: u8) -> ExitCode {
 fn print_error(text: &str) {
     let mut stderr = io::stderr().lock();
     for line in text.lines() {
-        // Nobody is left to tell when this fails.
+        // A failure to write to stderr cannot be reported anywhere.
         drop(writeln!(stderr, "millrace: {line}"));
     }
 }

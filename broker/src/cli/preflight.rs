@@ -7,7 +7,7 @@ use crate::config::{Settings, cluster};
 use crate::security::tls::TlsServer;
 use crate::security::tls::client::client_config;
 
-/// Loads the stores without which the node would not start.
+/// Loads the key stores and trust stores that the node needs at startup.
 pub(super) fn check_stores(settings: &Settings) -> anyhow::Result<()> {
     let layers = settings.layers();
     let needs_others = settings.cluster.needs_others();

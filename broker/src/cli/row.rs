@@ -1,10 +1,10 @@
-//! One line of output, as text or as a JSON object, and lines of one kind as a table. Pure.
+//! Formats an output row as text or as a JSON object, and rows of one kind as a table. Pure.
 
 use std::fmt::{self, Write as _};
 
 use crate::logging::write_json_text;
 
-/// A named thing with fields; deeper ones belong to the last one above.
+/// A row with a kind and named fields. A deeper row belongs to the preceding shallower row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Row {
     kind: &'static str,
@@ -54,7 +54,7 @@ impl Row {
         if json { self.json() } else { self.text() }
     }
 
-    /// As Kafka's tool writes: `name: value name: value`.
+    /// Formats the row like `kafka-dump-log`: `name: value name: value`.
     fn text(&self) -> String {
         let mut line = format!("{}{}", "  ".repeat(self.depth), self.kind);
         for (name, cell) in &self.cells {
@@ -84,7 +84,8 @@ impl Row {
     }
 }
 
-/// Rows of one kind in columns, below the names of their cells; the first says what they are.
+/// Formats rows of one kind as a table. The headings are the cell names, except that the first is
+/// the kind of the rows.
 pub(super) fn table(rows: &[Row]) -> String {
     let Some(first) = rows.first() else {
         return String::new();

@@ -1,4 +1,4 @@
-//! The configuration and its table as text, JSON and documentation. Pure.
+//! Formats the configuration as text or JSON, and the settings table as Markdown. Pure.
 
 use std::fmt::Write as _;
 
@@ -8,7 +8,7 @@ use crate::config::setting::Setting;
 use crate::config::{Settings, exposure, table};
 use crate::logging::write_json_text;
 
-/// `name = value`, with where each value comes from; then what is worth telling.
+/// Formats `name = value` lines with the source of each value, followed by the notices.
 pub(crate) fn text(layers: &Layers, notices: &[Notice], all: bool) -> String {
     let rows: Vec<(&str, String, String)> = table::broker()
         .filter(|setting| all || layers.is_given(setting.name))
@@ -66,7 +66,7 @@ fn origin(setting: &Setting, layers: &Layers) -> String {
     place.map_or_else(|| "default".to_owned(), ToString::to_string)
 }
 
-/// An array of objects, one a line.
+/// Formats the settings as a JSON array, one object per line.
 pub(crate) fn json(layers: &Layers) -> String {
     let rows = table::broker().map(|setting| {
         let current = layers.value_of(setting.name);

@@ -1,4 +1,4 @@
-//! A cluster as its administrator asks it: at whichever of its brokers answers. Shell.
+//! A minimal admin client that sends each request to any reachable bootstrap broker. Shell.
 
 use anyhow::{anyhow, bail};
 use client::{Connection, Security};
@@ -7,7 +7,7 @@ use runtime::ring::{Ring, RingOptions};
 
 use crate::host::resolver::resolve;
 
-/// For a thread that does one thing at a time.
+/// Options for a small ring, enough for one request at a time.
 pub(super) const RING: RingOptions = RingOptions {
     entries: 64,
     small_buffers: 4,
@@ -23,10 +23,10 @@ pub(super) struct Admin {
 }
 
 impl Admin {
-    /// `servers` as Kafka's tools take them: `host:port,...`.
+    /// `servers` has the format of `--bootstrap-server`: `host:port,...`.
     ///
     /// # Errors
-    /// They cannot be read.
+    /// Fails if `servers` cannot be parsed.
     pub(super) fn new(ring: Ring, servers: &str, security: Security) -> anyhow::Result<Self> {
         let server = |text: &str| {
             let (host, port) = text.rsplit_once(':')?;
@@ -48,11 +48,11 @@ impl Admin {
         })
     }
 
-    /// Asks the broker that answered last, or another one.
+    /// Sends the request on the current connection, or else to the first reachable broker.
     ///
     /// # Errors
-    /// None answers, or it does not know the request.
-    pub(super) async fn ask<R: Request>(&mut self, request: &R) -> anyhow::Result<R::Response> {
+    /// Fails if no broker is reachable or the broker does not support the request.
+    pub(super) async fn call<R: Request>(&mut self, request: &R) -> anyhow::Result<R::Response> {
         if let Some(mut connection) = self.connection.take()
             && let Ok(response) = connection.call(request).await
         {

@@ -1,4 +1,4 @@
-//! The grammar of `millrace cluster`. Pure.
+//! Command-line arguments of `millrace cluster`. Pure.
 
 use std::path::PathBuf;
 
@@ -8,32 +8,34 @@ use super::super::arguments::parse_override;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
-    /// Run a cluster on this machine, for trying and for tests; Ctrl-C stops it, and the next start goes on with its data
+    /// Run a local cluster for development and tests; Ctrl-C stops it, and its data is kept across
+    /// restarts
     Up(UpArguments),
-    /// Show brokers, controllers and partitions, and what is missing
+    /// Show the state of brokers and controllers, and any offline or under-replicated partitions
     #[command(
-        after_help = "Exit codes: 0 nothing is missing, 1 could not ask, 2 wrong usage, 3 something is missing."
+        after_help = "Exit codes: 0 healthy, 1 request failed, 2 invalid usage, 3 unhealthy."
     )]
     Status(StatusArguments),
-    /// Take a node out: its partitions, its vote, its registration; may be interrupted and called again
+    /// Decommission a node: reassign its partitions, remove it from the voters and unregister it;
+    /// safe to interrupt and rerun
     Decommission(DecommissionArguments),
-    /// Go on with one controller when most of the others are lost for good; says first what that costs
+    /// Recover the quorum from one controller after a majority is permanently lost; reports the
+    /// possible data loss first
     #[command(
-        after_help = "Without --execute nothing is changed. Of several controllers that are left take the one whose log \
-                            has the latest epoch and, among those, reaches farthest."
+        after_help = "Without --execute nothing is changed. If several controllers survive, choose the one whose log has the latest epoch and, among those, the highest end offset."
     )]
     RecoverQuorum(RecoverQuorumArguments),
 }
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct RecoverQuorumArguments {
-    /// Configuration of the node that is left, which must not run
+    /// Configuration file of the surviving node, which must be stopped
     #[arg(short, long, value_name = "server.properties")]
     pub(crate) config: Option<PathBuf>,
-    /// Its data directory, if the configuration does not name it
+    /// Data directory of the node, if the configuration does not set it
     #[arg(long, value_name = "DIR")]
     pub(crate) data: Option<String>,
-    /// Do it
+    /// Perform the recovery; the default is a dry run
     #[arg(long)]
     pub(crate) execute: bool,
 }
@@ -42,26 +44,26 @@ pub(crate) struct RecoverQuorumArguments {
 pub(crate) struct StatusArguments {
     #[command(flatten)]
     pub(crate) cluster: ClusterArguments,
-    /// One JSON object a line
+    /// Print one JSON object per line
     #[arg(long)]
     pub(crate) json: bool,
 }
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct DecommissionArguments {
-    /// The node's id
+    /// Id of the node to decommission
     #[arg(value_name = "ID")]
     pub(crate) id: i32,
     #[command(flatten)]
     pub(crate) cluster: ClusterArguments,
-    /// Where no other broker is left for a replica, go on without it
+    /// Reduce the replication factor of partitions whose replica no other broker can take
     #[arg(long)]
     pub(crate) allow_fewer_replicas: bool,
 }
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ClusterArguments {
-    /// Brokers to ask
+    /// Brokers to connect to
     #[arg(long, value_name = "HOST:PORT,...", default_value = "127.0.0.1:9092")]
     pub(crate) bootstrap_server: String,
     /// Properties of a Java client, as for Kafka's tools: security.protocol, ssl.*, sasl.*
@@ -71,16 +73,17 @@ pub(crate) struct ClusterArguments {
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct UpArguments {
-    /// Nodes, each a broker, the first three controllers too [default: those that there are, or 3]
+    /// Number of nodes; all are brokers, and the first three are also controllers [default: the
+    /// existing nodes, or 3]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=99))]
     pub(crate) nodes: Option<u16>,
-    /// Directory with a directory for each node
+    /// Directory that holds one subdirectory per node
     #[arg(long, value_name = "DIR", default_value = "millrace-cluster")]
     pub(crate) data: PathBuf,
-    /// New nodes take free ports of 127.0.0.1 from here on
+    /// First port to try; new nodes use free ports on 127.0.0.1 from here upwards
     #[arg(long, value_name = "PORT", default_value_t = 9092)]
     pub(crate) port: u16,
-    /// Set one value for all nodes; may be repeated
+    /// Override a setting on all nodes; may be repeated
     #[arg(long = "override", value_name = "NAME=VALUE", value_parser = parse_override)]
     pub(crate) overrides: Vec<(String, String)>,
 }

@@ -1,6 +1,6 @@
-//! `millrace cluster decommission`: takes a node out of its cluster. Shell.
-//! First its partitions go to others, then its vote, at last its registration. How far that is the cluster knows, so each
-//! step may be interrupted and repeated.
+//! `millrace cluster decommission`: removes a node from its cluster. Shell. It reassigns the node's
+//! partitions, removes it from the voters, and unregisters it. Progress is read from the cluster,
+//! so each step can be interrupted and repeated.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
@@ -18,33 +18,33 @@ use runtime::tasks;
 
 use super::admin::Admin;
 use super::arguments::DecommissionArguments;
-use super::look::look;
-use super::picture::Picture;
+use super::look::describe_cluster;
+use super::picture::ClusterState;
 use super::plan::{Move, plan};
 
-/// Partitions that move at a time: each is copied as a whole.
+/// Maximum concurrent reassignments. Each one copies a whole partition.
 const MOVING_MAX: usize = 50;
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const CHANGE_TIMEOUT_MS: i32 = 30_000;
-/// A controller that becomes a voter by itself does so within this time.
+/// A controller with auto-join enabled rejoins the voters within this time.
 const REJOIN_LIMIT: Duration = Duration::from_secs(5);
-/// How often it is taken out again.
+/// How many times such a controller is removed before the command fails.
 const REMOVALS_MAX: u32 = 3;
-/// While another controller takes over, or another change is made.
+/// Attempts per request, to outlast a controller failover or another change in progress.
 const ATTEMPTS_MAX: u32 = 30;
-/// A broker that is needed may be starting.
-const LOOKS_IN_VAIN_MAX: u32 = 3;
-/// Partitions that a message names.
+/// Polls to wait for a target broker, which may still be starting.
+const STUCK_POLLS_MAX: u32 = 3;
+/// Maximum number of partitions listed in an error message.
 const NAMED_MAX: usize = 5;
 
-/// Returns when the node is out.
+/// Returns when the node has been removed.
 pub(super) async fn run(mut admin: Admin, arguments: &DecommissionArguments) -> anyhow::Result<()> {
     let id = arguments.id;
-    let picture = look(&mut admin).await?;
-    check(&picture, id)?;
-    let broker = picture.brokers.get(&id);
+    let state = describe_cluster(&mut admin).await?;
+    check(&state, id)?;
+    let broker = state.brokers.get(&id);
     let is_running = broker.is_some_and(|broker| !broker.is_fenced);
-    move_partitions(&mut admin, arguments, picture).await?;
+    move_partitions(&mut admin, arguments, state).await?;
     for _ in 0..REMOVALS_MAX {
         let was_voter = remove_voter(&mut admin, id).await?;
         unregister(&mut admin, id).await?;
@@ -61,8 +61,8 @@ pub(super) async fn run(mut admin: Admin, arguments: &DecommissionArguments) -> 
     )
 }
 
-fn check(picture: &Picture, id: i32) -> anyhow::Result<()> {
-    let Some(quorum) = &picture.quorum else {
+fn check(state: &ClusterState, id: i32) -> anyhow::Result<()> {
+    let Some(quorum) = &state.quorum else {
         bail!("no controller leads the cluster");
     };
     let voters = quorum.controllers.iter().filter(|it| it.is_voter);
@@ -87,31 +87,31 @@ fn check(picture: &Picture, id: i32) -> anyhow::Result<()> {
 async fn move_partitions(
     admin: &mut Admin,
     arguments: &DecommissionArguments,
-    mut picture: Picture,
+    mut state: ClusterState,
 ) -> anyhow::Result<()> {
     let id = arguments.id;
-    let (mut told, mut looks_in_vain) = (0, 0);
+    let (mut reported, mut stuck_polls) = (0, 0);
     loop {
-        let left: Vec<_> = picture
+        let left: Vec<_> = state
             .partitions
             .iter()
             .filter(|it| it.replicas.contains(&id))
             .collect();
-        if left.len() != told {
-            told = left.len();
-            say(&format!("node {id} has {told} partitions"));
+        if left.len() != reported {
+            reported = left.len();
+            say(&format!("node {id} has {reported} partitions"));
         }
         if left.is_empty() {
             return Ok(());
         }
-        let under_way = left.iter().filter(|it| it.is_moving()).count();
-        let mut next = plan(&picture, id, arguments.allow_fewer_replicas);
+        let in_progress = left.iter().filter(|it| it.is_moving()).count();
+        let mut next = plan(&state, id, arguments.allow_fewer_replicas);
         if next.stuck.is_empty() {
-            looks_in_vain = 0;
-            next.moves.truncate(MOVING_MAX.saturating_sub(under_way));
+            stuck_polls = 0;
+            next.moves.truncate(MOVING_MAX.saturating_sub(in_progress));
             reassign(admin, next.moves).await?;
-        } else if looks_in_vain < LOOKS_IN_VAIN_MAX {
-            looks_in_vain += 1;
+        } else if stuck_polls < STUCK_POLLS_MAX {
+            stuck_polls += 1;
         } else {
             let (count, names) = (
                 next.stuck.len(),
@@ -123,8 +123,8 @@ async fn move_partitions(
                 names.join(", ")
             );
         }
-        tasks::sleep(LOOK_AGAIN).await;
-        picture = look(admin).await?;
+        tasks::sleep(POLL_INTERVAL).await;
+        state = describe_cluster(admin).await?;
     }
 }
 
@@ -155,27 +155,27 @@ async fn reassign(admin: &mut Admin, moves: Vec<Move>) -> anyhow::Result<()> {
             .collect(),
         ..Default::default()
     };
-    let answer = admin.ask(&request).await?;
-    let of_partitions = answer.responses.iter().flat_map(|topic| {
+    let response = admin.call(&request).await?;
+    let of_partitions = response.responses.iter().flat_map(|topic| {
         let partitions = topic.partitions.iter();
         partitions.map(|it| (it.error_code, it.error_message.clone()))
     });
-    let results = of_partitions.chain([(answer.error_code, answer.error_message.clone())]);
+    let results = of_partitions.chain([(response.error_code, response.error_message.clone())]);
     for (code, message) in results {
         match Refusal::check(code) {
-            // the next look shows whether it is still to be done
+            // The next poll shows whether the reassignment is still needed.
             Err(refusal) if refusal.is_retriable() => {}
-            _ => check_answer(code, message)?,
+            _ => check_response(code, message)?,
         }
     }
     Ok(())
 }
 
-/// Whether the node was a voter.
+/// Removes the node from the voters. Returns whether it was a voter.
 async fn remove_voter(admin: &mut Admin, id: i32) -> anyhow::Result<bool> {
-    let mut refused = anyhow!("no controller leads the cluster");
+    let mut last_error = anyhow!("no controller leads the cluster");
     for _ in 0..ATTEMPTS_MAX {
-        if let Some(quorum) = look(admin).await?.quorum {
+        if let Some(quorum) = describe_cluster(admin).await?.quorum {
             let Some(voter) = quorum.voter(id) else {
                 return Ok(false);
             };
@@ -184,46 +184,46 @@ async fn remove_voter(admin: &mut Admin, id: i32) -> anyhow::Result<bool> {
                 voter_directory_id: voter.directory_id,
                 cluster_id: None,
             };
-            let answer = admin.ask(&request).await?;
-            match check_answer(answer.error_code, answer.error_message) {
+            let response = admin.call(&request).await?;
+            match check_response(response.error_code, response.error_message) {
                 Ok(()) => {
                     say(&format!("node {id} is no voter any more"));
                     return Ok(true);
                 }
-                Err(error) => refused = error,
+                Err(error) => last_error = error,
             }
         }
-        tasks::sleep(LOOK_AGAIN).await;
+        tasks::sleep(POLL_INTERVAL).await;
     }
-    Err(refused)
+    Err(last_error)
 }
 
 async fn unregister(admin: &mut Admin, id: i32) -> anyhow::Result<()> {
-    let mut refused = None;
+    let mut last_error = None;
     for _ in 0..ATTEMPTS_MAX {
-        let answer = admin
-            .ask(&UnregisterBrokerRequest { broker_id: id })
+        let response = admin
+            .call(&UnregisterBrokerRequest { broker_id: id })
             .await?;
-        if answer.error_code == ErrorCode::BrokerIdNotRegistered.code() {
+        if response.error_code == ErrorCode::BrokerIdNotRegistered.code() {
             return Ok(());
         }
-        match check_answer(answer.error_code, answer.error_message) {
+        match check_response(response.error_code, response.error_message) {
             Ok(()) => return Ok(()),
-            Err(error) => refused = Some(error),
+            Err(error) => last_error = Some(error),
         }
-        tasks::sleep(LOOK_AGAIN).await;
+        tasks::sleep(POLL_INTERVAL).await;
     }
-    refused.map_or(Ok(()), Err)
+    last_error.map_or(Ok(()), Err)
 }
 
-fn check_answer(code: i16, message: Option<String>) -> anyhow::Result<()> {
+fn check_response(code: i16, message: Option<String>) -> anyhow::Result<()> {
     Refusal::check(code).map_err(|refusal| match message {
         Some(message) => anyhow!("{message}"),
         None => refusal.into(),
     })
 }
 
-/// Whoever reads this or not, the work goes on.
+/// Prints a line. A write error does not stop the decommissioning.
 fn say(text: &str) {
     drop(writeln!(io::stdout().lock(), "{text}"));
 }

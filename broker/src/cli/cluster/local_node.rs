@@ -1,26 +1,26 @@
-//! A node of a cluster on this machine: its settings. Pure.
+//! The settings of a node in a local cluster. Pure.
 
 use std::fmt::Write as _;
 
 use protocol::types::Uuid;
 
 const HOST: &str = "127.0.0.1";
-/// The first nodes are controllers: more would only make each change slower.
+/// Number of nodes that are also controllers. More would only slow down metadata changes.
 const CONTROLLERS: u16 = 3;
-/// Copies of a topic, unless there are fewer nodes.
+/// Replication factor, unless there are fewer nodes.
 const REPLICAS: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct LocalNode {
     pub(super) id: u16,
-    /// For clients.
+    /// Port of the client listener.
     pub(super) port: u16,
-    /// For the other nodes.
+    /// Port of the controller listener.
     pub(super) controller_port: u16,
 }
 
 impl LocalNode {
-    /// As `storage format --initial-controllers` takes it.
+    /// Formats the node as an entry of `storage format --initial-controllers`.
     pub(super) fn as_first_controller(self, directory_id: Uuid) -> String {
         let (id, port) = (self.id, self.controller_port);
         format!("{id}@{HOST}:{port}:{directory_id}")
@@ -79,7 +79,8 @@ impl LocalNode {
     }
 }
 
-/// Ports for new nodes: first those for clients, in a row as far as they are free.
+/// Assigns ports to new nodes. Client ports come first, so that they are consecutive where
+/// possible.
 pub(super) fn new_nodes(ids: &[u16], free_ports: &[u16]) -> Vec<LocalNode> {
     let (ports, controller_ports) = free_ports.split_at(ids.len().min(free_ports.len()));
     let ports = ports.iter().zip(controller_ports);

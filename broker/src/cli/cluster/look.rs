@@ -1,4 +1,4 @@
-//! Asks a cluster for everything that there is to see. Shell.
+//! Fetches the state of a cluster: brokers, quorum, reassignments and partitions. Shell.
 
 use std::time::Duration;
 
@@ -12,24 +12,24 @@ use protocol::messages::metadata_request::MetadataRequest;
 use runtime::tasks;
 
 use super::admin::Admin;
-use super::picture::{Picture, Quorum};
+use super::picture::{ClusterState, Quorum};
 use crate::metadata::image::METADATA_TOPIC;
 
 const BROKERS: i8 = 1;
-/// For what only the active controller knows: there may be none.
-const CONTROLLER_LIMIT: Duration = Duration::from_secs(5);
+/// Timeout for requests that need the active controller, since there may be none.
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// # Errors
-/// No broker answers.
-pub(super) async fn look(admin: &mut Admin) -> anyhow::Result<Picture> {
+/// Fails if no broker responds.
+pub(super) async fn describe_cluster(admin: &mut Admin) -> anyhow::Result<ClusterState> {
     let cluster = DescribeClusterRequest {
         endpoint_type: BROKERS,
         include_fenced_brokers: true,
         ..Default::default()
     };
-    let cluster = admin.ask(&cluster).await?;
+    let cluster = admin.call(&cluster).await?;
     Refusal::check(cluster.error_code)?;
-    let quorum = tasks::timeout(CONTROLLER_LIMIT, Box::pin(quorum(admin))).await;
+    let quorum = tasks::timeout(CONTROLLER_TIMEOUT, Box::pin(quorum(admin))).await;
     let quorum = quorum.ok().transpose()?.flatten();
     let mut moving = Default::default();
     if quorum.is_some() {
@@ -37,18 +37,19 @@ pub(super) async fn look(admin: &mut Admin) -> anyhow::Result<Picture> {
             topics: None,
             ..Default::default()
         };
-        let listed = tasks::timeout(CONTROLLER_LIMIT, Box::pin(admin.ask(&request))).await;
+        let listed = tasks::timeout(CONTROLLER_TIMEOUT, Box::pin(admin.call(&request))).await;
         moving = listed.ok().transpose()?.unwrap_or_default();
     }
-    // after what moves: a move that ends in between is over in both
+    // Metadata is fetched after the reassignments, so that one that completes in between appears as
+    // completed.
     let all_topics = MetadataRequest {
         topics: None,
         ..Default::default()
     };
-    let metadata = admin.ask(&all_topics).await?;
-    Ok(Picture {
+    let metadata = admin.call(&all_topics).await?;
+    Ok(ClusterState {
         quorum,
-        ..Picture::new(&cluster, &metadata, &moving)
+        ..ClusterState::new(&cluster, &metadata, &moving)
     })
 }
 
@@ -60,7 +61,7 @@ async fn quorum(admin: &mut Admin) -> anyhow::Result<Option<Quorum>> {
             partitions,
         }],
     };
-    let described = admin.ask(&request).await?;
+    let described = admin.call(&request).await?;
     let mut partitions = described.topics.iter().flat_map(|topic| &topic.partitions);
     Ok(partitions
         .next()

@@ -1,4 +1,5 @@
-//! `millrace cluster`: runs a cluster on this machine, looks at one, takes nodes out, and recovers a lost quorum. Shell.
+//! `millrace cluster`: runs a local cluster, shows cluster status, decommissions nodes, and
+//! recovers a lost quorum. Shell.
 
 mod admin;
 pub(crate) mod arguments;
@@ -20,16 +21,16 @@ use runtime::tasks;
 use self::admin::{Admin, RING};
 use self::arguments::{ClusterArguments, ClusterCommand};
 
-/// Something is missing.
-const INCOMPLETE: u8 = 3;
+/// Exit code of `status` for an unhealthy cluster.
+const UNHEALTHY: u8 = 3;
 
-/// Does what the command line says.
+/// Runs a `cluster` subcommand.
 pub(super) fn run(command: &ClusterCommand) -> ExitCode {
     let done = match command {
         ClusterCommand::Up(arguments) => up::run(arguments).map(|()| 0),
         ClusterCommand::Status(arguments) => with_cluster(&arguments.cluster, async |admin| {
             let is_healthy = status::run(admin, arguments.json).await?;
-            Ok(if is_healthy { 0 } else { INCOMPLETE })
+            Ok(if is_healthy { 0 } else { UNHEALTHY })
         }),
         ClusterCommand::Decommission(arguments) => {
             with_cluster(&arguments.cluster, async |admin| {

@@ -1,4 +1,4 @@
-//! A cluster as its brokers describe it: who is there, and where partitions are. Pure.
+//! The state of a cluster as its brokers describe it: nodes, quorum and replica assignments. Pure.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,8 @@ use protocol::types::Uuid;
 
 use crate::config::listeners::HostPort;
 
-/// Who is silent for longer does not follow: a voter fetches at least twice a second.
+/// A replica that has not fetched for this long is not following. A voter fetches at least twice
+/// per second.
 const SILENCE_MAX_MS: i64 = 10_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,13 +21,13 @@ pub(super) struct Broker {
     pub(super) is_fenced: bool,
 }
 
-/// A node that has the metadata log.
+/// A voter or observer of the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Controller {
     pub(super) id: i32,
     pub(super) directory_id: Uuid,
     pub(super) is_voter: bool,
-    /// Records that it does not have yet; unknown of one that has never fetched.
+    /// Lag behind the leader in records, or `None` if the node has never fetched.
     pub(super) lag: Option<i64>,
     pub(super) silent_ms: Option<i64>,
 }
@@ -62,7 +63,8 @@ impl Quorum {
             lag: (state.log_end_offset >= 0).then(|| end - state.log_end_offset),
             silent_ms: (state.last_fetch_timestamp >= 0).then(|| now - state.last_fetch_timestamp),
         });
-        // an observer that fell silent is gone, or what a node was before it lost its disk
+        // An observer that stopped fetching is either gone or the old identity of a node that lost
+        // its disk.
         let controllers = controllers.filter(|it| it.is_voter || it.follows());
         Self {
             leader: described.leader_id,
@@ -83,7 +85,7 @@ pub(super) struct Partition {
     pub(super) leader: Option<i32>,
     pub(super) replicas: Vec<i32>,
     pub(super) in_sync: Vec<i32>,
-    /// Of the replicas: those that a reassignment brings, and those that it takes away.
+    /// The replicas that a reassignment is adding; `removing` has those that it is removing.
     pub(super) adding: Vec<i32>,
     pub(super) removing: Vec<i32>,
 }
@@ -97,7 +99,7 @@ impl Partition {
         !self.adding.is_empty() || !self.removing.is_empty()
     }
 
-    /// A replica that has to catch up first is not missed.
+    /// Whether a replica is outside the ISR, ignoring those that a reassignment is adding.
     pub(super) fn is_under_replicated(&self) -> bool {
         let mut settled = self.replicas.iter().filter(|id| !self.adding.contains(id));
         settled.any(|id| !self.in_sync.contains(id))
@@ -105,15 +107,15 @@ impl Partition {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Picture {
+pub(super) struct ClusterState {
     pub(super) cluster_id: String,
     pub(super) brokers: BTreeMap<i32, Broker>,
-    /// `None` when no controller leads.
+    /// `None` if the quorum has no leader.
     pub(super) quorum: Option<Quorum>,
     pub(super) partitions: Vec<Partition>,
 }
 
-impl Picture {
+impl ClusterState {
     pub(super) fn new(
         cluster: &DescribeClusterResponse,
         metadata: &MetadataResponse,
@@ -164,7 +166,8 @@ impl Picture {
         }
     }
 
-    /// Everybody is there, and everything is as often there as it should be.
+    /// Whether all voters follow, no broker is fenced, and no partition is offline or
+    /// under-replicated.
     pub(super) fn is_healthy(&self) -> bool {
         let follow = |quorum: &Quorum| {
             let mut voters = quorum.controllers.iter().filter(|it| it.is_voter);
@@ -215,9 +218,9 @@ mod tests {
         ];
         assert_eq!(seen, expected);
         assert!(quorum.voter(4).is_none());
-        let mut picture = Picture {
+        let mut picture = ClusterState {
             quorum: Some(quorum),
-            ..Picture::default()
+            ..ClusterState::default()
         };
         assert!(!picture.is_healthy());
         picture.quorum.as_mut().unwrap().controllers.truncate(2);

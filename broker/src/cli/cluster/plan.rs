@@ -1,12 +1,13 @@
-//! Where the replicas of a broker go that leaves. Pure.
-//! Each goes to a broker without a replica of that partition: in a rack that has none, if there is one, and there to the one
-//! with the fewest. It keeps its place in the list, so that the new broker leads where the old one was to lead.
+//! Plans the reassignment of a decommissioned broker's replicas. Pure. Each replica moves to a
+//! broker that has no replica of the partition, preferring a rack without one, and then the broker
+//! with the fewest replicas. It keeps its position in the replica list, so the new broker inherits
+//! the preferred leadership.
 
 use std::collections::BTreeMap;
 
-use super::picture::{Partition, Picture};
+use super::picture::{ClusterState, Partition};
 
-/// The replicas that a partition shall have.
+/// The target replicas of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Move {
     pub(super) topic: String,
@@ -14,15 +15,16 @@ pub(super) struct Move {
     pub(super) replicas: Vec<i32>,
 }
 
-/// What is to be moved now, and what can go nowhere.
+/// The reassignments to start now, and the partitions that have no target broker.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Plan {
     pub(super) moves: Vec<Move>,
     pub(super) stuck: Vec<String>,
 }
 
-/// Partitions that move already are left alone. With `may_shrink` those that can go nowhere have a replica less.
-pub(super) fn plan(picture: &Picture, leaving: i32, may_shrink: bool) -> Plan {
+/// Skips partitions that are already being reassigned. With `may_shrink`, a partition without a
+/// target broker loses a replica.
+pub(super) fn plan(picture: &ClusterState, leaving: i32, may_shrink: bool) -> Plan {
     let mut load: BTreeMap<i32, usize> = BTreeMap::new();
     for id in picture.partitions.iter().flat_map(|it| &it.replicas) {
         *load.entry(*id).or_default() += 1;
@@ -32,19 +34,19 @@ pub(super) fn plan(picture: &Picture, leaving: i32, may_shrink: bool) -> Plan {
         if !partition.replicas.contains(&leaving) || partition.is_moving() {
             continue;
         }
-        let heir = heir(picture, partition, leaving, &load);
-        if let Some(heir) = heir {
-            *load.entry(heir).or_default() += 1;
+        let replacement = replacement(picture, partition, leaving, &load);
+        if let Some(replacement) = replacement {
+            *load.entry(replacement).or_default() += 1;
         }
         let replicas = partition
             .replicas
             .iter()
             .filter_map(|id| match *id == leaving {
-                true => heir,
+                true => replacement,
                 false => Some(*id),
             });
         let replicas: Vec<i32> = replicas.collect();
-        if replicas.is_empty() || (heir.is_none() && !may_shrink) {
+        if replicas.is_empty() || (replacement.is_none() && !may_shrink) {
             plan.stuck.push(partition.name());
             continue;
         }
@@ -57,8 +59,8 @@ pub(super) fn plan(picture: &Picture, leaving: i32, may_shrink: bool) -> Plan {
     plan
 }
 
-fn heir(
-    picture: &Picture,
+fn replacement(
+    picture: &ClusterState,
     partition: &Partition,
     leaving: i32,
     load: &BTreeMap<i32, usize>,
@@ -89,7 +91,7 @@ mod tests {
     use super::super::picture::Broker;
     use super::*;
 
-    fn picture(racks: &[Option<&str>], replicas: &[&[i32]]) -> Picture {
+    fn picture(racks: &[Option<&str>], replicas: &[&[i32]]) -> ClusterState {
         let broker = |rack: &Option<&str>| Broker {
             address: String::new(),
             rack: rack.map(str::to_owned),
@@ -101,10 +103,10 @@ mod tests {
             replicas: replicas.to_vec(),
             ..Partition::default()
         };
-        Picture {
+        ClusterState {
             brokers: (1..).zip(racks.iter().map(broker)).collect(),
             partitions: (0..).zip(replicas).map(partition).collect(),
-            ..Picture::default()
+            ..ClusterState::default()
         }
     }
 

@@ -1,5 +1,6 @@
-//! The directories of a cluster on this machine, one for each node: its settings, its data and its log. Shell.
-//! New ones are made elsewhere and appear when they are whole, those of a new cluster all at once.
+//! The directories of a local cluster, one per node, with its settings, data and log. Shell. New
+//! directories are built in a staging directory and renamed into place when complete; those of a
+//! new cluster appear atomically.
 
 use std::fs;
 use std::io;
@@ -20,7 +21,7 @@ use crate::quorum::meta_properties::MetaProperties;
 use crate::quorum::startup::random_id;
 use crate::random::random_source;
 
-/// Of a new cluster.
+/// Default number of nodes in a new cluster.
 const NODES: u16 = 3;
 const FOLDER: &str = "nodes";
 const UNFINISHED: &str = "nodes.unfinished";
@@ -51,7 +52,7 @@ impl NodeDirectory {
         self.path.join("data").display().to_string()
     }
 
-    /// What a broker is started with.
+    /// The arguments that start this node.
     pub(super) fn command(&self) -> [String; 4] {
         let file = self.settings_file().display().to_string();
         ["start".to_owned(), file, "--data".to_owned(), self.data()]
@@ -88,7 +89,7 @@ impl NodeDirectory {
     }
 }
 
-/// The nodes that there are, and new ones up to the number that is wanted.
+/// Returns the existing nodes, after creating new ones up to the requested number.
 pub(super) fn nodes(arguments: &UpArguments) -> anyhow::Result<Vec<NodeDirectory>> {
     let folder = arguments.data.join(FOLDER);
     let there = directories(&folder).with_context(|| folder.display().to_string())?;
@@ -129,7 +130,7 @@ fn directories(folder: &Path) -> io::Result<Vec<NodeDirectory>> {
     Ok(found)
 }
 
-/// Makes new nodes: the first ones of a cluster, or more, which join it.
+/// Creates the initial nodes of a cluster, or additional nodes that join it.
 fn add(arguments: &UpArguments, there: &[NodeDirectory], ids: &[u16]) -> anyhow::Result<()> {
     let (folder, unfinished) = (arguments.data.join(FOLDER), arguments.data.join(UNFINISHED));
     match fs::remove_dir_all(&unfinished) {

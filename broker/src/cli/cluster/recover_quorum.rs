@@ -1,4 +1,5 @@
-//! `millrace cluster recover-quorum`: says what a controller that is left knows, and has it go on alone. Shell.
+//! `millrace cluster recover-quorum`: reports the state of a surviving controller and makes it the
+//! only voter. Shell.
 
 use std::fmt::Write as _;
 
@@ -19,7 +20,7 @@ const NEXT: &str = "This node will lead alone. Start it, then let others join wi
                     --no-initial-controllers).\nStart brokers again that run: those that knew more keep to it.\nNever start another controller with its old directory again, nor with \
                     controller.quorum.voters: they would go on as a cluster of their own.\n";
 
-/// Changes nothing unless it is told to.
+/// Changes nothing without `--execute`.
 pub(super) fn run(arguments: &RecoverQuorumArguments) -> anyhow::Result<()> {
     let start = StartArguments {
         file: arguments.config.clone(),

@@ -1,22 +1,23 @@
-//! `millrace cluster status`: who is there, and what is missing, as tables or as JSON. Pure but for [`run`].
+//! `millrace cluster status`: prints nodes and unhealthy partitions, as tables or as JSON. Pure but
+//! for [`run`].
 
 use super::admin::Admin;
-use super::look::look;
-use super::picture::{Partition, Picture, Quorum};
+use super::look::describe_cluster;
+use super::picture::{ClusterState, Partition, Quorum};
 use crate::cli::print;
 use crate::cli::row::{Row, table};
 
-/// Partitions that are listed for people.
+/// Maximum number of partitions listed in text output.
 const LISTED_MAX: usize = 20;
 
-/// Prints the state; false when something is missing.
+/// Prints the state and returns whether the cluster is healthy.
 pub(super) async fn run(mut admin: Admin, json: bool) -> anyhow::Result<bool> {
-    let picture = look(&mut admin).await?;
+    let picture = describe_cluster(&mut admin).await?;
     print(&text(&picture, json));
     Ok(picture.is_healthy())
 }
 
-fn text(picture: &Picture, json: bool) -> String {
+fn text(picture: &ClusterState, json: bool) -> String {
     let troubled: Vec<Row> = picture
         .partitions
         .iter()
@@ -53,7 +54,7 @@ fn is_troubled(partition: &Partition) -> bool {
     partition.leader.is_none() || partition.is_under_replicated()
 }
 
-fn summary(picture: &Picture) -> Row {
+fn summary(picture: &ClusterState) -> Row {
     let count = |is: fn(&Partition) -> bool| picture.partitions.iter().filter(|it| is(it)).count();
     Row::new("cluster")
         .with("id", picture.cluster_id.as_str())
@@ -64,7 +65,7 @@ fn summary(picture: &Picture) -> Row {
         .with("moving", count(Partition::is_moving))
 }
 
-fn brokers(picture: &Picture) -> Vec<Row> {
+fn brokers(picture: &ClusterState) -> Vec<Row> {
     let row = |(id, broker): (&i32, &super::picture::Broker)| {
         let count = |has: &dyn Fn(&Partition) -> bool| {
             picture.partitions.iter().filter(|it| has(it)).count()

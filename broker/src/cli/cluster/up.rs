@@ -1,4 +1,5 @@
-//! `millrace cluster up`: a process for each node of a cluster on this machine, from its start to its orderly end. Shell.
+//! `millrace cluster up`: runs one process per node of a local cluster, from startup to graceful
+//! shutdown. Shell.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -20,14 +21,14 @@ use crate::config::listeners::HostPort;
 use crate::host::child;
 use crate::host::directory::{DirectoryError, DirectoryLock};
 
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
-const FORMER_LIMIT: Duration = Duration::from_secs(30);
-/// Of a log, for whoever wonders why a node has ended.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
+/// Number of log lines shown when a node exits during startup.
 const LAST_LINES: usize = 5;
 
-/// Returns when all nodes have ended.
+/// Returns when all nodes have exited.
 pub(super) fn run(arguments: &UpArguments) -> anyhow::Result<()> {
-    clock::monotonic(); // the start of its time
+    clock::monotonic(); // the first call starts the clock
     let mut signals = Signals::new([SIGINT, SIGTERM, SIGHUP, SIGCHLD])?;
     let _lock = DirectoryLock::take(&arguments.data)?;
     let ring = Ring::new(&RING)?;
@@ -41,8 +42,8 @@ pub(super) fn run(arguments: &UpArguments) -> anyhow::Result<()> {
     }
     if tasks::block_on(&ring, wait_until_ready(&ring, &mut nodes, &mut signals))? {
         say(&banner(&nodes, &arguments.data));
-        while nodes.iter().any(|node| node.ended.is_none()) && !is_to_stop(signals.wait()) {
-            nodes.iter_mut().for_each(Node::tell_end);
+        while nodes.iter().any(|node| node.ended.is_none()) && !has_stop_signal(signals.wait()) {
+            nodes.iter_mut().for_each(Node::report_exit);
         }
     }
     stop(nodes)
@@ -53,16 +54,16 @@ async fn wait_until_free(data: &Path) -> Result<(), DirectoryError> {
     let begun = clock::monotonic();
     loop {
         match DirectoryLock::take(data) {
-            Err(DirectoryError::InUse { .. }) if clock::monotonic() - begun < FORMER_LIMIT => {}
+            Err(DirectoryError::InUse { .. }) if clock::monotonic() - begun < LOCK_TIMEOUT => {}
             taken => return taken.map(drop),
         }
-        tasks::sleep(LOOK_AGAIN).await;
+        tasks::sleep(POLL_INTERVAL).await;
     }
 }
 
 struct Node {
     directory: NodeDirectory,
-    /// For clients.
+    /// Address of the client listener.
     address: String,
     process: Child,
     ended: Option<ExitStatus>,
@@ -83,7 +84,7 @@ impl Node {
         for (name, value) in overrides {
             command.args(["--override", &format!("{name}={value}")]);
         }
-        command.env_clear(); // it may have settings, which are not meant for each node
+        command.env_clear(); // settings in the environment are not meant for every node
         command
             .stdin(std::process::Stdio::null())
             .stdout(log.try_clone()?)
@@ -97,7 +98,7 @@ impl Node {
         })
     }
 
-    /// Notes that the process has ended.
+    /// Returns whether the process has exited, and records its status.
     fn has_ended(&mut self) -> bool {
         if self.ended.is_none() {
             self.ended = self.process.try_wait().ok().flatten();
@@ -105,7 +106,7 @@ impl Node {
         self.ended.is_some()
     }
 
-    fn tell_end(&mut self) {
+    fn report_exit(&mut self) {
         if self.ended.is_none() && self.has_ended() {
             let command = self.directory.command().join(" ");
             say(&format!(
@@ -123,7 +124,7 @@ impl Node {
     }
 }
 
-/// Whether all nodes serve; not if this process is to stop before.
+/// Waits until all nodes serve. Returns false if a stop signal arrives first.
 async fn wait_until_ready(
     ring: &Ring,
     nodes: &mut [Node],
@@ -135,7 +136,7 @@ async fn wait_until_ready(
         &addresses.join(","),
         client::Security::default(),
     )?;
-    while !is_to_stop(signals.pending()) {
+    while !has_stop_signal(signals.pending()) {
         let mut nodes = nodes.iter_mut();
         if let Some(node) = nodes.find_map(|node| node.has_ended().then_some(node)) {
             let log = node.directory.log();
@@ -146,20 +147,21 @@ async fn wait_until_ready(
                 last_lines(&log)
             );
         }
-        let asked = admin.ask(&DescribeClusterRequest::default()).await;
-        if asked.is_ok_and(|cluster| cluster.brokers.len() >= addresses.len()) {
+        let response = admin.call(&DescribeClusterRequest::default()).await;
+        if response.is_ok_and(|cluster| cluster.brokers.len() >= addresses.len()) {
             return Ok(true);
         }
-        tasks::sleep(LOOK_AGAIN).await;
+        tasks::sleep(POLL_INTERVAL).await;
     }
     Ok(false)
 }
 
-fn is_to_stop(mut signals: impl Iterator<Item = i32>) -> bool {
+fn has_stop_signal(mut signals: impl Iterator<Item = i32>) -> bool {
     signals.any(|signal| signal != SIGCHLD)
 }
 
-/// All at once: as long as most of the controllers run, each broker can hand over and leave.
+/// Stops all nodes at once. Each broker can complete its controlled shutdown while a majority of
+/// the controllers is running.
 fn stop(mut nodes: Vec<Node>) -> anyhow::Result<()> {
     for node in &mut nodes {
         if !node.has_ended() {
@@ -199,7 +201,7 @@ fn last_lines(path: &Path) -> String {
     lines[lines.len().saturating_sub(LAST_LINES)..].join("\n")
 }
 
-/// The cluster runs on, whether somebody reads this or not.
+/// Prints text. A write error does not stop the cluster.
 fn say(text: &str) {
     drop(io::stdout().lock().write_all(text.as_bytes()));
 }

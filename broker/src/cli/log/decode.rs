@@ -1,4 +1,4 @@
-//! Keys and values of records in words: text, or what the internal topics hold. Pure.
+//! Renders record keys and values as text, and decodes the records of internal topics. Pure.
 
 use bytes::Bytes;
 use std::path::Path;
@@ -13,7 +13,7 @@ use crate::share::states::States;
 use crate::txn::record::TransactionRecord;
 
 impl Decoder {
-    /// The decoder that the name of a log's directory asks for.
+    /// Resolves `Auto` from the name of the partition directory.
     pub(super) fn for_file(self, path: &Path) -> Self {
         if self != Self::Auto {
             return self;
@@ -29,7 +29,7 @@ impl Decoder {
         }
     }
 
-    /// What a record says, when this decoder knows such records.
+    /// Describes a record, or returns `None` if this decoder does not know its type.
     pub(super) fn record(self, key: Option<&[u8]>, value: Option<&[u8]>) -> Option<String> {
         let key = Bytes::copy_from_slice(key.unwrap_or_default());
         let value = value.map(Bytes::copy_from_slice);
@@ -45,7 +45,7 @@ impl Decoder {
     }
 }
 
-/// A setting of unknown name counts as a password.
+/// Hides SCRAM credentials and sensitive configs. An unknown config is treated as sensitive.
 fn without_secrets(mut record: MetadataRecord) -> MetadataRecord {
     const HIDDEN: &str = "[hidden]";
     if let MetadataRecord::UserScramCredential(user) = &mut record {
@@ -74,7 +74,7 @@ fn words<T: std::fmt::Debug, E: std::fmt::Display>(
     }
 }
 
-/// Text as it is when it can be shown on one line, else hexadecimal digits.
+/// Returns the bytes as text if they are printable on one line, and in hexadecimal otherwise.
 pub(super) fn readable(bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
         Ok(text) if !text.chars().any(char::is_control) => text.to_owned(),

@@ -1,4 +1,4 @@
-//! `millrace log dump`: what the files of a log hold, one row a thing. Shell; reads only.
+//! `millrace log dump`: prints the contents of log files, one row per item. Shell; read-only.
 
 use std::fs;
 use std::io;
@@ -20,9 +20,9 @@ use super::Output;
 use super::arguments::{Decoder, DumpArguments};
 use super::decode::readable;
 
-/// Most that one compressed batch may unfold to here.
+/// Maximum decompressed size of one batch.
 const DECOMPRESSED_BYTES_MAX: usize = 1 << 30;
-/// Files of a partition that are told before its segments.
+/// Files of a partition that are dumped before its segments.
 const SMALL_FILES: [&str; 4] = [
     "partition.metadata",
     "partition.offsets",
@@ -44,15 +44,16 @@ pub(super) fn run(arguments: &DumpArguments, output: &mut Output) -> anyhow::Res
     Ok(())
 }
 
-/// The files of a partition in the order in which they are told; indexes only when they are named.
+/// Lists the files of a partition in dump order. Offset indexes are dumped only if named
+/// explicitly.
 fn files_of(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(dir).with_context(|| dir.display().to_string())? {
         let path = entry?.path();
-        let is_told = ["log", "txnindex", "snapshot", "checkpoint"]
+        let is_dumped = ["log", "txnindex", "snapshot", "checkpoint"]
             .iter()
             .any(|extension| path.extension().is_some_and(|found| found == *extension));
-        if is_told {
+        if is_dumped {
             files.push(path);
         }
     }

@@ -1,7 +1,7 @@
-//! `millrace log`: looks at the files of a log, checks them, repairs them; without a broker. Shell.
+//! `millrace log`: dumps, verifies and repairs log files without a running broker. Shell.
 //!
-//! `dump` and `verify` only read. `verify` and `repair` hold the lock of the data directory, so that
-//! no broker works in it meanwhile; `dump` says so when one does.
+//! `dump` and `verify` are read-only. `verify` and `repair` lock the data directory so that no
+//! broker can use it meanwhile; `dump` warns if a broker holds the lock.
 
 pub(crate) mod arguments;
 mod decode;
@@ -15,13 +15,13 @@ use std::io::{self, BufWriter, StdoutLock, Write as _};
 use std::process::ExitCode;
 
 use self::arguments::LogCommand;
-use self::place::Place;
+use self::place::Target;
 use super::row::Row;
 
-/// Something is damaged, or there is something to repair.
-const DAMAGED: u8 = 3;
+/// Exit code when corruption was found or a repair is needed.
+const CORRUPT: u8 = 3;
 
-/// Does what the command line says.
+/// Runs a `log` subcommand.
 pub(super) fn run(command: &LogCommand) -> ExitCode {
     let done = match command {
         LogCommand::Dump(arguments) => {
@@ -33,13 +33,13 @@ pub(super) fn run(command: &LogCommand) -> ExitCode {
             dumped.and_then(|()| Ok(output.finish()?)).map(|()| 0)
         }
         LogCommand::Verify(arguments) => {
-            Place::lock_for_reading(arguments).and_then(|place| verify::run(&place, arguments))
+            Target::lock_for_reading(arguments).and_then(|place| verify::run(&place, arguments))
         }
         LogCommand::Repair(arguments) => repair::run(arguments),
     };
     match done {
         Ok(code) => ExitCode::from(code),
-        // a reader that has seen enough (`| head`) is no failure
+        // A reader that closes the pipe early (`| head`) is not a failure.
         Err(error) if is_broken_pipe(&error) => ExitCode::SUCCESS,
         Err(error) => super::complain(&format!("{error:#}"), super::FAILED),
     }
@@ -68,7 +68,7 @@ impl Output {
         self.writer.write_all(row.render(self.json).as_bytes())
     }
 
-    /// A line for people; not in JSON.
+    /// Prints a human-readable line, except in JSON mode.
     fn line(&mut self, text: &str) -> io::Result<()> {
         if self.json {
             return Ok(());

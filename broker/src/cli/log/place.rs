@@ -1,4 +1,4 @@
-//! Which data directory and which partitions a command is about, and the lock that keeps a broker out.
+//! Resolves the data directory and partitions that a command operates on, and locks out brokers.
 //! Shell.
 
 use std::fs::File;
@@ -11,24 +11,24 @@ use super::arguments::VerifyArguments;
 use crate::host::directory::{LOCK_FILE, LockError, lock};
 use crate::quorum::metadata_log;
 
-/// See the module.
+/// The data directory and partitions to verify or repair.
 #[derive(Debug)]
-pub(super) struct Place {
+pub(super) struct Target {
     pub(super) data_dir: PathBuf,
-    /// Their directories, also those that are gone.
+    /// The partition directories, including missing ones.
     pub(super) partitions: Vec<PathBuf>,
     pub(super) listed: Listed,
-    /// Everything of the data directory is meant, not only partitions.
+    /// Whether the whole data directory is selected, not only some partitions.
     pub(super) is_whole: bool,
     /// `None` when the directory was never locked by a broker.
     lock: Option<File>,
 }
 
-impl Place {
-    /// Finds it and keeps brokers out of it, without writing anything.
+impl Target {
+    /// Resolves the arguments and locks the data directory, without writing anything.
     ///
     /// # Errors
-    /// A broker has it open, or there is no such directory or partition.
+    /// Fails if a broker holds the lock, or the directory or partition does not exist.
     pub(super) fn lock_for_reading(arguments: &VerifyArguments) -> anyhow::Result<Self> {
         let Found {
             data_dir,
@@ -56,7 +56,7 @@ impl Place {
         })
     }
 
-    /// Lets brokers come again.
+    /// Releases the lock.
     pub(super) fn unlock(&mut self) {
         self.lock = None;
     }
@@ -114,12 +114,12 @@ fn find(arguments: &VerifyArguments) -> anyhow::Result<Found> {
     })
 }
 
-/// A directory that has a partition's files, not partitions.
+/// Whether `dir` is a partition directory rather than a data directory.
 fn is_partition(dir: &Path) -> bool {
     dir.join("partition.metadata").exists() || dir.join(format!("{:020}.log", 0)).exists()
 }
 
-/// What to tell when a broker has the data directory of a file open.
+/// Returns a warning if a broker has locked the data directory that contains `path`.
 pub(super) fn in_use(path: &Path) -> Option<String> {
     let path = path.canonicalize().ok()?;
     let data_dir = path.ancestors().find(|dir| dir.join(LOCK_FILE).exists())?;

@@ -1,5 +1,5 @@
-//! How far long work is, on standard error: one line that is written over on a terminal, else a line
-//! now and then. Shell.
+//! Reports progress on standard error: one line that is rewritten on a terminal, and periodic lines
+//! otherwise. Shell.
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
@@ -9,13 +9,13 @@ use runtime::clock;
 const STEP_ON_TERMINAL: Duration = Duration::from_millis(200);
 const STEP_ELSEWHERE: Duration = Duration::from_secs(10);
 
-/// See the module.
+/// Tracks the bytes read and limits how often progress is printed.
 #[derive(Debug)]
 pub(super) struct Progress {
     total: u64,
     done: u64,
     began: Duration,
-    told: Duration,
+    reported_at: Duration,
     step: Duration,
     is_terminal: bool,
     is_quiet: bool,
@@ -29,7 +29,7 @@ impl Progress {
             total,
             done: 0,
             began: now,
-            told: now,
+            reported_at: now,
             step: if is_terminal {
                 STEP_ON_TERMINAL
             } else {
@@ -40,21 +40,21 @@ impl Progress {
         }
     }
 
-    /// So many bytes more have been read.
+    /// Records that `bytes` more have been read.
     pub(super) fn add(&mut self, bytes: u64, partition: &str) {
         self.done += bytes;
         let now = clock::monotonic();
-        if self.is_quiet || now - self.told < self.step {
+        if self.is_quiet || now - self.reported_at < self.step {
             return;
         }
-        self.told = now;
+        self.reported_at = now;
         let text = self.text(now, partition);
         let line = if self.is_terminal {
             format!("\r\x1b[K{text}")
         } else {
             format!("{text}\n")
         };
-        // nobody is left to tell when this fails
+        // A failure to write to stderr cannot be reported anywhere.
         drop(io::stderr().write_all(line.as_bytes()));
     }
 

@@ -1,5 +1,5 @@
-//! `millrace log repair`: tells what a repair would do and cost, and does it when it is told to.
-//! Shell; `storage::offline` plans and repairs.
+//! `millrace log repair`: prints the repair plan and its data loss, and applies it with
+//! `--execute`. Shell; `storage::offline` plans and repairs.
 
 use anyhow::Context as _;
 use protocol::types::Uuid;
@@ -10,9 +10,9 @@ use storage::offline::{
 
 use super::super::row::Row;
 use super::arguments::RepairArguments;
-use super::place::Place;
+use super::place::Target;
 use super::verify::{journal_findings, row_of};
-use super::{DAMAGED, Output};
+use super::{CORRUPT, Output};
 use crate::host::directory::DirectoryLock;
 
 /// What the marker means, printed once after the steps.
@@ -22,10 +22,10 @@ const INCOMPLETE: &str = "in a cluster the broker replicates an incomplete repli
 
 /// Plans, and repairs with `--execute`; returns the exit code.
 pub(super) fn run(arguments: &RepairArguments) -> anyhow::Result<u8> {
-    let mut place = Place::lock_for_reading(&arguments.what)?;
-    place.unlock();
-    let data_dir = &place.data_dir;
-    // from here on under the broker's own lock, with this process's number in it
+    let mut target = Target::lock_for_reading(&arguments.what)?;
+    target.unlock();
+    let data_dir = &target.data_dir;
+    // Take the same lock as a broker, which records this process's id.
     let _lock = DirectoryLock::take(data_dir)?;
     let mut output = Output::new(arguments.what.json);
     let mut work = Work {
@@ -35,15 +35,15 @@ pub(super) fn run(arguments: &RepairArguments) -> anyhow::Result<u8> {
         leaves_incomplete: false,
     };
     let mut journals = Journals::read(data_dir)?;
-    if place.is_whole && work.journals(data_dir, &journals, &mut output)? {
+    if target.is_whole && work.journals(data_dir, &journals, &mut output)? {
         journals = Journals::read(data_dir)?;
     }
     let options = RepairOptions {
         log_start_offset: arguments.log_start_offset,
         topic_id: arguments.topic_id.as_deref().map(topic_id).transpose()?,
     };
-    for dir in &place.partitions {
-        let listed = place.listed.topic_of(dir);
+    for dir in &target.partitions {
+        let listed = target.listed.topic_of(dir);
         let report = check_partition(dir, listed, &journals, &mut |_| {});
         let report = report.with_context(|| dir.display().to_string())?;
         work.partition(&report, &journals, options, &mut output)?;
@@ -58,7 +58,7 @@ pub(super) fn run(arguments: &RepairArguments) -> anyhow::Result<u8> {
     }
     output.finish()?;
     let open = work.refused > 0 || (work.steps > 0 && !work.execute);
-    Ok(if open { DAMAGED } else { 0 })
+    Ok(if open { CORRUPT } else { 0 })
 }
 
 fn topic_id(text: &str) -> anyhow::Result<Uuid> {
@@ -81,7 +81,8 @@ impl Work {
         Row::new("step").with("what", what)
     }
 
-    /// A journal with a damaged commit gives way to a copy of its whole ones. Says whether one did.
+    /// Replaces each journal that has a corrupt commit with a copy of its intact commits. Returns
+    /// whether any was replaced.
     fn journals(
         &mut self,
         data_dir: &std::path::Path,

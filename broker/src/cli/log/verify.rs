@@ -1,5 +1,5 @@
-//! `millrace log verify`: checks journals, partitions and the metadata log, and names what is
-//! damaged. Shell; reads only. `storage::offline` judges logs, `control` the metadata.
+//! `millrace log verify`: checks journals, partitions and the metadata log, and reports corruption.
+//! Shell; read-only. `storage::offline` validates logs, and `quorum` the metadata.
 
 use std::fs;
 use std::path::Path;
@@ -9,53 +9,53 @@ use storage::offline::{Effect, Finding, Journals, bytes_of, check_partition};
 
 use super::super::row::Row;
 use super::arguments::VerifyArguments;
-use super::place::Place;
+use super::place::Target;
 use super::progress::Progress;
-use super::{DAMAGED, Output};
+use super::{CORRUPT, Output};
 use crate::quorum::meta_properties::MetaProperties;
 use crate::quorum::{checkpoint, log_batches, metadata_log, quorum_state};
 
 /// Checks what the arguments name; returns the exit code.
-pub(super) fn run(place: &Place, arguments: &VerifyArguments) -> anyhow::Result<u8> {
+pub(super) fn run(target: &Target, arguments: &VerifyArguments) -> anyhow::Result<u8> {
     let mut output = Output::new(arguments.json);
     let mut count = Count::default();
-    let journals = Journals::read(&place.data_dir)?;
-    if place.is_whole {
-        let listed = place.listed.findings.iter().cloned();
+    let journals = Journals::read(&target.data_dir)?;
+    if target.is_whole {
+        let listed = target.listed.findings.iter().cloned();
         for finding in journal_findings(&journals)
             .into_iter()
-            .chain(metadata_findings(place))
+            .chain(metadata_findings(target))
             .chain(listed)
         {
-            tell(&mut output, &mut count, &finding)?;
+            print_finding(&mut output, &mut count, &finding)?;
         }
     }
     let mut total = 0;
-    for dir in &place.partitions {
+    for dir in &target.partitions {
         total += bytes_of(dir).unwrap_or_default();
     }
     let mut progress = Progress::new(total, arguments.quiet);
-    for dir in &place.partitions {
+    for dir in &target.partitions {
         let name = dir.file_name().unwrap_or_default().to_string_lossy();
         let mut read = |bytes| progress.add(bytes, &name);
-        match check_partition(dir, place.listed.topic_of(dir), &journals, &mut read) {
+        match check_partition(dir, target.listed.topic_of(dir), &journals, &mut read) {
             Ok(report) => {
                 count.damaged_partitions += u64::from(report.is_damaged());
                 for finding in &report.findings {
-                    tell(&mut output, &mut count, finding)?;
+                    print_finding(&mut output, &mut count, finding)?;
                 }
             }
             Err(error) => {
                 count.damaged_partitions += 1;
                 let finding = unusable(dir, error.to_string());
-                tell(&mut output, &mut count, &finding)?;
+                print_finding(&mut output, &mut count, &finding)?;
             }
         }
     }
     let (bytes, took) = progress.finish();
     output.row(
         &Row::new("checked")
-            .with("partitions", place.partitions.len())
+            .with("partitions", target.partitions.len())
             .with("journals", journals.journals.len())
             .with("bytes", bytes)
             .with(
@@ -67,7 +67,7 @@ pub(super) fn run(place: &Place, arguments: &VerifyArguments) -> anyhow::Result<
             .with("damage", count.damage),
     )?;
     output.finish()?;
-    Ok(if count.damage > 0 { DAMAGED } else { 0 })
+    Ok(if count.damage > 0 { CORRUPT } else { 0 })
 }
 
 #[derive(Debug, Default)]
@@ -77,7 +77,7 @@ struct Count {
     damaged_partitions: u64,
 }
 
-fn tell(output: &mut Output, count: &mut Count, finding: &Finding) -> anyhow::Result<()> {
+fn print_finding(output: &mut Output, count: &mut Count, finding: &Finding) -> anyhow::Result<()> {
     count.findings += 1;
     count.damage += u64::from(finding.effect.is_damage());
     output.row(&row_of(finding))?;
@@ -104,7 +104,7 @@ pub(super) fn row_of(finding: &Finding) -> Row {
     }
 }
 
-/// What is wrong with journals: a start refuses them.
+/// Returns the journal problems that would make startup fail.
 pub(super) fn journal_findings(journals: &Journals) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, reason) in &journals.unreadable {
@@ -129,7 +129,7 @@ pub(super) fn journal_findings(journals: &Journals) -> Vec<Finding> {
     findings
 }
 
-/// What the damaged commit says of itself; its checksum is wrong, so it is a hint.
+/// Describes the contents of a corrupt commit. Its checksum is wrong, so this is only a hint.
 fn held(damage: &storage::offline::JournalDamage) -> String {
     if damage.held.is_empty() {
         return "; which partitions they were of cannot be read".to_owned();
@@ -146,14 +146,14 @@ fn held(damage: &storage::offline::JournalDamage) -> String {
     )
 }
 
-/// The metadata log and the small files beside it.
-fn metadata_findings(place: &Place) -> Vec<Finding> {
+/// Checks the metadata log, `meta.properties` and `quorum-state`.
+fn metadata_findings(target: &Target) -> Vec<Finding> {
     let mut findings = Vec::new();
-    if let Err(error) = MetaProperties::load(&place.data_dir) {
-        let path = place.data_dir.join("meta.properties");
+    if let Err(error) = MetaProperties::load(&target.data_dir) {
+        let path = target.data_dir.join("meta.properties");
         findings.push(unusable(&path, error.to_string()));
     }
-    let dir = place.data_dir.join(metadata_log::DIRECTORY);
+    let dir = target.data_dir.join(metadata_log::DIRECTORY);
     let Ok(entries) = fs::read_dir(&dir) else {
         return findings;
     };

@@ -1,5 +1,6 @@
-//! `millrace storage format`: whose directories these are, and with which voters, features and users a new cluster begins.
-//! Shell. It refuses and writes what Kafka's tool does; only a node that is alone may leave everything to it.
+//! `millrace storage format`: writes the directories' ids, and the initial voters, features and
+//! SCRAM users of a new cluster. Shell. It validates and writes the same as Kafka's tool, except
+//! that a standalone node may omit all options.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -25,16 +26,16 @@ use crate::quorum::voters::{uuid_of, voter};
 use crate::random::random_source;
 use crate::startup::controller_endpoints;
 
-/// From this level of `metadata.version` on the log has users.
-const USERS: i16 = 11;
+/// The first `metadata.version` level that supports SCRAM credentials.
+const SCRAM_LEVEL: i16 = 11;
 
-/// Formats those of the directories that are not; returns what was done, in words.
+/// Formats the unformatted directories and returns the text to print.
 pub(crate) fn format(settings: &Settings, arguments: &FormatArguments) -> anyhow::Result<String> {
     match settings.cluster.has_controller {
         true => data_dirs::check(&settings.data_dir, &settings.metadata_dir)?,
         false => data_dirs::check_joining(&settings.data_dir)?,
     }
-    let first = First::new(settings, arguments)?;
+    let first = Bootstrap::new(settings, arguments)?;
     let (mut cluster_id, mut fresh) = (arguments.cluster_id.clone(), Vec::new());
     for directory in directories(settings) {
         match MetaProperties::load(&directory)? {
@@ -80,19 +81,19 @@ pub(crate) fn format(settings: &Settings, arguments: &FormatArguments) -> anyhow
     Ok(text)
 }
 
-/// What the first start finds.
-struct First {
-    /// Of the directory with the metadata.
+/// The state that a node finds at its first startup.
+struct Bootstrap {
+    /// Id of the metadata directory.
     directory_id: Uuid,
     quorum: Option<Quorum>,
     records: Vec<MetadataRecord>,
     /// The name of its `metadata.version`.
     version: &'static str,
-    /// Somebody has said who the controllers are.
+    /// Whether this controller was given `--initial-controllers` or `--no-initial-controllers`.
     is_chosen: bool,
 }
 
-impl First {
+impl Bootstrap {
     fn new(settings: &Settings, arguments: &FormatArguments) -> anyhow::Result<Self> {
         let endpoints = controller_endpoints(settings);
         let own = voter(
@@ -115,7 +116,7 @@ impl First {
         })
     }
 
-    /// Returns what kind of directory it is now.
+    /// Formats one directory and returns a description of its kind.
     fn write(
         &self,
         directory: &Path,
@@ -144,12 +145,12 @@ impl First {
         let written = std::fs::create_dir_all(directory)
             .and_then(|()| Formatted { quorum, records }.write(directory));
         written.with_context(|| directory.display().to_string())?;
-        identity.store(directory)?; // last: from now on it is formatted
+        identity.store(directory)?; // written last, because it marks the directory as formatted
         Ok(kind)
     }
 }
 
-/// The first voters, unless the node joins others, or has them in its configuration.
+/// Returns the initial voters, or `None` if the node joins a cluster or has static voters.
 fn first_voters(
     settings: &Settings,
     arguments: &FormatArguments,
@@ -186,7 +187,7 @@ fn first_voters(
             return Ok(Some(first_quorum(found)?).filter(|quorum| quorum.kraft_version > 0));
         }
     };
-    // a node without a listener for others keeps its quorum to itself
+    // The voters are not recorded if the node has no controller listener.
     let has_addresses = voters.iter().all(|voter| !voter.endpoints.is_empty());
     Ok(has_addresses.then(|| Quorum {
         kraft_version: 1,
@@ -209,8 +210,8 @@ fn first_records(
         Some(MetadataRecord::FeatureLevel(version)) => version.feature_level,
         _ => 0,
     };
-    if !arguments.add_scram.is_empty() && level < USERS {
-        let name = name_of(USERS);
+    if !arguments.add_scram.is_empty() && level < SCRAM_LEVEL {
+        let name = name_of(SCRAM_LEVEL);
         bail!("SCRAM is only supported in metadata.version {name} or later.");
     }
     for user in &arguments.add_scram {

@@ -5,10 +5,10 @@ use raft::{Endpoint, Voter, VoterSet};
 
 use crate::quorum::voters::{KRAFT_VERSIONS, replica_key};
 
-/// `listener` is the one by which they speak to each other.
+/// Parses the list. `listener` is the name of the controller listener.
 ///
 /// # Errors
-/// What cannot be read, or is there twice.
+/// Fails if the list is empty, an entry is malformed, or a node id is repeated.
 pub(super) fn parse(text: &str, listener: &str) -> Result<VoterSet, String> {
     let mut voters: Vec<Voter> = Vec::new();
     for element in text.split(',').map(str::trim).filter(|it| !it.is_empty()) {

@@ -1,5 +1,5 @@
-//! `millrace storage`: formats directories and shows whose they are, as Kafka's tool does. Shell.
-//! A node that is alone has nothing to format: its first start does it.
+//! `millrace storage`: formats log directories and shows their ids, like `kafka-storage.sh`. Shell.
+//! A standalone node needs no formatting, because it formats its directories at first startup.
 
 mod format;
 mod initial_controllers;
@@ -18,7 +18,8 @@ use crate::quorum::meta_properties::MetaProperties;
 use crate::quorum::startup::random_id;
 use crate::random::random_source;
 
-/// Scripts that were written for Kafka format at every start, some before they write the configuration.
+/// Scripts written for Kafka run `format` at every startup, some before they write the
+/// configuration file.
 const NOT_NEEDED: &str = "nothing to format without this file: the first start prepares the data directory. An identity of the \
                           cluster is given as CLUSTER_ID or --override cluster.id=ID.\n";
 
@@ -30,8 +31,8 @@ pub(super) fn run(command: &StorageCommand) -> ExitCode {
         StorageCommand::Info { config } => (config, &|settings| info(&directories(settings))),
         StorageCommand::Format(arguments) => (&arguments.config, &|settings| {
             let text = format(settings, arguments)?;
-            let is_well = true;
-            Ok(Told { text, is_well })
+            let is_ok = true;
+            Ok(Report { text, is_ok })
         }),
     };
     let is_missing = |file: &PathBuf| !file.exists();
@@ -47,11 +48,8 @@ pub(super) fn run(command: &StorageCommand) -> ExitCode {
         Err(error) => return refuse(&error),
     };
     match work(&settings) {
-        Ok(Told {
-            text,
-            is_well: true,
-        }) => print(&text),
-        Ok(Told { text, .. }) => {
+        Ok(Report { text, is_ok: true }) => print(&text),
+        Ok(Report { text, .. }) => {
             print(&text);
             ExitCode::from(FAILED)
         }
@@ -59,12 +57,12 @@ pub(super) fn run(command: &StorageCommand) -> ExitCode {
     }
 }
 
-type Work<'a> = &'a dyn Fn(&Settings) -> anyhow::Result<Told>;
+type Work<'a> = &'a dyn Fn(&Settings) -> anyhow::Result<Report>;
 
-/// What is printed; with a problem in it the exit code is that of a failure.
-struct Told {
+/// The output of a command. The exit code is a failure unless `is_ok` is set.
+struct Report {
     text: String,
-    is_well: bool,
+    is_ok: bool,
 }
 
 fn directories(settings: &Settings) -> Vec<PathBuf> {
@@ -78,10 +76,10 @@ fn directories(settings: &Settings) -> Vec<PathBuf> {
     all
 }
 
-fn info(directories: &[PathBuf]) -> anyhow::Result<Told> {
+fn info(directories: &[PathBuf]) -> anyhow::Result<Report> {
     let (mut text, mut problems, mut found) = (String::new(), String::new(), None);
     for directory in directories {
-        match look_at(directory) {
+        match read_meta_properties(directory) {
             Ok(identity) => found = found.or(Some(identity)),
             Err(problem) => writeln!(problems, "  {problem}")?,
         }
@@ -108,14 +106,14 @@ fn info(directories: &[PathBuf]) -> anyhow::Result<Told> {
             "Found metadata: {{cluster.id={cluster_id}, directory.id={directory_id}, node.id={node_id}, version=1}}\n"
         )?;
     }
-    let is_well = problems.is_empty();
-    if !is_well {
+    let is_ok = problems.is_empty();
+    if !is_ok {
         write!(text, "Found problems:\n{problems}\n")?;
     }
-    Ok(Told { text, is_well })
+    Ok(Report { text, is_ok })
 }
 
-fn look_at(directory: &Path) -> Result<MetaProperties, String> {
+fn read_meta_properties(directory: &Path) -> Result<MetaProperties, String> {
     let name = directory.display();
     if !directory.exists() {
         return Err(format!("{name} does not exist"));
@@ -138,7 +136,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let directories = [folder.path().to_owned()];
         let told = info(&directories).unwrap();
-        assert!(!told.is_well && told.text.contains("is not formatted."));
+        assert!(!told.is_ok && told.text.contains("is not formatted."));
         let identity = MetaProperties {
             cluster_id: String::from("c"),
             node_id: 1,
@@ -147,7 +145,7 @@ mod tests {
         identity.store(folder.path()).unwrap();
         let told = info(&directories).unwrap();
         assert!(
-            told.is_well && told.text.contains("cluster.id=c"),
+            told.is_ok && told.text.contains("cluster.id=c"),
             "{}",
             told.text
         );

@@ -1,5 +1,6 @@
-//! The users that a new cluster begins with, as Kafka's tool takes them:
-//! `SCRAM-SHA-256=[name=alice,password=secret]`, with `iterations` and `salt`, or with `saltedpassword` and `salt`. Pure.
+//! Parses the initial SCRAM users of a new cluster, in the format of Kafka's tool:
+//! `SCRAM-SHA-256=[name=alice,password=secret]`, with `iterations` and `salt`, or with
+//! `saltedpassword` and `salt`. Pure.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +19,7 @@ const ITERATIONS: i32 = 4_096;
 /// `fresh_salt` is used where none is given.
 ///
 /// # Errors
-/// What is missing, or cannot be read.
+/// Fails if a field is missing or malformed.
 pub(super) fn credential(text: &str, fresh_salt: Bytes) -> Result<Vec<MetadataRecord>, String> {
     let parts = text.trim().split_once('=');
     let (mechanism, settings) = parts.ok_or("expected MECHANISM=[name=...,password=...]")?;
