@@ -78,7 +78,7 @@ pub(super) fn weakness(security: &ListenerSecurity) -> (bool, bool) {
 /// `settings` are those of the startup; `now` includes the dynamic ones.
 ///
 /// # Errors
-/// Why this caller gets no console, with the setting that changes that.
+/// The error says why the caller is denied the console, and which setting changes that.
 pub(super) fn entrance(
     settings: &Settings,
     now: &Settings,
@@ -170,8 +170,9 @@ fn addresses(listener: &Listener) -> std::io::Result<Vec<SocketAddr>> {
     Ok((host, endpoint.port).to_socket_addrs()?.collect())
 }
 
-/// Brokers see the console's requests come from this machine. Whether that could gain the user an ACL that allows one of this
-/// machine's addresses, or spare it one that denies the caller's.
+/// Brokers see the console's requests as coming from this machine. Returns whether that could match
+/// an ACL that allows one of this machine's addresses, or evade one that denies the caller's
+/// address.
 pub(super) fn bypasses_host_acls(
     authorizer: &Authorizer,
     acls: &AclsImage,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write as _};
 
-/// The value of every label of what is beyond the bound.
+/// The value of every label of the series that aggregates those beyond the series limit.
 const OTHERS: &str = "(others)";
 
 pub(super) type Labels<'a> = &'a [(&'a str, &'a dyn Display)];
@@ -56,7 +56,7 @@ pub(super) fn label_text<'a>(labels: impl Iterator<Item = (&'a str, impl Display
 }
 
 impl Exposition {
-    /// `names` are the spellings of one metric, with spaces between.
+    /// Writes a metric with labels. `names` lists its aliases, separated by spaces.
     pub(super) fn many(&mut self, names: &str, help: &str, fill: impl FnOnce(&mut Family)) {
         let mut family = Family {
             values: BTreeMap::new(),
@@ -64,7 +64,7 @@ impl Exposition {
         };
         fill(&mut family);
         for name in names.split(' ').filter(|_| !family.values.is_empty()) {
-            // the names that come from JMX break the rules of every type
+            // Names derived from JMX follow the naming rules of no Prometheus type.
             self.head(
                 name,
                 help,

@@ -1,4 +1,5 @@
-//! What a shard copies for a scrape: plain numbers, and long lists in pieces between its requests. Shell.
+//! Copies a shard's metrics for a scrape. Long lists are copied in pieces, so that the shard serves
+//! requests in between. Shell.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -22,30 +23,30 @@ use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::stalls::Activity;
 
-/// Of one shard; further groups are counted, without their offsets.
+/// Maximum committed offsets copied per shard. Further groups are counted without their offsets.
 const OFFSETS_MAX: usize = 100_000;
-/// For what other brokers know. Without it a scrape has fewer lags.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// Timeout for data from other brokers. If it expires, the scrape omits some lags.
+const REMOTE_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
 pub(super) struct Listed {
     pub(super) topics: HashMap<Uuid, [u64; 7]>,
     pub(super) errors: HashMap<(ApiKey, i16), u64>,
-    /// With their bytes.
+    /// The offsets and the size in bytes of each log.
     pub(super) logs: Vec<(PartitionId, (Bounds, u64))>,
-    /// With shortened ids, and without protocol types: clients choose both.
+    /// Group ids are truncated and protocol types dropped, because clients choose both.
     pub(super) groups: Vec<GroupSummary>,
-    /// Of partitions that its groups read and other brokers lead.
+    /// High watermarks of partitions that this shard's groups consume and other brokers lead.
     pub(super) other_ends: BTreeMap<PartitionId, i64>,
     pub(super) share_lags: Vec<(String, Vec<(PartitionId, i64)>)>,
     pub(super) software: HashMap<[String; 2], u64>,
     pub(super) replica_lag: i64,
-    /// Partitions, by activity.
+    /// Number of stalled partitions per activity.
     pub(super) stalled: [usize; Activity::ALL.len()],
     pub(super) copy_lag_bytes: u64,
     pub(super) failed_logs: usize,
     pub(super) transactional_ids: usize,
-    /// How many there are, and how many were evicted.
+    /// Number of cached and of evicted fetch sessions.
     pub(super) fetch_sessions: (usize, u64),
     pub(super) queued: (usize, usize),
 }
@@ -70,7 +71,7 @@ pub(super) fn counted(shard: &Shard) -> Counted {
 }
 
 pub(super) async fn listed(shard: Rc<Shard>) -> Listed {
-    let mut listed = at_once(&shard);
+    let mut listed = snapshot_counters(&shard);
     let mut pieces = shard.long_work.pieces();
     for (id, partition) in shard.partitions.all_open() {
         pieces.spend(1).await;
@@ -79,10 +80,10 @@ pub(super) async fn listed(shard: Rc<Shard>) -> Listed {
             .logs
             .push((id, (partition.bounds(), partition.log().size_bytes())));
     }
-    let places = shard.clients.connections.borrow().capacity();
-    for place in 0..places {
+    let slots = shard.clients.connections.borrow().capacity();
+    for slot in 0..slots {
         pieces.spend(1).await;
-        if let Some(connection) = shard.clients.connections.borrow().get(place)
+        if let Some(connection) = shard.clients.connections.borrow().get(slot)
             && listed.software.len() < CLIENTS_MAX
         {
             let (name, version) = &*connection.client_software.borrow();
@@ -128,11 +129,11 @@ pub(super) async fn listed(shard: Rc<Shard>) -> Listed {
             listed.share_lags.push((short(&id).to_owned(), lags));
         }
     };
-    let (Ok(()) | Err(_)) = tasks::timeout(PATIENCE, Box::pin(from_others)).await;
+    let (Ok(()) | Err(_)) = tasks::timeout(REMOTE_TIMEOUT, Box::pin(from_others)).await;
     listed
 }
 
-fn at_once(shard: &Shard) -> Listed {
+fn snapshot_counters(shard: &Shard) -> Listed {
     let mut meters = shard.meters.borrow_mut();
     meters.replica_lags.retain(|id, lag| {
         *lag > 0

@@ -17,15 +17,17 @@ use crate::metrics::monitor::Monitor;
 use crate::net::listener;
 use crate::security::Security;
 
-/// Beside busy shards it still gets a tenth of a core.
+/// At this nice value the server still gets a tenth of a core that it shares with a busy shard.
 const NICENESS: i32 = 10;
-/// What the kernel queues for a client that does not read. Its default of megabytes counts against the process's cgroup.
+/// Limits what the kernel queues for a client that does not read. The default of several megabytes
+/// counts against the process's cgroup.
 const UNSENT_BYTES_MAX: u32 = 64 << 10;
 
-/// The server's socket, if there is to be one.
+/// Binds the server's socket, if the server is enabled.
 ///
 /// # Errors
-/// An address that was asked for cannot be had. The default may be another node's on this machine.
+/// Fails if a configured address cannot be bound. Failing to bind the default address is not an
+/// error, because another node on this machine may be using it.
 pub(crate) fn bind(settings: &Settings) -> anyhow::Result<Option<TcpListener>> {
     let Some(Endpoint { host, port, .. }) = &settings.monitoring.http else {
         return Ok(None);
@@ -46,7 +48,7 @@ pub(crate) fn bind(settings: &Settings) -> anyhow::Result<Option<TcpListener>> {
 /// Serves on the socket; returns the server's address.
 ///
 /// # Errors
-/// TLS is asked for without a certificate.
+/// Fails if TLS is enabled without a certificate.
 pub(crate) fn start(
     settings: &Settings,
     socket: TcpListener,

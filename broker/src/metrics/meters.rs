@@ -1,4 +1,4 @@
-//! What one shard counts while it serves, and the log of slow requests. Shell.
+//! A shard's request counters, and the slow request log. Shell.
 
 use std::cell::RefCell;
 use std::ops::Range;
@@ -17,13 +17,13 @@ use crate::net::connection::Connection;
 use crate::partition::table::PartitionId;
 use crate::security::audit::one_line;
 
-/// Clients choose their names.
+/// Limits the number of tracked clients, because clients choose their own names.
 pub(super) const CLIENTS_MAX: usize = 500;
 const NAME_BYTES_MAX: usize = 128;
 
 static SLOW_LINES: LineLimit = LineLimit::new(2);
 
-/// What is counted of a topic; the index into its numbers.
+/// The per-topic counters. Each variant is an index into a topic's array.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum OfTopic {
     MessagesIn,
@@ -35,7 +35,7 @@ pub(crate) enum OfTopic {
     FailedFetches,
 }
 
-/// The kinds of quotas; for each a client has what it took, and the milliseconds that it was made to rest.
+/// The quota types. Each tracks a client's usage and throttle time.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum OfClient {
     Produce,
@@ -45,31 +45,32 @@ pub(crate) enum OfClient {
 
 #[derive(Debug, Default)]
 pub(crate) struct Meters {
-    /// By API, and whether a follower asks.
+    /// Keyed by API and by whether a follower sent the request.
     pub(super) requests: HashMap<(ApiKey, bool), Box<RequestTimes>>,
     pub(super) topics: HashMap<Uuid, [u64; 7]>,
-    /// Of all topics, those that are gone too.
+    /// Totals over all topics, including deleted ones.
     pub(super) all_topics: [u64; 7],
     pub(super) errors: HashMap<(ApiKey, i16), u64>,
-    /// By listener: opened and closed.
+    /// Connections opened and closed, per listener.
     pub(crate) connections: HashMap<usize, [u64; 2]>,
     /// By user and client id.
     pub(super) clients: HashMap<[String; 2], Rc<Usage>>,
-    /// Of this broker as follower: its fetches, and by how many records each replica was behind after the last one.
+    /// Number of fetches sent as a follower. `replica_lags` has each replica's lag in records after
+    /// its last fetch.
     pub(crate) replica_fetches: u64,
     pub(crate) replica_lags: HashMap<PartitionId, i64>,
 }
 
-/// For each kind of quota: requests, amount, and milliseconds of rest.
+/// For each quota type: request count, amount used, and throttle time in milliseconds.
 #[derive(Debug, Default)]
 pub(crate) struct Usage(pub(super) RefCell<[[f64; 3]; 3]>);
 
 impl Usage {
-    pub(crate) fn add(&self, kind: OfClient, amount: f64, rest: Duration) {
+    pub(crate) fn add(&self, kind: OfClient, amount: f64, throttle: Duration) {
         for (sum, more) in self.0.borrow_mut()[kind as usize].iter_mut().zip([
             1.0,
             amount,
-            rest.as_secs_f64() * 1e3,
+            throttle.as_secs_f64() * 1e3,
         ]) {
             *sum += more;
         }
@@ -89,7 +90,7 @@ impl Meters {
         }
     }
 
-    /// A partition of a `Produce` or a `Fetch` has failed.
+    /// Counts a partition error in a `Produce` or `Fetch` response.
     pub(crate) fn failed(&mut self, key: ApiKey, topic: Option<Uuid>, error: ErrorCode) {
         *self.errors.entry((key, error.code())).or_default() += 1;
         let what = if key == ApiKey::Produce {
@@ -106,7 +107,8 @@ impl Meters {
         self.topics.remove(&topic);
     }
 
-    /// Where a client's use of its quotas is counted; nowhere that is looked at, beyond the bound.
+    /// Returns the quota usage counters of a client. Beyond `CLIENTS_MAX` the counters are not
+    /// exported.
     pub(crate) fn usage_of(&mut self, user: &str, client_id: &str) -> Rc<Usage> {
         if self.clients.len() >= CLIENTS_MAX {
             return Rc::default();
@@ -119,7 +121,7 @@ impl Meters {
     }
 }
 
-/// An answer has left.
+/// Records the timing of a request whose response has been sent, and logs it if it was slow.
 pub(crate) fn answered(connection: &Connection, timing: &Timing, sending: &Range<Duration>) {
     let (
         shard,

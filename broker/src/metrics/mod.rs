@@ -1,6 +1,6 @@
-//! What a node tells of itself. Shards count in plain numbers of their own (`meters`, `timing`), rare things go into shared
-//! ones (`tally`). The HTTP server's threads have copies made (`gather`), and add up and write them (`monitor`, `series`).
-//! Shell.
+//! A node's metrics. Each shard counts in its own plain counters (`meters`, `timing`), and rare
+//! events go to process-wide atomics (`tally`). The HTTP server's threads request copies from the
+//! shards (`gather`), then aggregate and format them (`monitor`, `series`). Shell.
 
 mod console_access;
 mod exposition;

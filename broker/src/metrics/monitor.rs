@@ -1,4 +1,5 @@
-//! This node as its HTTP server sees it. Shell; runs on the server's threads.
+//! The HTTP server's view of this node: metrics, health and console access. Shell; runs on the
+//! server's threads.
 #![expect(clippy::disallowed_types, reason = "no shard takes this lock")]
 
 use std::collections::VecDeque;
@@ -34,13 +35,13 @@ use crate::security::SharedSecurity;
 use crate::shard::Shard;
 use crate::shard::mailbox::Lanes;
 
-const SHARD_PATIENCE: Duration = Duration::from_secs(5);
+const SHARD_TIMEOUT: Duration = Duration::from_secs(5);
 const WINDOW: Duration = Duration::from_secs(30);
 const HISTORY_SAMPLES: usize = 720;
 const HANGS: &str = "a shard does not answer";
 const NOT_SERVING: &str = "this node does not serve now";
 
-/// By Kafka's numbers of a broker's states.
+/// The broker state, numbered like Kafka's `BrokerState`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
     Starting = 2,
@@ -62,7 +63,7 @@ pub(crate) struct Monitor {
 #[derive(Default)]
 struct Past {
     last: Totals,
-    /// The beginning of the window, and that of the next one.
+    /// Totals at the start of the current rate window and of the next one.
     marks: [Totals; 2],
     history: VecDeque<Value>,
     pushed: Pushed,
@@ -88,7 +89,7 @@ impl Monitor {
         }
     }
 
-    /// systemd is told too, where it listens.
+    /// Sets the broker state, and notifies systemd if it is listening.
     pub(crate) fn enter(&self, stage: Stage) {
         self.stage.store(Arc::new(stage));
         let state = if stage == Stage::Running {
@@ -109,31 +110,31 @@ impl Monitor {
         self.past.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What each shard answers, if all do.
-    fn ask<T: Send + 'static, F: Future<Output = T> + 'static>(
+    /// Runs `query` on every shard. Returns `None` during startup or if a shard times out.
+    fn query_shards<T: Send + 'static, F: Future<Output = T> + 'static>(
         &self,
-        question: fn(Rc<Shard>) -> F,
+        query: fn(Rc<Shard>) -> F,
     ) -> Option<Vec<T>> {
         if self.stage() == Stage::Starting {
             return None;
         }
-        let mut answers = Vec::new();
+        let mut receivers = Vec::new();
         for index in 0..self.lanes.shards() {
-            let (reply, answer) = mpsc::channel();
+            let (reply, receiver) = mpsc::channel();
             self.lanes.tell(index, move |shard| {
-                let asked = question(Rc::clone(shard));
-                tasks::spawn(async move { drop(reply.send(asked.await)) }).detach();
+                let result = query(Rc::clone(shard));
+                tasks::spawn(async move { drop(reply.send(result.await)) }).detach();
             });
-            answers.push(answer);
+            receivers.push(receiver);
         }
-        answers
+        receivers
             .iter()
-            .map(|it| it.recv_timeout(SHARD_PATIENCE).ok())
+            .map(|it| it.recv_timeout(SHARD_TIMEOUT).ok())
             .collect()
     }
 
     fn totals(&self) -> Option<Totals> {
-        let shards = self.ask(|shard| ready(gather::counted(&shard)))?;
+        let shards = self.query_shards(|shard| ready(gather::counted(&shard)))?;
         let mut totals = Totals {
             at: clock::monotonic(),
             tallies: Tally::all(),
@@ -143,16 +144,19 @@ impl Monitor {
         Some(totals)
     }
 
-    fn present(&self) -> Option<(Arc<ClusterImage>, Arc<Settings>)> {
-        self.ask(|shard| ready((shard.image(), Arc::clone(&shard.settings_now.borrow()))))?
+    fn image_and_settings(&self) -> Option<(Arc<ClusterImage>, Arc<Settings>)> {
+        self.query_shards(|shard| ready((shard.image(), Arc::clone(&shard.settings_now.borrow()))))?
             .pop()
     }
 }
 
 impl Node for Monitor {
     fn metrics(&self) -> Option<String> {
-        let ((image, settings), shards, mut past) =
-            (self.present()?, self.ask(gather::listed)?, self.past());
+        let ((image, settings), shards, mut past) = (
+            self.image_and_settings()?,
+            self.query_shards(gather::listed)?,
+            self.past(),
+        );
         let mut out = Exposition {
             text: String::new(),
             series_max: settings.monitoring.series_max,
@@ -192,7 +196,7 @@ impl Node for Monitor {
     }
 
     fn illness(&self) -> Option<&'static str> {
-        (self.stage() == Stage::Running && self.present().is_none()).then_some(HANGS)
+        (self.stage() == Stage::Running && self.image_and_settings().is_none()).then_some(HANGS)
     }
 
     fn hindrance(&self) -> Option<&'static str> {
@@ -202,9 +206,12 @@ impl Node for Monitor {
             Stage::Running if self.dirs.iter().all(|dir| dir.has_failed()) => {
                 Some("its log directories have failed")
             }
-            Stage::Running => self.present().map_or(Some(HANGS), |(image, it)| {
-                (it.cluster.has_broker && !image.is_active(it.node_id)).then_some("it is fenced")
-            }),
+            Stage::Running => self
+                .image_and_settings()
+                .map_or(Some(HANGS), |(image, it)| {
+                    (it.cluster.has_broker && !image.is_active(it.node_id))
+                        .then_some("it is fenced")
+                }),
         }
     }
 
@@ -254,8 +261,8 @@ impl Node for Monitor {
     fn entrance(&self, peer: Peer) -> anyhow::Result<Entrance> {
         // in this order the settings are at least as new as the security that was loaded from them
         let security = self.security.load_full();
-        let (_, now) = self.present().context(NOT_SERVING)?;
-        let limits = self.ask(|shard| ready(shard.clients.counts.limits()));
+        let (_, now) = self.image_and_settings().context(NOT_SERVING)?;
+        let limits = self.query_shards(|shard| ready(shard.clients.counts.limits()));
         // the first shard accepts the connections
         let limits = limits.as_deref().and_then(<[_]>::first);
         ensure!(
@@ -269,7 +276,7 @@ impl Node for Monitor {
         let Some(authorizer) = &self.settings.access.authorizer else {
             return Ok(());
         };
-        let (image, _) = self.present().context(NOT_SERVING)?;
+        let (image, _) = self.image_and_settings().context(NOT_SERVING)?;
         ensure!(
             !console_access::bypasses_host_acls(authorizer, &image.acls, peer, user),
             "the console would bypass an ACL that names a host: use a Kafka client"

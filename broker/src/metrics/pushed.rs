@@ -13,14 +13,14 @@ use runtime::clock;
 use crate::metrics::exposition::{Exposition, label_text};
 use crate::metrics::meters::short;
 
-/// Larger ones are not shown: they take many times their bytes once decoded.
+/// Larger pushes are not exported, because decoding multiplies their size.
 const PUSH_BYTES_MAX: usize = 128 << 10;
 const LABELS_MAX: usize = 8;
-/// Two of the usual intervals.
+/// Covers two default push intervals.
 const KEPT_FOR: Duration = Duration::from_secs(660);
 const DELTA: i32 = 1;
 
-/// With the client's id and that of its instance.
+/// Pushed payloads, each with its client id and client instance id.
 static QUEUE: LazyLock<ArrayQueue<([String; 2], Vec<u8>)>> = LazyLock::new(|| ArrayQueue::new(128));
 
 #[derive(Message)]
@@ -94,7 +94,7 @@ pub(crate) fn offer(client_id: &str, instance: Uuid, payload: &[u8]) {
     }
 }
 
-/// By name and labels: the value, and when it came.
+/// The value and arrival time of each series, keyed by name and labels.
 #[derive(Debug, Default)]
 pub(super) struct Pushed(BTreeMap<(String, String), (f64, Duration)>);
 
@@ -109,7 +109,7 @@ impl Pushed {
                 .flat_map(|it| it.scopes)
                 .flat_map(|it| it.metrics)
             {
-                // no client can speak for the broker
+                // The prefix keeps a client from forging a broker metric.
                 let name = format!(
                     "kafka_client_{}",
                     identifier(metric.name.trim_start_matches("org.apache.kafka."))
@@ -142,7 +142,7 @@ impl Pushed {
         let mut last = None;
         for ((name, labels), (value, _)) in &self.0 {
             if last.replace(name) != Some(name) {
-                out.head(name, "As a client has pushed it.", "untyped");
+                out.head(name, "Metric pushed by a client (KIP-714).", "untyped");
             }
             out.line(name, labels, *value);
         }

@@ -1,4 +1,4 @@
-//! Numbers of the whole process that change seldom, for any thread to count or set. Shell.
+//! Process-wide counters and gauges that change rarely and that any thread may update. Shell.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -70,7 +70,8 @@ impl Tally {
     }
 }
 
-/// Counts the changes of the in-sync replicas where this broker leads, and as active controller the unclean elections.
+/// Counts ISR shrinks and expansions of the partitions that this broker leads and, on the active
+/// controller, unclean leader elections.
 pub(crate) fn image_changed(
     before: &ClusterImage,
     change: &ImageChange,

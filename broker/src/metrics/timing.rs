@@ -1,4 +1,4 @@
-//! Where the time of a request goes, in the phases that Kafka has. Pure.
+//! Splits the time of a request into Kafka's request phases. Pure.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -6,13 +6,13 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 use protocol::api_key::ApiKey;
 
-/// What a request is, as far as its time is concerned.
+/// The properties of a request that its timing metrics need.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Taken {
     pub(crate) key: ApiKey,
     pub(crate) is_of_follower: bool,
     pub(crate) correlation_id: i32,
-    /// For how long it may wait by its own wish.
+    /// How long the request itself asked to wait.
     pub(crate) wait_ms: u32,
 }
 
@@ -31,19 +31,19 @@ impl Taken {
     }
 }
 
-/// Moments of the monotonic clock.
+/// Timestamps of a request, on the monotonic clock.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Timing {
     pub(crate) taken: Taken,
     pub(crate) received: Duration,
     pub(crate) begun: Duration,
-    /// The next request may be read.
+    /// When the handler returned and the next request could be read.
     pub(crate) handled: Duration,
-    /// Its answer is known.
+    /// When the response was ready.
     pub(crate) ready: Option<Duration>,
 }
 
-/// Request queue, local, remote, response queue, send, and all together.
+/// Request queue, local, remote, response queue, response send and total time.
 pub(crate) type Phases<T> = [T; 6];
 pub(super) const WHOLE: usize = 5;
 
@@ -61,13 +61,13 @@ impl Timing {
         .map(|(from, to)| to.saturating_sub(from))
     }
 
-    /// Without the wait that it asked for.
+    /// Returns the total time minus the wait that the request asked for.
     pub(crate) fn unwanted(&self, [_, _, remote, .., whole]: &Phases<Duration>) -> Duration {
         whole.saturating_sub(Duration::from_millis(self.taken.wait_ms.into()).min(*remote))
     }
 }
 
-/// Of the requests of one API, in microseconds.
+/// Latency histograms of one API, in microseconds.
 #[derive(Debug, Clone)]
 pub(crate) struct RequestTimes {
     pub(super) phases: Phases<Histogram<u64>>,

@@ -1,4 +1,4 @@
-//! What shards have counted, added up, and what of it fell between two moments. Pure.
+//! Sums the shards' counters, and computes rates and quantiles over a time window. Pure.
 
 use std::collections::BTreeMap;
 use std::iter;
@@ -47,7 +47,8 @@ impl Totals {
         self.replica_fetches += shard.replica_fetches;
         add_each(&mut self.all_topics, &shard.all_topics);
         for ((key, is_of_follower), times) in shard.requests {
-            // Kafka counts a fetch twice
+            // Kafka counts a fetch under `Fetch` and again under `FetchFollower` or
+            // `FetchConsumer`.
             let part = (key == ApiKey::Fetch).then_some(if is_of_follower {
                 "FetchFollower"
             } else {
@@ -86,7 +87,7 @@ impl Window<'_> {
         self.ratio(of, |it| it.at.as_secs_f64())
     }
 
-    /// How much one number grew for each of another.
+    /// Returns the increase of `of` divided by the increase of `each` over the window.
     pub(super) fn ratio(self, of: impl Fn(&Totals) -> f64, each: impl Fn(&Totals) -> f64) -> f64 {
         let count = each(self.now) - each(self.before);
         if count > 0.0 {
@@ -96,7 +97,7 @@ impl Window<'_> {
         }
     }
 
-    /// The part of its time that each shard worked.
+    /// The fraction of the window for which each shard was busy.
     pub(super) fn busy(self) -> impl Iterator<Item = f64> {
         (0..self.now.busy.len()).map(move |shard| {
             self.rate(|it| it.busy.get(shard).map_or(0.0, Duration::as_secs_f64))

@@ -23,17 +23,21 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
             .count();
         out.one(
             &format!("kafka_coordinator_group_groupmetadatamanager_numgroups{state}"),
-            "Groups.",
+            "Number of groups that this broker coordinates, in the state that the name ends with, if any.",
             count as f64,
         );
     }
-    out.many("kafka_consumergroup_members", "Its members.", |family| {
-        for it in &groups {
-            if let Some(count) = it.members {
-                family.add(&[("consumergroup", &it.listed.group_id)], count as f64);
+    out.many(
+        "kafka_consumergroup_members",
+        "Number of members in the group.",
+        |family| {
+            for it in &groups {
+                if let Some(count) = it.members {
+                    family.add(&[("consumergroup", &it.listed.group_id)], count as f64);
+                }
             }
-        }
-    });
+        },
+    );
     let end = |id| {
         scrape
             .shards
@@ -56,19 +60,31 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     by_partition(
         scrape,
         out,
-        ("consumergroup", "current_offset", "What it has committed."),
+        (
+            "consumergroup",
+            "current_offset",
+            "Committed offset of the group.",
+        ),
         &offsets,
     );
     by_partition(
         scrape,
         out,
-        ("consumergroup", "lag", "Records behind its commit."),
+        (
+            "consumergroup",
+            "lag",
+            "Consumer lag: records between the committed offset and the high watermark.",
+        ),
         &lags,
     );
     by_partition(
         scrape,
         out,
-        ("sharegroup", "lag", "Records that are not done with."),
+        (
+            "sharegroup",
+            "lag",
+            "Share group lag: records that have not been fully processed.",
+        ),
         &share_lags,
     );
 }
@@ -101,11 +117,11 @@ fn by_partition(
 }
 
 pub(super) fn transactions(scrape: &Scrape<'_>, out: &mut Exposition) {
-    let loading = "Milliseconds to load a partition.";
+    let loading = "Time to load a partition of the transaction state topic, in milliseconds.";
     for (name, help, value) in [
         (
             "transactional_id_count",
-            "Transactional ids.",
+            "Number of transactional ids that this broker coordinates.",
             scrape.sum(|it| it.transactional_ids as f64),
         ),
         (

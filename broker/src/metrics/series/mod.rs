@@ -24,11 +24,11 @@ use crate::metrics::totals::Window;
 use crate::partition::Bounds;
 use crate::partition::table::PartitionId;
 
-/// All that a scrape is made of.
+/// The inputs of one scrape.
 pub(super) struct Scrape<'a> {
     pub(super) settings: &'a Settings,
     pub(super) image: &'a ClusterImage,
-    /// The last half minute or more.
+    /// Covers at least the last 30 seconds.
     pub(super) window: Window<'a>,
     pub(super) shards: &'a [Listed],
     pub(super) logs: HashMap<PartitionId, (Bounds, u64)>,
@@ -60,7 +60,8 @@ impl Scrape<'_> {
     }
 }
 
-/// The label of a partition. Where there are too many series, those of a topic are added up.
+/// Returns the `partition` label, which is `all` if a topic's partitions are summed to stay within
+/// the series limit.
 fn partition_label(index: &i32, are_many: bool) -> &dyn Display {
     if are_many { &"all" } else { index }
 }

@@ -1,4 +1,4 @@
-//! The process, its disks, and its part in the quorum. Pure.
+//! Metrics of the process, its disks, the controller and the quorum. Pure.
 
 use crate::metadata::image::PartitionImage;
 use crate::metrics::exposition::Exposition;
@@ -26,10 +26,10 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
 }
 
 fn process(scrape: &Scrape<'_>, out: &mut Exposition) {
-    let it = &scrape.process;
+    let usage = &scrape.process;
     out.many(
         "millrace_info",
-        "The version, the driver and the durability.",
+        "Version, I/O driver and durability mode, as labels.",
         |family| {
             family.add(
                 &[
@@ -43,51 +43,65 @@ fn process(scrape: &Scrape<'_>, out: &mut Exposition) {
     );
     out.one(
         "kafka_server_kafkaserver_brokerstate",
-        "2 recovers, 3 runs, 6 stops.",
+        "Broker state: 2 recovery, 3 running, 6 shutting down.",
         f64::from(scrape.stage as u8),
     );
-    out.one("process_cpu_seconds_total", "CPU time.", it.cpu_seconds);
-    out.one("process_open_fds", "Open descriptors.", it.descriptors);
+    out.one(
+        "process_cpu_seconds_total",
+        "CPU time of the process, in seconds.",
+        usage.cpu_seconds,
+    );
+    out.one(
+        "process_open_fds",
+        "Number of open file descriptors.",
+        usage.descriptors,
+    );
     out.one(
         "process_max_fds",
-        "Descriptors allowed.",
-        it.descriptors_max,
+        "Maximum number of open file descriptors.",
+        usage.descriptors_max,
     );
     out.one(
         "process_resident_memory_bytes",
-        "Memory in use.",
-        it.resident_bytes,
+        "Resident memory, in bytes.",
+        usage.resident_bytes,
     );
     out.one(
         "redpanda_memory_available_memory",
-        "Bytes of memory that the process may still take.",
-        it.memory_bytes - it.resident_bytes,
+        "Memory still available to the process, in bytes.",
+        usage.memory_bytes - usage.resident_bytes,
     );
     out.one(
         "redpanda_application_uptime_seconds_total",
-        "Time since the start.",
+        "Uptime, in seconds.",
         scrape.window.now.at.as_secs_f64(),
     );
     out.one(
         "kafka_server_kafkaserver_linux_disk_read_bytes",
-        "Read from disks.",
-        it.read_bytes,
+        "Bytes that the process has read from disk.",
+        usage.read_bytes,
     );
     out.one(
         "kafka_server_kafkaserver_linux_disk_write_bytes",
-        "Written to disks.",
-        it.written_bytes,
+        "Bytes that the process has written to disk.",
+        usage.written_bytes,
     );
 }
 
 fn disks(scrape: &Scrape<'_>, out: &mut Exposition) {
     let reserve = scrape.settings.limits.disk_reserve_bytes;
     let figures = [
-        ("total_bytes", "Size of the file system."),
-        ("free_bytes", "What is free of it."),
+        (
+            "total_bytes",
+            "Size of the log directory's file system, in bytes.",
+        ),
+        (
+            "free_bytes",
+            "Free space on the log directory's file system, in bytes.",
+        ),
         (
             "free_space_alert",
-            "1 below 5 %, 2 when records are refused.",
+            "Disk space alert: 1 below 5 % free, 2 when produce requests are rejected, otherwise 0.",
         ),
     ];
     for (index, (name, help)) in figures.into_iter().enumerate() {
@@ -112,7 +126,7 @@ fn disks(scrape: &Scrape<'_>, out: &mut Exposition) {
     }
     out.one(
         "kafka_log_logmanager_offlinelogdirectorycount",
-        "Directories that have failed.",
+        "Number of offline log directories.",
         scrape.volumes.iter().filter(|it| it.1.is_none()).count() as f64,
     );
     out.one(
@@ -126,7 +140,7 @@ fn shards(scrape: &Scrape<'_>, out: &mut Exposition) {
     let window = scrape.window;
     out.many(
         "redpanda_cpu_busy_seconds_total",
-        "CPU time of a shard.",
+        "CPU time of the shard, in seconds.",
         |family| {
             for (shard, time) in window.now.busy.iter().enumerate() {
                 family.add(&[("shard", &shard)], time.as_secs_f64());
@@ -142,18 +156,18 @@ fn shards(scrape: &Scrape<'_>, out: &mut Exposition) {
     ] {
         out.one(
             name,
-            "The part of their time that the shards are idle.",
+            "Average fraction of time that the shards are idle.",
             idle,
         );
     }
     out.one(
         "kafka_network_requestchannel_requestqueuesize",
-        "Tasks that wait for their shard.",
+        "Number of tasks waiting to run on their shard.",
         scrape.sum(|it| it.queued.0 as f64),
     );
     out.one(
         "kafka_network_requestchannel_responsequeuesize",
-        "Connections that wait for their turn to send.",
+        "Number of connections waiting for their turn to send.",
         scrape.sum(|it| it.queued.1 as f64),
     );
 }
@@ -186,37 +200,49 @@ fn controller(scrape: &Scrape<'_>, out: &mut Exposition) {
             value,
         )
     };
-    one("activecontrollercount", "1 if it leads.", is_active);
+    one(
+        "activecontrollercount",
+        "1 if this node is the active controller, otherwise 0.",
+        is_active,
+    );
     one(
         "offlinepartitionscount",
-        "Partitions without a leader.",
+        "Number of offline partitions, which have no leader.",
         partitions(|it| it.leader < 0),
     );
     one(
         "preferredreplicaimbalancecount",
-        "Partitions that their first replica does not lead.",
+        "Number of partitions whose leader is not the preferred replica.",
         partitions(|it| it.replicas.first() != Some(&it.leader)),
     );
-    one("globaltopiccount", "Topics.", image.topics.len() as f64);
+    one(
+        "globaltopiccount",
+        "Number of topics in the cluster.",
+        image.topics.len() as f64,
+    );
     one(
         "globalpartitioncount",
-        "Partitions.",
+        "Number of partitions in the cluster.",
         image.topics.partition_count() as f64,
     );
-    one("activebrokercount", "Brokers in service.", brokers(false));
+    one(
+        "activebrokercount",
+        "Number of active (unfenced) brokers.",
+        brokers(false),
+    );
     one(
         "fencedbrokercount",
-        "Brokers out of service.",
+        "Number of fenced brokers.",
         brokers(true),
     );
     one(
         "metadataerrorcount",
-        "1 when its log has failed.",
+        "1 if the metadata log has failed, otherwise 0.",
         scrape.tally(Tally::MetadataErrors),
     );
     one(
         "lastappliedrecordlagms",
-        "How long a record of its log has been waiting to be applied.",
+        "How long a metadata record has been waiting to be applied, in milliseconds.",
         scrape.tally(Tally::QuorumBehindMicros) / 1e3,
     );
     controller_work(scrape, out);
@@ -226,18 +252,18 @@ fn controller_work(scrape: &Scrape<'_>, out: &mut Exposition) {
     for ending in ["_total", "persec"] {
         out.one(
             &format!("kafka_controller_controllerstats_uncleanleaderelections{ending}"),
-            "Leaders that were not in sync.",
+            "Number of unclean leader elections, which choose a leader outside the ISR.",
             scrape.tally(Tally::UncleanElections),
         );
     }
     out.one(
         "kafka_controller_controllereventmanager_eventqueuetimems",
-        "Mean wait of a request.",
+        "Mean time that a request waits in the controller's queue, in milliseconds.",
         mean_ms(scrape, Tally::ControlQueueMicros, Tally::ControlEvents),
     );
     out.one(
         "kafka_controller_controllereventmanager_eventqueueprocessingtimems",
-        "Mean time of a round of requests.",
+        "Mean time that the controller takes to process a round of requests, in milliseconds.",
         mean_ms(scrape, Tally::ControlRoundMicros, Tally::ControlRounds),
     );
 }
@@ -249,50 +275,62 @@ fn quorum(scrape: &Scrape<'_>, out: &mut Exposition) {
     );
     let names =
         |name: &str| format!("kafka_server_raftmetrics_{name} kafka_server_raft_metrics_{name}");
-    out.many(&names("current_state"), "Its role.", |family| {
-        for (_, role) in (0..)
-            .zip(ROLES)
-            .filter(|it| f64::from(it.0) == tally(Tally::QuorumRole))
-        {
-            family.add(&[("current_state", &role)], 1.0);
-        }
-    });
+    out.many(
+        &names("current_state"),
+        "Raft role of this node, as a label.",
+        |family| {
+            for (_, role) in (0..)
+                .zip(ROLES)
+                .filter(|it| f64::from(it.0) == tally(Tally::QuorumRole))
+            {
+                family.add(&[("current_state", &role)], 1.0);
+            }
+        },
+    );
     let mut one = |name, help, value| out.one(&names(name), help, value);
     one(
         "current_leader",
-        "Who leads, or -1.",
+        "Id of the quorum leader, or -1 if unknown.",
         tally(Tally::QuorumLeader),
     );
-    one("current_vote", "Its vote, or -1.", tally(Tally::QuorumVote));
-    one("current_epoch", "The epoch.", tally(Tally::QuorumEpoch));
+    one(
+        "current_vote",
+        "Id of the candidate that this node voted for, or -1.",
+        tally(Tally::QuorumVote),
+    );
+    one(
+        "current_epoch",
+        "Current quorum epoch.",
+        tally(Tally::QuorumEpoch),
+    );
     one(
         "high_watermark",
-        "Committed.",
+        "High watermark of the metadata log.",
         tally(Tally::QuorumCommitted),
     );
     one(
         "log_end_offset",
-        "Its log's end.",
+        "Log end offset of the metadata log.",
         tally(Tally::QuorumLogEnd),
     );
     one(
         "append_records_rate",
-        "Records a second, as leader.",
+        "Metadata records appended per second as leader.",
         rate(Tally::QuorumAppended),
     );
     one(
         "fetch_records_rate",
-        "Records a second, as follower.",
+        "Metadata records fetched per second as follower.",
         rate(Tally::QuorumFetched),
     );
     one(
         "commit_latency_avg",
-        "Milliseconds until a record is committed.",
+        "Mean time to commit a metadata record, in milliseconds.",
         mean_ms(scrape, Tally::QuorumCommitMicros, Tally::QuorumCommits),
     );
     one(
         "election_latency_max",
-        "Most milliseconds without a leader.",
+        "Longest time without a quorum leader, in milliseconds.",
         tally(Tally::QuorumElectionMicrosMax) / 1e3,
     );
 
@@ -304,7 +342,7 @@ fn quorum(scrape: &Scrape<'_>, out: &mut Exposition) {
     ] {
         out.one(
             &format!("kafka_server_raftchannelmetrics_{name}_total"),
-            "On its connections to other controllers.",
+            "Requests, responses or bytes, as named, on the connections to other controllers.",
             tally(which),
         );
     }

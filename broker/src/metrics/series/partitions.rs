@@ -1,4 +1,4 @@
-//! Topics and partitions. What holds for the whole cluster is told by one broker alone: the leader. Pure.
+//! Topic and partition metrics. Only a partition's leader reports its cluster-wide values. Pure.
 
 use std::sync::Arc;
 
@@ -21,76 +21,83 @@ const OF_TOPICS: [&str; 7] = [
     "failedfetchrequests",
 ];
 
-/// A partition that this broker has.
+/// A replica on this broker.
 struct Replica<'a> {
     topic: &'a TopicImage,
     index: i32,
-    placed: &'a PartitionImage,
+    partition: &'a PartitionImage,
     is_led: bool,
-    in_sync_min: usize,
+    min_isr: usize,
     log: Option<(Bounds, u64)>,
 }
 
-/// A name, its help, and its value.
-type Figure = (&'static str, &'static str, fn(&Replica<'_>) -> Option<f64>);
+/// A metric's names, its help text, and the function that computes its value.
+type ReplicaMetric = (&'static str, &'static str, fn(&Replica<'_>) -> Option<f64>);
 
-const OF_REPLICAS: [Figure; 3] = [
-    ("kafka_log_log_size", "Bytes on this broker.", |it| {
-        Some(it.log?.1 as f64)
-    }),
-    ("kafka_log_log_logstartoffset", "Its first offset.", |it| {
-        Some(it.log?.0.log_start_offset as f64)
-    }),
-    ("kafka_log_log_logendoffset", "Its next offset.", |it| {
-        Some(it.log?.0.log_end_offset as f64)
-    }),
+const OF_REPLICAS: [ReplicaMetric; 3] = [
+    (
+        "kafka_log_log_size",
+        "Size of the partition's log on this broker, in bytes.",
+        |it| Some(it.log?.1 as f64),
+    ),
+    (
+        "kafka_log_log_logstartoffset",
+        "Log start offset of the partition.",
+        |it| Some(it.log?.0.log_start_offset as f64),
+    ),
+    (
+        "kafka_log_log_logendoffset",
+        "Log end offset of the partition.",
+        |it| Some(it.log?.0.log_end_offset as f64),
+    ),
 ];
-const OF_LEADERS: [Figure; 8] = [
+const OF_LEADERS: [ReplicaMetric; 8] = [
     (
         "kafka_topic_partition_current_offset",
-        "Its high watermark.",
+        "High watermark of the partition.",
         |it| Some(it.log?.0.high_watermark as f64),
     ),
     (
         "kafka_topic_partition_oldest_offset",
-        "Its first offset.",
+        "Log start offset of the partition.",
         |it| Some(it.log?.0.log_start_offset as f64),
     ),
     (
         "kafka_topic_partition_replicas kafka_cluster_partition_replicascount",
-        "Its replicas.",
-        |it| Some(it.placed.replicas.len() as f64),
+        "Number of replicas of the partition.",
+        |it| Some(it.partition.replicas.len() as f64),
     ),
     (
         "kafka_topic_partition_in_sync_replica",
-        "Those in sync.",
-        |it| Some(it.placed.isr.len() as f64),
+        "Number of in-sync replicas (ISR size) of the partition.",
+        |it| Some(it.partition.isr.len() as f64),
     ),
     (
         "kafka_topic_partition_under_replicated_partition",
-        "1 if a replica is not in sync.",
+        "1 if the partition is under-replicated, otherwise 0.",
         |it| Some(it.is_under_replicated().into()),
     ),
     (
         "kafka_topic_partition_leader_is_preferred",
-        "1 if its first replica leads.",
-        |it| Some((it.placed.replicas.first() == Some(&it.placed.leader)).into()),
+        "1 if the leader is the preferred replica, otherwise 0.",
+        |it| Some((it.partition.replicas.first() == Some(&it.partition.leader)).into()),
     ),
     (
         "kafka_cluster_partition_underminisr",
-        "1 if too few are in sync.",
-        |it| Some((it.placed.isr.len() < it.in_sync_min).into()),
+        "1 if the ISR is smaller than min.insync.replicas, otherwise 0.",
+        |it| Some((it.partition.isr.len() < it.min_isr).into()),
     ),
     (
         "kafka_cluster_partition_atminisr",
-        "1 if just enough are in sync.",
-        |it| Some((it.placed.isr.len() == it.in_sync_min).into()),
+        "1 if the ISR size equals min.insync.replicas, otherwise 0.",
+        |it| Some((it.partition.isr.len() == it.min_isr).into()),
     ),
 ];
 
 impl Replica<'_> {
     fn is_under_replicated(&self) -> bool {
-        self.placed.isr.len() + self.placed.adding_replicas.len() < self.placed.replicas.len()
+        self.partition.isr.len() + self.partition.adding_replicas.len()
+            < self.partition.replicas.len()
     }
 }
 
@@ -124,14 +131,18 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
             });
         }
     }
-    out.many("kafka_topic_partitions", "Its partitions.", |family| {
-        for it in led.iter().filter(|it| it.index == 0) {
-            family.add(
-                &[("topic", &it.topic.name)],
-                it.topic.partitions.len() as f64,
-            );
-        }
-    });
+    out.many(
+        "kafka_topic_partitions",
+        "Number of partitions of the topic.",
+        |family| {
+            for it in led.iter().filter(|it| it.index == 0) {
+                family.add(
+                    &[("topic", &it.topic.name)],
+                    it.topic.partitions.len() as f64,
+                );
+            }
+        },
+    );
     for (name, count) in [
         ("partitioncount", all.len()),
         ("leadercount", led.len()),
@@ -142,13 +153,13 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         (
             "underminisrpartitioncount",
             led.iter()
-                .filter(|it| it.placed.isr.len() < it.in_sync_min)
+                .filter(|it| it.partition.isr.len() < it.min_isr)
                 .count(),
         ),
     ] {
         out.one(
             &format!("kafka_server_replicamanager_{name}"),
-            "Partitions of this broker.",
+            "Number of partitions on this broker: all, led, under-replicated or under min ISR, as named.",
             count as f64,
         );
     }
@@ -167,17 +178,16 @@ fn replicas<'a>(scrape: &Scrape<'_>, topics: &[&'a Arc<TopicImage>]) -> Vec<Repl
                 "min.insync.replicas",
             )
             .and_then(|it| it.trim().parse().ok());
-        let in_sync_min =
-            given.unwrap_or(scrape.settings.topics.defaults.min_insync_replicas as usize);
+        let min_isr = given.unwrap_or(scrape.settings.topics.defaults.min_insync_replicas as usize);
         let here = (0..)
             .zip(&topic.partitions)
             .filter(|it| it.1.replicas.contains(&own));
-        all.extend(here.map(|(index, placed)| Replica {
+        all.extend(here.map(|(index, partition)| Replica {
             topic,
             index,
-            placed,
-            is_led: placed.leader == own,
-            in_sync_min: in_sync_min.min(placed.replicas.len()),
+            partition,
+            is_led: partition.leader == own,
+            min_isr: min_isr.min(partition.replicas.len()),
             log: scrape.logs.get(&(topic.id, index)).copied(),
         }));
     }
@@ -193,7 +203,7 @@ fn traffic(scrape: &Scrape<'_>, topics: &[&Arc<TopicImage>], out: &mut Expositio
     for (index, name) in OF_TOPICS.into_iter().enumerate() {
         out.many(
             &counter(name),
-            "Of a topic; without one, of all.",
+            "Records, bytes or requests, as named, per topic; the series without a topic label is the total.",
             |family| {
                 family.add(&[], scrape.window.now.all_topics[index] as f64);
                 for topic in topics {
@@ -209,7 +219,11 @@ fn traffic(scrape: &Scrape<'_>, topics: &[&Arc<TopicImage>], out: &mut Expositio
         );
     }
     for name in ["producemessageconversions", "fetchmessageconversions"] {
-        out.one(&counter(name), "None: there is one format of records.", 0.0);
+        out.one(
+            &counter(name),
+            "Always 0: records are never converted, because there is only one record format.",
+            0.0,
+        );
     }
 }
 
@@ -221,7 +235,7 @@ fn replication(scrape: &Scrape<'_>, out: &mut Exposition) {
         for ending in ["_total", "persec"] {
             out.one(
                 &format!("kafka_server_replicamanager_{name}{ending}"),
-                "Changes of the replicas in sync.",
+                "Number of ISR shrinks or expansions, as named, of partitions that this broker leads.",
                 scrape.tally(which),
             );
         }
@@ -235,12 +249,12 @@ fn replication(scrape: &Scrape<'_>, out: &mut Exposition) {
     for (name, help, value) in [
         (
             "maxlag",
-            "Most records that a follower is behind.",
+            "Maximum lag of a follower replica on this broker, in records.",
             lag as f64,
         ),
         (
             "minfetchrate",
-            "Fetches a second of all followers.",
+            "Fetch requests per second that this broker sends as a follower.",
             scrape.window.rate(|it| it.replica_fetches as f64),
         ),
     ] {
@@ -252,21 +266,25 @@ fn replication(scrape: &Scrape<'_>, out: &mut Exposition) {
     }
     out.one(
         "kafka_brokers",
-        "Brokers in service.",
+        "Number of brokers that are neither fenced nor in controlled shutdown.",
         scrape.image.usable_brokers().count() as f64,
     );
-    out.many("kafka_broker_info", "This broker.", |family| {
-        for it in scrape.settings.client_listeners().take(1) {
-            family.add(
-                &[
-                    ("id", &scrape.settings.node_id),
-                    (
-                        "address",
-                        &HostPort(&it.advertised_host, it.advertised_port),
-                    ),
-                ],
-                1.0,
-            );
-        }
-    });
+    out.many(
+        "kafka_broker_info",
+        "Id and advertised address of this broker, as labels.",
+        |family| {
+            for it in scrape.settings.client_listeners().take(1) {
+                family.add(
+                    &[
+                        ("id", &scrape.settings.node_id),
+                        (
+                            "address",
+                            &HostPort(&it.advertised_host, it.advertised_port),
+                        ),
+                    ],
+                    1.0,
+                );
+            }
+        },
+    );
 }

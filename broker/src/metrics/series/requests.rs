@@ -59,28 +59,40 @@ fn times(scrape: &Scrape<'_>, out: &mut Exposition) {
             "kafka_network_requestmetrics_{name}_total kafka_network_requestmetrics_{name}persec"
         )
     };
-    out.many(&counter("requests"), "Requests.", |family| {
-        for (name, it) in all {
-            family.add(&[("request", name)], it.phases[WHOLE].len() as f64);
-        }
-    });
-    out.many(&counter("errors"), "Partitions that failed.", |family| {
-        for ((key, code), count) in scrape.shards.iter().flat_map(|it| &it.errors) {
-            family.add(
-                &[
-                    ("request", &key.name()),
-                    (
-                        "error",
-                        &ErrorCode::from_code(*code).map_or("", ErrorCode::name),
-                    ),
-                ],
-                *count as f64,
-            );
-        }
-    });
+    out.many(
+        &counter("requests"),
+        "Number of requests, per API.",
+        |family| {
+            for (name, it) in all {
+                family.add(&[("request", name)], it.phases[WHOLE].len() as f64);
+            }
+        },
+    );
+    out.many(
+        &counter("errors"),
+        "Number of partition errors in Produce and Fetch responses, per error code.",
+        |family| {
+            for ((key, code), count) in scrape.shards.iter().flat_map(|it| &it.errors) {
+                family.add(
+                    &[
+                        ("request", &key.name()),
+                        (
+                            "error",
+                            &ErrorCode::from_code(*code).map_or("", ErrorCode::name),
+                        ),
+                    ],
+                    *count as f64,
+                );
+            }
+        },
+    );
     for (index, phase) in PHASES.iter().enumerate() {
         let name = format!("kafka_network_requestmetrics_{phase}timems");
-        out.head(&name, "Milliseconds of recent requests.", "untyped");
+        out.head(
+            &name,
+            "Quantiles of the time that recent requests spent in the named phase, in milliseconds.",
+            "untyped",
+        );
         for request in all.keys() {
             for ((quantile, _), value) in QUANTILES.iter().zip(scrape.window.quantiles_ms(
                 request,
@@ -97,17 +109,17 @@ fn times(scrape: &Scrape<'_>, out: &mut Exposition) {
     }
     out.one(
         "millrace_slow_requests_total",
-        "Requests above millrace.slow.request.ms.",
+        "Number of requests slower than millrace.slow.request.ms.",
         scrape.tally(Tally::SlowRequests),
     );
     out.one(
         "kafka_server_fetchsessioncache_numincrementalfetchsessions",
-        "Fetch sessions.",
+        "Number of cached incremental fetch sessions.",
         scrape.sum(|it| it.fetch_sessions.0 as f64),
     );
     out.one(
         "kafka_server_fetchsessioncache_incrementalfetchsessionevictionspersec",
-        "Fetch sessions evicted.",
+        "Number of evicted incremental fetch sessions.",
         scrape.sum(|it| it.fetch_sessions.1 as f64),
     );
 }
@@ -120,7 +132,7 @@ fn histograms<'a>(
 ) {
     out.head(
         name,
-        "From a request's last byte to that of its answer.",
+        "Request latency in seconds, from the last byte of the request to the last byte of the response.",
         "histogram",
     );
     for (request, times) in all {
@@ -159,12 +171,12 @@ fn connections(scrape: &Scrape<'_>, out: &mut Exposition) {
     .into_iter()
     .enumerate()
     {
-        out.many(&names(name), "Of a listener.", |family| {
-            for (place, listener) in scrape.settings.listeners.iter().enumerate() {
+        out.many(&names(name), "Open connections, or connections created or closed per second, as named, per listener.", |family| {
+            for (position, listener) in scrape.settings.listeners.iter().enumerate() {
                 let [opened, closed] = [0, 1].map(|which| {
                     move |it: &Totals| {
                         it.connections
-                            .get(&place)
+                            .get(&position)
                             .map_or(0.0, |it| it[which] as f64)
                     }
                 });
@@ -181,7 +193,7 @@ fn connections(scrape: &Scrape<'_>, out: &mut Exposition) {
     }
     out.many(
         &names("connections"),
-        "By the client's software.",
+        "Number of connections per client software name and version.",
         |family| {
             for ([name, version], count) in scrape.shards.iter().flat_map(|it| &it.software) {
                 family.add(
@@ -196,7 +208,7 @@ fn connections(scrape: &Scrape<'_>, out: &mut Exposition) {
     );
     out.one(
         "kafka_network_acceptor_acceptorblockedpercent",
-        "The part of the time that new connections waited for a limit.",
+        "Fraction of time that new connections were blocked by a connection limit.",
         window.rate(|it| it.tally(Tally::AcceptorBlockedMicros)) / 1e6,
     );
 }
@@ -212,21 +224,26 @@ fn quotas(scrape: &Scrape<'_>, out: &mut Exposition) {
     .enumerate()
     {
         for (index, (ending, help)) in [
-            (amount, "What a client takes of its quota."),
-            ("throttle_time", "Its mean milliseconds of rest."),
+            (amount, "Rate at which the client uses its quota."),
+            (
+                "throttle_time",
+                "Mean throttle time of the client, in milliseconds.",
+            ),
         ]
         .into_iter()
         .enumerate()
         {
             out.many(&format!("kafka_server_{name}_{ending}"), help, |family| {
-                for who @ [user, client] in window.now.clients.keys() {
-                    let [count, amount, rest] = [0, 1, 2].map(|which| {
-                        move |it: &Totals| it.clients.get(who).map_or(0.0, |it| it[kind][which])
+                for client_key @ [user, client] in window.now.clients.keys() {
+                    let [count, amount, throttle] = [0, 1, 2].map(|which| {
+                        move |it: &Totals| {
+                            it.clients.get(client_key).map_or(0.0, |it| it[kind][which])
+                        }
                     });
                     if count(window.now) > 0.0 {
                         family.add(
                             &[("user", user), ("client_id", client)],
-                            [window.rate(amount), window.ratio(rest, count)][index],
+                            [window.rate(amount), window.ratio(throttle, count)][index],
                         );
                     }
                 }

@@ -1,4 +1,4 @@
-//! The remote tier, for all topics together. Pure.
+//! Tiered storage metrics, summed over all topics. Pure.
 
 use super::Scrape;
 use crate::metrics::exposition::Exposition;
@@ -7,17 +7,41 @@ use crate::metrics::tally::Tally;
 pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     let prefix = "kafka_server_brokertopicmetrics_remote";
     for (name, help, tally) in [
-        ("copyrequests", "Segments copied.", Tally::RemoteCopies),
-        ("copybytes", "Their bytes.", Tally::RemoteCopyBytes),
+        (
+            "copyrequests",
+            "Number of segments copied to remote storage.",
+            Tally::RemoteCopies,
+        ),
+        (
+            "copybytes",
+            "Bytes copied to remote storage.",
+            Tally::RemoteCopyBytes,
+        ),
         (
             "copyerrors",
-            "Failed rounds of a partition.",
+            "Number of failed runs of a partition's tiering task.",
             Tally::RemoteCopyErrors,
         ),
-        ("fetchrequests", "Reads.", Tally::RemoteFetches),
-        ("fetchbytes", "Their bytes.", Tally::RemoteFetchBytes),
-        ("fetcherrors", "Failed reads.", Tally::RemoteFetchErrors),
-        ("deleterequests", "Segments deleted.", Tally::RemoteDeletes),
+        (
+            "fetchrequests",
+            "Number of reads from remote storage.",
+            Tally::RemoteFetches,
+        ),
+        (
+            "fetchbytes",
+            "Bytes read from remote storage.",
+            Tally::RemoteFetchBytes,
+        ),
+        (
+            "fetcherrors",
+            "Number of failed reads from remote storage.",
+            Tally::RemoteFetchErrors,
+        ),
+        (
+            "deleterequests",
+            "Number of segments deleted from remote storage.",
+            Tally::RemoteDeletes,
+        ),
     ] {
         out.one(
             &format!("{prefix}{name}_total {prefix}{name}persec"),
@@ -27,7 +51,7 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     }
     out.one(
         &format!("{prefix}copylagbytes"),
-        "Sealed segments that wait to be copied.",
+        "Bytes in sealed segments that are waiting to be copied to remote storage.",
         scrape.sum(|it| it.copy_lag_bytes as f64),
     );
 }
