@@ -1,25 +1,26 @@
-//! Records of a decision as batches for the log. Pure.
+//! Packs the records of a decision into record batches. Pure.
 
 use bytes::Bytes;
 use protocol::records::{BATCH_HEADER_BYTES, BatchBuilder, BatchOptions};
 
 use super::machine::EncodedRecord;
 
-/// What a record takes beside key and value: lengths, deltas and an empty header list, at most.
+/// An upper bound for a record's size without key and value: lengths, deltas and an empty header
+/// list.
 const RECORD_OVERHEAD_BYTES: usize = 32;
 
-/// Why records cannot be written.
+/// The records exceed the maximum batch size and cannot be split.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("records of {bytes} bytes that belong together do not fit a batch of {bytes_max}")]
+#[error("an atomic write of {bytes} bytes exceeds the maximum batch size of {bytes_max}")]
 pub(crate) struct TooLarge {
     bytes: usize,
     bytes_max: usize,
 }
 
-/// One batch, or as many as it takes when the records are divisible.
+/// Builds one batch, or as many as necessary if the records may be split.
 ///
 /// # Errors
-/// What must stay together is larger than a batch may be.
+/// Records that must be written atomically exceed the maximum batch size.
 pub(crate) fn batches(
     records: &[EncodedRecord],
     options: BatchOptions,

@@ -15,8 +15,8 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// Waits until the high watermark reaches `end`. The caller clears the stall.
 ///
 /// # Errors
-/// `REQUEST_TIMED_OUT` once `gives_up` holds for the time waited, `NOT_LEADER_OR_FOLLOWER` when the leader epoch is over, or
-/// the error of an offline log.
+/// `REQUEST_TIMED_OUT` once `gives_up` returns true for the elapsed time, `NOT_LEADER_OR_FOLLOWER`
+/// when the leader epoch has ended, or the error of an offline log.
 pub(super) async fn wait_for_commit(
     shard: &Shard,
     partition: &Partition,

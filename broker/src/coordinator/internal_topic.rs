@@ -1,5 +1,5 @@
-//! The internal topics, made when the first group or transactional id asks for its coordinator.
-//! Shell: the controller creates them, with Kafka's settings.
+//! Creates an internal topic when the first client needs one of its coordinators. Shell: the
+//! controller creates the topic, with Kafka's configs.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -18,8 +18,8 @@ use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
 
-/// The internal topic, created if it does not exist; `None` when the controller cannot do it now, for example because
-/// there are fewer brokers than replicas.
+/// Returns the internal topic, and creates it if it does not exist. Returns `None` if the
+/// controller cannot create it now, for example because there are fewer brokers than replicas.
 pub(crate) async fn ensure(shard: &Rc<Shard>, wanted: &InternalTopic) -> Option<Arc<TopicImage>> {
     if let Some(topic) = shard.image().topic(wanted.name) {
         return Some(Arc::clone(topic));
@@ -52,7 +52,7 @@ pub(crate) async fn ensure(shard: &Rc<Shard>, wanted: &InternalTopic) -> Option<
         let (topic, partitions) = (wanted.name, wanted.partitions);
         tracing::info!(%topic, partitions, replication_factor, "created internal topic");
     }
-    // another shard may have been faster
+    // Check the image even after an error: another shard may have created the topic first.
     let topic = shard.image().topic(wanted.name).map(Arc::clone);
     if topic.is_some() {
         clear_stall(shard, wanted.name);
@@ -77,7 +77,7 @@ pub(crate) async fn ensure(shard: &Rc<Shard>, wanted: &InternalTopic) -> Option<
     topic
 }
 
-/// The topic exists now.
+/// Clears the stall of a failed creation once the topic exists.
 pub(super) fn clear_stall(shard: &Shard, topic: &str) {
     shard.stalls.clear(Activity::Coordinator, stall_id(topic));
 }
@@ -90,7 +90,7 @@ fn stall_id(topic: &str) -> PartitionId {
 
 /// Whether this node is the whole cluster: it is its own only controller, and no other node has registered.
 fn is_standalone(cluster: &ClusterSettings, image: &ClusterImage, node_id: i32) -> bool {
-    // a node may name itself both as a voter and as a bootstrap server
+    // A node may list itself both as a voter and as a bootstrap server.
     let voters = cluster.controllers.iter().filter(|one| one.id.is_some());
     let voters = voters.count();
     let bootstrap_servers = cluster.controllers.len() - voters;

@@ -1,7 +1,7 @@
-//! Which partition of an internal topic coordinates a group or a transactional id. Pure.
-//! Kafka's rule: the absolute value of the Java string hash, modulo the number of partitions.
+//! Maps a group id or a transactional id to a partition of an internal topic. Pure. Uses Kafka's
+//! rule: the absolute value of the Java string hash, modulo the number of partitions.
 
-/// The index of the partition of `key` among `partitions`; `None` when there are none.
+/// Returns the partition index for `key`, or `None` if there are no partitions.
 pub(crate) fn partition_of(key: &str, partitions: i32) -> Option<i32> {
     let hash = java_hash(key).checked_abs().unwrap_or(0);
     hash.checked_rem(partitions)

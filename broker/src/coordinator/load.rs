@@ -1,7 +1,7 @@
-//! Reads a coordinator partition's log from its start and replays it. Shell.
+//! Loads a coordinator by replaying its partition from the log start offset. Shell.
 //!
-//! Read a piece at a time and replayed as long work, so neither the memory nor the wait of others
-//! grows with the log.
+//! The log is read in chunks and replayed as long work, so neither memory use nor the latency of
+//! other tasks grows with the size of the log.
 
 use std::borrow::Cow;
 use std::rc::Rc;
@@ -21,8 +21,8 @@ use crate::partition::Partition;
 use crate::shard::Shard;
 use crate::shard::long_work::Pieces;
 
-/// Read at a time.
-const PIECE_BYTES: usize = 1 << 20;
+/// The size of one read.
+const READ_CHUNK_BYTES: usize = 1 << 20;
 
 /// Why a partition cannot be loaded.
 #[derive(Debug, Error)]
@@ -31,21 +31,22 @@ pub(super) enum LoadError {
     Read(ErrorCode),
     #[error("its log cannot be read: {0}")]
     Io(#[from] std::io::Error),
-    #[error("the batch at offset {0} is damaged")]
-    Damaged(i64),
+    #[error("the batch at offset {0} is corrupt")]
+    Corrupt(i64),
 }
 
-/// Replays everything that is committed.
+/// Replays all committed records. Records of an unknown type are skipped.
 ///
 /// # Errors
-/// The log cannot be read or is damaged. A record of an unknown kind is passed over.
+/// The log cannot be read or is corrupt.
 pub(super) async fn load<M: Coordinated>(
     shard: &Rc<Shard>,
     partition: &Rc<Partition>,
 ) -> Result<M, LoadError> {
     let mut machine = M::new(&shard.settings, &M::coordinators(shard).at_start(shard));
     let bytes_max = shard.settings.limits.decompressed_bytes_max as usize;
-    // what an earlier coordinator of this partition has appended is to be read as well
+    // Wait for the appends of an earlier coordinator of this partition, so that they are replayed
+    // too.
     let epoch = partition.leader_epoch();
     let end = end_of_log(shard, partition).await;
     let committed = wait_for_commit(shard, partition, end, epoch, |_| false);
@@ -53,7 +54,7 @@ pub(super) async fn load<M: Coordinated>(
     let mut offset = partition.bounds().log_start_offset;
     let mut pieces = shard.long_work.pieces();
     while offset < partition.high_watermark().get() {
-        let read = partition.read(offset, PIECE_BYTES, true).await;
+        let read = partition.read(offset, READ_CHUNK_BYTES, true).await;
         let slice = read.map_err(LoadError::Read)?;
         let piece = Bytes::from(slice.to_vec(&shard.ring, &shard.pool).await?);
         let before = offset;
@@ -63,18 +64,18 @@ pub(super) async fn load<M: Coordinated>(
                 let replayed =
                     replay_batch(&mut machine, (&header, &batch), bytes_max, &mut pieces);
                 let replayed = replayed.await;
-                replayed.ok_or(LoadError::Damaged(header.base_offset))?;
+                replayed.ok_or(LoadError::Corrupt(header.base_offset))?;
                 offset = header.next_offset();
             }
         }
         if offset == before {
-            return Err(LoadError::Damaged(offset));
+            return Err(LoadError::Corrupt(offset));
         }
     }
     Ok(machine)
 }
 
-/// `None` when the batch is damaged.
+/// Replays one batch. Returns `None` if the batch is corrupt.
 async fn replay_batch<M: Coordinated>(
     machine: &mut M,
     (header, batch): (&BatchHeader, &Bytes),
@@ -111,7 +112,10 @@ async fn replay_batch<M: Coordinated>(
             Ok(None) => {}
             Err(error) => {
                 let offset = header.base_offset + i64::from(record.offset_delta);
-                tracing::warn!(offset, "a coordinator's record cannot be read: {error}");
+                tracing::warn!(
+                    offset,
+                    "skipped a coordinator record that cannot be decoded: {error}"
+                );
             }
         }
     }

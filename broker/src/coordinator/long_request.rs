@@ -1,5 +1,5 @@
-//! A request that comes to very many records: it is decided on in parts, each in a piece of the
-//! core's long work, and answered when all parts are durable. Shell.
+//! Handles a request that produces very many records. The request is processed in parts, each as a
+//! piece of the shard's long work, and the response is sent when all parts are durable. Shell.
 
 use std::pin::Pin;
 use std::rc::Rc;
@@ -13,10 +13,10 @@ use super::running::Running;
 use crate::shard::Shard;
 use crate::shard::long_work::Pieces;
 
-/// Entries of a request that are decided on together.
+/// The number of request entries that are processed together.
 pub(crate) const PART: usize = 500;
 
-/// Cuts what a request names into parts of about [`PART`] entries; one part at least.
+/// Splits the items of a request into parts of about [`PART`] entries. Returns at least one part.
 pub(crate) fn parts<T>(items: Vec<T>, entries: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let (mut parts, mut part, mut size) = (Vec::new(), Vec::new(), 0);
     for item in items {
@@ -31,10 +31,10 @@ pub(crate) fn parts<T>(items: Vec<T>, entries: impl Fn(&T) -> usize) -> Vec<Vec<
     parts
 }
 
-/// A part that is decided on: its response, once it is durable.
+/// A part that has been decided. Resolves to its response once its records are durable.
 type Part<'a, R> = Pin<Box<dyn Future<Output = Result<R, ErrorCode>> + 'a>>;
 
-/// See the module.
+/// A request that is written in several parts, with the parts that were submitted so far.
 pub(crate) struct LongRequest<'a, M: Coordinated, R> {
     running: &'a Rc<Running<M>>,
     shard: &'a Rc<Shard>,
@@ -52,7 +52,8 @@ impl<'a, M: Coordinated, R: 'a> LongRequest<'a, M, R> {
         }
     }
 
-    /// Decides on the next part, which has this many entries.
+    /// Decides and appends the next part, of `entries` entries, without waiting until it is
+    /// durable.
     pub(crate) async fn part(
         &mut self,
         entries: usize,
@@ -66,10 +67,10 @@ impl<'a, M: Coordinated, R: 'a> LongRequest<'a, M, R> {
         }
     }
 
-    /// The responses of all parts, once these are durable.
+    /// Returns the responses of all parts once they are durable.
     ///
     /// # Errors
-    /// Some part could not be written; others may have been.
+    /// A part could not be written. Other parts may have been written.
     pub(crate) async fn written(self) -> Result<Vec<R>, ErrorCode> {
         let mut responses = Vec::with_capacity(self.parts.len());
         for part in self.parts {

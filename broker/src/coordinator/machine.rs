@@ -1,8 +1,10 @@
-//! What the coordinator of one partition of an internal topic is to the runtime. Pure values.
+//! The interface between the coordinator runtime and the state machine of one partition of an
+//! internal topic. Pure values.
 //!
-//! A request becomes a [`Decision`]: records and a response. The runtime replays the records, which
-//! alone changes durable state, appends them to the partition, and lets response and effects out
-//! when they are durable. At load the same records are replayed from the log.
+//! The state machine turns a request into a [`Decision`]: records and a response. The runtime
+//! replays the records, which is the only way to change durable state, and appends them to the
+//! partition. It releases the response and the effects when the records are durable. A load replays
+//! the same records from the log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,15 +15,15 @@ use protocol::codec::DecodeError;
 use crate::config::Settings;
 use crate::metadata::image::ClusterImage;
 
-/// The time as rules need it: what is recorded is wall clock, what is awaited is not.
+/// The current time. Records use the wall clock, and deadlines use the monotonic clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Now {
     pub(crate) wall_ms: i64,
-    /// Since some point in the past; never goes back.
+    /// The time since an arbitrary point in the past. It never decreases.
     pub(crate) monotonic: Duration,
 }
 
-/// The transaction that records belong to: they count only once its marker says so.
+/// The transaction that records belong to. They take effect only with its commit marker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Transaction {
     pub(crate) producer_id: i64,
@@ -31,26 +33,26 @@ pub(crate) struct Transaction {
 /// When a record is replayed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Replay {
-    /// Read from the log, before anything is served.
+    /// The record was read from the log during the load, before any request is served.
     Load,
-    /// Just decided on by this machine.
+    /// This state machine has just produced the record.
     Live,
 }
 
-/// What a request comes to.
+/// The result of processing a request: the records to write, the effects and the response.
 #[derive(Debug)]
 pub(crate) struct Decision<M: Machine, R> {
     pub(crate) records: Vec<M::Record>,
     pub(crate) transaction: Option<Transaction>,
-    /// Each record is right without the others, so they may be written in several batches.
+    /// The records are independent of each other, so they may be written in several batches.
     pub(crate) is_divisible: bool,
-    /// Carried out in order once the records are durable.
+    /// Executed in order once the records are durable.
     pub(crate) effects: Vec<M::Effect>,
     pub(crate) response: R,
 }
 
 impl<M: Machine, R> Decision<M, R> {
-    /// Nothing changes.
+    /// Creates a decision with a response and no state change.
     pub(crate) fn only(response: R) -> Self {
         Self {
             records: Vec::new(),
@@ -61,7 +63,7 @@ impl<M: Machine, R> Decision<M, R> {
         }
     }
 
-    /// Records that are written together or not at all.
+    /// Creates a decision whose records are written atomically.
     pub(crate) fn with(records: Vec<M::Record>, response: R) -> Self {
         Self {
             records,
@@ -70,47 +72,47 @@ impl<M: Machine, R> Decision<M, R> {
     }
 }
 
-/// A record as the log has it.
+/// A record serialized for the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EncodedRecord {
     pub(crate) key: Bytes,
-    /// A tombstone has none.
+    /// `None` for a tombstone.
     pub(crate) value: Option<Bytes>,
 }
 
-/// The state of one coordinator partition under its rules.
+/// The state machine of one coordinator partition.
 pub(crate) trait Machine: Sized + 'static {
     type Record: 'static;
-    /// Something to do outside, such as an answer that was parked.
+    /// An action for the shell, such as sending a delayed response.
     type Effect: 'static;
 
-    /// The state before any record; `at_start` is the cluster as it was when the broker started.
+    /// Creates the empty state. `at_start` is the metadata image at broker startup.
     fn new(settings: &Settings, at_start: &Arc<ClusterImage>) -> Self;
 
     fn encode(record: &Self::Record) -> EncodedRecord;
 
-    /// `None` for a kind of record that means nothing here.
+    /// Decodes a record. Returns `None` for a record type that this state machine does not use.
     ///
     /// # Errors
-    /// The bytes are no record of the kind that the key names.
+    /// The bytes are not a valid record of the type that the key specifies.
     fn decode(key: &Bytes, value: Option<&Bytes>) -> Result<Option<Self::Record>, DecodeError>;
 
     fn replay(&mut self, record: Self::Record, transaction: Option<Transaction>, when: Replay);
 
-    /// A transaction with records here has ended: its marker is in the partition.
+    /// Commits or aborts a transaction's records after its marker was written to the partition.
     fn end_transaction(&mut self, transaction: Transaction, committed: bool);
 
-    /// Everything in the log has been replayed; requests come from now on.
+    /// Called after the whole log has been replayed and before the first request.
     fn loaded(&mut self, now: Now, image: &ClusterImage);
 
-    /// When [`Machine::expire`] has something to do next, by the monotonic clock.
+    /// Returns when [`Machine::expire`] must be called next, by the monotonic clock.
     fn next_deadline(&mut self) -> Option<Duration>;
 
     fn expire(&mut self, now: Now, image: &ClusterImage) -> Decision<Self, ()>;
 
-    /// This partition is coordinated here no more: what those who wait are told.
+    /// Called on unload. Returns the effects that fail the waiting requests.
     fn abandon(&mut self) -> Vec<Self::Effect>;
 
-    /// What to do instead of an effect whose records could not be written.
+    /// Returns the replacement for an effect whose records could not be written.
     fn undone(effect: Self::Effect) -> Option<Self::Effect>;
 }

@@ -1,9 +1,10 @@
 //! The coordinators that a shard runs: one for each partition of `__consumer_offsets`,
 //! `__transaction_state` and `__share_group_state` that it owns. Shell.
 //!
-//! A request finds its place with [`place_of`], makes one hop there, has the coordinator with
-//! [`active`], and asks it with [`Running::write`] or [`Running::read`]. The rules are the machine's.
-//! A coordinator is loaded when the broker starts, or when it is first asked for.
+//! A request handler locates the owning shard with [`place_of`], makes one hop to it, gets the
+//! coordinator with [`active`], and calls [`Running::write`] or [`Running::read`]. The rules are in
+//! the state machine. A coordinator is loaded when this broker becomes the leader of its partition,
+//! or on the first request for it.
 
 pub(crate) mod batches;
 mod commit_wait;
@@ -42,33 +43,34 @@ use crate::shard::Shard;
 use crate::shard::owners::by_owner;
 use crate::shard::stalls::{Activity, StallDetail};
 
-/// How long a request waits for a coordinator that is being loaded before it is sent away.
+/// How long a request waits for a loading coordinator before it gets
+/// `COORDINATOR_LOAD_IN_PROGRESS`.
 const LOAD_WAIT: Duration = Duration::from_millis(500);
 
-/// Before a coordinator is loaded again that nobody asks for.
-const LOAD_AGAIN_AFTER: Duration = Duration::from_secs(1);
+/// The delay before an unloaded coordinator is reloaded, if no request triggers the load earlier.
+const RELOAD_DELAY: Duration = Duration::from_secs(1);
 
-/// Before a failed load is retried; each attempt may read the whole log.
+/// The backoff before a failed load is retried; each attempt may read the whole log.
 const FAILED_LOAD_BACKOFF: Duration = Duration::from_secs(10);
 
-/// Between two looks for an image that other shards have already.
-const IMAGE_WAIT: Duration = Duration::from_millis(1);
+/// The interval at which to poll for a metadata image that other shards already have.
+const IMAGE_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// What the shell adds to a machine: where it lives, and its effects.
+/// Connects a state machine to the shell: where its coordinators are kept and how its effects run.
 pub(crate) trait Coordinated: Machine {
     /// The internal topic whose partitions it coordinates.
     const TOPIC: &'static str;
 
     fn coordinators(shard: &Shard) -> &Coordinators<Self>;
 
-    /// A task that this starts must stop when `running` is unloaded.
+    /// Executes an effect. Any task that this spawns must stop when `running` is unloaded.
     fn carry_out(shard: &Rc<Shard>, running: &Rc<Running<Self>>, effect: Self::Effect);
 }
 
 enum Entry<M: Machine> {
     Loading(Vec<Waker>),
     Active(Rc<Running<M>>),
-    /// Its log cannot be read. Dropping the entry cancels the retry.
+    /// The log could not be read. Dropping the entry cancels the retry.
     Failed {
         _retry: Task<()>,
     },
@@ -77,7 +79,7 @@ enum Entry<M: Machine> {
 /// The coordinators of one kind on one shard, by partition.
 pub(crate) struct Coordinators<M: Machine> {
     entries: RefCell<HashMap<i32, Entry<M>>>,
-    /// The cluster as it was when the broker started, while coordinators begin to load.
+    /// The metadata image at broker startup, kept while the initial loads begin.
     at_start: RefCell<Option<Arc<ClusterImage>>>,
 }
 
@@ -90,7 +92,7 @@ impl<M: Machine> Default for Coordinators<M> {
     }
 }
 
-/// Where a group or a transactional id is coordinated.
+/// The location of the coordinator of a group or a transactional id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Place {
     /// The partition of the internal topic.
@@ -99,10 +101,11 @@ pub(crate) struct Place {
     pub(crate) owner: usize,
 }
 
-/// Where `key` is coordinated.
+/// Locates the coordinator of `key` on this broker.
 ///
 /// # Errors
-/// `NOT_COORDINATOR`: on another broker, or nowhere because the internal topic does not exist yet.
+/// `NOT_COORDINATOR` if another broker is the coordinator, or the internal topic does not exist
+/// yet.
 pub(crate) fn place_of<M: Coordinated>(shard: &Shard, key: &str) -> Result<Place, ErrorCode> {
     let image = shard.image();
     let topic = image.topic(M::TOPIC).ok_or(ErrorCode::NotCoordinator)?;
@@ -110,19 +113,21 @@ pub(crate) fn place_of<M: Coordinated>(shard: &Shard, key: &str) -> Result<Place
     place_at(shard, topic, index).ok_or(ErrorCode::NotCoordinator)
 }
 
-/// The cluster as the coordinator's shard knows it, no older than the image with which the request
-/// was taken up on another shard: a topic that the request names is known, or it is gone.
+/// Waits until this shard's metadata image has reached `offset`, that of the image which the
+/// request saw on another shard. A topic of the request that is missing from the result has been
+/// deleted.
 pub(crate) async fn image_since(shard: &Shard, offset: i64) -> Arc<ClusterImage> {
     loop {
         let image = shard.image();
         if image.applied.offset >= offset {
             return image;
         }
-        runtime::tasks::sleep(IMAGE_WAIT).await;
+        runtime::tasks::sleep(IMAGE_POLL_INTERVAL).await;
     }
 }
 
-/// A partition as log lines name it, such as `orders-3`; with the topic id if the topic is deleted.
+/// Formats a partition for log lines, such as `orders-3`. Uses the topic id if the topic is
+/// deleted.
 pub(crate) fn partition_name(image: &ClusterImage, (topic_id, index): PartitionId) -> String {
     match image.topic_by_id(topic_id) {
         Some(topic) => format!("{}-{index}", topic.name),
@@ -149,10 +154,10 @@ fn place_at(shard: &Shard, topic: &TopicImage, index: i32) -> Option<Place> {
     })
 }
 
-/// The coordinator of a partition that this shard owns, loaded if need be.
+/// Returns the coordinator of a partition that this shard owns, and loads it if necessary.
 ///
 /// # Errors
-/// `COORDINATOR_LOAD_IN_PROGRESS` when that takes long, `NOT_COORDINATOR` when it failed.
+/// `COORDINATOR_LOAD_IN_PROGRESS` if the load takes too long, `NOT_COORDINATOR` if it failed.
 pub(crate) async fn active<M: Coordinated>(
     shard: &Rc<Shard>,
     index: i32,
@@ -168,7 +173,7 @@ pub(crate) async fn active<M: Coordinated>(
     }
 }
 
-/// Begins to load, unless that was done before.
+/// Starts loading the coordinator, unless the partition already has an entry.
 fn start<M: Coordinated>(shard: &Rc<Shard>, index: i32) {
     let mut entries = M::coordinators(shard).entries.borrow_mut();
     if entries.contains_key(&index) {
@@ -177,7 +182,7 @@ fn start<M: Coordinated>(shard: &Rc<Shard>, index: i32) {
     entries.insert(index, Entry::Loading(Vec::new()));
     drop(entries);
     let shard = Rc::clone(shard);
-    // a task of its own: whoever asked first may be gone before it is loaded
+    // Load in a separate task, because the request that triggered the load may be cancelled.
     runtime::tasks::spawn(async move {
         let loaded = load_partition::<M>(&shard, index).await;
         let coordinators = M::coordinators(&shard);
@@ -189,19 +194,19 @@ fn start<M: Coordinated>(shard: &Rc<Shard>, index: i32) {
             }
             Loaded::LedElsewhere => {
                 coordinators.end(&shard, index);
-                start_later::<M>(&shard, index);
+                reload_later::<M>(&shard, index);
             }
         }
     })
     .detach();
 }
 
-/// Loads one again that has ended, if this broker still leads its partition. Perhaps nobody will ask for it, and its
-/// transactions have to end all the same.
-fn start_later<M: Coordinated>(shard: &Rc<Shard>, index: i32) {
+/// Reloads an unloaded coordinator after a delay, if this broker still leads its partition. Its
+/// transactions must complete even if no request arrives to trigger the load.
+fn reload_later<M: Coordinated>(shard: &Rc<Shard>, index: i32) {
     let shard = Rc::clone(shard);
     runtime::tasks::spawn(async move {
-        runtime::tasks::sleep(LOAD_AGAIN_AFTER).await;
+        runtime::tasks::sleep(RELOAD_DELAY).await;
         if is_led_here::<M>(&shard, index) && !shard.stop.is_requested() {
             start::<M>(&shard, index);
         }
@@ -228,7 +233,7 @@ fn epoch_led_here<M: Coordinated>(shard: &Shard, index: i32) -> Option<i32> {
     (partition.leader == shard.settings.node_id).then_some(partition.leader_epoch)
 }
 
-/// What became of an attempt to load.
+/// The outcome of an attempt to load a coordinator.
 enum Loaded<M: Machine> {
     Active(Rc<Running<M>>),
     Failed,
@@ -264,7 +269,7 @@ async fn load_partition<M: Coordinated>(shard: &Rc<Shard>, index: i32) -> Loaded
     }
 }
 
-/// `None` if the leader epoch ended during the load.
+/// Loads and starts the coordinator. Returns `None` if the leader epoch ended during the load.
 async fn load_log<M: Coordinated>(
     shard: &Rc<Shard>,
     index: i32,
@@ -273,8 +278,8 @@ async fn load_log<M: Coordinated>(
     let epoch = partition.leader_epoch();
     let begun = clock::monotonic();
     let loaded = load::load::<M>(shard, &partition).await;
-    let is_in_office = partition.is_led_here() && partition.leader_epoch() == epoch;
-    if !is_in_office || epoch_led_here::<M>(shard, index) != Some(epoch) {
+    let is_same_leadership = partition.is_led_here() && partition.leader_epoch() == epoch;
+    if !is_same_leadership || epoch_led_here::<M>(shard, index) != Some(epoch) {
         return Ok(None);
     }
     let machine = loaded?;
@@ -290,7 +295,8 @@ async fn load_log<M: Coordinated>(
     Ok(Some(Running::start(shard, index, partition, machine)))
 }
 
-/// Takes up a new image: loads what this broker leads of the internal topic, and ends what it does not lead any more.
+/// Applies a new metadata image: loads the partitions of the internal topic that this broker leads,
+/// and unloads those that it no longer leads.
 pub(crate) fn image_changed<M: Coordinated>(shard: &Rc<Shard>, change: &ImageChange) {
     if change
         .topics_deleted
@@ -323,12 +329,12 @@ pub(crate) fn image_changed<M: Coordinated>(shard: &Rc<Shard>, change: &ImageCha
             *M::coordinators(shard).at_start.borrow_mut() = Some(shard.image());
         }
         let shard = Rc::clone(shard);
-        // one after the other: each is fast, and all at once would keep the shard busy for long
+        // Load sequentially: each load is fast, but all at once would occupy the shard for long.
         runtime::tasks::spawn(async move {
             let mut of_owners = partitions_by_owner::<M>(&shard).into_iter();
             let own = of_owners.find(|(owner, _)| *owner == shard.index);
             for index in own.into_iter().flat_map(|(_, indexes)| indexes) {
-                // a failure is in the log, and is the answer to whoever asks
+                // A failure is already logged, and later requests receive it as their error.
                 drop(active::<M>(&shard, index).await);
             }
             M::coordinators(&shard).at_start.take();
@@ -337,11 +343,12 @@ pub(crate) fn image_changed<M: Coordinated>(shard: &Rc<Shard>, change: &ImageCha
     }
 }
 
-/// Appends the marker of a transaction to a partition of the internal topic that this shard owns. The coordinator learns of it
-/// in the same step: were it told later, a marker that came twice could end the producer's next transaction.
+/// Appends a transaction marker to a partition of the internal topic that this shard owns. The
+/// coordinator applies the marker in the same step. If it did so later, a duplicate marker could
+/// end the producer's next transaction.
 ///
 /// # Errors
-/// Those of the append, or `NOT_LEADER_OR_FOLLOWER`, on which the marker is sent again.
+/// The errors of the append, or `NOT_LEADER_OR_FOLLOWER`, which makes the sender retry the marker.
 pub(crate) fn append_marker<M: Coordinated>(
     shard: &Shard,
     partition: &Partition,
@@ -352,20 +359,20 @@ pub(crate) fn append_marker<M: Coordinated>(
     match entries.get(&partition.log().id().partition) {
         Some(Entry::Active(running)) => running.append_marker(partition, marker, now_ms),
         Some(Entry::Loading(_)) => Err(ErrorCode::NotLeaderOrFollower),
-        // a later load finds the marker in the log
+        // A later load replays the marker from the log.
         Some(Entry::Failed { .. }) | None => partition.append_marker(marker, now_ms),
     }
 }
 
 impl<M: Coordinated> Coordinators<M> {
-    /// What a log that is loaded now is to be compared with. A log that is loaded later was written
-    /// by this process, which knew each topic.
+    /// Returns the image that a log is compared with during a load: the startup image, or later the
+    /// current one. A log that is loaded later was written by this process, which knew every topic.
     fn at_start(&self, shard: &Shard) -> Arc<ClusterImage> {
         let at_start = self.at_start.borrow();
         at_start.as_ref().map_or_else(|| shard.image(), Arc::clone)
     }
 
-    /// Those that serve now.
+    /// Returns the coordinators that are loaded and serving requests.
     pub(crate) fn all_active(&self) -> Vec<Rc<Running<M>>> {
         let entries = self.entries.borrow();
         let active = entries.values().filter_map(|entry| match entry {
@@ -393,8 +400,8 @@ impl<M: Coordinated> Coordinators<M> {
         .await
     }
 
-    /// Takes one out, so that it is loaded again when it is asked for; unless it was already, and
-    /// another one has its place.
+    /// Removes the entry of `gone`, so that the next request reloads the partition. Does nothing if
+    /// another coordinator has already replaced it.
     fn forget(&self, index: i32, gone: &Rc<Running<M>>) {
         let mut entries = self.entries.borrow_mut();
         if let Some(Entry::Active(running)) = entries.get(&index)
@@ -411,7 +418,7 @@ impl<M: Coordinated> Coordinators<M> {
         }
     }
 
-    /// Serves a partition no more; whoever waits is sent away.
+    /// Unloads a partition's coordinator and fails the requests that wait for it.
     fn end(&self, shard: &Rc<Shard>, index: i32) {
         let ended = self.entries.borrow_mut().remove(&index);
         match ended {
@@ -421,8 +428,9 @@ impl<M: Coordinated> Coordinators<M> {
         }
     }
 
-    /// A partition's metadata has changed. Its coordinator ends with the leader epoch, even if this broker leads the new one
-    /// too: another broker may have led it in between. A failed load is retried at once.
+    /// Handles a change of a partition's metadata. The coordinator is unloaded when the leader
+    /// epoch changes, even if this broker is still the leader, because another broker may have led
+    /// the partition in between. A failed load is retried immediately.
     fn leader_changed(&self, shard: &Rc<Shard>, index: i32) {
         let epoch = epoch_led_here::<M>(shard, index);
         let ends = match self.entries.borrow().get(&index) {
@@ -433,7 +441,7 @@ impl<M: Coordinated> Coordinators<M> {
                 }
                 true
             }
-            // a load ends by itself: taken out here, a second one could run beside it
+            // A load checks the epoch itself. Removing its entry would allow a concurrent load.
             Some(Entry::Loading(_)) | None => false,
         };
         if ends {

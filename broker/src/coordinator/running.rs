@@ -1,10 +1,11 @@
-//! One coordinator partition that serves: its machine, its log and its timer. Shell.
+//! A loaded coordinator partition: its state machine, its log and its timer. Shell.
 //!
-//! The step of every coordinator request: decide, replay, append, wait, answer. All but the wait
-//! happens at once, so decisions are in the log in the order in which they were made.
+//! Every write takes the same steps: decide, replay, append, wait, respond. The steps before the
+//! wait run without yielding, so decisions reach the log in the order in which they were made.
 //!
-//! A write that the replicas do not commit in time fails for its request only. Its records stay in the log and in the state,
-//! and its effects follow when they are committed. A coordinator is unloaded when its leader epoch ends or an append fails.
+//! A write that the replicas do not commit in time fails for its request only. Its records stay in
+//! the log and in the state, and its effects follow when they are committed. A coordinator is
+//! unloaded when its leader epoch ends or an append fails.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -31,25 +32,26 @@ use crate::partition::Partition;
 use crate::shard::stalls::{Activity, StallDetail};
 use crate::shard::{Shard, append_order};
 
-/// What clients are told when the log of a coordinator is out of service: Kafka's answer to a
-/// storage error, which has them look for the coordinator again.
-const OUT_OF_SERVICE: ErrorCode = ErrorCode::NotCoordinator;
+/// The error for clients when the coordinator is unloaded or its log is offline. Kafka returns the
+/// same after a storage error. It makes clients find the coordinator again.
+const UNAVAILABLE: ErrorCode = ErrorCode::NotCoordinator;
 
 /// Kafka's error for a write that is not replicated in time; clients retry.
 pub(crate) const TIMED_OUT: ErrorCode = ErrorCode::CoordinatorNotAvailable;
 
-/// See the module.
+/// A coordinator that is loaded and serves requests for one leader epoch of its partition.
 pub(crate) struct Running<M: Machine> {
     index: i32,
     pub(crate) partition: Rc<Partition>,
-    /// The coordinator epoch: the partition's leader epoch when the log was loaded. Nothing is appended in another.
+    /// The coordinator epoch: the partition's leader epoch when the log was loaded. The coordinator
+    /// never appends in another epoch.
     pub(crate) epoch: i32,
     machine: RefCell<M>,
-    /// It was unloaded.
+    /// Set when the coordinator is unloaded.
     has_ended: Cell<bool>,
     /// Writes whose requests have timed out and whose records still wait for the replicas.
     overdue_writes: Cell<usize>,
-    /// The transactions of records that are replayed and wait for room in the journal, oldest first.
+    /// The transactions whose records are replayed but still wait for journal space, oldest first.
     parked: RefCell<VecDeque<Transaction>>,
     alarm: Alarm,
 }
@@ -83,7 +85,7 @@ impl<M: Coordinated> Running<M> {
             parked: RefCell::default(),
             alarm: Alarm::default(),
         });
-        runtime::tasks::spawn(keep_time(Rc::clone(shard), Rc::clone(&running))).detach();
+        runtime::tasks::spawn(run_timer(Rc::clone(shard), Rc::clone(&running))).detach();
         running
     }
 
@@ -92,11 +94,13 @@ impl<M: Coordinated> Running<M> {
         !self.has_ended.get()
     }
 
-    /// Decides, and returns the response once all that was decided is durable. A decision without records is answered at
-    /// once, unless earlier writes are overdue. What was decided happens even if nobody waits for it.
+    /// Runs `decide`, and returns its response once its records are durable. A decision without
+    /// records returns immediately, unless earlier writes are overdue. The decision takes effect
+    /// even if the caller drops the future.
     ///
     /// # Errors
-    /// The coordinator is unloaded, its log takes no writes, the records are too large for it, or the replicas are late.
+    /// The coordinator is unloaded, its log is not writable, the records are too large, or
+    /// replication timed out.
     pub(crate) async fn write<R>(
         self: &Rc<Self>,
         shard: &Rc<Shard>,
@@ -113,7 +117,7 @@ impl<M: Coordinated> Running<M> {
         match appending {
             None => {
                 self.carry_out(shard, decision.effects);
-                // this may be the retry of a request whose records are not committed yet
+                // This may be the retry of a request whose records are not committed yet.
                 if self.overdue_writes.get() > 0 {
                     Box::pin(self.read(shard, |_| ())).await?;
                 }
@@ -132,7 +136,7 @@ impl<M: Coordinated> Running<M> {
 
     fn check_writable(&self, shard: &Shard) -> Result<(), ErrorCode> {
         if self.has_ended.get() {
-            return Err(OUT_OF_SERVICE);
+            return Err(UNAVAILABLE);
         }
         if self.overdue_writes.get() >= OVERDUE_WRITES_MAX {
             return Err(TIMED_OUT);
@@ -146,7 +150,7 @@ impl<M: Coordinated> Running<M> {
             return Ok(());
         };
         self.report_stall(shard, &cause);
-        Err(OUT_OF_SERVICE)
+        Err(UNAVAILABLE)
     }
 
     fn report_stall(&self, shard: &Shard, cause: &dyn std::fmt::Display) {
@@ -159,7 +163,8 @@ impl<M: Coordinated> Running<M> {
         shard.stalls.report(Activity::Coordinator, id, detail);
     }
 
-    /// Waits for a decision's records and carries out its effects. After a timeout, another task continues to wait.
+    /// Waits until a decision's records are committed and executes its effects. After a timeout,
+    /// another task continues to wait.
     async fn commit(
         self: Rc<Self>,
         shard: Rc<Shard>,
@@ -184,7 +189,7 @@ impl<M: Coordinated> Running<M> {
         Err(TIMED_OUT)
     }
 
-    /// Gives up after the timeout, or when the coordinator is unloaded.
+    /// Waits for the high watermark, until the timeout expires or the coordinator is unloaded.
     async fn wait_for_commit(
         &self,
         shard: &Shard,
@@ -206,7 +211,7 @@ impl<M: Coordinated> Running<M> {
         }
         if self.has_ended.get() {
             self.undo(shard, effects);
-            return Err(OUT_OF_SERVICE);
+            return Err(UNAVAILABLE);
         }
         let id = id_of(&self.partition);
         shard.stalls.clear(Activity::Coordinator, id);
@@ -214,7 +219,8 @@ impl<M: Coordinated> Running<M> {
         Ok(())
     }
 
-    /// The state is ahead of the log, so the log is loaded again if this broker still leads it.
+    /// Unloads the coordinator after a failed write. The state is ahead of the log, so the log is
+    /// reloaded if this broker still leads the partition.
     fn unload(self: &Rc<Self>, shard: &Rc<Shard>, error: ErrorCode) {
         if self.has_ended.get() {
             return;
@@ -223,7 +229,7 @@ impl<M: Coordinated> Running<M> {
         tracing::error!(%partition, ?error, "unloaded coordinator after a failed write");
         M::coordinators(shard).forget(self.index, self);
         self.end(shard);
-        super::start_later::<M>(shard, self.index);
+        super::reload_later::<M>(shard, self.index);
     }
 
     fn carry_out(self: &Rc<Self>, shard: &Rc<Shard>, effects: Vec<M::Effect>) {
@@ -236,47 +242,48 @@ impl<M: Coordinated> Running<M> {
         self.carry_out(shard, effects.into_iter().filter_map(M::undone).collect());
     }
 
-    /// Looks at the state as it is, durable or not: for what is not answered to a client.
+    /// Reads the current state, including uncommitted changes. Do not use it for client responses.
     pub(crate) fn look<R>(&self, look: impl FnOnce(&M) -> R) -> R {
         look(&self.machine.borrow())
     }
 
-    /// Looks at the state, and returns what it saw once all of that is durable.
+    /// Reads the state, and returns the result once everything that it could observe is durable.
     ///
     /// # Errors
-    /// The coordinator is unloaded, its log is offline, or the replicas are late.
+    /// The coordinator is unloaded, its log is offline, or replication timed out.
     pub(crate) async fn read<R>(
         &self,
         shard: &Rc<Shard>,
         look: impl FnOnce(&M) -> R,
     ) -> Result<R, ErrorCode> {
         if self.has_ended.get() {
-            return Err(OUT_OF_SERVICE);
+            return Err(UNAVAILABLE);
         }
         let seen = look(&self.machine.borrow());
         let end = end_of_log(shard, &self.partition).await;
         match self.wait_for_commit(shard, end, REPLICATION_TIME).await {
-            // the state may have had records whose append failed
-            _ if self.has_ended.get() => Err(OUT_OF_SERVICE),
+            // The state may have included records whose append failed.
+            _ if self.has_ended.get() => Err(UNAVAILABLE),
             Ok(()) => {
                 let id = id_of(&self.partition);
                 shard.stalls.clear(Activity::Coordinator, id);
                 Ok(seen)
             }
             Err(ErrorCode::RequestTimedOut) => Err(TIMED_OUT),
-            Err(_) => Err(OUT_OF_SERVICE),
+            Err(_) => Err(UNAVAILABLE),
         }
     }
 
-    /// Appends a marker, and ends its transaction in the state; refused while the state has records of its producer that the
-    /// log will have behind it.
+    /// Appends a marker and ends its transaction in the state. Rejects the marker while records of
+    /// its producer are replayed but not yet appended, because they would follow it in the log.
     pub(super) fn append_marker(
         &self,
         partition: &Partition,
         marker: &Marker,
         now_ms: i64,
     ) -> Result<Appended, ErrorCode> {
-        let is_of_producer = |it: &Transaction| it.producer_id == marker.producer_id;
+        let is_of_producer =
+            |transaction: &Transaction| transaction.producer_id == marker.producer_id;
         if self.parked.borrow().iter().any(is_of_producer) {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
@@ -290,7 +297,7 @@ impl<M: Coordinated> Running<M> {
         Ok(appended)
     }
 
-    /// Serves no more; whoever waits is told.
+    /// Stops serving and fails the waiting requests.
     pub(super) fn end(self: &Rc<Self>, shard: &Rc<Shard>) {
         if self.has_ended.replace(true) {
             return;
@@ -302,7 +309,7 @@ impl<M: Coordinated> Running<M> {
         shard.stalls.clear(Activity::Coordinator, id);
     }
 
-    /// Replays records and appends them; `None` when there are none.
+    /// Replays records and appends them. Returns `None` if there are no records.
     fn replay_and_append(
         self: &Rc<Self>,
         shard: &Rc<Shard>,
@@ -320,7 +327,7 @@ impl<M: Coordinated> Running<M> {
             Ok(batches) => batches,
             Err(error) => {
                 let partition = self.partition.log().id();
-                tracing::warn!(%partition, "a coordinator's records are refused: {error}");
+                tracing::warn!(%partition, "rejected a coordinator write: {error}");
                 return Some(Err(ErrorCode::UnknownServerError));
             }
         };
@@ -349,7 +356,7 @@ impl<M: Coordinated> Running<M> {
                 assert_eq!(oldest, transaction, "decisions enter the log in order");
             }
             let end = running.append_now(&batches, wall_ms);
-            // at once, so that no later decision follows the missing records into the log
+            // Unload immediately, so that no later decision is appended after the missing records.
             if let Err(error) = end {
                 running.unload(shard, error);
             }
@@ -367,7 +374,7 @@ impl<M: Coordinated> Running<M> {
     }
 }
 
-/// Appends batches; the offset of the last record.
+/// Appends batches and returns the offset of the last record.
 pub(crate) fn append_all(
     partition: &Partition,
     batches: &[Bytes],
@@ -385,8 +392,8 @@ pub(crate) fn append_all(
     Ok(last)
 }
 
-/// The end of a log with all that was decided so far: what waits for room in the journal enters
-/// before it is told.
+/// Returns the log end offset including all earlier decisions: appends that wait for journal space
+/// complete first.
 pub(super) async fn end_of_log(shard: &Rc<Shard>, partition: &Rc<Partition>) -> i64 {
     let partition = Rc::clone(partition);
     let end = move |_: &Rc<Shard>| std::future::ready(partition.log().end_offset());
@@ -412,8 +419,8 @@ pub(super) fn now() -> Now {
     }
 }
 
-/// Lets the machine do what is due.
-async fn keep_time<M: Coordinated>(shard: Rc<Shard>, running: Rc<Running<M>>) {
+/// The timer task: calls [`Machine::expire`] at each deadline until the coordinator is unloaded.
+async fn run_timer<M: Coordinated>(shard: Rc<Shard>, running: Rc<Running<M>>) {
     while !running.has_ended.get() {
         let deadline = running.machine.borrow_mut().next_deadline();
         running.alarm.until(deadline).await;
@@ -422,13 +429,13 @@ async fn keep_time<M: Coordinated>(shard: Rc<Shard>, running: Rc<Running<M>>) {
             let image = shard.image();
             let expired = running.write(&shard, |machine, now| machine.expire(now, &image));
             if expired.await.is_err() {
-                runtime::tasks::sleep(RETRY).await;
+                runtime::tasks::sleep(TIMER_BACKOFF).await;
             }
         }
     }
 }
 
-/// Room that the records of any decision but the largest find.
+/// The free space that a write requires. It suffices for all but the largest decisions.
 const RECORDS_BYTES: usize = 64 * 1024;
 
 /// Bounds the records and tasks that retrying clients add while nothing is committed.
@@ -437,10 +444,10 @@ const OVERDUE_WRITES_MAX: usize = 1024;
 /// How long a request waits for the other replicas of the coordinator's partition.
 const REPLICATION_TIME: Duration = Duration::from_secs(5);
 
-/// How long a machine whose log takes nothing waits before it tries again.
-const RETRY: Duration = Duration::from_secs(1);
+/// The backoff after the timer task has failed to write.
+const TIMER_BACKOFF: Duration = Duration::from_secs(1);
 
-/// Wakes the timer's task when a deadline comes before the one that it sleeps for.
+/// Wakes the timer task when a new deadline is earlier than the one that it sleeps for.
 #[derive(Debug, Default)]
 struct Alarm {
     sleeps_until: Cell<Option<Duration>>,
@@ -490,7 +497,7 @@ impl Alarm {
     }
 }
 
-/// A task that runs to its end also when nobody waits for it any more.
+/// A task that runs to completion even if this handle is dropped.
 #[derive(Debug)]
 pub(crate) struct Detached<T>(Option<Task<T>>);
 
