@@ -1,9 +1,10 @@
-//! Lets a producer's transaction into partitions. Shell.
+//! Verifies that a transaction may write to a partition. Shell.
 //!
-//! Records of a transaction enter a partition where it is open already. Elsewhere the coordinator
-//! is asked first: it adds the partition (KIP-890, version 2), or says whether the producer has
-//! added it (version 1). What it said then counts only if no marker has come to the partition since,
-//! else a transaction would begin after its own end.
+//! If the transaction is already open in the partition, its records are appended directly.
+//! Otherwise the coordinator is called first: it adds the partition (KIP-890, transaction version
+//! 2), or verifies that the producer has added it (version 1). The verification is valid only if
+//! the partition has received no marker since, because the transaction would otherwise reopen after
+//! its own end.
 
 use std::rc::Rc;
 
@@ -17,8 +18,8 @@ use crate::partition::{Admission, Standing};
 use crate::shard::Shard;
 use crate::shard::owners::ask_owners;
 
-/// The versions of `Produce` and `TxnOffsetCommit` from which on a client knows
-/// `TRANSACTION_ABORTABLE`, and leaves adding to us.
+/// The first versions of `Produce` and `TxnOffsetCommit` in which a client understands
+/// `TRANSACTION_ABORTABLE`, and in which it relies on the broker to add partitions.
 const ABORTABLE_FROM_PRODUCE: i16 = 11;
 const ADDS_FROM_PRODUCE: i16 = 12;
 const ABORTABLE_FROM_OFFSET_COMMIT: i16 = 4;
@@ -32,14 +33,14 @@ pub(crate) struct Entrance {
     pub(crate) producer: ProducerIdentity,
 }
 
-/// What the client can do, as the version of its request tells.
+/// The client's capabilities, derived from the request version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Client {
     /// It adds its partitions itself, and does not know `TRANSACTION_ABORTABLE`.
     Oldest,
     /// It adds its partitions itself.
     Classic,
-    /// Its partitions are added by its writes.
+    /// The broker adds its partitions implicitly on the first write.
     AddsByWriting,
 }
 
@@ -61,7 +62,7 @@ impl Client {
     }
 }
 
-/// Asks for all entrances, which are of one transaction; the admissions come in the same order.
+/// Adds or verifies the partitions of one transaction. Returns the results in the same order.
 pub(crate) async fn admit(
     shard: &Rc<Shard>,
     transactional_id: &str,
@@ -75,10 +76,10 @@ pub(crate) async fn admit(
     if has_several_producers(&entrances) {
         return vec![Err(ErrorCode::InvalidProducerIdMapping); entrances.len()];
     }
-    let questions = entrances
+    let lookups = entrances
         .iter()
         .map(|entrance| (entrance.id, entrance.producer));
-    let standings = ask_owners(shard, questions.collect(), standing).await;
+    let standings = ask_owners(shard, lookups.collect(), standing).await;
     let mut request = None;
     for (entrance, standing) in entrances.iter().zip(&standings) {
         if let Ok(Standing::Closed(_)) = standing {
@@ -95,7 +96,7 @@ pub(crate) async fn admit(
             partitions.insert(entrance.id.1);
         }
     }
-    let asked = match request {
+    let verification = match request {
         Some(request) => ask_coordinator(shard, request, client).await,
         None => Ok(Topics::new()),
     };
@@ -104,12 +105,12 @@ pub(crate) async fn admit(
             Standing::Open => return Ok(Admission::Open),
             Standing::Closed(last_marker) => last_marker,
         };
-        let refused = asked
+        let missing = verification
             .as_ref()
-            .map_err(|error| in_a_produce(*error, client))?;
-        let refused = refused.get(entrance.topic.as_ref());
-        if refused.is_some_and(|refused| refused.contains(&entrance.id.1)) {
-            return Err(in_a_produce(ErrorCode::TransactionAbortable, client));
+            .map_err(|error| to_produce_error(*error, client))?;
+        let missing = missing.get(entrance.topic.as_ref());
+        if missing.is_some_and(|missing| missing.contains(&entrance.id.1)) {
+            return Err(to_produce_error(ErrorCode::TransactionAbortable, client));
         }
         Ok(match client {
             Client::AddsByWriting => Admission::Added,
@@ -119,14 +120,14 @@ pub(crate) async fn admit(
     admitted.collect()
 }
 
-/// A request writes for one producer.
+/// A request may write for only one producer.
 fn has_several_producers(entrances: &[Entrance]) -> bool {
     entrances
         .windows(2)
         .any(|pair| pair[0].producer != pair[1].producer)
 }
 
-/// Runs on the owner.
+/// Returns whether the producer's transaction is open in the partition. Runs on the owning shard.
 async fn standing(
     shard: Rc<Shard>,
     id: PartitionId,
@@ -136,7 +137,7 @@ async fn standing(
     partition.standing(producer.id, producer.epoch)
 }
 
-/// The partitions that stay closed.
+/// Adds or verifies partitions at the coordinator. Returns those that are not in the transaction.
 async fn ask_coordinator(
     shard: &Rc<Shard>,
     request: PartitionsRequest,
@@ -161,12 +162,12 @@ fn version_of(client: Client) -> TransactionVersion {
     }
 }
 
-/// The coordinator's error as a producer is told of it: older clients take some for fatal that
-/// only mean that it is too early.
-fn in_a_produce(error: ErrorCode, client: Client) -> ErrorCode {
+/// Maps a coordinator error to the error of a produce response. Older clients treat some retriable
+/// coordinator errors as fatal.
+fn to_produce_error(error: ErrorCode, client: Client) -> ErrorCode {
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "all others are told as they are"
+        reason = "all other errors are returned unchanged"
     )]
     match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,

@@ -1,7 +1,7 @@
-//! Waits for the end of a transaction, of whoever wants to begin the next one. Shell.
+//! Lets a request that starts a transaction wait until the previous one is complete. Shell.
 //!
-//! With KIP-890 a producer is told of its commit while the markers are still written, so its next
-//! write often comes a moment too early.
+//! With KIP-890 a producer receives its commit response while the markers are still being written,
+//! so its next write often arrives slightly too early.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -9,10 +9,10 @@ use std::task::{Context, Poll, Waker};
 
 use foldhash::HashMap;
 
-/// Those who wait for one transactional id, by number.
+/// The requests that wait for one transactional id, by waiter number.
 type Waiters = BTreeMap<u64, Waker>;
 
-/// The waits of one shard.
+/// The waiting requests of one shard.
 #[derive(Debug, Default)]
 pub(crate) struct Completions {
     number_next: Cell<u64>,
@@ -20,7 +20,7 @@ pub(crate) struct Completions {
 }
 
 impl Completions {
-    /// A transaction of this id is complete.
+    /// Wakes the waiters of this id, whose transaction has completed.
     pub(crate) fn note(&self, transactional_id: &str) {
         let waiters = self.waiting.borrow_mut().remove(transactional_id);
         for waker in waiters.unwrap_or_default().into_values() {
@@ -28,7 +28,7 @@ impl Completions {
         }
     }
 
-    /// Ready when the next transaction of this id is complete.
+    /// Waits for the next completion of a transaction of this id.
     pub(crate) async fn next(&self, transactional_id: &str) {
         let number = self.number_next.get();
         self.number_next.set(number + 1);
@@ -43,7 +43,7 @@ impl Completions {
     }
 }
 
-/// A wait that leaves nothing behind when it is given up.
+/// A registered waiter. Dropping it removes the registration.
 struct Wait<'a> {
     completions: &'a Completions,
     transactional_id: &'a str,

@@ -1,5 +1,5 @@
-//! The transaction coordinator's requests, each on the shard that owns its transactional id, and the effects of its
-//! decisions. Shell.
+//! Runs each request to the transaction coordinator on the shard that owns its transactional id,
+//! and executes the effects of its decisions. Shell.
 
 use std::rc::Rc;
 
@@ -21,7 +21,7 @@ use crate::coordinator::{Coordinated, Coordinators, Place, active, place_of};
 use crate::metadata::image::TRANSACTION_STATE_TOPIC;
 use crate::shard::Shard;
 
-/// The transactions of one shard.
+/// The transaction state of one shard.
 #[derive(Default)]
 pub(crate) struct TransactionCoordination {
     pub(crate) coordinators: Coordinators<Transactions>,
@@ -51,19 +51,19 @@ impl Coordinated for Transactions {
     }
 }
 
-/// Gives a transactional id a producer id and an epoch.
+/// Assigns a producer id and an epoch to a transactional id.
 ///
 /// # Errors
-/// Kafka's code for what the rules refused, or there is no coordinator.
+/// Kafka's error code if the request is rejected or the coordinator is unavailable.
 pub(crate) async fn init(
     shard: &Rc<Shard>,
     request: InitRequest,
 ) -> Result<ProducerIdentity, ErrorCode> {
     let mut fresh_id = None;
     loop {
-        let asked = request.clone();
+        let attempt = request.clone();
         let rule = move |transactions: &mut Transactions, now: Now| {
-            transactions.init(&asked, fresh_id, now)
+            transactions.init(&attempt, fresh_id, now)
         };
         match decide(shard, &request.transactional_id, rule).await? {
             InitOutcome::Ready(producer) => return Ok(producer),
@@ -75,7 +75,7 @@ pub(crate) async fn init(
     }
 }
 
-/// Ends a transaction; returns who the producer is from now on.
+/// Commits or aborts a transaction. Returns the producer id and epoch to use from now on.
 ///
 /// # Errors
 /// As [`init`].
@@ -85,9 +85,9 @@ pub(crate) async fn end(
 ) -> Result<ProducerIdentity, ErrorCode> {
     let mut fresh_id = None;
     loop {
-        let asked = request.clone();
+        let attempt = request.clone();
         let rule = move |transactions: &mut Transactions, now: Now| {
-            transactions.end(&asked, fresh_id, now)
+            transactions.end(&attempt, fresh_id, now)
         };
         match decide(shard, &request.transactional_id, rule).await? {
             EndOutcome::Decided(producer) | EndOutcome::DecidedBefore(producer) => {
@@ -101,7 +101,7 @@ pub(crate) async fn end(
     }
 }
 
-/// Adds partitions to a transaction. While the one before is being completed, waits for that.
+/// Adds partitions to a transaction. If the previous transaction is still completing, waits for it.
 ///
 /// # Errors
 /// As [`init`].
@@ -127,7 +127,7 @@ pub(crate) async fn add_partitions(
                         .transactions
                         .completions
                         .next(&request.transactional_id);
-                    // the next answer says whether it came in time
+                    // The next attempt shows whether the transaction completed in time.
                     let (Ok(()) | Err(Elapsed)) = runtime::tasks::timeout(left, completed).await;
                 }
                 Err(error) => return Err(error),
@@ -137,10 +137,10 @@ pub(crate) async fn add_partitions(
     shard.ask(place.owner, add).await
 }
 
-/// The partitions that are not in the transaction of a producer.
+/// Returns the requested partitions that are not in the producer's transaction.
 ///
 /// # Errors
-/// The producer may not write at all, or there is no coordinator.
+/// The producer may not write at all, or the coordinator is unavailable.
 pub(crate) async fn missing_partitions(
     shard: &Rc<Shard>,
     request: PartitionsRequest,
@@ -156,7 +156,7 @@ pub(crate) async fn missing_partitions(
     shard.ask(place.owner, verify).await
 }
 
-/// Where an id is coordinated.
+/// Locates the coordinator of a transactional id, which must not be empty.
 fn place_of_id(shard: &Shard, transactional_id: &str) -> Result<Place, ErrorCode> {
     if transactional_id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
@@ -164,7 +164,7 @@ fn place_of_id(shard: &Shard, transactional_id: &str) -> Result<Place, ErrorCode
     place_of::<Transactions>(shard, transactional_id)
 }
 
-/// Applies a rule where a transactional id is coordinated.
+/// Runs `rule` on the coordinator of a transactional id.
 async fn decide<R: Send + 'static>(
     shard: &Rc<Shard>,
     transactional_id: &str,
@@ -174,7 +174,7 @@ async fn decide<R: Send + 'static>(
     let decide = move |owner: Rc<Shard>| async move {
         let running = active::<Transactions>(&owner, place.index).await?;
         let response = running.write(&owner, rule).await?;
-        // a decision without records rests on earlier ones, which may still be on their way
+        // A decision without records depends on earlier ones, which may not be committed yet.
         running.read(&owner, |_| ()).await?;
         Ok(response)
     };

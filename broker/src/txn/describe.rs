@@ -1,4 +1,4 @@
-//! What operators are told of transactional ids: `DescribeTransactions`, `ListTransactions`. Pure.
+//! Builds the responses to `DescribeTransactions` and `ListTransactions`. Pure.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_transactions_response::{TopicData, TransactionState};
@@ -7,13 +7,13 @@ use protocol::messages::list_transactions_response;
 use super::transactions::Transactions;
 use crate::pattern::Pattern;
 
-/// Which ids are listed; an empty filter lets everything pass.
+/// Selects the transactional ids to list. An empty filter matches all of them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Filter {
     /// Names of states; unknown ones match nothing.
     pub(crate) states: Vec<String>,
     pub(crate) producer_ids: Vec<i64>,
-    /// Transactions that have run for longer than this; negative for all.
+    /// Matches transactions that have run for longer than this. A negative value matches all.
     pub(crate) longer_than_ms: i64,
     pub(crate) transactional_id: Option<Pattern>,
 }
@@ -52,7 +52,7 @@ impl Transactions {
     ) -> Vec<list_transactions_response::TransactionState> {
         let listed = self.by_id.iter().filter(|(id, metadata)| {
             let name = metadata.state.name();
-            // Kafka counts from its -1 where nothing has begun
+            // Like Kafka, use a start time of -1 if no transaction has started.
             let running_ms = now_ms.saturating_sub(metadata.started_ms.unwrap_or(-1));
             (filter.states.is_empty() || filter.states.iter().any(|state| state == name))
                 && (filter.producer_ids.is_empty()

@@ -12,7 +12,8 @@ use crate::metadata::image::TRANSACTION_STATE_TOPIC;
 use crate::replication::peers;
 use crate::shard::Shard;
 
-/// The other broker that coordinates a transactional id; `None` when this one does, or nobody.
+/// Returns the remote coordinator of a transactional id, or `None` if it is this broker or there is
+/// none.
 pub(super) fn coordinator_of(shard: &Shard, transactional_id: &str) -> Option<i32> {
     let image = shard.image();
     let topic = image.topic(TRANSACTION_STATE_TOPIC)?;
@@ -21,11 +22,11 @@ pub(super) fn coordinator_of(shard: &Shard, transactional_id: &str) -> Option<i3
     (leader >= 0 && leader != shard.settings.node_id).then_some(leader)
 }
 
-/// Has another broker's coordinator add partitions to a transaction, or look for them when the producer adds them itself;
-/// returns those that are not in it.
+/// Sends `AddPartitionsToTxn` to a remote coordinator. The request only verifies the partitions if
+/// the producer adds them itself. Returns the partitions that are not in the transaction.
 ///
 /// # Errors
-/// The coordinator's code, or `COORDINATOR_NOT_AVAILABLE` when it cannot be reached.
+/// The coordinator's error, or `COORDINATOR_NOT_AVAILABLE` if it is unreachable.
 pub(super) async fn ask_coordinator(
     shard: &Shard,
     coordinator: i32,
@@ -50,7 +51,7 @@ pub(super) async fn ask_coordinator(
     };
     let answer = peers::ask(shard, coordinator, &request).await;
     let response = answer.map_err(|error| {
-        tracing::debug!("a transaction is not looked up: {error}");
+        tracing::debug!("AddPartitionsToTxn request to the coordinator failed: {error}");
         ErrorCode::CoordinatorNotAvailable
     })?;
     check(response.error_code)?;

@@ -1,8 +1,8 @@
-//! The end of a transaction: decided by its producer (`EndTxn`), by fencing, and completed when
-//! its markers are written. Pure.
+//! Ends transactions. The producer (`EndTxn`) or fencing decides the result, and the transaction
+//! completes when its markers are written. Pure.
 //!
-//! With KIP-890 the epoch is bumped by the decision, so a request that is sent again is known by
-//! the epoch before; without it, by the state alone.
+//! With KIP-890 the decision bumps the epoch, so a retry is recognized by its previous epoch.
+//! Without it, a retry is recognized by the state alone.
 
 use protocol::error_code::ErrorCode;
 
@@ -12,7 +12,7 @@ use super::transaction::{
 use super::transactions::{Effect, Prepared, Transactions};
 use crate::coordinator::machine::{Decision, Now};
 
-/// How a producer ends its transaction.
+/// A producer's request to commit or abort its transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EndRequest {
     pub(crate) transactional_id: String,
@@ -21,29 +21,29 @@ pub(crate) struct EndRequest {
     pub(crate) version: TransactionVersion,
 }
 
-/// What became of it.
+/// The outcome of an [`EndRequest`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum EndOutcome {
-    /// Decided now; who the producer is from now on.
+    /// This request ended the transaction. Holds the producer id and epoch to use from now on.
     Decided(ProducerIdentity),
-    /// The same, decided by an earlier request.
+    /// As `Decided`, for the retry of an earlier request.
     DecidedBefore(ProducerIdentity),
-    /// Ask again with a producer id that nobody has.
+    /// The caller must allocate a new producer id and call again.
     NeedsProducerId,
     Refused(ErrorCode),
 }
 
-/// What a state makes of the request.
+/// The action that a request requires in the current state.
 enum Step {
     Decide,
-    /// Nothing was written; with KIP-890 the epoch is bumped all the same.
+    /// The transaction wrote nothing. With KIP-890 the epoch is still bumped.
     DecideEmpty,
     Repeat,
     Refuse(ErrorCode),
 }
 
 impl Transactions {
-    /// `fresh_id` is a producer id that nobody has, once one was needed.
+    /// Handles `EndTxn`. `fresh_id` is an unused producer id, passed after `NeedsProducerId`.
     pub(crate) fn end(
         &mut self,
         request: &EndRequest,
@@ -57,7 +57,7 @@ impl Transactions {
         };
         let step = match request.version {
             TransactionVersion::Classic => classic_step(metadata, request),
-            TransactionVersion::EpochBump => bumping_step(metadata, request),
+            TransactionVersion::EpochBump => epoch_bump_step(metadata, request),
         };
         let is_empty = match step {
             Step::Refuse(error) => return refuse(error),
@@ -99,7 +99,7 @@ impl Transactions {
             })
     }
 
-    /// The markers of a decided transaction are written.
+    /// Records the completion of a prepared transaction after its markers are written.
     pub(crate) fn complete(&mut self, prepared: &Prepared, now: Now) -> Decision<Self, ()> {
         let id = &prepared.transactional_id;
         let Some(metadata) = self.prepared_metadata(prepared) else {
@@ -114,7 +114,7 @@ impl Transactions {
     }
 }
 
-/// Kafka's table for transactions of one epoch.
+/// Kafka's state transitions for transactions that keep the epoch (versions 0 and 1).
 fn classic_step(metadata: &TransactionMetadata, request: &EndRequest) -> Step {
     if metadata.producer.id != request.producer.id {
         return Step::Refuse(ErrorCode::InvalidProducerIdMapping);
@@ -141,10 +141,10 @@ fn classic_step(metadata: &TransactionMetadata, request: &EndRequest) -> Step {
     }
 }
 
-/// Kafka's table for transactions that bump the epoch.
-fn bumping_step(metadata: &TransactionMetadata, request: &EndRequest) -> Step {
+/// Kafka's state transitions for transactions that bump the epoch (version 2).
+fn epoch_bump_step(metadata: &TransactionMetadata, request: &EndRequest) -> Step {
     if metadata.state.prepared().is_some() {
-        // of this request sent again, or of the next transaction: both come again
+        // The request is a retry or belongs to the next transaction. The client retries both.
         return Step::Refuse(ErrorCode::ConcurrentTransactions);
     }
     let (current, claimed) = (metadata.producer, request.producer);
@@ -196,7 +196,7 @@ impl TransactionMetadata {
     fn decided(&self, committed: bool, version: TransactionVersion, now_ms: i64) -> Self {
         let mut next = self.moved_to(TransactionState::prepare(committed), now_ms);
         if version == TransactionVersion::EpochBump {
-            // the largest epoch is kept for this
+            // The largest epoch is reserved for this bump.
             next.producer.epoch = self.producer.epoch.saturating_add(1);
             next.last_epoch = Some(self.producer.epoch);
         }
@@ -204,7 +204,8 @@ impl TransactionMetadata {
         next
     }
 
-    /// The abort of an ongoing transaction by its coordinator, after which its producer is fenced.
+    /// Returns the metadata after the coordinator aborts an ongoing transaction and fences its
+    /// producer.
     pub(super) fn fenced(&self, now_ms: i64) -> Self {
         Self {
             last_epoch: None,

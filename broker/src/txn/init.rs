@@ -1,5 +1,5 @@
-//! `InitProducerId` of a transactional id: gives it a producer id and an epoch that fences
-//! whoever used the id before. Pure.
+//! Handles `InitProducerId` for a transactional id: assigns a producer id and an epoch that fences
+//! the previous producer. Pure.
 
 use protocol::error_code::ErrorCode;
 
@@ -9,27 +9,28 @@ use super::transaction::{
 use super::transactions::Transactions;
 use crate::coordinator::machine::{Decision, Now};
 
-/// What a producer asks for.
+/// A producer's request for a producer id and an epoch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct InitRequest {
     pub(crate) transactional_id: String,
     pub(crate) timeout_ms: i32,
-    /// What the producer believes to be: it goes on after an error, and only if nobody else has
-    /// taken its place (KIP-360).
+    /// The producer's current id and epoch, sent to recover from an error. The recovery succeeds
+    /// only if no other producer has replaced it (KIP-360).
     pub(crate) expected: Option<ProducerIdentity>,
 }
 
-/// What it gets.
+/// The outcome of an [`InitRequest`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum InitOutcome {
     Ready(ProducerIdentity),
-    /// Ask again with a producer id that nobody has.
+    /// The caller must allocate a new producer id and call again.
     NeedsProducerId,
     Refused(ErrorCode),
 }
 
 impl Transactions {
-    /// `fresh_id` is a producer id that nobody has, once one was needed.
+    /// Handles `InitProducerId`. `fresh_id` is an unused producer id, passed after
+    /// `NeedsProducerId`.
     pub(crate) fn init(
         &mut self,
         request: &InitRequest,
@@ -59,7 +60,7 @@ impl Transactions {
                 refuse(ErrorCode::ConcurrentTransactions)
             }
             TransactionState::Ongoing => {
-                // the new producer comes again when the transaction of the old one is aborted
+                // The new producer retries until the old producer's transaction is aborted.
                 let aborted = metadata.fenced(now.wall_ms);
                 let again = InitOutcome::Refused(ErrorCode::ConcurrentTransactions);
                 Self::record(id, aborted, again)
@@ -69,7 +70,7 @@ impl Transactions {
             | TransactionState::CompleteAbort => {
                 match next_identity(metadata, request.expected, fresh_id) {
                     Ok(next) => {
-                        let metadata = begun(metadata, next, request.timeout_ms, now.wall_ms);
+                        let metadata = initialized(metadata, next, request.timeout_ms, now.wall_ms);
                         self.ready(id, metadata, now)
                     }
                     Err(outcome) => Decision::only(outcome),
@@ -91,14 +92,14 @@ impl Transactions {
     }
 }
 
-/// Whether the producer has been this id's: it is now, or it was until its epochs were used up.
+/// Whether `expected` has the current producer id, or the previous one with an exhausted epoch.
 fn is_known(metadata: &TransactionMetadata, expected: ProducerIdentity) -> bool {
     expected.id == metadata.producer.id
         || (metadata.previous_producer_id == Some(expected.id)
             && is_epoch_exhausted(expected.epoch))
 }
 
-/// Who the producer is from now on, and the epoch that it had before.
+/// The producer's new id and epoch, and its previous epoch.
 #[derive(Debug, Clone, Copy)]
 struct Next {
     producer: ProducerIdentity,
@@ -125,7 +126,7 @@ fn next_identity(
             last_epoch: expected.map(|_| current.epoch),
         });
     }
-    // the answer to an earlier bump was lost, and nobody has come since
+    // The response to an earlier bump was lost, and no other producer has initialized since.
     if metadata.last_epoch.is_some()
         && expected.map(|expected| expected.epoch) == metadata.last_epoch
     {
@@ -137,7 +138,7 @@ fn next_identity(
     Err(InitOutcome::Refused(ErrorCode::ProducerFenced))
 }
 
-fn begun(
+fn initialized(
     metadata: &TransactionMetadata,
     next: Next,
     timeout_ms: i32,

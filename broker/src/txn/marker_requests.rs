@@ -22,7 +22,7 @@ use crate::replication::peers;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
 
-/// The transaction version from which on each marker raises the epoch, and the one before.
+/// Transaction version 2, whose markers bump the epoch, and version 1, whose markers do not.
 const RAISES_EPOCH: i8 = 2;
 const KEEPS_EPOCH: i8 = 1;
 
@@ -75,8 +75,9 @@ pub(super) async fn write(shard: &Rc<Shard>, marker: Marker, ids: Vec<PartitionI
     results
 }
 
-/// Reports the stall of a request in flight, and gives the request up once other brokers lead all of its partitions. Giving up
-/// earlier would send the same leader a second marker, which could overtake the first.
+/// Reports the stall of a request in flight, and abandons the request once other brokers lead all
+/// of its partitions. Abandoning it earlier would send the same leader a second marker, which could
+/// overtake the first.
 async fn watch(shard: &Shard, leader: i32, ids: &[PartitionId]) -> Results {
     loop {
         tasks::sleep(CHECK_INTERVAL).await;
@@ -91,7 +92,7 @@ async fn watch(shard: &Shard, leader: i32, ids: &[PartitionId]) -> Results {
     }
 }
 
-/// Returns the backoff before the next attempt.
+/// Reports a stalled marker and returns the backoff before the next attempt.
 pub(super) fn report_stall(shard: &Shard, id: PartitionId, error: &MarkerError) -> Duration {
     let image = shard.image();
     let detail = StallDetail {

@@ -1,7 +1,7 @@
-//! Writes markers into partitions, each on the shard that owns it. Shell.
+//! Appends transaction markers to partitions, each on the shard that owns it. Shell.
 //!
-//! One message to each owning shard; there many markers enter at once, so that one commit makes
-//! them durable together.
+//! Each owning shard receives one message and appends many markers at once, so that one journal
+//! commit makes all of them durable.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -20,39 +20,42 @@ use crate::partition::{ByPlace, InLog, Partition, Until, wait_for_all};
 use crate::shard::owners::{by_owner, in_order, on_owners};
 use crate::shard::{Shard, append_order};
 
-/// What a marker takes of a journal, at most.
+/// An upper bound for the journal space of one marker.
 const MARKER_BYTES: u64 = 128;
 
-/// How long the other replicas may take; then the coordinator tries again.
+/// The replication timeout, after which the coordinator retries the marker.
 const REPLICATION_TIME: Duration = Duration::from_secs(10);
 
-/// Markers that are appended without a pause.
+/// The number of markers that are appended without yielding.
 const APPENDED_AT_ONCE: usize = 256;
 
-/// A marker on its way, with its place among all of them.
-type Placed = (usize, PartitionId, Marker);
+/// A marker to write, with its index in the caller's list.
+type IndexedMarker = (usize, PartitionId, Marker);
 
-/// Appends every marker; the results, in the same order, come when all are durable.
+/// Appends every marker. Returns the results in the same order once all are durable.
 pub(crate) async fn write(
     shard: &Rc<Shard>,
     markers: Vec<(PartitionId, Marker)>,
 ) -> Vec<Result<(), ErrorCode>> {
     let markers = markers.into_iter().enumerate();
-    let markers = markers.map(|(place, (id, marker))| (place, id, marker));
+    let markers = markers.map(|(index, (id, marker))| (index, id, marker));
     let markers = by_owner(shard, markers, |(_, id, _)| *id);
-    in_order(on_owners(shard, markers, write_here).await)
+    in_order(on_owners(shard, markers, write_on_owner).await)
 }
 
-/// Runs on the owner.
-async fn write_here(shard: Rc<Shard>, markers: Vec<Placed>) -> Vec<(usize, Result<(), ErrorCode>)> {
+/// Writes the markers of one shard. Runs on that shard.
+async fn write_on_owner(
+    shard: Rc<Shard>,
+    markers: Vec<IndexedMarker>,
+) -> Vec<(usize, Result<(), ErrorCode>)> {
     let mut written = Vec::with_capacity(markers.len());
     let mut ready = Vec::with_capacity(markers.len());
     let mut pieces = shard.long_work.pieces();
-    for (place, id, marker) in markers {
+    for (index, id, marker) in markers {
         pieces.spend(1).await;
         match shard.partition(id).await {
-            Ok(partition) => ready.push((place, partition, marker)),
-            Err(error) => written.push((place, Err(error))),
+            Ok(partition) => ready.push((index, partition, marker)),
+            Err(error) => written.push((index, Err(error))),
         }
     }
     let mut pending = Vec::new();
@@ -63,14 +66,14 @@ async fn write_here(shard: Rc<Shard>, markers: Vec<Placed>) -> Vec<(usize, Resul
         pending.push(append(&shard, piece));
     }
     for appended in pending {
-        for (place, result) in appended.await {
-            written.push((place, result.map(drop)));
+        for (index, result) in appended.await {
+            written.push((index, result.map(drop)));
         }
     }
     written
 }
 
-/// Appends markers to open partitions; the future is done when they are durable.
+/// Appends markers to open partitions. The future resolves when they are durable.
 fn append(
     shard: &Rc<Shard>,
     markers: Vec<(usize, Rc<Partition>, Marker)>,
@@ -78,14 +81,14 @@ fn append(
     let room = markers.len() as u64 * append_bytes(MARKER_BYTES);
     append_order::enter(shard, room, move |shard| {
         let now_ms = clock::now_ms();
-        let append = |(place, partition, marker): (usize, Rc<Partition>, Marker)| {
+        let append = |(index, partition, marker): (usize, Rc<Partition>, Marker)| {
             let appended = if &*partition.log().id().topic == GROUP_OFFSETS_TOPIC {
                 coordinator::append_marker::<Groups>(shard, &partition, &marker, now_ms)
             } else {
                 partition.append_marker(&marker, now_ms)
             };
             (
-                place,
+                index,
                 appended.map(|appended| InLog::new(partition, appended)),
             )
         };

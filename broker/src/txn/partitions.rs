@@ -1,5 +1,5 @@
-//! Which partitions a transaction has: added by the producer (`AddPartitionsToTxn`), by its first
-//! write (KIP-890), or only looked up before a write. Pure.
+//! Tracks the partitions of a transaction. They are added explicitly (`AddPartitionsToTxn`) or by
+//! the first write (KIP-890), and can be verified before a write. Pure.
 
 use protocol::error_code::ErrorCode;
 
@@ -9,7 +9,7 @@ use super::transaction::{
 use super::transactions::Transactions;
 use crate::coordinator::machine::{Decision, Now};
 
-/// Partitions to add to a transaction, or to find in it.
+/// A request to add partitions to a transaction, or to verify them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PartitionsRequest {
     pub(crate) transactional_id: String,
@@ -18,11 +18,12 @@ pub(crate) struct PartitionsRequest {
     pub(crate) version: TransactionVersion,
 }
 
-/// The partitions are in the transaction.
+/// Whether this request or an earlier one added the partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Added {
     Now,
-    /// They were before; who needs to know that it is durable must ask.
+    /// An earlier request added them. Its record may not be durable yet, so the caller must wait
+    /// for it.
     Before,
 }
 
@@ -56,7 +57,7 @@ impl Transactions {
         Self::record(id, next, Ok(Added::Now))
     }
 
-    /// The partitions that the transaction does not have, so that records may not enter them.
+    /// Returns the partitions that are not in the transaction, to which the producer may not write.
     ///
     /// # Errors
     /// The producer may not write at all.
@@ -74,7 +75,8 @@ impl Transactions {
         Ok(missing)
     }
 
-    /// The transaction of a producer, unless it is decided and its markers are under way.
+    /// Returns the producer's transaction, or an error if it is prepared and its markers are in
+    /// flight.
     fn undecided(&self, request: &PartitionsRequest) -> Result<&TransactionMetadata, ErrorCode> {
         let metadata = self.of_producer(&request.transactional_id, request.producer)?;
         if metadata.state.prepared().is_some() {

@@ -35,7 +35,7 @@ const BACKOFF_MAX: Duration = Duration::from_millis(250);
 pub(crate) struct PendingMarkers(RefCell<HashSet<String>>);
 
 impl PendingMarkers {
-    /// False if another task has the id.
+    /// Returns false if another task has claimed the id.
     fn claim(&self, transactional_id: &str) -> bool {
         self.0.borrow_mut().insert(transactional_id.to_owned())
     }
@@ -46,7 +46,8 @@ impl PendingMarkers {
     }
 }
 
-/// Returns early when the coordinator is unloaded; the next one resumes the transaction from the log.
+/// Writes the markers and then the completion. Returns early if the coordinator is unloaded; the
+/// next coordinator resumes the transaction from the log.
 pub(super) async fn complete(
     shard: Rc<Shard>,
     running: Rc<Running<Transactions>>,
@@ -61,7 +62,8 @@ pub(super) async fn complete(
     }
     write_markers(&shard, &running, &prepared).await;
     pending.release(&prepared.transactional_id);
-    // A full disk refuses the write before the decision. After the decision, the runtime commits it or unloads the coordinator.
+    // A full disk rejects the write before the decision. After the decision, the runtime commits it
+    // or unloads the coordinator.
     let mut is_decided = false;
     while running.is_loaded() {
         let written = running.write(&shard, |transactions, now| {
@@ -142,8 +144,9 @@ fn exists(image: &ClusterImage, (topic, index): PartitionId) -> bool {
     topic.is_some_and(|topic| topic.partition(index).is_some())
 }
 
-/// Whether a failed marker is sent again. The coordinator's metadata decides whether the partition exists: its leader may
-/// learn of it later, and without the marker would count the transaction's records to the next transaction.
+/// Whether a failed marker is retried. The coordinator's metadata decides whether the partition
+/// exists. The leader may learn of the partition later, and without the marker it would attribute
+/// the transaction's records to the next transaction.
 fn must_try_again(error: &MarkerError, exists: bool) -> bool {
     exists && !is_fenced(error)
 }

@@ -1,4 +1,4 @@
-//! The producer ids that a shard gives out, a block of the controller's at a time. Shell.
+//! Allocates producer ids on a shard, from blocks that it requests from the controller. Shell.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -12,40 +12,40 @@ use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsReques
 
 use crate::shard::Shard;
 
-/// The producer ids that one shard may give out.
+/// One shard's current block of producer ids.
 #[derive(Debug, Default)]
 pub(crate) struct ProducerIds {
     block: RefCell<Range<i64>>,
-    asking: Cell<bool>,
+    is_request_in_flight: Cell<bool>,
     waiters: RefCell<VecDeque<Waker>>,
 }
 
 impl ProducerIds {
-    /// An id that nobody else has or gets.
+    /// Returns a producer id that is unique in the cluster.
     ///
     /// # Errors
-    /// What the controller answered when it had no block.
+    /// `COORDINATOR_LOAD_IN_PROGRESS`, which is retriable, if the controller allocated no block.
     pub(crate) async fn next(&self, shard: &Rc<Shard>) -> Result<i64, ErrorCode> {
         loop {
             if let Some(id) = self.block.borrow_mut().next() {
                 return Ok(id);
             }
-            if self.asking.replace(true) {
-                self.answered().await;
+            if self.is_request_in_flight.replace(true) {
+                self.wait_for_response().await;
                 continue;
             }
-            let block = ask_for_block(shard).await;
-            self.asking.set(false);
+            let block = request_block(shard).await;
+            self.is_request_in_flight.set(false);
             self.waiters.take().into_iter().for_each(Waker::wake);
             self.block.replace(block?);
         }
     }
 
-    /// Waits until the question that another request has put is answered.
-    async fn answered(&self) {
-        let mut asked = false;
+    /// Waits for the response to the block request that another task has in flight.
+    async fn wait_for_response(&self) {
+        let mut has_waited = false;
         std::future::poll_fn(|context| {
-            if std::mem::replace(&mut asked, true) {
+            if std::mem::replace(&mut has_waited, true) {
                 return Poll::Ready(());
             }
             self.waiters.borrow_mut().push_back(context.waker().clone());
@@ -55,7 +55,7 @@ impl ProducerIds {
     }
 }
 
-async fn ask_for_block(shard: &Rc<Shard>) -> Result<Range<i64>, ErrorCode> {
+async fn request_block(shard: &Rc<Shard>) -> Result<Range<i64>, ErrorCode> {
     let broker_id = shard.settings.node_id;
     let broker_epoch = shard.broker_epoch;
     let request = AllocateProducerIdsRequest {

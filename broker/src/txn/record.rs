@@ -14,10 +14,10 @@ use crate::coordinator::machine::EncodedRecord;
 
 /// The version that has the fields of KIP-890.
 const VALUE_VERSION: i16 = 1;
-/// For a number that is not there.
+/// The encoding of an absent producer id or timestamp.
 const NONE: i64 = -1;
 
-/// What a transactional id has become; `None` when it is forgotten.
+/// The new state of a transactional id. `metadata` is `None` for a tombstone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TransactionRecord {
     pub(crate) transactional_id: String,
@@ -38,10 +38,10 @@ impl TransactionRecord {
         }
     }
 
-    /// `None` for a kind of record that is unknown here.
+    /// Decodes a record. Returns `None` for an unknown record type.
     ///
     /// # Errors
-    /// The bytes are no such record.
+    /// The bytes are not a valid record.
     pub(crate) fn decode(key: &Bytes, value: Option<&Bytes>) -> Result<Option<Self>, DecodeError> {
         let mut reader = Reader::new(key.clone());
         if reader.i16()? != TransactionLogKey::TYPE {

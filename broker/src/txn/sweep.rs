@@ -1,5 +1,5 @@
-//! What a coordinator does by itself: resumes decided transactions after a start, aborts those
-//! that took too long, forgets transactional ids that nobody uses. Pure.
+//! The coordinator's background work: it resumes prepared transactions after a load, aborts those
+//! that have timed out, and expires unused transactional ids. Pure.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::transactions::{Effect, Prepared, Transactions};
 use crate::coordinator::machine::{Decision, Now};
 
 impl Transactions {
-    /// Notes when the next looks are due; without ids there is nothing to look at.
+    /// Schedules the next timeout and expiration checks, if there is anything to check.
     pub(super) fn plan_sweeps(&mut self, now: Duration) {
         if self.has_ongoing() && self.abort_at.is_none() {
             self.abort_at = Some(now + self.rules.abort_interval);
@@ -19,7 +19,7 @@ impl Transactions {
         }
     }
 
-    /// Everything that is due.
+    /// Runs all background work that is due.
     pub(super) fn sweep(&mut self, now: Now) -> Decision<Self, ()> {
         let mut decision = Decision::only(());
         decision.is_divisible = true;
@@ -35,7 +35,7 @@ impl Transactions {
         }
         if self.expire_at.is_some_and(|due| due <= now.monotonic) {
             self.expire_at = None;
-            self.forget_unused(now.wall_ms, &mut decision);
+            self.expire_unused(now.wall_ms, &mut decision);
         }
         self.plan_sweeps(now.monotonic);
         decision
@@ -57,7 +57,7 @@ impl Transactions {
         }
     }
 
-    fn forget_unused(&self, now_ms: i64, decision: &mut Decision<Self, ()>) {
+    fn expire_unused(&self, now_ms: i64, decision: &mut Decision<Self, ()>) {
         let expiration_ms = self.rules.id_expiration_ms;
         for (transactional_id, metadata) in &self.by_id {
             let unused_ms = now_ms.saturating_sub(metadata.updated_ms);
@@ -71,8 +71,9 @@ impl Transactions {
     }
 }
 
-/// A start in the future says that the clock has gone back since. How old the transaction is nobody can tell then; left alone it
-/// would hold up the readers for as long as the clock has gone back.
+/// A start time in the future means that the clock was set back, so the transaction's age is
+/// unknown. It times out too, because it would otherwise block consumers until the clock has caught
+/// up.
 fn has_timed_out(metadata: &TransactionMetadata, now_ms: i64) -> bool {
     let started_ms = metadata.started_ms.unwrap_or(metadata.updated_ms);
     let timeout_ms = u64::try_from(metadata.timeout_ms).unwrap_or(0);

@@ -1,17 +1,17 @@
-//! One transactional id as its coordinator knows it, and the states of its transactions. Pure.
+//! The metadata of one transactional id, and the states of its transactions. Pure.
 //!
 //! ```text
 //! Empty, CompleteCommit, CompleteAbort -> Ongoing -> PrepareCommit -> CompleteCommit
 //!                                                 -> PrepareAbort  -> CompleteAbort
 //! ```
-//! What is prepared is decided: only its markers are missing.
+//! The result of a prepared transaction is final; only its markers remain to be written.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Kafka keeps the largest epoch for fencing: no producer is ever given it.
+/// Kafka reserves the largest epoch for fencing and never assigns it to a producer.
 const LAST_EPOCH_FOR_PRODUCERS: i16 = i16::MAX - 1;
 
-/// Kafka's names and numbers.
+/// The state of a transaction, with Kafka's names and ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TransactionState {
     Empty,
@@ -22,7 +22,7 @@ pub(crate) enum TransactionState {
     CompleteAbort,
 }
 
-/// States that Kafka has beside ours and never records; filters may name them.
+/// Additional states that Kafka has but never persists. Filters may name them.
 const TRANSIENT_NAMES: [&str; 2] = ["Dead", "PrepareEpochFence"];
 
 impl TransactionState {
@@ -75,7 +75,7 @@ impl TransactionState {
         }
     }
 
-    /// Whether a record may change the state so; `None` is an unknown transactional id.
+    /// Whether the state transition is valid. `None` stands for an unknown transactional id.
     pub(super) fn may_follow(from: Option<Self>, to: Option<Self>) -> bool {
         match from {
             None => to == Some(Self::Empty),
@@ -92,7 +92,7 @@ impl TransactionState {
         }
     }
 
-    /// For a prepared state: whether it is a commit.
+    /// Returns whether a prepared transaction commits, or `None` if it is not prepared.
     pub(crate) fn prepared(self) -> Option<bool> {
         match self {
             Self::PrepareCommit => Some(true),
@@ -102,10 +102,10 @@ impl TransactionState {
     }
 }
 
-/// How a client ends its transactions: by which version of the protocol it speaks.
+/// The version of the transaction protocol that a client uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TransactionVersion {
-    /// Kafka's versions 0 and 1: one epoch for all transactions of a producer's life.
+    /// Kafka's versions 0 and 1: all transactions of a producer instance use the same epoch.
     Classic,
     /// KIP-890: each transaction ends with a new epoch.
     EpochBump,
@@ -131,22 +131,22 @@ impl TransactionVersion {
 /// Partitions, by topic.
 pub(crate) type Topics = BTreeMap<String, BTreeSet<i32>>;
 
-/// A producer as it names itself.
+/// A producer id with its epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ProducerIdentity {
     pub(crate) id: i64,
     pub(crate) epoch: i16,
 }
 
-/// What is recorded of a transactional id.
+/// The persistent state of a transactional id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TransactionMetadata {
     pub(crate) producer: ProducerIdentity,
     /// The producer id before the last change of state.
     pub(crate) previous_producer_id: Option<i64>,
-    /// The producer id after this transaction, because the epochs of this one are used up.
+    /// The producer id to use after this transaction, when the current id's epoch is exhausted.
     pub(crate) next_producer_id: Option<i64>,
-    /// The epoch from which the producer itself bumped, so that its retry is known. Not recorded.
+    /// The epoch before the producer's own bump, used to recognize its retry. Not persisted.
     pub(crate) last_epoch: Option<i16>,
     pub(crate) timeout_ms: i32,
     pub(crate) state: TransactionState,
@@ -175,7 +175,7 @@ impl TransactionMetadata {
         }
     }
 
-    /// A copy in another state.
+    /// Returns a copy that has transitioned to `state`.
     pub(crate) fn moved_to(&self, state: TransactionState, now_ms: i64) -> Self {
         Self {
             previous_producer_id: Some(self.producer.id),
@@ -185,7 +185,7 @@ impl TransactionMetadata {
         }
     }
 
-    /// No producer may get a higher epoch of this producer id.
+    /// Whether this producer id has reached the highest epoch that a producer may get.
     pub(crate) fn is_epoch_exhausted(&self) -> bool {
         is_epoch_exhausted(self.producer.epoch)
     }

@@ -1,5 +1,5 @@
-//! The transactional ids of one partition of `__transaction_state`. Pure: records change the
-//! state, decisions come from the files beside this one.
+//! The transactional ids of one partition of `__transaction_state`. Pure: replayed records change
+//! the state, and the sibling modules make the decisions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,20 +17,20 @@ use crate::config::Settings;
 use crate::coordinator::machine::{Decision, EncodedRecord, Machine, Now, Replay, Transaction};
 use crate::metadata::image::ClusterImage;
 
-/// What happens outside once records are durable.
+/// An action that the shell executes once the records are durable.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// The transaction is decided: its markers are to be written, then it is complete.
+    /// The transaction is prepared. The shell writes its markers and then completes it.
     WriteMarkers(Prepared),
-    /// A transaction is complete: whoever waits to begin the next one may try again.
+    /// A transaction is complete, so requests that wait to start the next one may retry.
     Completed { transactional_id: String },
 }
 
-/// A transaction that is decided.
+/// A transaction in the `PrepareCommit` or `PrepareAbort` state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Prepared {
     pub(crate) transactional_id: String,
-    /// With the epoch that the markers carry.
+    /// The producer id and epoch that the markers carry.
     pub(crate) producer: ProducerIdentity,
     pub(crate) committed: bool,
     pub(crate) topics: Topics,
@@ -38,7 +38,7 @@ pub(crate) struct Prepared {
 }
 
 impl Prepared {
-    /// `None` when the transaction is not decided.
+    /// Returns `None` if the transaction is not prepared.
     pub(super) fn of(transactional_id: &str, metadata: &TransactionMetadata) -> Option<Self> {
         Some(Self {
             transactional_id: transactional_id.to_owned(),
@@ -59,18 +59,18 @@ pub(super) struct Rules {
     pub(super) expire_interval: Duration,
 }
 
-/// See the module.
+/// The transaction coordinator's state machine for one partition.
 #[derive(Debug)]
 pub(crate) struct Transactions {
     pub(super) rules: Rules,
     pub(super) by_id: HashMap<String, TransactionMetadata>,
-    /// How many are ongoing, so that a partition without any is left in peace.
+    /// The number of ongoing transactions. A partition without any needs no timeout check.
     ongoing_count: usize,
-    /// Decided before the broker started, and nobody writes their markers yet.
+    /// Ids that were prepared at load time and whose markers no task is writing yet.
     pub(super) to_resume: Vec<String>,
-    /// When ongoing ones are looked at next.
+    /// When ongoing transactions are next checked for timeouts.
     pub(super) abort_at: Option<Duration>,
-    /// When unused ids are looked for next.
+    /// When transactional ids are next checked for expiration.
     pub(super) expire_at: Option<Duration>,
 }
 
@@ -94,7 +94,7 @@ impl Transactions {
         self.ongoing_count > 0
     }
 
-    /// What is known of an id, if it is this producer's.
+    /// Returns the metadata of a transactional id after validating the producer id and epoch.
     ///
     /// # Errors
     /// `INVALID_PRODUCER_ID_MAPPING` or `PRODUCER_FENCED`.
@@ -114,7 +114,7 @@ impl Transactions {
         Ok(metadata)
     }
 
-    /// The decision to record what an id has become.
+    /// Returns a decision that persists the new metadata, and writes markers if it is prepared.
     pub(super) fn record<R>(
         transactional_id: &str,
         metadata: TransactionMetadata,
@@ -144,7 +144,7 @@ fn assert_transition(before: Option<&TransactionMetadata>, after: Option<&Transa
         "a transaction cannot go from {from:?} to {to:?}"
     );
     if let (Some(before), Some(after)) = (before, after) {
-        // a new producer id starts at epoch 0
+        // A new producer id starts at epoch 0.
         assert!(
             after.producer.epoch == 0 || after.producer.epoch >= before.producer.epoch,
             "the epoch of a producer never falls"
