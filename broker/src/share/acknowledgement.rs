@@ -1,26 +1,27 @@
-//! What a member says of records that it was given, as runs of offsets with one verdict. Pure.
+//! Parses a member's acknowledgements into offset ranges with one acknowledge type each. Pure.
 
 use std::ops::Range;
 
 use protocol::error_code::ErrorCode;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum AcknowledgeType {
     Accept,
     Release,
-    /// Also for an offset at which the member found no record.
+    /// Also used for a gap: an offset at which the member found no record.
     Reject,
-    /// It needs more time.
+    /// The member needs more time and renews its acquisition lock.
     Renew,
 }
 
-/// In the order of the offsets.
-pub(crate) type Acknowledgements = Vec<(Range<i64>, Verdict)>;
+/// Acknowledged ranges in offset order.
+pub(crate) type Acknowledgements = Vec<(Range<i64>, AcknowledgeType)>;
 
-/// Of the batches of one partition: each is a first and a last offset, and one type for all or one for each.
+/// Parses the acknowledgement batches of one partition. Each has a first and a last offset, and
+/// either one type for all offsets or one type per offset.
 ///
 /// # Errors
-/// `INVALID_REQUEST`: they are out of order, or their types do not fit.
+/// `INVALID_REQUEST` if the batches are out of order or their types are invalid.
 pub(crate) fn read<'a>(
     batches: impl Iterator<Item = (i64, i64, &'a [i8])>,
     may_renew: bool,
@@ -37,18 +38,18 @@ pub(crate) fn read<'a>(
             _ => return Err(ErrorCode::InvalidRequest),
         };
         for code in types {
-            let verdict = match code {
-                1 => Verdict::Accept,
-                2 => Verdict::Release,
-                0 | 3 => Verdict::Reject,
-                4 if may_renew => Verdict::Renew,
+            let acknowledge_type = match code {
+                1 => AcknowledgeType::Accept,
+                2 => AcknowledgeType::Release,
+                0 | 3 => AcknowledgeType::Reject,
+                4 if may_renew => AcknowledgeType::Renew,
                 _ => return Err(ErrorCode::InvalidRequest),
             };
             match all.last_mut() {
-                Some((offsets, before)) if offsets.end == first && *before == verdict => {
+                Some((offsets, before)) if offsets.end == first && *before == acknowledge_type => {
                     offsets.end += each
                 }
-                _ => all.push((first..first + each, verdict)),
+                _ => all.push((first..first + each, acknowledge_type)),
             }
             first += each;
         }

@@ -1,7 +1,7 @@
-//! The states of share partitions as a coordinator, and how its log stays short. Shell.
+//! Runs the share coordinator and prunes its log. Shell.
 //!
-//! Updates are differences, so the topic cannot be compacted: from time to time every state is written whole, and the records
-//! before are deleted.
+//! Updates are deltas, so the topic cannot be compacted. Instead, the coordinator periodically
+//! writes a snapshot of every state and deletes the earlier records.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::coordinator::{Coordinated, Coordinators};
 use crate::metadata::image::SHARE_STATE_TOPIC;
 use crate::shard::Shard;
 
-const WRITTEN_AT_ONCE: usize = 200;
+const SNAPSHOTS_PER_WRITE: usize = 200;
 const PRUNE_BACKOFF: Duration = Duration::from_secs(1);
 
 impl Coordinated for States {
@@ -28,7 +28,7 @@ impl Coordinated for States {
     fn carry_out(shard: &Rc<Shard>, running: &Rc<Running<Self>>, Prune: Prune) {
         let (shard, running) = (Rc::clone(shard), Rc::clone(running));
         runtime::tasks::spawn(async move {
-            // the next pruning is scheduled only when this one begins
+            // Retry here, because the next pruning is scheduled only when this one begins.
             while let Err(error) = prune(&shard, &running).await {
                 tracing::debug!(?error, "failed to prune share group state");
                 if !running.is_loaded() {
@@ -49,13 +49,13 @@ async fn prune(shard: &Rc<Shard>, running: &Rc<Running<States>>) -> Result<(), E
     let Some(keys) = begun.await? else {
         return Ok(());
     };
-    for keys in keys.chunks(WRITTEN_AT_ONCE) {
+    for keys in keys.chunks(SNAPSHOTS_PER_WRITE) {
         running
             .write(shard, |states, now| {
-                states.written_again(keys, now, &shard.image())
+                states.snapshot_all(keys, now, &shard.image())
             })
             .await?;
     }
-    running.read(shard, |_| ()).await?; // so are the ends of keys that were not written again
+    running.read(shard, |_| ()).await?; // also waits for the tombstones of keys that were skipped
     running.partition.delete_records(end).await.map(drop)
 }

@@ -1,4 +1,5 @@
-//! What a connection's shard asks of the shards that own its share partitions: acknowledge, acquire, leave. Shell.
+//! The operations that a connection's shard runs on the shards that own its share partitions:
+//! acknowledge, acquire and leave. Shell.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -24,10 +25,11 @@ use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::owners::{ask_owners, by_owner};
 
-/// After it a member hears that its acknowledgement is not durable yet.
-const WRITE_TIME: Duration = Duration::from_secs(15);
+/// How long an acknowledgement may take to become durable before the member gets an error.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The records of one partition that a fetch has locked, in the whole batches that have them.
+/// The records that a fetch has acquired from one partition, with the whole batches that contain
+/// them.
 #[derive(Debug, Default)]
 pub(crate) struct Delivery {
     pub(crate) acquired: Vec<AcquiredRecords>,
@@ -35,17 +37,17 @@ pub(crate) struct Delivery {
     pub(super) end_offset: i64,
 }
 
-/// Of the partitions that have records or an error.
+/// The results of the partitions that have records or an error.
 pub(crate) type Deliveries = BTreeMap<PartitionId, Result<Delivery, ErrorCode>>;
 
-/// One pass of a fetch over its partitions, from owner to owner.
+/// One pass of a fetch over its partitions. It moves from one owning shard to the next.
 #[derive(Debug)]
-pub(super) struct Taking {
+pub(super) struct FetchPass {
     pub(super) rules: DeliveryRules,
     pub(super) appetite: Appetite,
     pub(super) bytes: usize,
     pub(super) bytes_max: usize,
-    /// Closed when the pass is over, or nobody waits for it any more.
+    /// Wakes the fetch. Closed when the pass is over or the fetch no longer waits for it.
     pub(super) wake: Sender<()>,
     deliveries: Deliveries,
 }
@@ -61,7 +63,7 @@ pub(crate) struct Fetch {
 }
 
 impl Fetch {
-    /// Waits until there are records or an error, the time is up, or the connection ends.
+    /// Waits until there are records or an error, the deadline passes, or the connection closes.
     pub(crate) async fn acquire(&self, connection: &Connection) -> Deliveries {
         let (shard, mut was_woken) = (&connection.shard, false);
         let mut deliveries = Deliveries::new();
@@ -83,12 +85,13 @@ impl Fetch {
             was_woken = true;
         }
         if was_woken {
-            // perhaps for records that it has not taken: the next fetch is woken for them
+            // This fetch may have been woken for records that it did not acquire. Wake the next
+            // one.
             visit(
                 shard,
                 &self.group,
                 self.partitions.iter().copied(),
-                SharePartition::look_again,
+                SharePartition::notify_changed,
             )
             .await;
         }
@@ -96,7 +99,7 @@ impl Fetch {
     }
 
     async fn pass(&self, shard: &Rc<Shard>, wake: Sender<()>) -> Deliveries {
-        let mut taking = Taking {
+        let mut fetch_pass = FetchPass {
             rules: self.rules,
             appetite: self.appetite.clone(),
             bytes: 0,
@@ -105,24 +108,31 @@ impl Fetch {
             deliveries: Deliveries::new(),
         };
         for (owner, ids) in by_owner(shard, self.partitions.iter().copied(), |id| *id) {
-            if taking.wants_more() {
+            if fetch_pass.wants_more() {
                 let group = Arc::clone(&self.group);
-                taking = shard
-                    .ask(owner, |owner| taking.take_here(owner, group, ids))
+                fetch_pass = shard
+                    .ask(owner, |owner| {
+                        fetch_pass.acquire_on_owner(owner, group, ids)
+                    })
                     .await;
             }
         }
-        taking.deliveries
+        fetch_pass.deliveries
     }
 }
 
-impl Taking {
+impl FetchPass {
     fn wants_more(&self) -> bool {
         self.appetite.records > 0 && self.bytes < self.bytes_max && !self.wake.is_closed()
     }
 
-    /// Runs on the owner.
-    async fn take_here(mut self, shard: Rc<Shard>, group: Arc<str>, ids: Vec<PartitionId>) -> Self {
+    /// Acquires records from the partitions of one shard. Runs on that shard.
+    async fn acquire_on_owner(
+        mut self,
+        shard: Rc<Shard>,
+        group: Arc<str>,
+        ids: Vec<PartitionId>,
+    ) -> Self {
         let mut pieces = shard.long_work.pieces();
         for id in ids {
             pieces.spend(1).await;
@@ -135,7 +145,10 @@ impl Taking {
                 }
                 Err(error) => Err(error),
             };
-            if !delivery.as_ref().is_ok_and(|it| it.acquired.is_empty()) {
+            if !delivery
+                .as_ref()
+                .is_ok_and(|delivery| delivery.acquired.is_empty())
+            {
                 self.deliveries.insert(id, delivery);
             }
         }
@@ -143,13 +156,15 @@ impl Taking {
     }
 }
 
-/// Acknowledgements that count, and are not known to be durable.
+/// Acknowledgements that are applied in memory but not yet known to be durable.
 #[derive(Debug)]
-pub(crate) struct Unwritten(Vec<(PartitionId, Result<Receiver<ErrorCode>, ErrorCode>)>);
+pub(crate) struct PendingAcknowledgements(
+    Vec<(PartitionId, Result<Receiver<ErrorCode>, ErrorCode>)>,
+);
 
-impl Unwritten {
+impl PendingAcknowledgements {
     pub(crate) async fn written(self) -> BTreeMap<PartitionId, ErrorCode> {
-        let (deadline, mut all) = (clock::monotonic() + WRITE_TIME, BTreeMap::new());
+        let (deadline, mut all) = (clock::monotonic() + WRITE_TIMEOUT, BTreeMap::new());
         for (id, taken) in self.0 {
             all.insert(
                 id,
@@ -173,27 +188,28 @@ pub(crate) async fn acknowledge(
     member: &Arc<str>,
     rules: DeliveryRules,
     all: Vec<(PartitionId, Acknowledgements)>,
-) -> Unwritten {
+) -> PendingAcknowledgements {
     let (group, member) = (Arc::clone(group), Arc::clone(member));
     let take = move |owner: Rc<Shard>, id, acknowledgements| {
         let (tell, written) = async_channel::bounded(1);
         let partition = SharePartition::find(&owner, &ShareKey::new(&group, id))
             .ok_or(ErrorCode::UnknownTopicOrPartition);
-        let taken =
-            partition.and_then(|it| it.acknowledge(&member, &acknowledgements, rules, &tell));
+        let taken = partition
+            .and_then(|partition| partition.acknowledge(&member, &acknowledgements, rules, &tell));
         future::ready((id, taken.map(|()| written)))
     };
-    Unwritten(ask_owners(shard, all, take).await)
+    PendingAcknowledgements(ask_owners(shard, all, take).await)
 }
 
-/// A session has ended: with its connection, or because its member has said so.
-pub(crate) async fn leave(shard: &Rc<Shard>, session: &Session, is_said: bool) {
+/// Releases the records of a closed session. `is_explicit` is true if the member closed the
+/// session, and false if its connection was closed.
+pub(crate) async fn leave(shard: &Rc<Shard>, session: &Session, is_explicit: bool) {
     let holder = session.holder.clone();
     visit(
         shard,
         &session.group,
         session.visited.iter().copied(),
-        move |partition| partition.leave(&holder, is_said),
+        move |partition| partition.leave(&holder, is_explicit),
     )
     .await;
 }
@@ -219,11 +235,12 @@ async fn visit(
     .await;
 }
 
-/// Fetches that wait for a partition which is led elsewhere now, or gone, hear of it at once.
+/// Wakes the share partitions, so that waiting fetches fail immediately if their partition has a
+/// new leader or is deleted.
 pub(crate) fn image_changed(shard: &Shard, change: &ImageChange) {
     if !change.partitions_changed.is_empty() || !change.topics_deleted.is_empty() {
         for partition in shard.shares.partitions.borrow().values() {
-            partition.look_again();
+            partition.notify_changed();
         }
     }
 }

@@ -1,13 +1,13 @@
-//! Topics as queues (KIP-932): which record of a partition is with which member of a share group. Pure and shell; each file
-//! says which. The members themselves are in `group::share`.
+//! Queues for Kafka (KIP-932): tracks which member of a share group has acquired which records of a
+//! partition. Pure and shell; each file says which. Group membership is in `group::share`.
 //!
 //! ```text
-//!   session                      on the connection: the partitions that a member fetches from
-//!   leader, partition, window    on the shard that owns the topic partition: locks, in memory
-//!   persister, wire              the way to the share coordinator, here or on another broker
-//!   coordinator, states          on the shard that owns the key's partition of `__share_group_state`
+//! session                      on the connection: the partitions that a member fetches from
+//! leader, partition, window    on the shard that owns the topic partition: locks, in memory
+//! persister, wire              the client of the share coordinator, local or remote
+//! coordinator, states          on the shard that owns the key's partition of `__share_group_state`
 //! ```
-//! An acquisition is never written; an acknowledgement is answered when it is.
+//! Acquisitions are never persisted. An acknowledgement is persisted before its response is sent.
 
 pub(crate) mod acknowledgement;
 mod coordinator;
@@ -35,12 +35,13 @@ use crate::coordinator::Coordinators;
 use crate::replication::peers::IDLE_MAX;
 use crate::shard::budget::Budget;
 
-/// What one shard has of share groups.
+/// The share partitions and share coordinators of one shard.
 #[derive(Default)]
 pub(crate) struct Shares {
     partitions: RefCell<HashMap<ShareKey, Rc<SharePartition>>>,
     coordinators: Coordinators<States>,
-    /// Requests to the coordinators of each other broker; each has a connection. A broker that hangs uses up only its own.
+    /// Limits the requests in flight to each remote coordinator; each request uses a connection. A
+    /// broker that hangs exhausts only its own budget.
     remote_requests: RefCell<HashMap<i32, Budget>>,
 }
 

@@ -1,6 +1,8 @@
-//! One share partition on the shard that owns its log: its window, the fetches that wait for it, and its writes. Shell.
+//! One share partition, on the shard that owns its log: its window of in-flight records, its
+//! waiting fetches and its state writes. Shell.
 //!
-//! One write is under way at a time, and has everything that was acknowledged during the one before.
+//! Only one write is in flight at a time. It includes everything that was acknowledged during the
+//! previous write.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -16,7 +18,7 @@ use runtime::event::Event;
 use runtime::{clock, tasks};
 
 use super::acknowledgement::Acknowledgements;
-use super::leader::{Delivery, Taking};
+use super::leader::{Delivery, FetchPass};
 use super::persister;
 use super::read_ahead::ReadAhead;
 use super::state::{Operation, ShareKey, State};
@@ -27,29 +29,30 @@ use crate::shard::Shard;
 use crate::shard::budget::Budget;
 use crate::tiering::read;
 
-/// A piece of the log that nobody has taken from for so long is let go of.
+/// How long an unused read-ahead buffer is kept.
 const READ_AHEAD_TIME: Duration = Duration::from_secs(1);
-/// Pieces of the log that one fetch looks at.
+/// The maximum number of log chunks that one fetch scans.
 const PIECES_MAX: usize = 64;
 
 pub(super) struct SharePartition {
     key: ShareKey,
     log: Rc<Partition>,
     leader_epoch: i32,
-    /// None until the state is loaded.
+    /// `None` until the state is loaded.
     state_epoch: Cell<Option<i32>>,
-    /// Why it serves no more; the next fetch makes another.
+    /// The error with which it was closed. The next fetch creates a new instance.
     ended: Cell<Option<ErrorCode>>,
-    /// As the last request has found them.
+    /// The group's configuration as of the latest request.
     rules: Cell<DeliveryRules>,
     window: RefCell<Window>,
-    /// One permit: to read the log.
+    /// A single permit that serializes reads of the log.
     reading: Budget,
     read_ahead: RefCell<Option<(ReadAhead, Duration)>>,
-    /// Without any it is forgotten, so that offsets that are altered meanwhile count.
+    /// The sessions that use it. It is closed when there are none, so that altered offsets take
+    /// effect.
     sessions: RefCell<HashSet<u64>>,
     waiting_fetches: RefCell<VecDeque<Sender<()>>>,
-    /// Acknowledgements that are answered after the next write.
+    /// The acknowledgements that get their response after the next write.
     unwritten: RefCell<Vec<Sender<ErrorCode>>>,
     is_writing: Cell<bool>,
     changed: Event,
@@ -57,7 +60,7 @@ pub(super) struct SharePartition {
 }
 
 impl SharePartition {
-    /// The one that serves, or a new one that loads its state.
+    /// Returns the open share partition, or creates one that loads its state.
     pub(super) fn open(
         shard: &Rc<Shard>,
         key: ShareKey,
@@ -98,16 +101,16 @@ impl SharePartition {
         known.check(shard).ok().map(|()| known)
     }
 
-    /// Locks records for a fetch. If there is none, the fetch is told when it is worth asking again.
+    /// Acquires records for a fetch. If none are available, registers the fetch to be woken later.
     pub(super) async fn acquire(
         &self,
         shard: &Rc<Shard>,
-        taking: &mut Taking,
+        fetch_pass: &mut FetchPass,
     ) -> Result<Delivery, ErrorCode> {
-        self.rules.set(taking.rules);
+        self.rules.set(fetch_pass.rules);
         self.sessions
             .borrow_mut()
-            .insert(taking.appetite.holder.session);
+            .insert(fetch_pass.appetite.holder.session);
         self.settled
             .until(|| self.state_epoch.get().is_some() || self.ended.get().is_some())
             .await;
@@ -117,13 +120,16 @@ impl SharePartition {
             self.check(shard)?;
             self.window
                 .borrow_mut()
-                .pass_over(&(0..self.log.log().earliest_offset()));
-            // clients need the records of an answer in order
-            let is_behind = |offset: &i64| *offset >= delivery.end_offset;
-            let Some(offset) = self.readable_offset().filter(is_behind) else {
+                .archive_gap(&(0..self.log.log().earliest_offset()));
+            // Clients require the records of a response in offset order.
+            let is_in_order = |offset: &i64| *offset >= delivery.end_offset;
+            let Some(offset) = self.readable_offset().filter(is_in_order) else {
                 break;
             };
-            match self.take_from(shard, offset, taking, &mut delivery).await {
+            match self
+                .take_from(shard, offset, fetch_pass, &mut delivery)
+                .await
+            {
                 Ok(true) => {}
                 Ok(false) | Err(ErrorCode::OffsetOutOfRange) => break,
                 Err(_) if !delivery.acquired.is_empty() => break,
@@ -135,18 +141,18 @@ impl SharePartition {
             if waiting.len() == waiting.capacity() {
                 waiting.retain(|fetch| !fetch.is_closed());
             }
-            waiting.push_back(taking.wake.clone());
+            waiting.push_back(fetch_pass.wake.clone());
         }
-        self.look_again();
+        self.notify_changed();
         Ok(delivery)
     }
 
-    /// Of one piece of the log; whether the fetch takes more.
+    /// Acquires records from one chunk of the log. Returns whether the fetch should continue.
     async fn take_from(
         &self,
         shard: &Rc<Shard>,
         offset: i64,
-        taking: &mut Taking,
+        fetch_pass: &mut FetchPass,
         delivery: &mut Delivery,
     ) -> Result<bool, ErrorCode> {
         let isolation = self.isolation();
@@ -160,24 +166,25 @@ impl SharePartition {
             clock::monotonic(),
             piece.from(offset, isolation),
         );
-        let takes_more = !taking.wake.is_closed()
+        let takes_more = !fetch_pass.wake.is_closed()
             && parts.iter().all(|(offsets, batch)| {
                 let Some(batch) = batch else {
-                    window.pass_over(offsets);
+                    window.archive_gap(offsets);
                     return true;
                 };
-                let before = taking.appetite.records;
-                let fits = taking.bytes == 0 || taking.bytes + batch.len() <= taking.bytes_max;
+                let before = fetch_pass.appetite.records;
+                let fits =
+                    fetch_pass.bytes == 0 || fetch_pass.bytes + batch.len() <= fetch_pass.bytes_max;
                 let takes_more = fits
                     && window.acquire(
                         offsets,
-                        &mut taking.appetite,
+                        &mut fetch_pass.appetite,
                         &mut delivery.acquired,
-                        &taking.rules,
+                        &fetch_pass.rules,
                         now,
                     );
-                if taking.appetite.records < before {
-                    taking.bytes += batch.len();
+                if fetch_pass.appetite.records < before {
+                    fetch_pass.bytes += batch.len();
                     delivery.batches.push(batch.clone());
                     delivery.end_offset = offsets.end;
                 }
@@ -191,7 +198,8 @@ impl SharePartition {
         Ok(!parts.is_empty())
     }
 
-    /// `written` hears when they are durable, and with them all that they may repeat.
+    /// Applies acknowledgements. `written` is notified when they are durable, along with any
+    /// earlier ones that they may repeat.
     pub(super) fn acknowledge(
         &self,
         member: &str,
@@ -204,22 +212,23 @@ impl SharePartition {
             .borrow_mut()
             .acknowledge(member, all, &rules, clock::monotonic())?;
         self.unwritten.borrow_mut().push(written.clone());
-        self.look_again();
+        self.notify_changed();
         Ok(())
     }
 
-    /// A session has ended, and its records are free; if its member has said so, those of its earlier sessions too.
-    pub(super) fn leave(&self, gone: &Holder, is_said: bool) {
+    /// Releases the records of a closed session. If the member closed it explicitly, also releases
+    /// the records of the member's earlier sessions.
+    pub(super) fn leave(&self, gone: &Holder, is_explicit: bool) {
         self.sessions.borrow_mut().remove(&gone.session);
         self.window
             .borrow_mut()
             .unlock(&self.rules.get(), |holder, _| {
-                holder == gone || (is_said && holder.member == gone.member)
+                holder == gone || (is_explicit && holder.member == gone.member)
             });
-        self.look_again();
+        self.notify_changed();
     }
 
-    pub(super) fn look_again(&self) {
+    pub(super) fn notify_changed(&self) {
         self.changed.notify();
     }
 
@@ -236,7 +245,8 @@ impl SharePartition {
         next.filter(|next| *next < self.log.readable_end(self.isolation()).get())
     }
 
-    /// Ends it if its log is not led here as it was.
+    /// Closes the share partition if its log was deleted, or its leader or leader epoch has
+    /// changed.
     fn check(&self, shard: &Shard) -> Result<(), ErrorCode> {
         if !self.log.is_led_here()
             || self.log.leader_epoch() != self.leader_epoch
@@ -255,16 +265,16 @@ impl SharePartition {
                 removed.is_some_and(|removed| std::ptr::eq(&*removed, self)),
                 "one share partition serves a key at a time"
             );
-            tell(self.waiting_fetches.take(), ());
-            tell(self.unwritten.take(), error);
+            notify_all(self.waiting_fetches.take(), ());
+            notify_all(self.unwritten.take(), error);
             self.settled.notify();
-            self.look_again();
+            self.notify_changed();
         }
     }
 
     async fn run(self: Rc<Self>, shard: Rc<Shard>) {
         if let Err(error) = self.load(&shard).await {
-            return self.end(&shard, for_clients(error));
+            return self.end(&shard, to_client_error(error));
         }
         self.settled.notify();
         while self.check(&shard).is_ok() {
@@ -284,7 +294,7 @@ impl SharePartition {
             }
             let deadline = lock_ends
                 .into_iter()
-                .chain(self.read_ahead.borrow().as_ref().map(|it| it.1))
+                .chain(self.read_ahead.borrow().as_ref().map(|buffered| buffered.1))
                 .min();
             let mut is_woken = false;
             let woken = future::or(
@@ -299,7 +309,7 @@ impl SharePartition {
         }
     }
 
-    /// One at a time, when there is something to take: each that has taken some wakes the next.
+    /// Wakes one fetch when records are available. Each fetch that acquires records wakes the next.
     async fn wake_a_fetch(&self) {
         let next = self.window.borrow().next_offset(&self.rules.get());
         let is_awaited = !self.waiting_fetches.borrow().is_empty();
@@ -324,7 +334,8 @@ impl SharePartition {
         let leader_epoch = self.leader_epoch;
         let mut state = persister::ask(shard, &self.key, &Operation::Read { leader_epoch }).await?;
         if state.start_offset < 0 {
-            // written at once: after a crash `latest` would be later, and the records between be lost
+            // Persist the start offset now. After a crash, `latest` would resolve to a later offset
+            // and skip the records in between.
             state = State {
                 leader_epoch,
                 start_offset: self.first_offset(shard).await?,
@@ -339,7 +350,7 @@ impl SharePartition {
         Ok(())
     }
 
-    /// Of a group that has never fetched here.
+    /// Returns the start offset for a group that has never fetched from this partition.
     async fn first_offset(&self, shard: &Rc<Shard>) -> Result<i64, ErrorCode> {
         let bounds = self.log.bounds();
         match self.rules.get().reset {
@@ -372,13 +383,14 @@ impl SharePartition {
                 .write(&shard)
                 .await
                 .inspect_err(|error| self.end(&shard, *error));
-            tell(waiting, written.err().unwrap_or(ErrorCode::None));
+            notify_all(waiting, written.err().unwrap_or(ErrorCode::None));
         }
         self.is_writing.set(false);
-        self.look_again();
+        self.notify_changed();
     }
 
-    /// While the coordinator is away the locks hold, and the write is tried again.
+    /// Persists the changes. While the coordinator is unavailable, the locks are kept and the write
+    /// is retried.
     async fn write(&self, shard: &Rc<Shard>) -> Result<(), ErrorCode> {
         let (true, Some(state_epoch)) = (self.window.borrow().is_changed(), self.state_epoch.get())
         else {
@@ -395,20 +407,20 @@ impl SharePartition {
                 Err(ErrorCode::CoordinatorNotAvailable) if !shard.stop.is_requested() => {
                     self.check(shard)?
                 }
-                written => return written.map(drop).map_err(for_clients),
+                written => return written.map(drop).map_err(to_client_error),
             }
         }
     }
 }
 
-fn tell<T: Copy>(waiting: impl IntoIterator<Item = Sender<T>>, what: T) {
+fn notify_all<T: Copy>(waiting: impl IntoIterator<Item = Sender<T>>, value: T) {
     for waiter in waiting {
-        let _is_gone = waiter.try_send(what).is_err();
+        let _is_gone = waiter.try_send(value).is_err();
     }
 }
 
-/// An error of the coordinator as a member hears it.
-fn for_clients(error: ErrorCode) -> ErrorCode {
+/// Maps a share coordinator error to the error that the member receives.
+fn to_client_error(error: ErrorCode) -> ErrorCode {
     if matches!(
         error,
         ErrorCode::FencedLeaderEpoch

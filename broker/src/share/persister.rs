@@ -1,4 +1,4 @@
-//! The way to the coordinator of a share partition's state, on this broker or another. Shell.
+//! The client of the share coordinator, which may be on this broker or another. Shell.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -15,22 +15,22 @@ use crate::metadata::image::{SHARE_STATE_TOPIC, TopicImage};
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
 
-/// For one answer of another broker, and for all attempts together.
-const PATIENCE: Duration = Duration::from_secs(6);
-const ASKED_AT_ONCE: usize = 64;
+/// The timeout for one remote request, and also for all attempts together.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(6);
+const IN_FLIGHT_MAX: usize = 64;
 
-/// The state after a `Read` or a `Summarize`, else an empty one.
+/// The state for a `Read` or a `Summarize`, otherwise an empty state.
 pub(crate) type Answer = Result<State, ErrorCode>;
 
-/// Tries again while the coordinator moves or loads.
+/// Runs an operation on the coordinator, and retries while the coordinator moves or loads.
 ///
 /// # Errors
-/// The coordinator's; `COORDINATOR_NOT_AVAILABLE` when it is not known whether the operation was done.
+/// The coordinator's error, or `COORDINATOR_NOT_AVAILABLE` if the outcome is unknown.
 pub(super) async fn ask(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> Answer {
-    ask_until(shard, key, operation, clock::monotonic() + PATIENCE).await
+    ask_until(shard, key, operation, clock::monotonic() + REQUEST_TIMEOUT).await
 }
 
-/// The same for many; the answers come in no order.
+/// Runs many operations concurrently. The results are in no particular order.
 pub(crate) async fn ask_all(
     shard: &Rc<Shard>,
     all: Vec<(ShareKey, Operation)>,
@@ -38,7 +38,7 @@ pub(crate) async fn ask_all(
     if !all.is_empty() {
         internal_topic::ensure(shard, &shard.settings.share_state_topic).await; // once for all
     }
-    let (shard, deadline) = (Rc::clone(shard), clock::monotonic() + PATIENCE);
+    let (shard, deadline) = (Rc::clone(shard), clock::monotonic() + REQUEST_TIMEOUT);
     let ask_one = move |(key, operation)| {
         let shard = Rc::clone(&shard);
         async move {
@@ -46,7 +46,7 @@ pub(crate) async fn ask_all(
             (key, answer)
         }
     };
-    tasks::for_each(all, ASKED_AT_ONCE, ask_one).await
+    tasks::for_each(all, IN_FLIGHT_MAX, ask_one).await
 }
 
 async fn ask_until(
@@ -63,7 +63,7 @@ async fn ask_until(
             Err(error @ (CoordinatorLoadInProgress | CoordinatorNotAvailable | NotCoordinator)) => {
                 error
             }
-            // the coordinator's metadata may be behind
+            // The coordinator's metadata may be stale.
             Err(error @ UnknownTopicOrPartition) if exists(shard, key) => error,
             answer => {
                 shard.stalls.clear(Activity::Coordinator, key.id);
@@ -78,7 +78,7 @@ async fn ask_until(
     }
 }
 
-/// Returns the backoff before the next attempt.
+/// Reports the stall and returns the backoff before the next attempt.
 fn report_stall(shard: &Shard, key: &ShareKey, error: ErrorCode) -> Duration {
     let image = shard.image();
     let group = &key.group;
@@ -109,14 +109,14 @@ async fn ask_once(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> A
                 let _connection = shard.shares.requests_to(leader).acquire(1).await;
                 wire::ask(shard, leader, key, operation).await
             };
-            let answered = tasks::timeout(PATIENCE, Box::pin(request)).await;
+            let answered = tasks::timeout(REQUEST_TIMEOUT, Box::pin(request)).await;
             answered.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))
         }
         None => Err(ErrorCode::CoordinatorNotAvailable),
     }
 }
 
-/// Of the coordinator on this broker.
+/// Runs an operation on a coordinator of this broker.
 pub(crate) async fn ask_here(shard: &Rc<Shard>, key: ShareKey, operation: Operation) -> Answer {
     let place = coordinator::place_of::<States>(shard, &key.to_string())?;
     if key.id.1 < 0 {
@@ -124,12 +124,15 @@ pub(crate) async fn ask_here(shard: &Rc<Shard>, key: ShareKey, operation: Operat
     } else if !exists(shard, &key) {
         return Err(ErrorCode::UnknownTopicOrPartition);
     }
-    let carry_out = move |owner: Rc<Shard>| async move {
+    let execute = move |owner: Rc<Shard>| async move {
         let running = coordinator::active::<States>(&owner, place.index).await?;
         let written = running.write(&owner, |states, now| {
             match states.decide(&key, &operation, now.wall_ms) {
                 Ok(change) => Decision::with(
-                    change.map(|it| (key.clone(), it)).into_iter().collect(),
+                    change
+                        .map(|change| (key.clone(), change))
+                        .into_iter()
+                        .collect(),
                     Ok(()),
                 ),
                 Err(error) => Decision::only(Err(error)),
@@ -143,7 +146,7 @@ pub(crate) async fn ask_here(shard: &Rc<Shard>, key: ShareKey, operation: Operat
             }
         }
     };
-    shard.ask(place.owner, carry_out).await
+    shard.ask(place.owner, execute).await
 }
 
 fn exists(shard: &Shard, key: &ShareKey) -> bool {

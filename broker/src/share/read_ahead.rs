@@ -1,4 +1,5 @@
-//! A piece of a log in memory, batch by batch: members that take a few records each share one read. Shell.
+//! Buffers a chunk of a log by batch, so that members that acquire a few records each share one
+//! read. Shell.
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -13,7 +14,7 @@ use crate::tiering::read;
 
 const PIECE_BYTES: usize = 128 << 10;
 
-/// Offsets without a hole; those that have nothing for a member are without bytes.
+/// A contiguous range of offsets. Parts without deliverable records have no bytes.
 #[derive(Debug)]
 pub(super) struct ReadAhead {
     isolation: Isolation,
@@ -39,9 +40,10 @@ impl ReadAhead {
             }
             offset = header.next_offset();
             let is_aborted = header.is_transactional()
-                && aborted.iter().any(|it| {
-                    it.producer_id == header.producer_id
-                        && (it.first_offset..it.last_offset).contains(&header.base_offset)
+                && aborted.iter().any(|transaction| {
+                    transaction.producer_id == header.producer_id
+                        && (transaction.first_offset..transaction.last_offset)
+                            .contains(&header.base_offset)
                 });
             let has_records = !is_aborted && !header.is_control() && header.records_count > 0;
             parts.push((
@@ -52,7 +54,8 @@ impl ReadAhead {
         Ok(Self { isolation, parts })
     }
 
-    /// From the part on that has this offset; none when no part has.
+    /// Returns the parts from the one that contains `offset`, or an empty slice if none contains
+    /// it.
     pub(super) fn from(&self, offset: i64, isolation: Isolation) -> &[(Range<i64>, Option<Bytes>)] {
         match &self.parts[self
             .parts

@@ -1,5 +1,5 @@
-//! Share sessions: the partitions that a member fetches from, so that a request names only what changes. A session lives and
-//! ends with its connection. Pure but for the count of all of the broker's.
+//! Share sessions track the partitions that a member fetches from, so that a request lists only the
+//! changes. A session ends with its connection. Pure but for the broker-wide session count.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub(crate) struct Session {
     pub(crate) holder: Holder,
     next_epoch: i32,
     pub(crate) fetched: BTreeSet<PartitionId>,
-    /// Those where it may have records, also if it fetches from them no more.
+    /// The partitions in which it may hold records, including those that it no longer fetches from.
     pub(crate) visited: BTreeSet<PartitionId>,
 }
 
@@ -33,43 +33,41 @@ impl Drop for Session {
     }
 }
 
-/// A group's id and a member's.
+/// A group id and a member id.
 pub(crate) type Whose = (String, String);
 
-/// Those of one connection.
+/// The share sessions of one connection.
 #[derive(Debug, Default)]
 pub(crate) struct Sessions(BTreeMap<Whose, Session>);
 
 impl Sessions {
-    /// Takes a request into its session, which the first epoch opens. One that takes the place of another has its locks.
+    /// Validates a request's epoch and returns its session. The initial epoch opens a session; one
+    /// that replaces an existing session inherits its locks.
     pub(crate) fn enter(
         &mut self,
-        whose: &Whose,
+        key: &Whose,
         epoch: i32,
         open_max: usize,
     ) -> Result<&mut Session, ErrorCode> {
-        if epoch == FIRST_EPOCH && !self.0.contains_key(whose) {
+        if epoch == FIRST_EPOCH && !self.0.contains_key(key) {
             OPEN.try_update(Relaxed, Relaxed, |open| {
                 (open < open_max).then_some(open + 1)
             })
             .map_err(|_| ErrorCode::ShareSessionLimitReached)?;
             let holder = Holder {
-                member: whose.1.as_str().into(),
+                member: key.1.as_str().into(),
                 session: NEXT_NUMBER.fetch_add(1, Relaxed),
             };
             let session = Session {
-                group: whose.0.as_str().into(),
+                group: key.0.as_str().into(),
                 holder,
                 next_epoch: FIRST_EPOCH,
                 fetched: BTreeSet::new(),
                 visited: BTreeSet::new(),
             };
-            self.0.insert(whose.clone(), session);
+            self.0.insert(key.clone(), session);
         }
-        let session = self
-            .0
-            .get_mut(whose)
-            .ok_or(ErrorCode::ShareSessionNotFound)?;
+        let session = self.0.get_mut(key).ok_or(ErrorCode::ShareSessionNotFound)?;
         match epoch {
             FIRST_EPOCH | LAST_EPOCH => session.fetched.clear(),
             _ if epoch == session.next_epoch => {}
@@ -79,9 +77,9 @@ impl Sessions {
         Ok(session)
     }
 
-    /// Unless it was opened again behind its last request.
-    pub(crate) fn remove_closed(&mut self, whose: &Whose) -> Option<Session> {
-        (self.0.get(whose)?.next_epoch == FIRST_EPOCH).then(|| self.0.remove(whose))?
+    /// Removes a closed session, unless a later request has reopened it.
+    pub(crate) fn remove_closed(&mut self, key: &Whose) -> Option<Session> {
+        (self.0.get(key)?.next_epoch == FIRST_EPOCH).then(|| self.0.remove(key))?
     }
 
     pub(crate) fn into_all(self) -> impl Iterator<Item = Session> {

@@ -1,4 +1,4 @@
-//! What is kept of a share partition, and what its coordinator can be asked. Pure.
+//! The persistent state of a share partition, and the operations of the share coordinator. Pure.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,14 +9,14 @@ use protocol::types::Uuid;
 
 use crate::partition::table::PartitionId;
 
-/// Kafka's numbers of the states that are written.
+/// Kafka's ids of the delivery states that are persisted.
 pub(crate) const AVAILABLE: i8 = 0;
 pub(crate) const ACKNOWLEDGED: i8 = 2;
 pub(crate) const ARCHIVED: i8 = 4;
-/// A start offset before the first fetch; in an update, one that stays.
+/// The start offset before the first fetch. In an update, it leaves the start offset unchanged.
 pub(crate) const NO_OFFSET: i64 = -1;
 
-/// A topic partition as one share group sees it.
+/// Identifies a share partition: a topic partition as one share group consumes it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ShareKey {
     pub(crate) group: Arc<str>,
@@ -31,7 +31,7 @@ impl ShareKey {
         }
     }
 
-    /// As `FindCoordinator` has it; a group's id may have colons of its own.
+    /// Parses the key of a `FindCoordinator` request. The group id may itself contain colons.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut parts = text.rsplitn(3, ':');
         let (partition, topic): (i32, Uuid) =
@@ -54,25 +54,25 @@ impl fmt::Display for ShareKey {
     }
 }
 
-/// All of a share partition, or what has changed.
+/// The full state of a share partition, or a delta.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct State {
     pub(crate) state_epoch: i32,
     pub(crate) leader_epoch: i32,
     pub(crate) start_offset: i64,
-    /// Offsets from the start on that are finished; -1 when that is not known.
+    /// The number of acknowledged or archived offsets from the start offset on, or -1 if unknown.
     pub(crate) finished: i32,
     pub(crate) batches: Vec<StateBatch>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Operation {
-    /// Replaces whatever there is.
+    /// Replaces any existing state.
     Initialize {
         state_epoch: i32,
         start_offset: i64,
     },
-    /// Fences earlier leaders.
+    /// Reads the state and fences earlier leaders.
     Read {
         leader_epoch: i32,
     },
@@ -81,7 +81,8 @@ pub(crate) enum Operation {
     Summarize,
 }
 
-/// State batches as another message has them: each has a type of its own for the same four fields.
+/// Converts state batches between messages, each of which has its own type for the same four
+/// fields.
 macro_rules! converted {
     ($batches:expr, $($to:ident)::+) => {
         ($batches.iter())
@@ -96,8 +97,8 @@ macro_rules! converted {
 }
 pub(crate) use converted;
 
-/// The same offsets from `start` on, in order and in as few batches as can be. Where two overlap the higher delivery count
-/// wins, then the higher state: so the order in which they came does not matter.
+/// Merges the batches from `start` on into as few sorted batches as possible. Where two overlap,
+/// the higher delivery count wins and then the higher state, so the input order does not matter.
 pub(crate) fn combined<'a>(
     batches: impl IntoIterator<Item = &'a StateBatch>,
     start: i64,
@@ -120,11 +121,16 @@ pub(crate) fn combined<'a>(
         if let Some(&(delivery_count, delivery_state)) = open.keys().next_back()
             && from < offset
         {
-            let goes_on = |it: &mut StateBatch| {
-                (it.last_offset + 1, it.delivery_count, it.delivery_state)
-                    == (from, delivery_count, delivery_state)
+            let is_contiguous = |previous: &mut StateBatch| {
+                (
+                    previous.last_offset + 1,
+                    previous.delivery_count,
+                    previous.delivery_state,
+                ) == (from, delivery_count, delivery_state)
             };
-            let first_offset = all.pop_if(goes_on).map_or(from, |it| it.first_offset);
+            let first_offset = all
+                .pop_if(is_contiguous)
+                .map_or(from, |previous| previous.first_offset);
             all.push(StateBatch {
                 first_offset,
                 last_offset: offset - 1,

@@ -20,7 +20,7 @@ use crate::coordinator::machine::{Decision, EncodedRecord, Machine, Now, Replay,
 use crate::group::record::{decode_value, versioned};
 use crate::metadata::image::ClusterImage;
 
-/// In a request: not to be compared, and not to be taken up.
+/// An epoch in a request that is neither validated nor stored.
 const NO_EPOCH: i32 = -1;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -30,18 +30,18 @@ pub(crate) enum Change {
     End,
 }
 
-/// The log is due to be made short.
+/// The effect that starts pruning the log.
 #[derive(Debug)]
 pub(crate) struct Prune;
 
 #[derive(Debug)]
 pub(crate) struct States {
-    /// Each with the number of its updates since the last snapshot.
+    /// Each state, with the number of updates since its last snapshot.
     states: BTreeMap<ShareKey, (ShareSnapshotValue, usize)>,
     updates_max: usize,
     prune_interval: Duration,
     prune_at: Duration,
-    /// Records in the log; one for each state would do.
+    /// The number of records in the log. One per state is the minimum.
     records: usize,
 }
 
@@ -56,7 +56,7 @@ impl States {
         }
     }
 
-    /// What an operation writes, if anything.
+    /// Validates an operation and returns the change to write, if any.
     pub(super) fn decide(
         &self,
         key: &ShareKey,
@@ -112,7 +112,7 @@ impl States {
             if is_older(written.state_epoch, state.state_epoch) {
                 return Err(ErrorCode::FencedStateEpoch);
             }
-            // a write that was given up and comes late must not bring finished records back
+            // A delayed write that had timed out must not make finished records available again.
             if written.start_offset == NO_OFFSET || written.start_offset >= state.start_offset {
                 update.start_offset = state.start_offset.max(written.start_offset);
                 update.delivery_complete_count = written.finished;
@@ -133,16 +133,19 @@ impl States {
             finished: -1,
             ..State::default()
         };
-        self.states.get(key).map_or_else(unknown, |(it, _)| State {
-            state_epoch: it.state_epoch,
-            leader_epoch: it.leader_epoch,
-            start_offset: it.start_offset,
-            finished: it.delivery_complete_count,
-            batches: it.state_batches.clone(),
-        })
+        self.states
+            .get(key)
+            .map_or_else(unknown, |(snapshot, _)| State {
+                state_epoch: snapshot.state_epoch,
+                leader_epoch: snapshot.leader_epoch,
+                start_offset: snapshot.start_offset,
+                finished: snapshot.delivery_complete_count,
+                batches: snapshot.state_batches.clone(),
+            })
     }
 
-    /// The keys that are to be written again so that all records before can go; none when that is not due, or gains nothing.
+    /// Returns the keys to snapshot so that all earlier records can be deleted, or `None` if
+    /// pruning is not due or would remove nothing.
     pub(super) fn begin_pruning(
         &mut self,
         now: Now,
@@ -163,8 +166,8 @@ impl States {
         })
     }
 
-    /// A snapshot of each; the states of deleted topics end.
-    pub(super) fn written_again(
+    /// Writes a snapshot for each key, or a tombstone if its topic is deleted.
+    pub(super) fn snapshot_all(
         &self,
         keys: &[ShareKey],
         now: Now,
@@ -217,7 +220,7 @@ impl Machine for States {
         Self::empty(&settings.groups.share)
     }
 
-    /// Both kinds of keys have the same fields.
+    /// Snapshot keys and update keys have the same fields.
     fn encode((key, change): &Self::Record) -> EncodedRecord {
         let (kind, value) = match change {
             Change::Snapshot(value) => (ShareSnapshotKey::TYPE, Some(versioned(0, value, 0))),
@@ -267,7 +270,7 @@ impl Machine for States {
             Change::Snapshot(state) => drop(self.states.insert(key, (state, 0))),
             Change::End => drop(self.states.remove(&key)),
             Change::Update(update) => {
-                // without a state its snapshot was pruned, and a later one follows
+                // If there is no state, its snapshot was pruned and a later snapshot follows.
                 if let Some((state, updates)) = self.states.get_mut(&key) {
                     (*state, *updates) = (updated(state, &update), *updates + 1);
                 }
@@ -281,7 +284,7 @@ impl Machine for States {
         self.prune_at = now.monotonic + self.prune_interval;
     }
 
-    /// None while a pruning is due and has not begun.
+    /// Returns `None` while a pruning is due but has not begun.
     fn next_deadline(&mut self) -> Option<Duration> {
         Some(self.prune_at).filter(|at| *at != Duration::MAX)
     }

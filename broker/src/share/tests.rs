@@ -7,7 +7,7 @@ use proptest::test_runner::RngSeed;
 use protocol::error_code::ErrorCode;
 use protocol::types::Uuid;
 
-use super::acknowledgement::{self, Verdict};
+use super::acknowledgement::{self, AcknowledgeType};
 use super::state::{Operation, ShareKey, State};
 use super::states::States;
 use super::window::{Appetite, Holder, Window};
@@ -78,9 +78,9 @@ fn fetch(
         batch_size: 10,
     };
     let (mut acquired, first) = (Vec::new(), window.next_offset(&RULES).unwrap_or(END));
-    (first / BATCH..END / BATCH).all(|it| {
+    (first / BATCH..END / BATCH).all(|index| {
         window.acquire(
-            &(it * BATCH..(it + 1) * BATCH),
+            &(index * BATCH..(index + 1) * BATCH),
             &mut appetite,
             &mut acquired,
             &RULES,
@@ -89,7 +89,9 @@ fn fetch(
     });
     acquired
         .iter()
-        .flat_map(|it| (it.first_offset..=it.last_offset).map(|offset| (offset, it.delivery_count)))
+        .flat_map(|range| {
+            (range.first_offset..=range.last_offset).map(|offset| (offset, range.delivery_count))
+        })
         .collect()
 }
 
@@ -119,58 +121,68 @@ proptest! {
 
 fn run(steps: &[(usize, String, usize, i64)]) {
     let (mut window, mut states) = (Window::new(0, &[]), initialized());
-    let mut model: std::collections::BTreeMap<_, _> =
-        (0..END).map(|it| (it, Modelled::default())).collect();
+    let mut model: std::collections::BTreeMap<_, _> = (0..END)
+        .map(|offset| (offset, Modelled::default()))
+        .collect();
     for (now, (kind, member, ahead, count)) in (0..).map(Duration::from_secs).zip(steps) {
         window.unlock(&RULES, |_, until| until <= now);
         model
             .values_mut()
-            .filter(|it| it.lock.as_ref().is_some_and(|it| it.1 <= now))
-            .for_each(|it| it.unlock(false));
+            .filter(|record| record.lock.as_ref().is_some_and(|lock| lock.1 <= now))
+            .for_each(|record| record.unlock(false));
         ask(&mut states, &Operation::Write(window.take_changes())).unwrap();
         let (state, lock) = (
             states.state(&key()),
             Some((member.clone(), now + RULES.lock_time)),
         );
         assert_eq!(
-            Ok(model.values().filter(|it| it.is_finished).count()),
+            Ok(model.values().filter(|record| record.is_finished).count()),
             usize::try_from(state.start_offset + i64::from(state.finished))
         );
         if *kind == 0 {
             window = Window::new(state.start_offset, &state.batches); // a crash
             model
                 .values_mut()
-                .for_each(|it| it.deliveries -= i16::from(it.lock.take().is_some()));
+                .for_each(|record| record.deliveries -= i16::from(record.lock.take().is_some()));
         } else if *kind < 4 {
             let got = fetch(&mut window, member, *count, *kind == 1, now);
             assert!(*kind != 1 || i64::try_from(got.len()).unwrap() <= *count);
             for (offset, deliveries) in got {
-                let it = model.get_mut(&offset).unwrap();
-                assert!(it.lock.is_none() && !it.is_finished && deliveries == it.deliveries + 1);
+                let record = model.get_mut(&offset).unwrap();
+                assert!(
+                    record.lock.is_none()
+                        && !record.is_finished
+                        && deliveries == record.deliveries + 1
+                );
                 assert!(offset < state.start_offset + RULES.locks_max + BATCH);
-                (it.lock, it.deliveries) = (lock.clone(), deliveries);
+                (record.lock, record.deliveries) = (lock.clone(), deliveries);
             }
         } else if let Some(first) = (state.start_offset..END - count).nth(*ahead) {
-            let verdict = [
-                Verdict::Accept,
-                Verdict::Release,
-                Verdict::Reject,
-                Verdict::Renew,
+            let acknowledge_type = [
+                AcknowledgeType::Accept,
+                AcknowledgeType::Release,
+                AcknowledgeType::Reject,
+                AcknowledgeType::Renew,
             ][kind % 4];
             let is_own = model
                 .range(first..first + count)
-                .all(|(_, it)| it.lock.as_ref().is_some_and(|it| it.0 == *member));
+                .all(|(_, record)| record.lock.as_ref().is_some_and(|lock| lock.0 == *member));
             assert_eq!(
                 window
-                    .acknowledge(member, &vec![(first..first + count, verdict)], &RULES, now)
+                    .acknowledge(
+                        member,
+                        &vec![(first..first + count, acknowledge_type)],
+                        &RULES,
+                        now
+                    )
                     .is_ok(),
                 is_own
             );
-            for (_, it) in model.range_mut(first..first + count).filter(|_| is_own) {
-                if verdict == Verdict::Renew {
-                    it.lock.clone_from(&lock);
+            for (_, record) in model.range_mut(first..first + count).filter(|_| is_own) {
+                if acknowledge_type == AcknowledgeType::Renew {
+                    record.lock.clone_from(&lock);
                 } else {
-                    it.unlock(verdict != Verdict::Release);
+                    record.unlock(acknowledge_type != AcknowledgeType::Release);
                 }
             }
         }
@@ -238,7 +250,10 @@ fn acknowledgements_become_runs_or_are_refused() {
         |batches: &[(i64, i64, &[i8])]| acknowledgement::read(batches.iter().copied(), false);
     assert_eq!(
         read(&[(0, 4, &[1]), (5, 7, &[1, 0, 3])]),
-        Ok(vec![(0..6, Verdict::Accept), (6..8, Verdict::Reject)])
+        Ok(vec![
+            (0..6, AcknowledgeType::Accept),
+            (6..8, AcknowledgeType::Reject)
+        ])
     );
     for wrong in [
         (3, 2, &[1][..]),

@@ -1,7 +1,9 @@
-//! The offsets of a share partition that are in flight: who has each, and how often it was delivered. Pure.
+//! The in-flight records of a share partition: which member holds each, and its delivery count.
+//! Pure.
 //!
-//! Everything before the start is finished, nothing from the end on was ever read. Between them lie spans, each as long as its
-//! offsets agree. A change counts at once, and is noted for the next write.
+//! All offsets before the start offset are finished, and no offset from the end offset on has been
+//! read. Between them are spans, each a maximal range of offsets with the same state. A change
+//! takes effect immediately and is queued for the next write.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -11,11 +13,12 @@ use std::time::Duration;
 use protocol::error_code::ErrorCode;
 use protocol::messages::share_fetch_response::AcquiredRecords;
 
-use super::acknowledgement::{Acknowledgements, Verdict};
+use super::acknowledgement::{AcknowledgeType, Acknowledgements};
 use super::state::{ACKNOWLEDGED, ARCHIVED, AVAILABLE, State, StateBatch, combined};
 use crate::config::share_groups::DeliveryRules;
 
-/// A member in one of its sessions: it may acknowledge what it got in any, and the end of one frees only that one's records.
+/// The holder of a lock: a member in one of its sessions. The member may acknowledge records from
+/// any of its sessions, but closing a session releases only that session's records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Holder {
     pub(crate) member: Arc<str>,
@@ -23,7 +26,7 @@ pub(crate) struct Holder {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Standing {
+enum RecordState {
     Available,
     Locked(Holder, Duration),
     /// Acknowledged or archived.
@@ -33,18 +36,18 @@ enum Standing {
 #[derive(Clone, Debug)]
 struct Span {
     end: i64,
-    standing: Standing,
+    record_state: RecordState,
     deliveries: i16,
 }
 
-/// What one fetch may still take.
+/// Limits what one fetch may still acquire.
 #[derive(Clone, Debug)]
 pub(crate) struct Appetite {
     pub(crate) holder: Holder,
     pub(crate) records: i64,
-    /// Not more than these records, also if a batch of the log is cut for it (KIP-1206).
+    /// Whether `records` is a strict limit, even if that splits a record batch (KIP-1206).
     pub(crate) is_exact: bool,
-    /// A range of acquired records ends at the first end of a log batch after so many.
+    /// A range of acquired records ends at the first batch boundary after this many records.
     pub(crate) batch_size: i64,
 }
 
@@ -52,15 +55,16 @@ pub(crate) struct Appetite {
 pub(super) struct Window {
     start: i64,
     end: i64,
-    /// By their first offsets, without a hole.
+    /// Contiguous spans, keyed by their first offset.
     spans: BTreeMap<i64, Span>,
-    /// Since the last write.
+    /// The changes since the last write.
     changes: Vec<StateBatch>,
     is_changed: bool,
 }
 
 impl Window {
-    /// Offsets between the batches were never acknowledged: they are available.
+    /// Restores a window. Offsets between the batches were never acknowledged, so they are
+    /// available.
     pub(super) fn new(start: i64, batches: &[StateBatch]) -> Self {
         let mut window = Self {
             start,
@@ -68,36 +72,38 @@ impl Window {
             ..Self::default()
         };
         for batch in combined(batches, start) {
-            let standing = match batch.delivery_state {
-                ..ACKNOWLEDGED => Standing::Available,
-                state => Standing::Finished(state),
+            let record_state = match batch.delivery_state {
+                ..ACKNOWLEDGED => RecordState::Available,
+                state => RecordState::Finished(state),
             };
             window.extend(batch.last_offset + 1);
             window.set(
                 batch.first_offset..batch.last_offset + 1,
-                standing,
+                record_state,
                 batch.delivery_count,
             );
         }
         window
     }
 
-    /// Where a fetch reads; none while the window is full and nothing in it is to be delivered again.
+    /// Returns the next fetch offset, or `None` if the window is full and has nothing to redeliver.
     pub(super) fn next_offset(&self, rules: &DeliveryRules) -> Option<i64> {
         let room_end = self.start.saturating_add(rules.locks_max);
         let mut available = self
             .spans
             .iter()
-            .filter(|(_, span)| span.standing == Standing::Available);
+            .filter(|(_, span)| span.record_state == RecordState::Available);
         let again = available.find(|(first, span)| span.deliveries > 0 || **first < room_end);
         again
             .map(|(first, _)| *first)
             .or_else(|| (self.end < room_end).then_some(self.end))
     }
 
-    /// Locks what is available of one batch of the log, and adds it to `acquired`; false when the fetch takes no more here.
+    /// Locks the available records of one batch and adds them to `acquired`. Returns false if the
+    /// fetch should stop acquiring from this partition.
     ///
-    /// Records that have failed often come in ever smaller parts, and alone at last: a bad one takes no others with it.
+    /// Records that have failed repeatedly are delivered in ever smaller ranges, and finally alone,
+    /// so that a poison record does not cause its neighbours to be archived.
     pub(super) fn acquire(
         &mut self,
         batch: &Range<i64>,
@@ -112,7 +118,9 @@ impl Window {
         }
         self.extend(batch.end);
         let suspect_from = ((rules.deliveries_max + 1) / 2).max(2);
-        for (offsets, deliveries) in self.find(batch, |it| *it == Standing::Available) {
+        for (offsets, deliveries) in self.find(batch, |record_state| {
+            *record_state == RecordState::Available
+        }) {
             let is_suspect = deliveries >= suspect_from;
             let room = if deliveries == 0 {
                 room_end - offsets.start
@@ -133,14 +141,15 @@ impl Window {
             }
             let taken = offsets.start..offsets.end.min(offsets.start.saturating_add(most));
             let delivery_count = deliveries.saturating_add(1);
-            let goes_on = |it: &mut AcquiredRecords| {
+            let is_contiguous = |previous: &mut AcquiredRecords| {
                 let has_room =
-                    appetite.is_exact || taken.start - it.first_offset < appetite.batch_size;
-                (it.last_offset + 1, it.delivery_count) == (taken.start, delivery_count) && has_room
+                    appetite.is_exact || taken.start - previous.first_offset < appetite.batch_size;
+                (previous.last_offset + 1, previous.delivery_count) == (taken.start, delivery_count)
+                    && has_room
             };
             let first_offset = acquired
-                .pop_if(goes_on)
-                .map_or(taken.start, |it| it.first_offset);
+                .pop_if(is_contiguous)
+                .map_or(taken.start, |previous| previous.first_offset);
             acquired.push(AcquiredRecords {
                 first_offset,
                 last_offset: taken.end - 1,
@@ -149,7 +158,7 @@ impl Window {
             appetite.records -= taken.end - taken.start;
             self.set(
                 taken,
-                Standing::Locked(appetite.holder.clone(), now + rules.lock_time),
+                RecordState::Locked(appetite.holder.clone(), now + rules.lock_time),
                 delivery_count,
             );
             if is_suspect {
@@ -159,17 +168,21 @@ impl Window {
         appetite.records > 0
     }
 
-    /// Archives offsets without a record for anybody: compacted, deleted, aborted, or those of markers.
-    pub(super) fn pass_over(&mut self, offsets: &Range<i64>) {
+    /// Archives offsets that have no deliverable record: compacted, deleted, aborted, or control
+    /// records.
+    pub(super) fn archive_gap(&mut self, offsets: &Range<i64>) {
         if offsets.start.max(self.start) < offsets.end {
             self.extend(offsets.end);
-            for (offsets, deliveries) in self.find(offsets, |it| *it == Standing::Available) {
+            for (offsets, deliveries) in self.find(offsets, |record_state| {
+                *record_state == RecordState::Available
+            }) {
                 self.settle(offsets, ARCHIVED, deliveries);
             }
         }
     }
 
-    /// All of them count, or none. What lies before the start is finished, and saying it again does no harm.
+    /// Applies all acknowledgements or none. Offsets before the start offset are already finished,
+    /// and acknowledging them again is harmless.
     pub(super) fn acknowledge(
         &mut self,
         member: &str,
@@ -177,9 +190,8 @@ impl Window {
         rules: &DeliveryRules,
         now: Duration,
     ) -> Result<(), ErrorCode> {
-        let is_foreign =
-            |it: &Standing| !matches!(it, Standing::Locked(holder, _) if *holder.member == *member);
-        for (offsets, verdict) in all {
+        let is_foreign = |record_state: &RecordState| !matches!(record_state, RecordState::Locked(holder, _) if *holder.member == *member);
+        for (offsets, acknowledge_type) in all {
             if offsets.end > self.end {
                 return Err(if self.spans.is_empty() {
                     ErrorCode::InvalidRecordState
@@ -187,43 +199,44 @@ impl Window {
                     ErrorCode::InvalidRequest
                 });
             } else if !self.find(offsets, is_foreign).is_empty()
-                || (*verdict == Verdict::Renew && !rules.may_renew)
+                || (*acknowledge_type == AcknowledgeType::Renew && !rules.may_renew)
             {
                 return Err(ErrorCode::InvalidRecordState);
             }
         }
-        for (offsets, verdict) in all {
+        for (offsets, acknowledge_type) in all {
             for (offsets, deliveries) in self.find(offsets, |_| true) {
-                match verdict {
-                    Verdict::Accept => self.settle(offsets, ACKNOWLEDGED, deliveries),
-                    Verdict::Reject => self.settle(offsets, ARCHIVED, deliveries),
-                    Verdict::Release => self.give_back(offsets, deliveries, rules),
-                    Verdict::Renew => self.renew(offsets, now + rules.lock_time),
+                match acknowledge_type {
+                    AcknowledgeType::Accept => self.settle(offsets, ACKNOWLEDGED, deliveries),
+                    AcknowledgeType::Reject => self.settle(offsets, ARCHIVED, deliveries),
+                    AcknowledgeType::Release => self.release(offsets, deliveries, rules),
+                    AcknowledgeType::Renew => self.renew(offsets, now + rules.lock_time),
                 }
             }
         }
         Ok(())
     }
 
-    /// Ends the locks that `is_over` says of, by holder and deadline; their deliveries count.
+    /// Releases the locks for whose holder and deadline `is_over` returns true. Their delivery
+    /// counts are kept.
     pub(super) fn unlock(
         &mut self,
         rules: &DeliveryRules,
         is_over: impl Fn(&Holder, Duration) -> bool,
     ) {
-        let is_over = |it: &Standing| matches!(it, Standing::Locked(holder, until) if is_over(holder, *until));
+        let is_over = |record_state: &RecordState| matches!(record_state, RecordState::Locked(holder, until) if is_over(holder, *until));
         for (offsets, deliveries) in self.find(&(self.start..self.end), is_over) {
-            self.give_back(offsets, deliveries, rules);
+            self.release(offsets, deliveries, rules);
         }
     }
 
-    /// When the first lock runs out.
+    /// Returns when the earliest lock expires.
     pub(super) fn next_deadline(&self) -> Option<Duration> {
         self.spans
             .values()
-            .filter_map(|span| match span.standing {
-                Standing::Locked(_, until) => Some(until),
-                Standing::Available | Standing::Finished(_) => None,
+            .filter_map(|span| match span.record_state {
+                RecordState::Locked(_, until) => Some(until),
+                RecordState::Available | RecordState::Finished(_) => None,
             })
             .min()
     }
@@ -232,13 +245,13 @@ impl Window {
         self.is_changed
     }
 
-    /// What is to be written, without its epochs.
+    /// Takes the changes to persist. The caller fills in the epochs.
     pub(super) fn take_changes(&mut self) -> State {
         self.is_changed = false;
         let finished = self
             .spans
             .iter()
-            .filter(|(_, span)| matches!(span.standing, Standing::Finished(_)));
+            .filter(|(_, span)| matches!(span.record_state, RecordState::Finished(_)));
         let finished: i64 = finished.map(|(first, span)| span.end - first).sum();
         State {
             start_offset: self.start,
@@ -252,7 +265,7 @@ impl Window {
         if let Some((
             _,
             Span {
-                standing: Standing::Locked(holder, _),
+                record_state: RecordState::Locked(holder, _),
                 deliveries,
                 ..
             },
@@ -260,13 +273,13 @@ impl Window {
         {
             self.set(
                 offsets,
-                Standing::Locked(holder.clone(), until),
+                RecordState::Locked(holder.clone(), until),
                 *deliveries,
             );
         }
     }
 
-    fn give_back(&mut self, offsets: Range<i64>, deliveries: i16, rules: &DeliveryRules) {
+    fn release(&mut self, offsets: Range<i64>, deliveries: i16, rules: &DeliveryRules) {
         let state = if deliveries < rules.deliveries_max {
             AVAILABLE
         } else {
@@ -275,7 +288,7 @@ impl Window {
         self.settle(offsets, state, deliveries);
     }
 
-    /// A change that is written.
+    /// Applies a state change and queues it for the next write.
     fn settle(&mut self, offsets: Range<i64>, delivery_state: i8, delivery_count: i16) {
         self.is_changed = true;
         self.changes.push(StateBatch {
@@ -284,26 +297,26 @@ impl Window {
             delivery_state,
             delivery_count,
         });
-        let standing = if delivery_state == AVAILABLE {
-            Standing::Available
+        let record_state = if delivery_state == AVAILABLE {
+            RecordState::Available
         } else {
-            Standing::Finished(delivery_state)
+            RecordState::Finished(delivery_state)
         };
-        self.set(offsets, standing, delivery_count);
+        self.set(offsets, record_state, delivery_count);
     }
 
-    /// The parts of these offsets that stand so, with their deliveries.
+    /// Returns the subranges of `offsets` whose state matches, with their delivery counts.
     fn find(
         &self,
         offsets: &Range<i64>,
-        is_meant: impl Fn(&Standing) -> bool,
+        is_match: impl Fn(&RecordState) -> bool,
     ) -> Vec<(Range<i64>, i16)> {
         let spans = self
             .spans
             .range(..offsets.end)
             .rev()
             .take_while(|(_, span)| span.end > offsets.start);
-        let meant = spans.filter(|(_, span)| is_meant(&span.standing));
+        let meant = spans.filter(|(_, span)| is_match(&span.record_state));
         let mut found: Vec<_> = meant
             .map(|(first, span)| {
                 (
@@ -319,13 +332,18 @@ impl Window {
     fn extend(&mut self, end: i64) {
         if end > self.end {
             let first = std::mem::replace(&mut self.end, end);
-            self.set(first..end, Standing::Available, 0);
+            self.set(first..end, RecordState::Available, 0);
         }
     }
 
-    /// For offsets within one span, or right behind the last. Neighbours that agree become one; the start moves over what is
-    /// finished.
-    fn set(&mut self, Range { start, mut end }: Range<i64>, standing: Standing, deliveries: i16) {
+    /// Sets the state of offsets that lie within one span or directly after the last. Merges equal
+    /// neighbours, and advances the start offset past finished spans.
+    fn set(
+        &mut self,
+        Range { start, mut end }: Range<i64>,
+        record_state: RecordState,
+        deliveries: i16,
+    ) {
         for at in [end, start] {
             if let Some((_, span)) = self.spans.range_mut(..at).next_back()
                 && span.end > at
@@ -336,7 +354,8 @@ impl Window {
             }
         }
         self.spans.remove(&start);
-        let agrees = |span: &Span| span.standing == standing && span.deliveries == deliveries;
+        let agrees =
+            |span: &Span| span.record_state == record_state && span.deliveries == deliveries;
         if self.spans.get(&end).is_some_and(agrees) {
             end = self.spans.remove(&end).map_or(end, |behind| behind.end);
         }
@@ -349,12 +368,12 @@ impl Window {
             before.map_or(start, |(first, _)| *first),
             Span {
                 end,
-                standing,
+                record_state,
                 deliveries,
             },
         );
         while let Some(first) = self.spans.first_entry()
-            && matches!(first.get().standing, Standing::Finished(_))
+            && matches!(first.get().record_state, RecordState::Finished(_))
         {
             self.start = first.remove().end;
         }

@@ -1,4 +1,5 @@
-//! Operations on states as requests to the share coordinator of another broker, which may be one of Apache Kafka. Shell.
+//! Sends state operations to the share coordinator of another broker, which may run Apache Kafka.
+//! Shell.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::{
@@ -19,7 +20,8 @@ pub(super) async fn ask(
     operation: &Operation,
 ) -> Answer {
     let (topic_id, partition) = key.id;
-    /// The five APIs have one shape: the answer for the one partition that is asked about.
+    /// The five APIs have the same structure. This returns the response for the one requested
+    /// partition.
     macro_rules! ask {
         ($api:ident::{$request:ident, $topic:ident}, $partition:expr) => {{
             let partitions = vec![$partition];
@@ -31,7 +33,7 @@ pub(super) async fn ask(
             let answer = peers::ask(shard, broker, &$api::$request { group_id, topics }).await;
             let answer = answer
                 .ok()
-                .and_then(|mut it| it.results.pop()?.partitions.pop());
+                .and_then(|mut response| response.results.pop()?.partitions.pop());
             let answer = answer.ok_or(ErrorCode::CoordinatorNotAvailable)?;
             match ErrorCode::from_code(answer.error_code) {
                 Some(ErrorCode::None) => answer,
@@ -45,19 +47,19 @@ pub(super) async fn ask(
             state_epoch,
             start_offset,
         } => {
-            let asked = initialize::PartitionData {
+            let partition_data = initialize::PartitionData {
                 partition,
                 state_epoch,
                 start_offset,
             };
-            ask!(initialize::{InitializeShareGroupStateRequest, InitializeStateData}, asked);
+            ask!(initialize::{InitializeShareGroupStateRequest, InitializeStateData}, partition_data);
         }
         Operation::Read { leader_epoch } => {
-            let asked = read::PartitionData {
+            let partition_data = read::PartitionData {
                 partition,
                 leader_epoch,
             };
-            let read = ask!(read::{ReadShareGroupStateRequest, ReadStateData}, asked);
+            let read = ask!(read::{ReadShareGroupStateRequest, ReadStateData}, partition_data);
             (state.state_epoch, state.start_offset) = (read.state_epoch, read.start_offset);
             state.batches = converted!(read.state_batches, StateBatch);
         }
@@ -65,16 +67,15 @@ pub(super) async fn ask(
             ask!(write::{WriteShareGroupStateRequest, WriteStateData}, written(partition, changed));
         }
         Operation::Delete => {
-            let asked = delete::PartitionData { partition };
-            ask!(delete::{DeleteShareGroupStateRequest, DeleteStateData}, asked);
+            let partition_data = delete::PartitionData { partition };
+            ask!(delete::{DeleteShareGroupStateRequest, DeleteStateData}, partition_data);
         }
         Operation::Summarize => {
-            let asked = summarize::PartitionData {
+            let partition_data = summarize::PartitionData {
                 partition,
                 leader_epoch: 0,
             };
-            let read =
-                ask!(summarize::{ReadShareGroupStateSummaryRequest, ReadStateSummaryData}, asked);
+            let read = ask!(summarize::{ReadShareGroupStateSummaryRequest, ReadStateSummaryData}, partition_data);
             (state.leader_epoch, state.start_offset) = (read.leader_epoch, read.start_offset);
             state.finished = read.delivery_complete_count;
         }
