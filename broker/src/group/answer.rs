@@ -1,4 +1,4 @@
-//! Answers that are not given at once. Pure values.
+//! Delayed responses to `JoinGroup` and `SyncGroup`. Pure values.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::join_group_response::JoinGroupResponse;
@@ -6,23 +6,23 @@ use protocol::messages::sync_group_response::SyncGroupResponse;
 
 use crate::group::classic::{join_refused, sync_refused};
 
-/// Stands for a request that waits; whoever holds it owes it one [`Answer`].
+/// Identifies a waiting request. Its holder must send exactly one [`Answer`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Token {
     /// The shard of the connection.
     pub(crate) shard: usize,
-    /// Its number there.
+    /// The request's number on that shard.
     pub(crate) number: u64,
 }
 
-/// What a request that waited is answered.
+/// The response to a waiting request.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Answer {
     Join(JoinGroupResponse),
     Sync(SyncGroupResponse),
 }
 
-/// An answer on its way to the request that waits for it.
+/// A response, addressed to the request that waits for it.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Reply {
     pub(crate) token: Token,
@@ -30,7 +30,7 @@ pub(crate) struct Reply {
 }
 
 impl Reply {
-    /// The same request, answered that the coordinator could not do it.
+    /// Replaces the response with a `NOT_COORDINATOR` error for the same request.
     pub(crate) fn refused(self) -> Self {
         let error = ErrorCode::NotCoordinator;
         let answer = match self.answer {

@@ -1,4 +1,4 @@
-//! The groups as a coordinator: the rules of `group` under the runtime. Shell.
+//! Runs the group state machine on the coordinator runtime. Shell.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -19,11 +19,11 @@ use crate::metadata::delta::ImageChange;
 use crate::metadata::image::{ClusterImage, GROUP_OFFSETS_TOPIC};
 use crate::shard::Shard;
 
-/// The groups of one shard.
+/// The group coordinators of one shard.
 #[derive(Default)]
 pub(crate) struct GroupCoordination {
     pub(crate) coordinators: Coordinators<Groups>,
-    /// Answers that wait until a rebalance has its members.
+    /// The requests whose responses are delayed until a rebalance has its members.
     pub(crate) parked: ParkedAnswers,
 }
 
@@ -72,8 +72,8 @@ impl Machine for Groups {
     }
 }
 
-/// Has the coordinators of this shard forget the offsets of topics that are gone. One that is being
-/// loaded looks for them when it is.
+/// Makes this shard's coordinators remove the offsets of deleted topics. A coordinator that is
+/// still loading scans for them after the load.
 pub(crate) fn topics_deleted(shard: &Rc<Shard>, change: &ImageChange) {
     if change.topics_deleted.is_empty() {
         return;
@@ -82,7 +82,7 @@ pub(crate) fn topics_deleted(shard: &Rc<Shard>, change: &ImageChange) {
     runtime::tasks::spawn(async move {
         for groups in shard.groups.coordinators.all_active() {
             let deleted = groups.write(&shard, |groups, _| groups.topics_deleted());
-            // a coordinator that cannot write says so itself
+            // A coordinator that cannot write reports the failure itself.
             let (Ok(()) | Err(_)) = deleted.await;
         }
     })

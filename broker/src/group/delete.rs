@@ -1,4 +1,5 @@
-//! What removes groups and offsets: `DeleteGroups`, `OffsetDelete`, and deleted topics. Pure.
+//! Deletes groups and offsets: `DeleteGroups`, `OffsetDelete`, and cleanup after topic deletion.
+//! Pure.
 
 use std::rc::Rc;
 
@@ -12,12 +13,12 @@ use crate::group::share;
 use crate::group::streams;
 use crate::group::{Group, GroupDecision, Groups, Kind};
 
-/// The partitions whose offsets are to go, by topic.
+/// The partitions whose offsets are to be deleted, by topic.
 pub(crate) type OffsetsToDelete = Vec<(String, Vec<i32>)>;
 
 impl Groups {
-    /// Removes a group without members, or this many of its offsets if it has more; and whether that
-    /// was all.
+    /// Deletes an empty group, or only `offsets_max` of its offsets if it has more. The flag is
+    /// false if the caller must call again.
     pub(crate) fn delete_group(
         &self,
         group_id: &str,
@@ -54,7 +55,8 @@ impl Groups {
         })
     }
 
-    /// Removes offsets of topics that no member reads. The outcomes are in the order asked.
+    /// Deletes offsets of topics to which no member is subscribed. The results are in request
+    /// order.
     pub(crate) fn delete_offsets(
         &self,
         group_id: &str,
@@ -62,7 +64,7 @@ impl Groups {
     ) -> GroupDecision<Result<Vec<ErrorCode>, ErrorCode>> {
         let Some(group) = self
             .get(group_id)
-            .filter(|it| !matches!(it.kind, Kind::Share(_)))
+            .filter(|group| !matches!(group.kind, Kind::Share(_)))
         else {
             return GroupDecision::only(Err(ErrorCode::GroupIdNotFound));
         };
@@ -70,7 +72,7 @@ impl Groups {
             && !classic.is_empty()
             && !classic.is_of_consumers()
         {
-            // what its members read cannot be known
+            // The subscriptions of members with another protocol type are unknown.
             return GroupDecision::only(Err(ErrorCode::NonEmptyGroup));
         }
         let (mut records, mut outcomes) = (Vec::new(), Vec::new());
@@ -93,7 +95,7 @@ impl Groups {
         }
     }
 
-    /// Begins to remove the offsets of topics that are gone: a piece with each [`Groups::expire`].
+    /// Starts removing the offsets of deleted topics. Each [`Groups::expire`] removes a part.
     pub(crate) fn topics_deleted(&mut self) -> GroupDecision<()> {
         self.after_deletion.begin();
         GroupDecision::only(())
@@ -130,7 +132,7 @@ impl Group {
         }
     }
 
-    /// The end of the group, without its offsets.
+    /// Returns the tombstones of the group, without those of its offsets.
     pub(super) fn tombstones(&self) -> Vec<GroupRecord> {
         match &self.kind {
             Kind::Classic(_) => vec![GroupRecord::GroupMetadata {

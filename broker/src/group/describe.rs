@@ -15,7 +15,7 @@ const NOT_FOUND_FROM_VERSION: i16 = 6;
 /// The state of a group that does not exist.
 const DEAD: &str = "Dead";
 
-/// Which groups are listed; an empty list lets all through. In lower case.
+/// Selects the groups to list, by lower-case names. An empty list matches all groups.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ListFilter {
     pub(crate) states: Vec<String>,
@@ -31,17 +31,17 @@ impl ListFilter {
     }
 }
 
-/// What the metrics tell of a group.
+/// The data that the metrics report for a group.
 #[derive(Debug)]
 pub(crate) struct GroupSummary {
     pub(crate) listed: ListedGroup,
-    /// Of a consumer group.
+    /// The member count, for classic and consumer groups only.
     pub(crate) members: Option<usize>,
     pub(crate) offsets: Vec<((Uuid, i32), i64)>,
 }
 
 impl Groups {
-    /// The next group in the order of their ids.
+    /// Returns the summary of the group that follows `last` in id order.
     pub(crate) fn summary_after(
         &self,
         last: Option<&str>,
@@ -57,11 +57,11 @@ impl Groups {
         let offsets = group.offsets.iter().flat_map(|(_, of)| {
             of.partitions
                 .iter()
-                .map(|(index, it)| ((of.topic_id, *index), it.offset))
+                .map(|(index, committed)| ((of.topic_id, *index), committed.offset))
         });
         let members = match &group.kind {
-            Kind::Classic(it) => Some(it.member_count()),
-            Kind::Consumer(it) => Some(it.member_count()),
+            Kind::Classic(group) => Some(group.member_count()),
+            Kind::Consumer(group) => Some(group.member_count()),
             Kind::Share(_) | Kind::Streams(_) => None,
         };
         Some(GroupSummary {
@@ -71,7 +71,7 @@ impl Groups {
         })
     }
 
-    /// A classic group, with its members.
+    /// Describes a classic group and its members.
     pub(crate) fn describe_classic(&self, group_id: &str, version: i16) -> DescribedGroup {
         match self.get(group_id).map(|group| &group.kind) {
             Some(Kind::Classic(classic)) => classic.describe(group_id),

@@ -1,6 +1,6 @@
-//! Pairs as the lists that messages and records have. Pure.
+//! Groups key-value pairs into the nested lists that messages and records use. Pure.
 
-/// Neighbours with the same key become one entry.
+/// Merges consecutive pairs with the same key into one entry.
 pub(crate) fn by_key<K: PartialEq, V, T>(
     pairs: impl IntoIterator<Item = (K, V)>,
     mut entry: impl FnMut(K, Vec<V>) -> T,

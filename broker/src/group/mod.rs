@@ -1,8 +1,8 @@
 //! The groups of one partition of `__consumer_offsets`: their members and their offsets. Pure.
 //!
-//! A group has offsets, and a kind: classic, whose members rebalance among themselves, or consumer
-//! (KIP-848), share or streams, whose coordinator assigns. A group that only commits offsets is a classic one that is
-//! empty. What is durable changes by [`Groups::replay`] alone.
+//! A group has offsets and a type. In a classic group the members compute the assignment; in a
+//! consumer (KIP-848), share or streams group the coordinator does. A group that only commits
+//! offsets is an empty classic group. Only [`Groups::replay`] changes durable state.
 
 pub(crate) mod answer;
 pub(crate) mod classic;
@@ -56,31 +56,30 @@ use crate::group::share::ShareGroup;
 use crate::group::streams::StreamsGroup;
 use crate::metadata::image::ClusterImage;
 
-/// A group's id; shared by all that refer to the group.
+/// A group id, shared by everything that refers to the group.
 pub(crate) type GroupId = Rc<str>;
 
-/// See the module.
+/// The group coordinator's state machine for one partition.
 #[derive(Debug)]
 pub(crate) struct Groups {
     settings: GroupSettings,
-    /// In an order, so that long work on all of them can go on where it was.
+    /// Sorted, so that a long scan of all groups can resume where it paused.
     groups: BTreeMap<GroupId, Group>,
-    /// The names of all topics with an offset, each once.
+    /// The interned names of all topics that have an offset.
     topic_names: HashSet<Rc<str>>,
     /// The groups in which a producer has pending offsets.
     transactions: HashMap<i64, BTreeSet<GroupId>>,
     timers: Timers,
     recorded: Recorded,
-    /// Looks for offsets of deleted topics.
+    /// The scan for offsets of deleted topics.
     after_deletion: Walk,
-    /// Looks for old offsets.
+    /// The scan for expired offsets.
     after_retention: Walk,
-    /// When that is done next, by the monotonic clock.
+    /// When the next expiration scan starts, by the monotonic clock.
     retention_at: Duration,
 }
 
-/// One group; a new one is a classic group without members, which is what it stays if all that
-/// comes are offsets.
+/// One group. A new group is an empty classic group, and remains one if it only commits offsets.
 #[derive(Debug)]
 pub(crate) struct Group {
     pub(crate) id: GroupId,
@@ -88,7 +87,7 @@ pub(crate) struct Group {
     pub(crate) kind: Kind,
 }
 
-/// The protocol that a group's members speak.
+/// The group type: the protocol that the members use.
 #[derive(Debug)]
 pub(crate) enum Kind {
     Classic(ClassicGroup),
@@ -103,12 +102,11 @@ impl Default for Kind {
     }
 }
 
-/// What an operation on groups comes to.
+/// The result of an operation on groups.
 pub(crate) type GroupDecision<R> = Decision<Groups, R>;
 
 impl Groups {
-    /// Groups that are about to be loaded; `at_start` is the cluster as it was when the broker
-    /// started.
+    /// Creates the empty state before a load. `at_start` is the metadata image at broker startup.
     pub(crate) fn new(settings: GroupSettings, at_start: Arc<ClusterImage>) -> Self {
         Self {
             settings,
@@ -131,7 +129,7 @@ impl Groups {
         self.groups.get(group_id)
     }
 
-    /// Takes up a record: the only way in which what is durable changes.
+    /// Applies a record. This is the only way to change durable state.
     pub(crate) fn replay(
         &mut self,
         record: GroupRecord,
@@ -144,13 +142,13 @@ impl Groups {
                 None => self.replay_offset_tombstone(&key),
             },
             GroupRecord::GroupMetadata { group, value } => match value {
-                // a live classic group is what its record was made from
+                // The record was built from the live classic group, which is already up to date.
                 Some(_) if when == Replay::Live && self.is_classic(&group) => {}
                 Some(value) => {
                     let group = self.group_or_new(&group);
                     group.kind = Kind::Classic(ClassicGroup::from_record(&value));
                 }
-                // a group that has gone over to the other protocol is not ended by it
+                // The tombstone does not apply to a group that has migrated to another protocol.
                 None if self.is_classic(&group) => self.remove_kind(&group),
                 None => {}
             },
@@ -160,7 +158,7 @@ impl Groups {
         }
     }
 
-    /// The marker of a transaction has come.
+    /// Commits or discards a transaction's pending offsets when its marker is written.
     pub(crate) fn end_transaction(&mut self, transaction: Transaction, commits: bool) {
         let producer_id = transaction.producer_id;
         for group_id in self.transactions.remove(&producer_id).unwrap_or_default() {
@@ -190,7 +188,7 @@ impl Groups {
         }
         let (group_id, offsets) = (&group.id, &mut group.offsets);
         let Some(topic_id) = topic_id else {
-            // what was recorded before is of the same topic or of an earlier one
+            // Any earlier offset belongs to the same deleted topic or to an older one.
             return offsets.delete(&topic, key.partition);
         };
         let at = PartitionOf {
@@ -208,8 +206,8 @@ impl Groups {
     }
 
     fn replay_consumer(&mut self, group_id: &str, record: ConsumerRecord) {
-        if record.is_end() {
-            // what ends is gone already if the group has gone over to the other protocol
+        if record.is_tombstone() {
+            // A tombstone has nothing to remove if the group has migrated to another protocol.
             let Some(Kind::Consumer(group)) = self.groups.get_mut(group_id).map(|g| &mut g.kind)
             else {
                 return;
@@ -236,7 +234,8 @@ impl Groups {
         }
     }
 
-    /// The group's tombstone: its offsets have theirs, and may come before or after it.
+    /// Applies the group's tombstone. Its offsets have their own tombstones, before or after this
+    /// one.
     fn remove_kind(&mut self, group_id: &str) {
         let Some(group) = self.groups.get_mut(group_id) else {
             return;
@@ -278,5 +277,5 @@ fn group_or_new<'g>(groups: &'g mut BTreeMap<GroupId, Group>, group_id: &str) ->
     }
     groups
         .get_mut(group_id)
-        .unwrap_or_else(|| unreachable!("it was just put in"))
+        .unwrap_or_else(|| unreachable!("the group was just inserted"))
 }

@@ -1,4 +1,5 @@
-//! `OffsetCommit`, and the group's side of `TxnOffsetCommit`: who may commit, and what. Pure.
+//! Validates and records offset commits: `OffsetCommit`, and the group's side of `TxnOffsetCommit`.
+//! Pure.
 
 use std::sync::Arc;
 
@@ -12,32 +13,33 @@ use crate::group::record::GroupRecord;
 use crate::group::{GroupDecision, Groups, Kind};
 use crate::metadata::image::ClusterImage;
 
-/// From this version on topics are named by id.
+/// The first version that identifies topics by id.
 pub(crate) const TOPIC_IDS_FROM_VERSION: i16 = 10;
-/// From this version on a group that does not exist is called that.
+/// The first version that returns `GROUP_ID_NOT_FOUND` for an unknown group.
 const GROUP_ID_NOT_FOUND_FROM_VERSION: i16 = 9;
 
-/// Who commits: a member of a generation, or of an epoch, or nobody in particular.
+/// The client that commits: a member with a generation or a member epoch, or a non-member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Committer {
     pub(crate) group_id: String,
     pub(crate) member_id: String,
     pub(crate) group_instance_id: Option<String>,
-    /// -1 from those who are no members.
+    /// -1 for clients that are not members.
     pub(crate) generation_or_epoch: i32,
-    /// Of the request.
+    /// The request version.
     pub(crate) version: i16,
 }
 
 impl Committer {
-    /// Tools, while the group is empty; and producers that are in no group.
+    /// Whether a non-member may commit: a tool while the group is empty, or a transactional
+    /// producer without group metadata.
     pub(super) fn needs_no_membership(&self, is_empty: bool, in_transaction: bool) -> bool {
         let is_anonymous = self.member_id.is_empty() && self.group_instance_id.is_none();
         (self.generation_or_epoch < 0 && is_empty)
             || (in_transaction && self.generation_or_epoch == -1 && is_anonymous)
     }
 
-    /// What the committer of an offset is told when its topic does not exist.
+    /// Returns the error for an offset whose topic does not exist.
     pub(crate) fn unknown_topic(&self) -> ErrorCode {
         if self.version >= TOPIC_IDS_FROM_VERSION {
             ErrorCode::UnknownTopicId
@@ -47,7 +49,7 @@ impl Committer {
     }
 }
 
-/// An offset of a partition that exists.
+/// An offset to commit for an existing partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct OffsetToCommit {
     pub(crate) topic: Arc<str>,
@@ -58,11 +60,12 @@ pub(crate) struct OffsetToCommit {
     pub(crate) metadata: Option<String>,
 }
 
-/// What becomes of each offset, in order; or of all of them.
+/// The result for each offset in request order, or one error for all of them.
 pub(crate) type Committed = Result<Vec<ErrorCode>, ErrorCode>;
 
 impl Groups {
-    /// Commits offsets at once. `retention_ms` is -1 unless the client asks for one of its own.
+    /// Commits offsets outside a transaction. `retention_ms` is -1 unless the client overrides the
+    /// retention.
     pub(crate) fn commit(
         &mut self,
         committer: &Committer,
@@ -88,10 +91,10 @@ impl Groups {
         decision
     }
 
-    /// Commits offsets if the transaction is committed: until its marker comes they are pending.
+    /// Commits offsets in a transaction. They are pending until its marker is written.
     ///
-    /// The caller, who has the producer's id and epoch checked by the transaction coordinator, sees
-    /// to it that the partition of `__consumer_offsets` belongs to the transaction.
+    /// The caller must have the transaction coordinator validate the producer id and epoch, and
+    /// ensure that the partition of `__consumer_offsets` is part of the transaction.
     pub(crate) fn commit_in_transaction(
         &mut self,
         committer: &Committer,
@@ -107,12 +110,13 @@ impl Groups {
         let times = (now.wall_ms, -1);
         let mut decision = self.records_of(committer, offsets, times, image);
         decision.transaction = Some(transaction);
-        // they count together all the same: by the marker of the transaction
+        // The transaction's marker makes the records atomic even across batches.
         decision.is_divisible = true;
         decision
     }
 
-    /// Whether each of the offsets may be committed, or why none may.
+    /// Validates the committer. Returns an error code for each offset, or one error for the
+    /// request.
     fn check_committer(
         &self,
         committer: &Committer,
@@ -127,16 +131,16 @@ impl Groups {
                 Ok(all_may())
             }
             Some(Kind::Consumer(group)) => {
-                let right = group.commit_right(committer, in_transaction)?;
+                let scope = group.commit_scope(committer, in_transaction)?;
                 let check =
-                    |offset: &OffsetToCommit| right.check(offset.topic_id, offset.partition);
+                    |offset: &OffsetToCommit| scope.check(offset.topic_id, offset.partition);
                 Ok(offsets.iter().map(check).collect())
             }
             Some(Kind::Streams(group)) => group
                 .check_committer(committer, offsets, in_transaction)
                 .map(|()| all_may()),
             Some(Kind::Share(_)) => Err(ErrorCode::GroupIdNotFound),
-            // whoever manages no group may commit to a new one
+            // A client without group management may create a group by committing.
             None if !is_member && self.groups.len() >= self.settings.groups_max => {
                 Err(ErrorCode::GroupMaxSizeReached)
             }
@@ -163,14 +167,14 @@ impl Groups {
                 outcomes.push(error);
                 continue;
             }
-            // it may have been deleted since the request came
+            // The topic may have been deleted since the request arrived.
             if known != Some(offset.topic_id) && image.topic_by_id(offset.topic_id).is_none() {
                 outcomes.push(committer.unknown_topic());
                 continue;
             }
             known = Some(offset.topic_id);
             let metadata = offset.metadata.unwrap_or_default();
-            // Kafka counts what Java counts, which is no less than the characters
+            // Kafka limits the Java string length, which counts UTF-16 code units.
             if metadata.encode_utf16().count() > self.settings.offset_metadata_length_max {
                 outcomes.push(ErrorCode::OffsetMetadataTooLarge);
                 continue;

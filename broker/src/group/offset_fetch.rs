@@ -1,4 +1,4 @@
-//! `OffsetFetch`: what a group has committed. Pure.
+//! Handles `OffsetFetch`, which returns a group's committed offsets. Pure.
 
 use std::sync::Arc;
 
@@ -9,30 +9,30 @@ use crate::group::offsets::Committed;
 use crate::group::{Group, Groups, Kind};
 use crate::metadata::image::ClusterImage;
 
-/// The offset of a partition that has none.
+/// The offset returned for a partition without a committed offset.
 const NONE: i64 = -1;
 
-/// The client that asks about a group.
+/// The client that fetches a group's offsets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Fetcher {
     pub(crate) group_id: String,
-    /// The member of a consumer group that asks, and its epoch; -1 of others.
+    /// The id and epoch of the requesting member. The epoch is -1 for non-members.
     pub(crate) member_id: Option<String>,
     pub(crate) member_epoch: i32,
-    /// Offsets that a transaction may still change are not told.
+    /// Return `UNSTABLE_OFFSET_COMMIT` for offsets that a transaction may still change.
     pub(crate) require_stable: bool,
 }
 
-/// The partitions that are asked for of one topic.
+/// The requested partitions of one topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TopicWanted {
     pub(crate) name: Arc<str>,
-    /// If it was named by id; otherwise the topic that has the name now is meant.
+    /// Set if the request has a topic id. Otherwise the name refers to the current topic.
     pub(crate) id: Option<Uuid>,
     pub(crate) partitions: Vec<i32>,
 }
 
-/// One partition's answer.
+/// The result for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct OffsetFound {
     pub(crate) partition: i32,
@@ -42,7 +42,7 @@ pub(crate) struct OffsetFound {
     pub(crate) error: ErrorCode,
 }
 
-/// The answers about one topic.
+/// The results for one topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TopicFound {
     pub(crate) name: Arc<str>,
@@ -52,10 +52,10 @@ pub(crate) struct TopicFound {
 }
 
 impl Groups {
-    /// The topics with offsets of a group, to be asked for in parts.
+    /// Returns the topics for which a group has offsets, so that they can be fetched in parts.
     ///
     /// # Errors
-    /// The client is not the member that it says it is.
+    /// The member id or the member epoch is invalid.
     pub(crate) fn topics_with_offsets(
         &self,
         fetcher: &Fetcher,
@@ -63,7 +63,7 @@ impl Groups {
     ) -> Result<Vec<TopicWanted>, ErrorCode> {
         let group = self.fetched_group(fetcher)?;
         let topics = group.into_iter().flat_map(|group| group.offsets.iter());
-        // the offsets of a deleted topic are on their way out
+        // Skip deleted topics, whose offsets are about to be removed.
         let exist = topics.filter(|(_, of_topic)| image.topic_by_id(of_topic.topic_id).is_some());
         let wanted = exist.map(|(name, of_topic)| TopicWanted {
             name: Arc::from(name.as_ref()),
@@ -73,10 +73,10 @@ impl Groups {
         Ok(wanted.collect())
     }
 
-    /// A group that does not exist has no offsets.
+    /// Returns the committed offsets. An unknown group has none.
     ///
     /// # Errors
-    /// The client is not the member that it says it is.
+    /// The member id or the member epoch is invalid.
     pub(crate) fn fetch(
         &self,
         fetcher: &Fetcher,
@@ -145,7 +145,7 @@ impl OffsetFound {
         }
     }
 
-    /// Neither an offset nor an error.
+    /// Whether the result has neither an offset nor an error.
     pub(crate) fn is_none(&self) -> bool {
         self.offset == NONE && self.error == ErrorCode::None
     }

@@ -1,11 +1,11 @@
-//! The committed offsets of one group, and those that a transaction has not committed yet. Pure.
+//! The committed offsets of one group, and the pending offsets of open transactions. Pure.
 //!
-//! Offsets belong to the id of a topic, not to its name. Under one name all of them, pending ones
-//! included, are of one id: the first offset of a new topic with the name ends those of the old one.
+//! Offsets belong to a topic id, not to a topic name. All offsets under one name, including pending
+//! ones, have the same id: the first offset of a recreated topic removes those of the old topic.
 //!
-//! There may be millions of them, so what is rare (a text, an expiry) takes no room where it is
-//! not. A transaction's offsets are pending until its marker; of several commits for one partition
-//! the one that was written last counts, whatever the order of the markers.
+//! There may be millions of offsets, so the rare fields (metadata, expiration time) are allocated
+//! only when set. A transaction's offsets are pending until its marker. Among several commits for
+//! one partition, the last one written wins, regardless of the order of the markers.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -16,9 +16,9 @@ use protocol::types::Uuid;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Committed {
     pub(crate) offset: i64,
-    /// Wall clock.
+    /// The commit time, by the wall clock.
     pub(crate) commit_ms: i64,
-    /// -1 when the client did not say.
+    /// -1 if the client sent none.
     pub(crate) leader_epoch: i32,
     rare: Option<Box<Rare>>,
 }
@@ -29,7 +29,7 @@ struct Rare {
     expire_ms: i64,
 }
 
-/// No expiry of its own.
+/// The expiration time of an offset that uses the default retention.
 pub(crate) const NEVER: i64 = -1;
 
 impl Committed {
@@ -42,7 +42,7 @@ impl Committed {
         }
     }
 
-    /// With the client's text, and a wall-clock time at which it expires (-1 for none).
+    /// Sets the client's metadata and the wall-clock expiration time (-1 for none).
     pub(crate) fn with(mut self, metadata: String, expire_ms: i64) -> Self {
         if !metadata.is_empty() || expire_ms != NEVER {
             self.rare = Some(Box::new(Rare {
@@ -57,20 +57,20 @@ impl Committed {
         self.rare.as_ref().map_or("", |rare| &rare.metadata)
     }
 
-    /// When it expires, if the client asked for a time of its own.
+    /// Returns the expiration time, if the client overrode the retention.
     pub(crate) fn expire_ms(&self) -> Option<i64> {
         let expire_ms = self.rare.as_ref().map(|rare| rare.expire_ms);
         expire_ms.filter(|expire_ms| *expire_ms != NEVER)
     }
 }
 
-/// An offset that counts if its transaction is committed.
+/// An offset that takes effect if its transaction commits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Pending {
     committed: Committed,
-    /// A record written later has replaced it already.
+    /// Whether a later record has already replaced it.
     is_superseded: bool,
-    /// Place in the order of this group's pending offsets.
+    /// Its sequence number among this group's pending offsets.
     order: u64,
 }
 
@@ -81,10 +81,10 @@ pub(crate) struct OfTopic<T> {
     pub(crate) partitions: BTreeMap<i32, T>,
 }
 
-/// By the topics' names.
+/// Offsets by topic name.
 type ByTopic<T> = BTreeMap<Rc<str>, OfTopic<T>>;
 
-/// A partition of a topic, as an offset of it is recorded.
+/// The topic partition that an offset belongs to.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PartitionOf<'a> {
     pub(crate) topic: &'a Rc<str>,
@@ -92,7 +92,7 @@ pub(crate) struct PartitionOf<'a> {
     pub(crate) partition: i32,
 }
 
-/// See the module.
+/// The committed offsets of a group, and its pending offsets by producer id.
 #[derive(Debug, Default)]
 pub(crate) struct Offsets {
     committed: ByTopic<Committed>,
@@ -105,7 +105,7 @@ impl Offsets {
         self.committed.get(topic)?.partitions.get(&partition)
     }
 
-    /// What is committed for the topic with this name, which may be gone.
+    /// Returns the offsets committed under this topic name. The topic may have been deleted.
     pub(crate) fn of_topic(&self, topic: &str) -> Option<&OfTopic<Committed>> {
         self.committed.get(topic)
     }
@@ -115,7 +115,7 @@ impl Offsets {
         self.committed.iter()
     }
 
-    /// Nothing is committed, and no transaction may still do so.
+    /// Whether there are neither committed nor pending offsets.
     pub(crate) fn is_empty(&self) -> bool {
         self.committed.is_empty() && self.pending.is_empty()
     }
@@ -124,12 +124,12 @@ impl Offsets {
         !self.pending.is_empty()
     }
 
-    /// Something is committed or pending for this partition.
+    /// Whether the partition has a committed or a pending offset.
     pub(crate) fn has(&self, topic: &str, partition: i32) -> bool {
         self.get(topic, partition).is_some() || self.is_pending(topic, partition)
     }
 
-    /// A transaction may still commit another offset of this partition.
+    /// Whether an open transaction has an offset for this partition.
     pub(crate) fn is_pending(&self, topic: &str, partition: i32) -> bool {
         self.pending.values().any(|offsets| {
             let of_topic = offsets.get(topic);
@@ -142,8 +142,8 @@ impl Offsets {
         self.committed.len()
     }
 
-    /// The partitions with a committed or a pending offset of the topics whose ids `admits` lets
-    /// through. One that has both comes twice.
+    /// Returns the partitions with a committed or a pending offset, for the topic ids that `admits`
+    /// accepts. A partition that has both appears twice.
     pub(crate) fn partitions(
         &self,
         admits: impl Fn(Uuid) -> bool + Copy,
@@ -154,7 +154,7 @@ impl Offsets {
     }
 
     pub(crate) fn commit(&mut self, at: PartitionOf<'_>, committed: Committed) {
-        self.forget_former(at);
+        self.remove_deleted_topic(at);
         self.supersede(at, u64::MAX);
         put(&mut self.committed, at, committed);
     }
@@ -165,7 +165,7 @@ impl Offsets {
         at: PartitionOf<'_>,
         committed: Committed,
     ) {
-        self.forget_former(at);
+        self.remove_deleted_topic(at);
         let pending = Pending {
             committed,
             is_superseded: false,
@@ -195,7 +195,7 @@ impl Offsets {
         }
     }
 
-    /// Removes what is committed and pending for a partition.
+    /// Removes the committed and the pending offsets of a partition.
     pub(crate) fn delete(&mut self, topic: &str, partition: i32) {
         take(&mut self.committed, topic, partition);
         self.pending.retain(|_, of_producer| {
@@ -204,8 +204,8 @@ impl Offsets {
         });
     }
 
-    /// Forgets the offsets of a topic that had the same name and is gone.
-    fn forget_former(&mut self, at: PartitionOf<'_>) {
+    /// Removes the offsets of a deleted topic that had the same name.
+    fn remove_deleted_topic(&mut self, at: PartitionOf<'_>) {
         let is_former = |offsets: Option<Uuid>| offsets.is_some_and(|id| id != at.topic_id);
         if is_former(self.committed.get(at.topic).map(|known| known.topic_id)) {
             self.committed.remove(at.topic);
@@ -218,7 +218,7 @@ impl Offsets {
         });
     }
 
-    /// A record has replaced the pending offsets of this partition that were written before.
+    /// Marks the partition's pending offsets that were written earlier than `before` as replaced.
     fn supersede(&mut self, at: PartitionOf<'_>, before: u64) {
         for of_producer in self.pending.values_mut() {
             let of_topic = of_producer.get_mut(at.topic);

@@ -1,7 +1,8 @@
-//! Answers that come when others have done something: the joins and syncs of a rebalance. Shell.
+//! Delayed responses that depend on other members: the joins and syncs of a rebalance. Shell.
 //!
-//! The wait may take minutes and ends with the connection. So the shard of the connection keeps a
-//! slot, the coordinator keeps its [`Token`], and the answer is a call back.
+//! The wait may take minutes and ends when the connection closes. The connection's shard therefore
+//! keeps a slot, the coordinator keeps the slot's [`Token`], and the response is a call back to
+//! that shard.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -25,7 +26,7 @@ pub(crate) struct ParkedAnswers {
     slots: RefCell<HashMap<u64, Slot>>,
 }
 
-/// A slot that an answer will come into; given up when it is dropped.
+/// A slot for a delayed response. Dropping it frees the slot.
 pub(crate) struct Parked {
     shard: Rc<Shard>,
     number: u64,
@@ -50,7 +51,7 @@ impl Parked {
         }
     }
 
-    /// The answer; none when `given_up` comes first.
+    /// Waits for the response. Returns `None` if `given_up` resolves first.
     pub(crate) async fn answered(&self, given_up: impl Future<Output = ()>) -> Option<Answer> {
         let slots = &self.shard.groups.parked.slots;
         let answered = std::future::poll_fn(|context| {
@@ -77,25 +78,25 @@ impl Drop for Parked {
     }
 }
 
-/// Brings an answer to the shard that waits for it.
+/// Sends a response to the shard that waits for it.
 pub(crate) fn deliver(shard: &Rc<Shard>, token: Token, answer: Answer) {
     if token.shard == shard.index {
-        shard.groups.parked.take_in(token.number, answer);
+        shard.groups.parked.store_answer(token.number, answer);
         return;
     }
     let shard = Rc::clone(shard);
     runtime::tasks::spawn(async move {
-        let take_in = move |waiting: Rc<Shard>| async move {
-            waiting.groups.parked.take_in(token.number, answer);
+        let store_answer = move |waiting: Rc<Shard>| async move {
+            waiting.groups.parked.store_answer(token.number, answer);
         };
-        shard.ask(token.shard, take_in).await;
+        shard.ask(token.shard, store_answer).await;
     })
     .detach();
 }
 
 impl ParkedAnswers {
-    /// An answer that nobody waits for any more is dropped.
-    fn take_in(&self, number: u64, answer: Answer) {
+    /// Stores a response in its slot, or drops it if the request no longer waits.
+    fn store_answer(&self, number: u64, answer: Answer) {
         if let Some(slot) = self.slots.borrow_mut().get_mut(&number) {
             slot.answer = Some(answer);
             if let Some(waiter) = slot.waiter.take() {

@@ -1,6 +1,6 @@
 //! The records of `__consumer_offsets`, in Kafka's format. Pure.
 //!
-//! A key begins with the number of its kind; a value with the version of its layout.
+//! A key starts with the record type, and a value with its schema version.
 
 use bytes::Bytes;
 use protocol::codec::{DecodeError, Message, Reader, Writer};
@@ -17,12 +17,12 @@ use crate::group::streams::StreamsRecord;
 
 const KEY_VERSION: i16 = 0;
 const GROUP_METADATA_VERSION: i16 = 3;
-/// With the topic's id.
+/// The version that includes the topic id.
 const OFFSET_COMMIT_VERSION: i16 = 4;
-/// The one version with an expiry of its own, for clients that ask for one.
+/// The only version with an expiration time, used when the client overrides the retention.
 const OFFSET_COMMIT_VERSION_WITH_EXPIRY: i16 = 1;
 
-/// A record; without a value it is a tombstone.
+/// A record of `__consumer_offsets`. A record without a value is a tombstone.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum GroupRecord {
     OffsetCommit {
@@ -76,10 +76,10 @@ impl GroupRecord {
         }
     }
 
-    /// `None` for a kind that means nothing here.
+    /// Decodes a record. Returns `None` for an unknown record type.
     ///
     /// # Errors
-    /// The bytes are no record of the kind that the key names.
+    /// The bytes are not a valid record of the type that the key specifies.
     pub(crate) fn decode(key: &Bytes, value: Option<&Bytes>) -> Result<Option<Self>, DecodeError> {
         let mut reader = Reader::new(key.clone());
         let kind = reader.i16()?;
@@ -100,7 +100,7 @@ impl GroupRecord {
                 let record = ShareRecord::decode(kind, &mut reader, value)?;
                 return record.map_or_else(
                     || StreamsRecord::decode(kind, &mut reader, value),
-                    |it| Ok(Some(it)),
+                    |record| Ok(Some(record)),
                 );
             }
         };

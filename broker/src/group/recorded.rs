@@ -1,9 +1,9 @@
-//! Offset records that a coordinator finds in its log when it loads. Pure.
+//! Matches offset records with topic ids while a coordinator loads its log. Pure.
 //!
-//! A record counts for the topic with its id. Records of earlier releases have none: they get that
-//! of the topic which had the name when the broker started, as no topic is made or deleted while
-//! it is down. Whatever the log says otherwise than the state afterwards is written again: a
-//! tombstone for an offset of a topic that is gone, a record with the id for one without.
+//! A record applies to the topic with its id. Records of earlier releases have no id. They get that
+//! of the topic which had the name at broker startup, because no topic is created or deleted while
+//! the broker is down. Where the log then differs from the state, the record is rewritten: as a
+//! tombstone for a deleted topic, or with the id if it had none.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -17,12 +17,12 @@ use crate::group::record::GroupRecord;
 use crate::group::{Group, GroupId, Groups};
 use crate::metadata::image::ClusterImage;
 
-/// See the module.
+/// Tracks the offset records that must be rewritten after a load.
 #[derive(Debug)]
 pub(crate) struct Recorded {
-    /// The cluster as it was when the broker started; none once the log is loaded.
+    /// The metadata image at broker startup. `None` once the log is loaded.
     at_start: Option<Arc<ClusterImage>>,
-    /// The partitions whose last record is to be written again.
+    /// The partitions whose last record must be rewritten.
     outdated: Vec<(GroupId, Rc<str>, i32)>,
 }
 
@@ -34,29 +34,29 @@ impl Recorded {
         }
     }
 
-    /// Nothing more comes from the log.
+    /// Called when the load is complete.
     pub(crate) fn loaded(&mut self) {
         self.at_start = None;
     }
 
-    /// Records of an earlier start are to be written again.
+    /// Whether any loaded records still have to be rewritten.
     pub(crate) fn is_outdated(&self) -> bool {
         !self.outdated.is_empty()
     }
 
-    /// The id of the topic that a record from the log counts for, `None` if that topic is gone; and
-    /// whether the record is to be written again.
+    /// Returns the topic id that a loaded record applies to (`None` if the topic is deleted), and
+    /// whether the record must be rewritten.
     pub(super) fn topic_of(&self, topic: &str, value: &OffsetCommitValue) -> (Option<Uuid>, bool) {
         let image = self.at_start.as_ref();
         let known = image.and_then(|image| image.topic(topic)).map(|t| t.id);
         let has_id = value.topic_id != Uuid::ZERO;
         let counts = known.filter(|known| !has_id || *known == value.topic_id);
-        // one with an expiry of its own has no room for an id
+        // The record version with an expiration time has no field for a topic id.
         let lacks_id = !has_id && value.expire_timestamp == NEVER;
         (counts, counts.is_none() || lacks_id)
     }
 
-    /// The last record of this partition is to be written again.
+    /// Queues the last record of this partition to be rewritten.
     pub(super) fn renew(&mut self, group_id: &GroupId, topic: &Rc<str>, partition: i32) {
         let partition = (Rc::clone(group_id), Rc::clone(topic), partition);
         self.outdated.push(partition);
@@ -64,7 +64,7 @@ impl Recorded {
 }
 
 impl Groups {
-    /// Writes up to `records_max` records again as the state has them.
+    /// Rewrites up to `records_max` outdated records from the current state.
     pub(super) fn renew_records(&mut self, records: &mut Vec<GroupRecord>, records_max: usize) {
         let left = self.recorded.outdated.len().saturating_sub(records_max);
         for (group_id, topic, partition) in self.recorded.outdated.split_off(left) {
@@ -81,12 +81,12 @@ impl Groups {
             records.push(GroupRecord::OffsetCommit { key, value });
         }
         if self.recorded.outdated.is_empty() {
-            self.recorded.outdated = Vec::new(); // gives its memory back
+            self.recorded.outdated = Vec::new(); // frees the capacity
         }
     }
 }
 
-/// A committed offset as its record has it.
+/// Returns the record value of a committed offset.
 fn recorded(group: &Group, topic: &str, partition: i32) -> Option<OffsetCommitValue> {
     let of_topic = group.offsets.of_topic(topic)?;
     let committed: &Committed = of_topic.partitions.get(&partition)?;

@@ -1,8 +1,8 @@
-//! Offsets that are kept no longer, and the groups that go with their last offset. Pure.
+//! Expires offsets, and deletes a group when its last offset has expired. Pure.
 //!
-//! Kafka's rule (KIP-211): a group without members keeps its offsets for a time from when the last
-//! member went; a stable group those of topics that it reads no more, from their commit; a group
-//! that never had members each offset from its commit.
+//! Kafka's rule (KIP-211) decides when the retention period starts. In an empty group it starts
+//! when the last member left. In a stable group it starts at the commit, but only for topics that
+//! the group no longer subscribes to. In a group that never had members it starts at each commit.
 
 use std::time::Duration;
 
@@ -14,11 +14,11 @@ use crate::group::{Group, GroupDecision, Groups, Kind};
 use crate::metadata::image::ClusterImage;
 
 impl Groups {
-    /// When [`Groups::expire`] has something to do next.
+    /// Returns when [`Groups::expire`] must be called next.
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         let is_busy = self.recorded.is_outdated()
-            || self.after_deletion.is_under_way()
-            || self.after_retention.is_under_way();
+            || self.after_deletion.is_in_progress()
+            || self.after_retention.is_in_progress();
         if is_busy {
             return Some(Duration::ZERO);
         }
@@ -26,8 +26,8 @@ impl Groups {
         Some(members.map_or(self.retention_at, |next| next.min(self.retention_at)))
     }
 
-    /// Does what is due: silent members, steps of rebalances, and a piece of what is to be written
-    /// about offsets.
+    /// Runs the work that is due: session timeouts, rebalance timeouts, and one part of the offset
+    /// cleanup.
     pub(crate) fn expire(&mut self, now: Now, image: &ClusterImage) -> GroupDecision<()> {
         let mut decision = GroupDecision::only(());
         decision.is_divisible = true;
@@ -35,7 +35,7 @@ impl Groups {
         let records = &mut decision.records;
         if self.recorded.is_outdated() {
             self.renew_records(records, RECORDS_MAX);
-        } else if self.after_deletion.is_under_way() {
+        } else if self.after_deletion.is_in_progress() {
             let is_gone = |id| image.topic_by_id(id).is_none();
             self.after_deletion
                 .step(&self.groups, records, |group, records| {
@@ -54,7 +54,7 @@ impl Groups {
         if now.monotonic >= self.retention_at {
             self.retention_at = now.monotonic + self.settings.offsets_retention_check;
             self.after_retention.begin();
-        } else if !self.after_retention.is_under_way() {
+        } else if !self.after_retention.is_in_progress() {
             return;
         }
         let retention = self.settings.offsets_retention.as_millis();
@@ -63,7 +63,7 @@ impl Groups {
             .step(&self.groups, records, |group, records| {
                 group.expired(now.wall_ms, retention_ms, records);
             });
-        if !self.after_retention.is_under_way() {
+        if !self.after_retention.is_in_progress() {
             self.topic_names
                 .retain(|name| std::rc::Rc::strong_count(name) > 1);
         }
@@ -71,8 +71,7 @@ impl Groups {
 }
 
 impl Group {
-    /// Tombstones for the offsets that have expired, as many as fit, and for the group if nothing
-    /// is left.
+    /// Adds tombstones for as many expired offsets as fit, and for the group if nothing remains.
     fn expired(&self, wall_ms: i64, retention_ms: i64, records: &mut Vec<GroupRecord>) {
         let mut is_left = self.offsets.has_pending();
         for (topic, of_topic) in self.offsets.iter() {
@@ -80,7 +79,7 @@ impl Group {
                 if records.len() >= RECORDS_MAX {
                     return;
                 }
-                let since = self.kept_since(topic, committed);
+                let since = self.retention_start(topic, committed);
                 let is_over = match (since, committed.expire_ms()) {
                     (None, _) => false,
                     (Some(_), Some(expire_ms)) => wall_ms >= expire_ms,
@@ -104,10 +103,10 @@ impl Group {
         }
     }
 
-    /// From when the retention of an offset counts; `None` while it is not to expire.
-    fn kept_since(&self, topic: &str, committed: &Committed) -> Option<i64> {
+    /// Returns the start of an offset's retention period, or `None` if it cannot expire now.
+    fn retention_start(&self, topic: &str, committed: &Committed) -> Option<i64> {
         match &self.kind {
-            Kind::Classic(classic) => classic.offset_kept_since(topic, committed.commit_ms),
+            Kind::Classic(classic) => classic.offset_retention_start(topic, committed.commit_ms),
             Kind::Streams(group) => (!group.subscribes_to(topic)).then_some(committed.commit_ms),
             Kind::Share(_) => None,
             Kind::Consumer(consumer) => {

@@ -1,12 +1,14 @@
-//! Share and streams groups are kept as the newest value of each of their records; this makes the types for that. Pure.
+//! Generates the types that store a share or streams group as the latest value of each record.
+//! Pure.
 
-/// Makes the enum of the records of one kind of group, and `Stored`. Of the records `of group` the tombstone of `Epoch`
-/// ends the group; tombstones are written in the order of the lists, the members' first.
+/// Generates the record enum and the `Stored` struct of one group type. Among the records
+/// `of group`, the tombstone of `Epoch` deletes the group. Tombstones are written in list order,
+/// those of members first.
 macro_rules! stored_records {
     ($kind:ident, $record:ident,
      of group { $($one:ident $field:ident: $value:ty,)* }
      of member { $($each:ident $map:ident: $of_member:ty,)* }) => {
-        /// Without a value it is a tombstone.
+        /// A record of this group type. A record without a value is a tombstone.
         #[derive(Debug, Clone, PartialEq)]
         pub(crate) enum $record {
             $($one(Option<$value>),)*
@@ -22,7 +24,7 @@ macro_rules! stored_records {
         const _: () = {
             use bytes::Bytes;
             use protocol::codec::{DecodeError, Message, Reader};
-            // the keys of all kinds have the layout of one of these
+            // The keys of all record types have one of these two layouts.
             use protocol::messages::coordinator::share_group_member_metadata_key::ShareGroupMemberMetadataKey as MemberKey;
             use protocol::messages::coordinator::share_group_metadata_key::ShareGroupMetadataKey as GroupKey;
             use $crate::coordinator::machine::EncodedRecord;
@@ -44,7 +46,7 @@ macro_rules! stored_records {
                     }
                 }
 
-                /// `None` for a record of another kind.
+                /// Decodes a record. Returns `None` if it belongs to another group type.
                 pub(crate) fn decode(
                     kind: i16,
                     key: &mut Reader,
@@ -62,9 +64,9 @@ macro_rules! stored_records {
                     Ok(None)
                 }
 
-                /// A tombstone does nothing to a group that is of another kind by now.
+                /// Applies the record. A tombstone is ignored if the group now has another type.
                 pub(in $crate::group) fn replay(self, groups: &mut Groups, group_id: &str) {
-                    if !matches!(groups.get(group_id).map(|it| &it.kind), Some(Kind::$kind(_))) {
+                    if !matches!(groups.get(group_id).map(|group| &group.kind), Some(Kind::$kind(_))) {
                         if matches!(self, $(Self::$one(None))|* | $(Self::$each(_, None))|*) {
                             return;
                         }
@@ -73,17 +75,17 @@ macro_rules! stored_records {
                     if self == Self::Epoch(None) {
                         groups.remove_kind(group_id);
                     } else if let Kind::$kind(group) = &mut groups.group_or_new(group_id).kind {
-                        group.stored.take_up(self);
+                        group.stored.apply_record(self);
                     }
                 }
 
-                fn ends_of_member(id: &str) -> Vec<Self> {
+                fn member_tombstones(id: &str) -> Vec<Self> {
                     vec![$(Self::$each(id.to_owned(), None),)*]
                 }
             }
 
             impl Stored {
-                fn take_up(&mut self, record: $record) {
+                fn apply_record(&mut self, record: $record) {
                     match record {
                         $($record::$one(value) => self.$field = value,)*
                         $($record::$each(id, Some(value)) => drop(self.$map.insert(id, value)),
@@ -91,13 +93,14 @@ macro_rules! stored_records {
                     }
                 }
 
-                /// The record counts at once, so that the rest of the turn sees it.
+                /// Applies the record immediately, so that the rest of the turn sees it, and queues
+                /// it.
                 fn write(&mut self, turn: &mut $crate::group::turn::Turn<'_>, record: $record) {
-                    self.take_up(record.clone());
+                    self.apply_record(record.clone());
                     turn.records.push(GroupRecord::$kind(turn.group_id.to_owned(), record));
                 }
 
-                /// The end of a group without members.
+                /// Returns the tombstones that delete an empty group.
                 pub(crate) fn tombstones(group_id: &str) -> Vec<GroupRecord> {
                     vec![$(GroupRecord::$kind(group_id.to_owned(), $record::$one(None)),)*]
                 }
@@ -107,15 +110,15 @@ macro_rules! stored_records {
                 }
 
                 fn group_epoch(&self) -> i32 {
-                    self.epoch.as_ref().map_or(1, |it| it.epoch)
+                    self.epoch.as_ref().map_or(1, |record| record.epoch)
                 }
 
                 fn assignment_epoch(&self) -> i32 {
-                    self.assigned.as_ref().map_or(1, |it| it.assignment_epoch)
+                    self.assigned.as_ref().map_or(1, |record| record.assignment_epoch)
                 }
 
                 fn assigned_at_ms(&self) -> i64 {
-                    self.assigned.as_ref().map_or(0, |it| it.assignment_timestamp)
+                    self.assigned.as_ref().map_or(0, |record| record.assignment_timestamp)
                 }
             }
         };

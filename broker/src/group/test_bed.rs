@@ -172,7 +172,7 @@ impl Bed {
         let decision = self
             .groups
             .turn((GROUP, IfMissing::Create), (self.now, &self.image), act);
-        self.take(decision).map_err(|it| it.error)
+        self.take(decision).map_err(|refusal| refusal.error)
     }
 
     pub(crate) fn take<R>(&mut self, decision: GroupDecision<R>) -> R {

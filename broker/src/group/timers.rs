@@ -1,7 +1,8 @@
-//! When something in a group is due. Pure.
+//! The timer queue of the group coordinator. Pure.
 //!
-//! A heartbeat only moves its member's deadline; the entry here stays, and is put back when it
-//! comes up too early. So a heartbeat costs nothing here, and each member has one valid entry.
+//! A heartbeat only moves its member's deadline. The queue entry stays, and is rescheduled if it
+//! fires too early. Heartbeats therefore do not touch the queue, and each member has one valid
+//! entry.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -10,20 +11,20 @@ use std::time::Duration;
 
 use crate::group::GroupId;
 
-/// What may be due.
+/// The kind of deadline.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Due {
-    /// The session of a member, or the time that a member to be has to join.
+    /// A member's session timeout, or the time that a pending member has to join.
     Session { member_id: Rc<str> },
-    /// A step of a rebalance.
+    /// The timeout of a rebalance phase.
     Rebalance,
-    /// Some deadline of a consumer group; the group knows which.
+    /// A deadline of a consumer group, which tracks the individual deadlines itself.
     Consumer,
-    /// The same of a share or streams group.
+    /// A deadline of a share or streams group, tracked in the same way.
     Turn,
 }
 
-/// An entry: when it comes up, and what for.
+/// A scheduled deadline of a group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Entry {
     /// By the monotonic clock.
@@ -32,7 +33,7 @@ pub(crate) struct Entry {
     pub(crate) due: Due,
 }
 
-/// See the module.
+/// The deadlines of all groups of one partition, earliest first.
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
     entries: BinaryHeap<Reverse<Entry>>,
@@ -51,7 +52,7 @@ impl Timers {
         self.entries.peek().map(|Reverse(entry)| entry.at)
     }
 
-    /// The next entry that has come up. Whoever it is for knows whether it still counts.
+    /// Removes the next expired entry. Its group decides whether the entry is still valid.
     pub(crate) fn pop(&mut self, now: Duration) -> Option<Entry> {
         if self.next()? > now {
             return None;

@@ -1,7 +1,8 @@
-//! One step in a share or streams group: what both kinds need for it, and how the group is found or made. Pure but for its
-//! log lines.
+//! A turn is one operation on a share or streams group. This module has the context that both types
+//! need, and finds or creates the group. Pure but for its log lines.
 //!
-//! A step changes its group as it goes, so it refuses a request before it writes the first record.
+//! A turn changes its group in place, so it must reject a request before it writes the first
+//! record.
 
 use std::collections::BTreeSet;
 
@@ -17,9 +18,9 @@ use crate::group::timers::Due;
 use crate::group::{Group, GroupDecision, Groups, Kind};
 use crate::metadata::image::ClusterImage;
 
-/// The header of a batch, and what a record takes beyond its key and value.
+/// The size of a batch header plus the overhead of one record.
 const OVERHEAD_BYTES: usize = 100;
-/// A member that waits for its assignment asks this often.
+/// The heartbeat interval of a member that waits for its assignment.
 pub(crate) const WAITING_INTERVAL_MS: i32 = 250;
 
 pub(crate) struct Turn<'a> {
@@ -31,10 +32,10 @@ pub(crate) struct Turn<'a> {
     pub(super) records: Vec<GroupRecord>,
 }
 
-/// A kind of group that goes by turns.
+/// A group type whose operations run as a [`Turn`].
 pub(crate) trait ByTurns: Default {
     const NAME: &str;
-    /// Whether it may take the place, and the offsets, of a classic group without members.
+    /// Whether this type may replace an empty classic group and inherit its offsets.
     const REPLACES_CLASSIC: bool;
 
     fn of(kind: &Kind) -> Option<&Self>;
@@ -43,11 +44,11 @@ pub(crate) trait ByTurns: Default {
     fn membership(settings: &GroupSettings, group_id: &str, image: &ClusterImage) -> Membership;
     fn timers(&mut self) -> &mut Timers;
     fn remove_member(&mut self, turn: &mut Turn<'_>, member_id: &str);
-    /// Begins to watch the members.
+    /// Starts the members' timers after a load.
     fn loaded(&mut self, turn: &Turn<'_>);
 }
 
-/// What a turn does about a group that is not there.
+/// What a turn does if the group does not exist.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum IfMissing {
     Create,
@@ -70,7 +71,7 @@ impl Turn<'_> {
         require(
             bytes + OVERHEAD_BYTES <= self.settings.record_bytes_max,
             ErrorCode::UnknownServerError,
-            "The group's records would be larger than a batch may be.",
+            "The group's records would exceed the maximum batch size.",
         )
     }
 
@@ -92,7 +93,7 @@ impl Turn<'_> {
         )
     }
 
-    /// Whether the last assignment is long enough ago, or the clock has been set back.
+    /// Whether the assignment interval has passed, or the clock was set back.
     pub(super) fn may_assign(&self, last_ms: i64) -> bool {
         !(0..i64::from(self.membership.assignment_interval_ms))
             .contains(&self.now.wall_ms.saturating_sub(last_ms))
@@ -142,11 +143,13 @@ pub(super) fn check_epoch(is_right: bool) -> Result<(), Refusal> {
 }
 
 impl Groups {
+    /// Returns a group of type `G`.
+    ///
     /// # Errors
-    /// There is no such group of this kind.
+    /// The group does not exist or has another type.
     pub(crate) fn find<G: ByTurns>(&self, group_id: &str) -> Result<&G, Refusal> {
         let group = self.get(group_id);
-        group.and_then(|it| G::of(&it.kind)).ok_or_else(|| {
+        group.and_then(|group| G::of(&group.kind)).ok_or_else(|| {
             Refusal::new(
                 ErrorCode::GroupIdNotFound,
                 match group {
@@ -157,14 +160,14 @@ impl Groups {
         })
     }
 
-    /// A new group is put in place by its first record.
+    /// Runs `act` on a group. A new group is added only if `act` writes a record.
     pub(crate) fn turn<G: ByTurns, R>(
         &mut self,
         (group_id, if_missing): (&str, IfMissing),
         (now, image): (Now, &ClusterImage),
         act: impl FnOnce(&mut G, &mut Turn<'_>) -> Result<R, Refusal>,
     ) -> GroupDecision<Result<R, Refusal>> {
-        if let Err(refusal) = self.check_place::<G>(group_id, if_missing) {
+        if let Err(refusal) = self.check_group_type::<G>(group_id, if_missing) {
             return GroupDecision::only(Err(refusal));
         }
         let (settings, mut fresh) = (&self.settings, None);
@@ -179,7 +182,7 @@ impl Groups {
         let known = self
             .groups
             .get_mut(group_id)
-            .and_then(|it| G::of_mut(&mut it.kind));
+            .and_then(|group| G::of_mut(&mut group.kind));
         let group = known.unwrap_or_else(|| fresh.insert(G::default()));
         let response = act(group, &mut turn);
         if let Some(at) = group.timers().plan() {
@@ -199,16 +202,16 @@ impl Groups {
         decision
     }
 
-    fn check_place<G: ByTurns>(
+    fn check_group_type<G: ByTurns>(
         &self,
         group_id: &str,
         if_missing: IfMissing,
     ) -> Result<(), Refusal> {
-        match (self.get(group_id).map(|it| &it.kind), if_missing) {
+        match (self.get(group_id).map(|group| &group.kind), if_missing) {
             (None, IfMissing::Create) => require(
                 self.groups.len() < self.settings.groups_max,
                 ErrorCode::GroupMaxSizeReached,
-                "The coordinator takes no more groups.",
+                "The coordinator has reached its maximum number of groups.",
             ),
             (Some(Kind::Classic(classic)), IfMissing::Create)
                 if G::REPLACES_CLASSIC && classic.is_empty() =>
@@ -219,8 +222,8 @@ impl Groups {
         }
     }
 
-    /// Removes the members whose time is up, if the group is of this kind.
-    pub(super) fn fence_late<G: ByTurns>(
+    /// Fences the members whose deadlines have passed, if the group has type `G`.
+    pub(super) fn fence_expired<G: ByTurns>(
         &mut self,
         group_id: &str,
         at: (Now, &ClusterImage),
@@ -231,7 +234,7 @@ impl Groups {
                 tracing::info!(
                     group = group_id,
                     member,
-                    "a silent or late member is fenced"
+                    "fenced group member after a session or rebalance timeout"
                 );
                 group.remove_member(turn, &member);
             }

@@ -1,6 +1,6 @@
-//! A walk over all groups of a coordinator, a few at a time. Pure.
+//! An incremental scan of all groups of a coordinator. Pure.
 //!
-//! It goes in the order of the groups' ids, so it finds its way on whatever came and went meanwhile.
+//! It proceeds in group id order, so it can resume after groups were added or removed.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -8,12 +8,12 @@ use std::ops::Bound;
 use crate::group::record::GroupRecord;
 use crate::group::{Group, GroupId};
 
-/// What is looked at in one step: groups, and topics with an offset.
-const LOOKED_AT_MAX: usize = 2_000;
-/// Records of one step.
+/// The maximum number of groups and topics with offsets that one step visits.
+const VISITED_MAX: usize = 2_000;
+/// The maximum number of records that one step produces.
 pub(super) const RECORDS_MAX: usize = 500;
 
-/// See the module.
+/// The position of an incremental scan.
 #[derive(Debug, Default)]
 pub(crate) struct Walk {
     /// Where the next step begins; `None` when nothing is left to do.
@@ -21,16 +21,17 @@ pub(crate) struct Walk {
 }
 
 impl Walk {
-    /// Begins at the first group, also when a walk is under way.
+    /// Starts at the first group, even if a scan is in progress.
     pub(crate) fn begin(&mut self) {
         self.next = Some(Bound::Unbounded);
     }
 
-    pub(crate) fn is_under_way(&self) -> bool {
+    pub(crate) fn is_in_progress(&self) -> bool {
         self.next.is_some()
     }
 
-    /// Asks the next few groups for records. A group that has more than fit comes again.
+    /// Collects records from the next few groups. A group whose records do not fit is visited
+    /// again.
     pub(super) fn step(
         &mut self,
         groups: &BTreeMap<GroupId, Group>,
@@ -38,14 +39,14 @@ impl Walk {
         visit: impl Fn(&Group, &mut Vec<GroupRecord>),
     ) {
         let Some(next) = self.next.take() else { return };
-        let mut looked_at = 0;
+        let mut visited = 0;
         for (group_id, group) in groups.range::<GroupId, _>((next, Bound::Unbounded)) {
-            if looked_at >= LOOKED_AT_MAX || records.len() >= RECORDS_MAX {
+            if visited >= VISITED_MAX || records.len() >= RECORDS_MAX {
                 self.next = Some(Bound::Included(group_id.clone()));
                 return;
             }
             visit(group, records);
-            looked_at += 1 + group.offsets.topic_count();
+            visited += 1 + group.offsets.topic_count();
             if records.len() >= RECORDS_MAX {
                 self.next = Some(Bound::Included(group_id.clone()));
                 return;

@@ -1,4 +1,4 @@
-//! What tools are told of a classic group. Pure.
+//! Describes a classic group for `DescribeGroups`. Pure.
 
 use protocol::messages::describe_groups_response::DescribedGroup;
 

@@ -1,4 +1,4 @@
-//! `JoinGroup`: who becomes a member, and whether that begins a rebalance. Pure.
+//! Handles `JoinGroup`: admits members and starts a rebalance if necessary. Pure.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -12,19 +12,19 @@ use super::{ClassicGroup, State, Turn};
 use crate::group::answer::Token;
 use crate::group::timers::Due;
 
-/// A new member cannot send heartbeats while its join waits, and a client that gave up cannot be
-/// seen: such a join ends after this time, and whoever is still there joins again.
+/// A new member cannot send heartbeats while its join waits, so a client that has given up goes
+/// unnoticed. Its join fails after this time, and a client that is still alive rejoins.
 const NEW_MEMBER_JOIN_TIME: Duration = Duration::from_mins(5);
-/// Those who got an id and have not come back with it; beyond, more are sent away.
+/// The maximum number of pending members. Further joins are rejected.
 const PENDING_MEMBERS_MAX: usize = 10_000;
 
-/// A join request, and whose it is.
+/// A `JoinGroup` request, with the identity of its client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Joining {
     pub(crate) token: Token,
-    /// Empty for somebody new.
+    /// Empty for a new member.
     pub(crate) member_id: String,
-    /// The id that somebody new gets.
+    /// The id to assign to a new member.
     pub(crate) fresh_id: String,
     pub(crate) instance_id: Option<String>,
     pub(crate) client_id: String,
@@ -33,23 +33,23 @@ pub(crate) struct Joining {
     pub(crate) session_timeout_ms: i32,
     pub(crate) protocol_type: String,
     pub(crate) protocols: Vec<Protocol>,
-    /// Somebody new must come again with the id that it got (KIP-394).
+    /// A new member must rejoin with its assigned id (KIP-394).
     pub(crate) needs_known_id: bool,
-    /// The client knows what `skip_assignment` is (KIP-814).
+    /// The client supports `skip_assignment` (KIP-814).
     pub(crate) can_skip_assignment: bool,
 }
 
 impl ClassicGroup {
-    /// Takes up a join; it is answered now, or when the rebalance has all members.
+    /// Handles a join. The response is sent immediately, or when all members have joined.
     pub(crate) fn join(&mut self, joining: Joining, turn: &mut Turn<'_>) {
         let token = joining.token;
-        let says_too_much = self.says_too_much(&joining, turn);
-        if says_too_much || !self.has_room_for(&joining.member_id, turn) {
+        let exceeds_metadata_limit = self.exceeds_metadata_limit(&joining, turn);
+        if exceeds_metadata_limit || !self.has_room_for(&joining.member_id, turn) {
             let error = ErrorCode::GroupMaxSizeReached;
-            self.take_out(&joining.member_id, error, turn);
+            self.remove_member(&joining.member_id, error, turn);
             return turn.refuse_join(token, "", error);
         }
-        if !self.can_agree_with(&joining) {
+        if !self.supports_protocols(&joining) {
             let error = ErrorCode::InconsistentGroupProtocol;
             return turn.refuse_join(token, &joining.member_id, error);
         }
@@ -62,7 +62,7 @@ impl ClassicGroup {
                     }
                     None => self.add(joining, turn),
                 },
-                None if joining.needs_known_id => self.give_id(&joining, turn),
+                None if joining.needs_known_id => self.add_pending_member(&joining, turn),
                 None => self.add(joining, turn),
             }
         } else if self.pending.contains_key(joining.member_id.as_str()) {
@@ -76,9 +76,9 @@ impl ClassicGroup {
         }
     }
 
-    /// Of what all members say only one protocol's part is written, so some of it may be beyond
-    /// what can be written; memory is bounded by it.
-    fn says_too_much(&self, joining: &Joining, turn: &Turn<'_>) -> bool {
+    /// Bounds the memory for the members' protocol metadata. The limit exceeds the record size,
+    /// because only the selected protocol's metadata is written.
+    fn exceeds_metadata_limit(&self, joining: &Joining, turn: &Turn<'_>) -> bool {
         const PROTOCOLS: usize = 4;
         let member = self.members.get(joining.member_id.as_str());
         let before = self.protocol_bytes - member.map_or(0, Member::protocol_bytes);
@@ -86,7 +86,8 @@ impl ClassicGroup {
         before + protocol_bytes(&joining.protocols) > bytes_max
     }
 
-    /// Counted by those who wait while members join, because the others may be gone already.
+    /// Checks the group size. During a rebalance only members that have rejoined count, because the
+    /// others may be gone.
     fn has_room_for(&self, member_id: &str, turn: &Turn<'_>) -> bool {
         let members_max = turn.settings.members_max;
         let member = self.members.get(member_id);
@@ -102,8 +103,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Whether there is a protocol that all members and this one can take part in.
-    fn can_agree_with(&self, joining: &Joining) -> bool {
+    /// Whether the joining member supports a protocol that all current members support.
+    fn supports_protocols(&self, joining: &Joining) -> bool {
         if self.is_empty() {
             return !joining.protocol_type.is_empty() && !joining.protocols.is_empty();
         }
@@ -115,7 +116,7 @@ impl ClassicGroup {
             && joining.protocols.iter().any(supported_by_all)
     }
 
-    fn give_id(&mut self, joining: &Joining, turn: &mut Turn<'_>) {
+    fn add_pending_member(&mut self, joining: &Joining, turn: &mut Turn<'_>) {
         if self.pending.len() >= PENDING_MEMBERS_MAX {
             return turn.refuse_join(joining.token, "", ErrorCode::GroupMaxSizeReached);
         }
@@ -154,33 +155,34 @@ impl ClassicGroup {
             session: Session::default(),
         };
         if self.state == State::PreparingRebalance && self.is_initial {
-            self.has_newcomer = true;
+            self.has_new_member = true;
         }
-        self.put_in(member);
-        self.allow_silence(&id, NEW_MEMBER_JOIN_TIME, turn);
+        self.insert_member(member);
+        self.extend_session(&id, NEW_MEMBER_JOIN_TIME, turn);
         self.rebalance_or_complete(turn);
     }
 
-    /// A join of somebody who says to be a member already.
+    /// Handles a join that carries the id of an existing member.
     fn rejoin(&mut self, joining: Joining, turn: &mut Turn<'_>) {
         let member_id = joining.member_id.as_str();
         if let Err(error) = self.check_member(member_id, joining.instance_id.as_deref()) {
             return turn.refuse_join(joining.token, member_id, error);
         }
-        let says_the_same = self
+        let is_unchanged = self
             .members
             .get(member_id)
             .is_some_and(|member| member.protocols == joining.protocols);
         let is_leader = self.is_leader(member_id);
         match self.state {
             State::PreparingRebalance => self.update(joining, turn),
-            // it may have missed the answer to its join
-            State::CompletingRebalance if says_the_same => {
+            // The member may have missed its join response.
+            State::CompletingRebalance if is_unchanged => {
                 let response = self.joined(member_id, is_leader);
                 turn.reply_join(joining.token, response);
             }
-            // what a leader assigns may depend on more than the members say
-            State::Stable if says_the_same && !is_leader => {
+            // A leader's join always rebalances, because its assignment may depend on more than the
+            // members' metadata.
+            State::Stable if is_unchanged && !is_leader => {
                 let response = self.joined(member_id, false);
                 turn.reply_join(joining.token, response);
             }
@@ -198,7 +200,7 @@ impl ClassicGroup {
         self.rebalance_or_complete(turn);
     }
 
-    /// Takes over what a member says of itself; its join waits.
+    /// Updates a member from its join request, which then waits for the rebalance.
     pub(super) fn update_member(
         &mut self,
         member_id: &MemberId,
@@ -215,14 +217,14 @@ impl ClassicGroup {
         member.session_timeout_ms = joining.session_timeout_ms;
         match member.awaits_join.replace(joining.token) {
             None => self.awaiting_join += 1,
-            // an earlier try, whose connection is most likely gone
+            // Fail the earlier attempt, whose connection is most likely closed.
             Some(earlier) => {
                 turn.refuse_join(earlier, member_id, ErrorCode::RebalanceInProgress);
             }
         }
     }
 
-    /// The answer that lets a member of this generation go on to its sync.
+    /// Builds the successful join response for a member of this generation.
     pub(super) fn joined(&self, member_id: &str, with_members: bool) -> JoinGroupResponse {
         let protocol = self.protocol.as_deref();
         let members = if with_members {

@@ -1,4 +1,4 @@
-//! A member of a classic group, and how long it may be silent. Pure.
+//! A member of a classic group, and its session. Pure.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -12,14 +12,14 @@ use crate::group::answer::Token;
 
 pub(crate) type MemberId = Rc<str>;
 
-/// A protocol that a member can take part in, and what it says to whoever leads.
+/// A protocol that a member supports, with its metadata for the group leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Protocol {
     pub(crate) name: String,
     pub(crate) metadata: Bytes,
 }
 
-/// See the module.
+/// A member's identity, protocols, assignment and waiting requests.
 #[derive(Debug)]
 pub(super) struct Member {
     pub(super) id: MemberId,
@@ -33,18 +33,18 @@ pub(super) struct Member {
     pub(super) assignment: Bytes,
     pub(super) awaits_join: Option<Token>,
     pub(super) awaits_sync: Option<Token>,
-    /// It has not yet seen a generation, so it cannot send heartbeats.
+    /// The member has not been part of a generation yet, so it cannot send heartbeats.
     pub(super) is_new: bool,
-    /// Place in the order in which members came.
+    /// Its sequence number in join order.
     pub(super) order: u64,
     pub(super) session: Session,
 }
 
-/// Until when something must be heard, and the entry among the timers that looks after it.
+/// A session deadline and the timer entry that enforces it.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Session {
     pub(super) deadline: Duration,
-    /// When the one entry that counts comes up; never after the deadline.
+    /// When the only valid timer entry fires. It is never later than the deadline.
     pub(super) entry_at: Option<Duration>,
 }
 
@@ -89,7 +89,7 @@ impl Member {
         }
     }
 
-    /// What the leader is told of it.
+    /// Returns this member's entry in the leader's join response.
     pub(super) fn for_leader(&self, protocol: Option<&str>) -> JoinGroupResponseMember {
         JoinGroupResponseMember {
             member_id: self.id.as_ref().to_owned(),
@@ -98,7 +98,7 @@ impl Member {
         }
     }
 
-    /// Metadata and assignment only in a stable group.
+    /// Describes the member. Metadata and assignment are included only in a stable group.
     pub(super) fn describe(&self, stable_protocol: Option<&str>) -> DescribedGroupMember {
         let is_stable = stable_protocol.is_some();
         DescribedGroupMember {
@@ -115,7 +115,7 @@ impl Member {
         }
     }
 
-    /// What it said for a protocol.
+    /// Returns the member's metadata for a protocol.
     pub(super) fn metadata(&self, protocol: Option<&str>) -> Bytes {
         let found = self
             .protocols
@@ -124,7 +124,7 @@ impl Member {
         found.map(|own| own.metadata.clone()).unwrap_or_default()
     }
 
-    /// The memory that its protocols take, about.
+    /// Returns the approximate memory use of its protocols.
     pub(super) fn protocol_bytes(&self) -> usize {
         protocol_bytes(&self.protocols)
     }
@@ -133,7 +133,8 @@ impl Member {
         self.protocols.iter().any(|own| own.name == protocol)
     }
 
-    /// While its join or sync waits, silence is our doing; a new member's may be its own.
+    /// Whether the coordinator holds the member's join or sync, so that missing heartbeats are
+    /// expected. New members are excluded, because their client may be gone.
     pub(super) fn is_kept_waiting(&self) -> bool {
         !self.is_new && (self.awaits_join.is_some() || self.awaits_sync.is_some())
     }
@@ -150,7 +151,7 @@ pub(super) fn protocol_bytes(protocols: &[Protocol]) -> usize {
     sizes.sum()
 }
 
-/// A timeout from the wire; a negative one is none at all.
+/// Converts a timeout from a request. A negative value becomes zero.
 pub(super) fn millis(timeout_ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0))
 }

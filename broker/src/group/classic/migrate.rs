@@ -1,4 +1,4 @@
-//! A classic group of consumers that goes over to the consumer protocol, or comes from it. Pure.
+//! Converts a classic group of consumers to and from the consumer protocol. Pure.
 
 use std::rc::Rc;
 
@@ -9,9 +9,9 @@ use super::member::{Member, Protocol, Session};
 use super::{CONSUMER_PROTOCOL, ClassicGroup, State, Turn};
 use crate::group::answer::Reply;
 
-/// A member as both kinds of group know it.
+/// A member in a form that both group types understand.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Migrant {
+pub(crate) struct MigratedMember {
     pub(crate) id: String,
     pub(crate) instance_id: Option<String>,
     pub(crate) client_id: String,
@@ -19,7 +19,7 @@ pub(crate) struct Migrant {
     pub(crate) rebalance_timeout_ms: i32,
     pub(crate) session_timeout_ms: i32,
     pub(crate) protocols: Vec<Protocol>,
-    /// In the bytes of the consumers' protocol; empty for a member without any.
+    /// Serialized in the embedded consumer protocol. Empty if the member has no assignment.
     pub(crate) assignment: Bytes,
 }
 
@@ -28,12 +28,12 @@ impl ClassicGroup {
         self.members.len()
     }
 
-    /// The members as they came, each with the protocol that the group agreed on in front.
-    pub(crate) fn migrants(&self) -> Vec<Migrant> {
+    /// Returns the members in join order, each with the group's selected protocol first.
+    pub(crate) fn migrants(&self) -> Vec<MigratedMember> {
         let migrant = |member: &Member| {
             let mut protocols = member.protocols.clone();
             protocols.sort_by_key(|protocol| self.protocol.as_ref() != Some(&protocol.name));
-            Migrant {
+            MigratedMember {
                 id: member.id.as_ref().to_owned(),
                 instance_id: member.instance_id.clone(),
                 client_id: member.client_id.clone(),
@@ -47,8 +47,12 @@ impl ClassicGroup {
         self.in_order().into_iter().map(migrant).collect()
     }
 
-    /// A stable group of these members.
-    pub(crate) fn of_migrants(migrants: Vec<Migrant>, generation: i32, wall_ms: i64) -> Self {
+    /// Creates a stable group with these members.
+    pub(crate) fn of_migrants(
+        migrants: Vec<MigratedMember>,
+        generation: i32,
+        wall_ms: i64,
+    ) -> Self {
         let mut group = Self {
             state: State::Stable,
             state_since_ms: Some(wall_ms),
@@ -57,7 +61,7 @@ impl ClassicGroup {
             ..Self::default()
         };
         for migrant in migrants {
-            group.put_in(Member {
+            group.insert_member(Member {
                 id: migrant.id.as_str().into(),
                 instance_id: migrant.instance_id,
                 client_id: migrant.client_id,
@@ -73,22 +77,22 @@ impl ClassicGroup {
                 session: Session::default(),
             });
         }
-        group.protocol = group.agreed_protocol();
+        group.protocol = group.select_protocol();
         group.subscribed = group.subscription();
         group
     }
 
-    /// The group has come from the consumer protocol: it is recorded, its members are watched and
-    /// share out anew what those who left had.
+    /// Completes a downgrade from the consumer protocol: records the group, starts the sessions,
+    /// and rebalances to reassign the partitions of the members that left.
     pub(crate) fn arrive(&mut self, turn: &mut Turn<'_>) {
         turn.records.push(self.to_record(turn.group_id));
         for id in self.ids_in_order() {
-            self.heard_from(&Rc::clone(&id), turn);
+            self.renew_session(&Rc::clone(&id), turn);
         }
         self.prepare_rebalance(turn);
     }
 
-    /// The group goes over to the consumer protocol: whoever waits is told to join again.
+    /// Prepares an upgrade to the consumer protocol by telling all waiting members to rejoin.
     pub(crate) fn depart(&mut self) -> Vec<Reply> {
         let mut replies = Vec::new();
         self.dismiss(ErrorCode::RebalanceInProgress, &mut replies);

@@ -1,8 +1,8 @@
-//! A group of the classic protocol: members join, one of them assigns, all sync. Pure.
+//! A group of the classic protocol: members join, the leader assigns, and all members sync. Pure.
 //!
-//! The state is in memory; when a generation is complete it is written as one record, and read
-//! back at load. So unlike all else here a live group is not made by replaying its record.
-//! Every request that waits holds a token here, and each token is answered exactly once.
+//! The state is kept in memory. A completed generation is written as one record, which a load reads
+//! back. Unlike all other state, a live group is therefore not built by replaying its record. Every
+//! waiting request has a token here, and each token gets exactly one response.
 
 mod describe;
 mod join;
@@ -30,7 +30,7 @@ use protocol::messages::sync_group_response::SyncGroupResponse;
 pub(crate) use self::join::Joining;
 use self::member::{Member, Session};
 pub(crate) use self::member::{MemberId, Protocol};
-pub(crate) use self::migrate::Migrant;
+pub(crate) use self::migrate::MigratedMember;
 use self::rebalance::Step;
 pub(crate) use self::session::Leaving;
 pub(crate) use self::sync::Syncing;
@@ -45,15 +45,15 @@ use crate::group::timers::{Due, Timers};
 /// The protocol type whose metadata the broker understands.
 const CONSUMER_PROTOCOL: &str = "consumer";
 
-/// Kafka's states; a group that is gone is `Dead` there, and not here at all.
+/// Kafka's group states, except `Dead`: a deleted group is not kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum State {
-    /// No members; perhaps offsets.
+    /// The group has no members, but may have offsets.
     #[default]
     Empty,
     /// Members are joining.
     PreparingRebalance,
-    /// All have joined; the leader's assignment is awaited.
+    /// All members have joined, and the group waits for the leader's assignment.
     CompletingRebalance,
     /// Every member has, or can fetch, its assignment.
     Stable,
@@ -70,38 +70,38 @@ impl State {
     }
 }
 
-/// See the module.
+/// The membership and rebalance state of a classic group.
 #[derive(Debug, Default)]
 pub(crate) struct ClassicGroup {
     state: State,
-    /// When it came into its state, by the wall clock; records of long ago do not say.
+    /// The wall-clock time of the last state change. Old record versions do not have it.
     state_since_ms: Option<i64>,
     generation: i32,
     protocol_type: Option<String>,
-    /// What the members of this generation have agreed on.
+    /// The protocol selected for this generation.
     protocol: Option<String>,
     leader: Option<MemberId>,
     members: HashMap<MemberId, Member>,
     order_next: u64,
     /// The member of each `group.instance.id`.
     static_members: BTreeMap<String, MemberId>,
-    /// Those who were given an id and have not joined with it yet.
+    /// Pending members: clients that received a member id and have not yet joined with it.
     pending: BTreeMap<MemberId, Session>,
     awaiting_join: usize,
-    /// What the protocols of all members take.
+    /// The memory used by the protocols of all members.
     protocol_bytes: usize,
-    /// Members of this generation whose sync has not come.
+    /// Members of this generation that have not sent `SyncGroup` yet.
     unsynced: BTreeSet<MemberId>,
-    /// The rebalance under way is the first one of an empty group.
+    /// Whether the rebalance in progress is the first one of an empty group.
     is_initial: bool,
-    /// Somebody joined since the initial delay was last begun.
-    has_newcomer: bool,
+    /// Whether a member has joined since the initial delay was last started.
+    has_new_member: bool,
     step: Option<Step>,
-    /// What a stable group of consumers reads; `None` when that cannot be told.
+    /// The topics that a stable group of consumers subscribes to, or `None` if unknown.
     subscribed: Option<BTreeSet<String>>,
 }
 
-/// What an operation on a group may use, and what comes of it.
+/// The context of one operation on a classic group, and the records and responses that it produces.
 #[derive(Debug)]
 pub(crate) struct Turn<'a> {
     pub(crate) group_id: &'a GroupId,
@@ -132,7 +132,7 @@ impl Turn<'_> {
     }
 }
 
-/// The answer to a join that fails.
+/// Builds a `JoinGroup` error response.
 pub(crate) fn join_refused(member_id: &str, error: ErrorCode) -> JoinGroupResponse {
     JoinGroupResponse {
         error_code: error.into(),
@@ -142,7 +142,7 @@ pub(crate) fn join_refused(member_id: &str, error: ErrorCode) -> JoinGroupRespon
     }
 }
 
-/// The answer to a sync that fails.
+/// Builds a `SyncGroup` error response.
 pub(crate) fn sync_refused(error: ErrorCode) -> SyncGroupResponse {
     SyncGroupResponse {
         error_code: error.into(),
@@ -167,14 +167,14 @@ impl ClassicGroup {
         };
         for value in &value.members {
             let member = Member::from_record(value, protocol.as_deref(), group.order_next);
-            group.put_in(member);
+            group.insert_member(member);
         }
         group.protocol = protocol;
         group.subscribed = group.subscription();
         group
     }
 
-    /// The record of the generation as it is.
+    /// Builds the group metadata record of the current generation.
     fn to_record(&self, group_id: &GroupId) -> GroupRecord {
         let protocol = self.protocol.as_deref();
         let members = self.in_order().into_iter();
@@ -203,28 +203,28 @@ impl ClassicGroup {
         self.state == State::Empty
     }
 
-    /// Nobody is, and nobody is about to become, a member.
+    /// Whether the group has neither members nor pending members.
     pub(crate) fn is_unused(&self) -> bool {
         self.is_empty() && self.pending.is_empty()
     }
 
-    /// It never had a generation, so nothing of it was written.
+    /// Whether the group never had a generation, and so has no metadata record.
     pub(crate) fn has_no_history(&self) -> bool {
         self.generation == 0
     }
 
-    /// An entry of this group has come up among the timers.
+    /// Handles an expired timer entry of this group.
     pub(crate) fn due(&mut self, due: &Due, at: Duration, turn: &mut Turn<'_>) {
         match due {
             Due::Session { member_id } => self.session_due(member_id, at, turn),
             Due::Rebalance => self.step_due(at, turn),
-            // of the group before it came from the other protocol
+            // These entries date from before the group migrated to the classic protocol.
             Due::Consumer | Due::Turn => {}
         }
     }
 
-    /// From when an offset's retention counts; `None` while it is not to expire.
-    pub(crate) fn offset_kept_since(&self, topic: &str, commit_ms: i64) -> Option<i64> {
+    /// Returns the start of an offset's retention period, or `None` if it cannot expire now.
+    pub(crate) fn offset_retention_start(&self, topic: &str, commit_ms: i64) -> Option<i64> {
         if self.protocol_type.is_none() {
             return Some(commit_ms);
         }
@@ -238,18 +238,19 @@ impl ClassicGroup {
         }
     }
 
-    /// Begins to watch the members that were loaded.
+    /// Starts the members' sessions after a load, and rebalances if the group exceeds the maximum
+    /// size.
     pub(crate) fn loaded(&mut self, turn: &mut Turn<'_>) {
         let ids: Vec<MemberId> = self.members.keys().map(Rc::clone).collect();
         for id in ids {
-            self.heard_from(&id, turn);
+            self.renew_session(&id, turn);
         }
         if self.members.len() > turn.settings.members_max {
             self.prepare_rebalance(turn);
         }
     }
 
-    /// Everybody who waits is told that the coordinator is elsewhere.
+    /// Fails all waiting requests with `NOT_COORDINATOR`.
     pub(crate) fn abandon(&mut self, replies: &mut Vec<Reply>) {
         self.dismiss(ErrorCode::NotCoordinator, replies);
     }
@@ -268,14 +269,14 @@ impl ClassicGroup {
         self.awaiting_join = 0;
     }
 
-    /// Whether this one may commit offsets of the group.
+    /// Validates that the client may commit offsets for this group.
     pub(crate) fn check_committer(
         &self,
         committer: &Committer,
         in_transaction: bool,
     ) -> Result<(), ErrorCode> {
         let generation = committer.generation_or_epoch;
-        // tools, and consumers that manage no group
+        // Tools and consumers without group management may commit to an empty group.
         if generation < 0 && self.is_empty() {
             return Ok(());
         }
@@ -313,7 +314,7 @@ impl ClassicGroup {
         self.generation
     }
 
-    /// What holds between any two operations.
+    /// Asserts the invariants that hold between operations.
     #[cfg(test)]
     pub(crate) fn check_invariants(&self) {
         let waiting = |member: &&Member| member.awaits_join.is_some();
@@ -321,7 +322,7 @@ impl ClassicGroup {
         assert_eq!(self.awaiting_join, members.filter(waiting).count());
         let protocol_bytes = self.members.values().map(Member::protocol_bytes);
         assert_eq!(self.protocol_bytes, protocol_bytes.sum::<usize>());
-        // one that prepares may have lost all members and still expect somebody who has an id
+        // A preparing group may have lost all its members and still wait for a pending member.
         let may_be_without = matches!(self.state, State::Empty | State::PreparingRebalance);
         assert!(may_be_without || !self.members.is_empty());
         assert!(!self.is_empty() || self.members.is_empty());
@@ -367,7 +368,7 @@ impl ClassicGroup {
         self.leader.as_deref() == Some(member_id)
     }
 
-    /// The members as they came.
+    /// Returns the members in join order.
     fn in_order(&self) -> Vec<&Member> {
         let mut members: Vec<&Member> = self.members.values().collect();
         members.sort_unstable_by_key(|member| member.order);
@@ -379,7 +380,7 @@ impl ClassicGroup {
         members.map(|member| Rc::clone(&member.id)).collect()
     }
 
-    fn put_in(&mut self, mut member: Member) {
+    fn insert_member(&mut self, mut member: Member) {
         member.order = self.order_next;
         self.order_next += 1;
         let id = Rc::clone(&member.id);
@@ -396,8 +397,8 @@ impl ClassicGroup {
         self.members.insert(id, member);
     }
 
-    /// Takes a member out; whatever of it waits is answered `error`.
-    fn take_out(&mut self, member_id: &str, error: ErrorCode, turn: &mut Turn<'_>) {
+    /// Removes a member and fails its waiting requests with `error`.
+    fn remove_member(&mut self, member_id: &str, error: ErrorCode, turn: &mut Turn<'_>) {
         self.pending.remove(member_id);
         let Some(member) = self.members.remove(member_id) else {
             return;
@@ -425,8 +426,8 @@ impl ClassicGroup {
         self.state_since_ms = Some(turn.now.wall_ms);
     }
 
-    /// A member's session begins anew.
-    fn heard_from(&mut self, member_id: &str, turn: &mut Turn<'_>) {
+    /// Restarts a member's session timeout.
+    fn renew_session(&mut self, member_id: &str, turn: &mut Turn<'_>) {
         if let Some(member) = self.members.get_mut(member_id) {
             let time = member.session_timeout();
             let due = || Due::Session {
@@ -436,8 +437,8 @@ impl ClassicGroup {
         }
     }
 
-    /// As [`ClassicGroup::heard_from`], with a time of its own.
-    fn allow_silence(&mut self, member_id: &str, time: Duration, turn: &mut Turn<'_>) {
+    /// As [`ClassicGroup::renew_session`], with an explicit timeout.
+    fn extend_session(&mut self, member_id: &str, time: Duration, turn: &mut Turn<'_>) {
         if let Some(member) = self.members.get_mut(member_id) {
             let due = || Due::Session {
                 member_id: Rc::clone(&member.id),
@@ -448,7 +449,7 @@ impl ClassicGroup {
 }
 
 impl Session {
-    /// Something must be heard within `time` from now.
+    /// Sets the deadline to `time` from now, and adds a timer entry unless one fires by then.
     fn extend(&mut self, time: Duration, due: impl FnOnce() -> Due, turn: &mut Turn<'_>) {
         self.deadline = turn.now.monotonic.saturating_add(time);
         let is_covered = self

@@ -1,5 +1,5 @@
-//! The steps of a rebalance: prepare, wait for the members, begin a generation, wait for the
-//! syncs. Pure.
+//! The phases of a rebalance: prepare, wait for the joins, start a generation, wait for the syncs.
+//! Pure.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -11,7 +11,7 @@ use super::member::millis;
 use super::{ClassicGroup, State, Turn};
 use crate::group::timers::Due;
 
-/// What a group waits for, until a time.
+/// The rebalance phase that a group waits in, with its deadline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Step {
     /// By the monotonic clock.
@@ -21,19 +21,20 @@ pub(super) struct Step {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum StepKind {
-    /// More members of a group that was empty; each newcomer extends the wait, within what remains.
+    /// The initial rebalance delay of an empty group. New members extend it, up to `remaining`.
     Initial {
         delay: Duration,
         remaining: Duration,
     },
-    /// The members' joins.
+    /// Waiting for the members' `JoinGroup` requests.
     Join,
-    /// The members' syncs.
+    /// Waiting for the members' `SyncGroup` requests.
     Sync,
 }
 
 impl ClassicGroup {
-    /// After a member was added or changed: a rebalance begins, or the one under way may be over.
+    /// Starts a rebalance after a member was added or changed, or tries to complete the current
+    /// one.
     pub(super) fn rebalance_or_complete(&mut self, turn: &mut Turn<'_>) {
         match self.state {
             State::Empty | State::CompletingRebalance | State::Stable => {
@@ -51,7 +52,7 @@ impl ClassicGroup {
         self.is_initial = self.is_empty();
         self.enter(State::PreparingRebalance, turn);
         if self.is_initial {
-            self.has_newcomer = false;
+            self.has_new_member = false;
             let delay = turn.settings.initial_rebalance_delay;
             let remaining = self.rebalance_timeout().saturating_sub(delay);
             self.wait(delay, StepKind::Initial { delay, remaining }, turn);
@@ -62,7 +63,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Not in an initial rebalance, whose delay gathers members that are not known yet.
+    /// Completes the join phase early, except in an initial rebalance, which waits for unknown
+    /// members.
     pub(super) fn complete_if_all_joined(&mut self, turn: &mut Turn<'_>) {
         let prepares = self.state == State::PreparingRebalance && !self.is_initial;
         if prepares && self.have_all_joined() {
@@ -70,15 +72,15 @@ impl ClassicGroup {
         }
     }
 
-    /// A step's time is up.
+    /// Handles the timeout of a rebalance phase.
     pub(crate) fn step_due(&mut self, at: Duration, turn: &mut Turn<'_>) {
         let Some(step) = self.step.filter(|step| step.at == at) else {
-            return; // it came to its end otherwise
+            return; // the phase has already ended
         };
         self.step = None;
         match step.kind {
             StepKind::Initial { delay, remaining } => {
-                if std::mem::take(&mut self.has_newcomer) && !remaining.is_zero() {
+                if std::mem::take(&mut self.has_new_member) && !remaining.is_zero() {
                     let next = turn.settings.initial_rebalance_delay.min(remaining);
                     let remaining = remaining.saturating_sub(delay);
                     let delay = next;
@@ -91,15 +93,15 @@ impl ClassicGroup {
             StepKind::Sync => {
                 let silent: Vec<_> = self.unsynced.iter().map(Rc::clone).collect();
                 for member_id in silent {
-                    self.take_out(&member_id, ErrorCode::UnknownMemberId, turn);
+                    self.remove_member(&member_id, ErrorCode::UnknownMemberId, turn);
                 }
                 self.prepare_rebalance(turn);
             }
         }
     }
 
-    /// Begins a generation with those who have joined. Static members are kept although they have
-    /// not: their session decides.
+    /// Starts a generation with the members that have joined. Static members are kept even if they
+    /// have not joined; only their session timeout removes them.
     fn complete_join(&mut self, turn: &mut Turn<'_>) {
         self.step = None;
         for member_id in self.ids_in_order() {
@@ -107,11 +109,11 @@ impl ClassicGroup {
             let is_gone = member
                 .is_some_and(|member| member.awaits_join.is_none() && member.instance_id.is_none());
             if is_gone {
-                self.take_out(&member_id, ErrorCode::UnknownMemberId, turn);
+                self.remove_member(&member_id, ErrorCode::UnknownMemberId, turn);
             }
         }
         if !self.members.is_empty() && !self.elect_joined_leader() {
-            // nobody is there to lead: their sessions will end
+            // No member can be the leader. Wait until one joins or their sessions expire.
             return self.wait(self.rebalance_timeout(), StepKind::Join, turn);
         }
         self.generation = self.generation.checked_add(1).unwrap_or(0);
@@ -124,7 +126,7 @@ impl ClassicGroup {
             turn.records.push(self.to_record(turn.group_id));
             return;
         }
-        self.protocol = self.agreed_protocol();
+        self.protocol = self.select_protocol();
         self.subscribed = self.subscription();
         self.enter(State::CompletingRebalance, turn);
         for member_id in self.ids_in_order() {
@@ -136,13 +138,14 @@ impl ClassicGroup {
                     turn.reply_join(token, response);
                 }
             }
-            self.heard_from(&member_id, turn);
+            self.renew_session(&member_id, turn);
             self.unsynced.insert(member_id);
         }
         self.wait(self.rebalance_timeout(), StepKind::Sync, turn);
     }
 
-    /// A leader that has not joined cannot assign. `false` when nobody has joined.
+    /// Ensures that the leader has joined, because it must assign. Returns `false` if no member
+    /// has.
     fn elect_joined_leader(&mut self) -> bool {
         let leader = self.leader.as_ref().and_then(|id| self.members.get(id));
         if leader.is_some_and(|leader| leader.awaits_join.is_some()) {
@@ -157,8 +160,8 @@ impl ClassicGroup {
         true
     }
 
-    /// The protocol that most members prefer among those that all can take part in.
-    pub(super) fn agreed_protocol(&self) -> Option<String> {
+    /// Selects the protocol that most members prefer among those that all support.
+    pub(super) fn select_protocol(&self) -> Option<String> {
         let members = self.in_order();
         let supported_by_all = |name: &str| members.iter().all(|member| member.supports(name));
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
@@ -194,7 +197,7 @@ impl ClassicGroup {
         turn.timers.add(at, turn.group_id, Due::Rebalance);
     }
 
-    /// Nobody's sync is awaited any more.
+    /// Cancels the sync timeout if every member has synced.
     pub(super) fn all_have_synced(&mut self) {
         let waits = self.step.is_some_and(|step| step.kind == StepKind::Sync);
         if waits && self.unsynced.is_empty() {

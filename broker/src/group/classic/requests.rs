@@ -1,4 +1,4 @@
-//! What members of classic groups ask for: which group it is for, and that there is one. Pure.
+//! Routes requests of the classic protocol to their group, and handles unknown groups. Pure.
 
 use std::rc::Rc;
 
@@ -18,7 +18,7 @@ use crate::group::timers::Due;
 use crate::group::{GroupDecision, Groups, Kind};
 use crate::metadata::image::ClusterImage;
 
-/// What is wrong with a join whatever the group.
+/// Validates the fields of a join that do not depend on the group.
 ///
 /// # Errors
 /// `INVALID_GROUP_ID`, or `INVALID_SESSION_TIMEOUT` outside the broker's bounds.
@@ -38,7 +38,7 @@ pub(crate) fn check_join(
 }
 
 impl Groups {
-    /// The answer is a reply to the request's token, now or later.
+    /// Handles `JoinGroup`. The response is a reply to the request's token, now or later.
     pub(crate) fn join(
         &mut self,
         group_id: &str,
@@ -59,7 +59,7 @@ impl Groups {
         let metadata = joining.protocols.iter();
         let longest = metadata.map(|protocol| protocol.metadata.len()).max();
         if longest.is_some_and(|longest| longest > self.settings.record_bytes_max) {
-            // the group's record would never fit
+            // The group's record would exceed the maximum size.
             return refused(&joining.member_id, ErrorCode::UnknownServerError);
         }
         if self.get(group_id).is_none() {
@@ -72,7 +72,7 @@ impl Groups {
         }
         let (group, mut ends) = (self.group_or_new(group_id), Vec::new());
         if matches!(group.kind, Kind::Streams(_)) && group.has_no_members() {
-            // the application goes back to the classic protocol, with its offsets
+            // The application returns to the classic protocol and keeps its offsets.
             (ends, group.kind) = (group.tombstones(), Kind::default());
         } else if !matches!(group.kind, Kind::Classic(_)) {
             return refused(&joining.member_id, ErrorCode::InconsistentGroupProtocol);
@@ -83,7 +83,7 @@ impl Groups {
         joined
     }
 
-    /// The answer is a reply to the request's token, now or later.
+    /// Handles `SyncGroup`. The response is a reply to the request's token, now or later.
     pub(crate) fn sync(
         &mut self,
         group_id: &str,
@@ -141,7 +141,7 @@ impl Groups {
         })
     }
 
-    /// Does something with a classic group; `None` when there is no such group.
+    /// Runs `act` on a classic group. Returns `None` if there is no such group.
     pub(in crate::group) fn classic<R>(
         &mut self,
         group_id: &str,
@@ -168,7 +168,7 @@ impl Groups {
         })
     }
 
-    /// What has come up among the timers.
+    /// Processes all expired timer entries.
     pub(in crate::group) fn members_due(
         &mut self,
         (now, image): (Now, &ClusterImage),
@@ -178,10 +178,10 @@ impl Groups {
             if entry.due == Due::Turn {
                 decision
                     .records
-                    .extend(self.fence_late::<ShareGroup>(&entry.group_id, (now, image)));
+                    .extend(self.fence_expired::<ShareGroup>(&entry.group_id, (now, image)));
                 decision
                     .records
-                    .extend(self.fence_late::<StreamsGroup>(&entry.group_id, (now, image)));
+                    .extend(self.fence_expired::<StreamsGroup>(&entry.group_id, (now, image)));
                 continue;
             }
             if entry.due == Due::Consumer {
@@ -200,15 +200,15 @@ impl Groups {
         }
     }
 
-    /// Begins to watch the members of all groups.
+    /// Starts the timers of all groups after a load.
     pub(crate) fn loaded(&mut self, now: Now, image: &ClusterImage) {
         self.retention_at = now.monotonic + self.settings.offsets_retention_check;
         self.recorded.loaded();
-        // of deletions since the broker started nothing was said here
+        // This coordinator was not notified of the topics deleted since broker startup.
         self.after_deletion.begin();
         let ids: Vec<_> = self.groups.keys().map(Rc::clone).collect();
         for group_id in ids {
-            // a rebalance that begins here is not recorded before it completes
+            // A rebalance that starts here writes no record until it completes.
             drop(self.classic(&group_id, now, ClassicGroup::loaded));
             self.consumer_loaded(&group_id, (now, image));
             self.watch::<ShareGroup>(&group_id, (now, image));
@@ -216,7 +216,7 @@ impl Groups {
         }
     }
 
-    /// Everybody who waits is told to look for the coordinator elsewhere.
+    /// Fails all waiting requests with `NOT_COORDINATOR`.
     pub(crate) fn abandon(&mut self) -> Vec<Reply> {
         let mut replies = Vec::new();
         for group in self.groups.values_mut() {

@@ -1,5 +1,4 @@
-//! Members that are heard from, leave, or fall silent: `Heartbeat`, `LeaveGroup`, the end of a
-//! session. Pure.
+//! Member sessions in a classic group: `Heartbeat`, `LeaveGroup` and session expiration. Pure.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -10,7 +9,7 @@ use protocol::messages::leave_group_response::MemberResponse;
 use super::{ClassicGroup, MemberId, State, Turn};
 use crate::group::timers::Due;
 
-/// Somebody to be taken out. Without a member id the instance id counts: an administrator's wish.
+/// A member to remove. An administrator may identify it by its instance id alone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Leaving {
     pub(crate) member_id: String,
@@ -18,7 +17,7 @@ pub(crate) struct Leaving {
 }
 
 impl ClassicGroup {
-    /// Keeps a member's session, and tells it when there is a rebalance to join.
+    /// Renews a member's session, and returns `REBALANCE_IN_PROGRESS` if it must rejoin.
     pub(crate) fn heartbeat(
         &mut self,
         member_id: &str,
@@ -35,24 +34,24 @@ impl ClassicGroup {
         match self.state {
             State::Empty => ErrorCode::UnknownMemberId,
             State::PreparingRebalance => {
-                self.heard_from(member_id, turn);
+                self.renew_session(member_id, turn);
                 ErrorCode::RebalanceInProgress
             }
             State::CompletingRebalance | State::Stable => {
-                self.heard_from(member_id, turn);
+                self.renew_session(member_id, turn);
                 ErrorCode::None
             }
         }
     }
 
-    /// An offset commit keeps the session too, but while the assignment is awaited.
+    /// An offset commit also renews the session, except while the group waits for the assignment.
     pub(crate) fn committed(&mut self, member_id: &str, turn: &mut Turn<'_>) {
         if matches!(self.state, State::Stable | State::PreparingRebalance) {
-            self.heard_from(member_id, turn);
+            self.renew_session(member_id, turn);
         }
     }
 
-    /// Takes members out; the rest rebalances once.
+    /// Removes members, and starts a single rebalance for all of them.
     pub(crate) fn leave(
         &mut self,
         leaving: &[Leaving],
@@ -86,11 +85,11 @@ impl ClassicGroup {
         if !self.pending.contains_key(&member_id) {
             self.check_member(&member_id, instance_id)?;
         }
-        self.take_out(&member_id, ErrorCode::UnknownMemberId, turn);
+        self.remove_member(&member_id, ErrorCode::UnknownMemberId, turn);
         Ok(())
     }
 
-    /// A member's time may be up; `at` says which entry among the timers has come up.
+    /// Checks whether a member's session has expired. `at` identifies the timer entry that fired.
     pub(crate) fn session_due(&mut self, member_id: &MemberId, at: Duration, turn: &mut Turn<'_>) {
         if let Some(session) = self.pending.get(member_id) {
             if session.entry_at == Some(at) {
@@ -103,7 +102,7 @@ impl ClassicGroup {
             return;
         };
         if member.session.entry_at != Some(at) {
-            return; // another entry looks after it
+            return; // a stale entry: another one enforces the deadline
         }
         member.session.entry_at = None;
         let left = if member.is_kept_waiting() {
@@ -118,11 +117,11 @@ impl ClassicGroup {
             member.session.extend(left, due, turn);
             return;
         }
-        self.take_out(member_id, ErrorCode::UnknownMemberId, turn);
+        self.remove_member(member_id, ErrorCode::UnknownMemberId, turn);
         self.rebalance_without(turn);
     }
 
-    /// After members have gone.
+    /// Starts or continues a rebalance after members were removed.
     fn rebalance_without(&mut self, turn: &mut Turn<'_>) {
         match self.state {
             State::Empty => {}

@@ -1,5 +1,5 @@
-//! A static member that comes back under a new id (KIP-345): it takes the old one's place, and
-//! there is no rebalance unless the group is in one or would agree on another protocol. Pure.
+//! Handles a static member that rejoins (KIP-345). It replaces the old member under a new member
+//! id. There is no rebalance unless one is in progress or the selected protocol would change. Pure.
 
 use std::rc::Rc;
 
@@ -20,9 +20,9 @@ impl ClassicGroup {
         self.rename(current, &id, turn);
         let (token, can_skip) = (joining.token, joining.can_skip_assignment);
         self.update_member(&id, joining, turn);
-        self.heard_from(&id, turn);
+        self.renew_session(&id, turn);
         match self.state {
-            State::Stable if self.agreed_protocol().as_ref() == self.protocol.as_ref() => {
+            State::Stable if self.select_protocol().as_ref() == self.protocol.as_ref() => {
                 if let Some(member) = self.members.get_mut(&id) {
                     member.awaits_join = None;
                     self.awaiting_join -= 1;
@@ -34,22 +34,23 @@ impl ClassicGroup {
                     response = self.joined(&id, is_leader);
                     response.skip_assignment = is_leader;
                 } else if let Some(leader) = leader_before {
-                    // under its old id the leader is somebody else, so it does not assign
+                    // Return the old leader id, so that the client does not consider itself the
+                    // leader and assign.
                     leader.as_ref().clone_into(&mut response.leader);
                 }
                 turn.records.push(self.to_record(turn.group_id));
                 turn.reply_join(token, response);
             }
-            // the leader may be assigning to the old id just now
+            // The leader may currently be computing an assignment for the old member id.
             State::Stable | State::CompletingRebalance => self.prepare_rebalance(turn),
             State::PreparingRebalance => self.complete_if_all_joined(turn),
             State::Empty => {
-                self.take_out(&id, ErrorCode::UnknownMemberId, turn);
+                self.remove_member(&id, ErrorCode::UnknownMemberId, turn);
             }
         }
     }
 
-    /// Gives a member another id; whoever uses the old one is fenced.
+    /// Changes a member's id, and fences the requests that use the old one.
     fn rename(&mut self, old: &MemberId, new: &MemberId, turn: &mut Turn<'_>) {
         let Some(mut member) = self.members.remove(old) else {
             return;

@@ -1,4 +1,4 @@
-//! What the members of a consumer group read, from the metadata of their protocol. Pure.
+//! Derives a classic group's subscribed topics from its members' protocol metadata. Pure.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,8 @@ impl ClassicGroup {
         self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL)
     }
 
-    /// Whether members read this topic; yes when consumers say it in a form that is not known.
+    /// Whether any member subscribes to the topic. True for consumers whose subscriptions are
+    /// unknown.
     pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscribed {
             Some(topics) => topics.contains(topic),
@@ -20,8 +21,8 @@ impl ClassicGroup {
         }
     }
 
-    /// All topics of this generation's members; `None` when they are no consumers, or one's
-    /// metadata cannot be read.
+    /// Returns all topics of this generation's members, or `None` if they are not consumers or a
+    /// subscription cannot be parsed.
     pub(super) fn subscription(&self) -> Option<BTreeSet<String>> {
         if !self.is_of_consumers() {
             return None;

@@ -1,4 +1,4 @@
-//! `SyncGroup`: the leader's assignment, brought to every member once it is written. Pure.
+//! Handles `SyncGroup`: persists the leader's assignment and then sends it to every member. Pure.
 
 use bytes::Bytes;
 use foldhash::HashMap;
@@ -17,12 +17,13 @@ pub(crate) struct Syncing {
     pub(crate) generation: i32,
     pub(crate) protocol_type: Option<String>,
     pub(crate) protocol: Option<String>,
-    /// By member id; only the leader's count.
+    /// Assignments by member id. Only those that the leader sends are used.
     pub(crate) assignments: Vec<(String, Bytes)>,
 }
 
 impl ClassicGroup {
-    /// Takes up a sync; it is answered now, or when the leader has assigned.
+    /// Handles a sync. The response is sent immediately, or when the leader has sent the
+    /// assignment.
     pub(crate) fn sync(&mut self, syncing: Syncing, turn: &mut Turn<'_>) {
         let (token, member_id) = (syncing.token, syncing.member_id.as_str());
         if let Err(error) = self.check_sync(&syncing) {
@@ -70,18 +71,19 @@ impl ClassicGroup {
         }
     }
 
-    /// The leader's assignment; who is not named in it gets an empty one.
+    /// Applies the leader's assignment. Members that it omits get an empty one.
     fn assign(&mut self, assignments: Vec<(String, Bytes)>, turn: &mut Turn<'_>) {
         let mut assignments: HashMap<String, Bytes> = assignments.into_iter().collect();
         let bytes = self.record_bytes(&assignments);
         if bytes > turn.settings.record_bytes_max {
-            // it can never be written; whoever comes back may have less to say
+            // The record can never be written. Rebalance, since members may rejoin with less
+            // metadata.
             self.refuse_syncs(ErrorCode::UnknownServerError, turn);
             return self.prepare_rebalance(turn);
         }
         for member in self.members.values_mut() {
             let assignment = assignments.remove(member.id.as_ref());
-            // a copy: a slice would keep the whole request in memory
+            // Copy the bytes, because a slice would keep the whole request in memory.
             member.assignment = assignment.map_or_else(Bytes::new, |a| Bytes::copy_from_slice(&a));
         }
         self.enter(State::Stable, turn);
@@ -91,7 +93,7 @@ impl ClassicGroup {
             let member = self.members.get_mut(&member_id);
             if let Some(token) = member.and_then(|member| member.awaits_sync.take()) {
                 turn.reply_sync(token, response);
-                self.heard_from(&member_id, turn);
+                self.renew_session(&member_id, turn);
             }
         }
     }
@@ -106,7 +108,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Whoever waits for an assignment of this generation gets none.
+    /// Clears this generation's assignments and fails all waiting syncs.
     pub(super) fn refuse_syncs(&mut self, error: ErrorCode, turn: &mut Turn<'_>) {
         for member_id in self.ids_in_order() {
             let Some(member) = self.members.get_mut(&member_id) else {
@@ -115,12 +117,12 @@ impl ClassicGroup {
             member.assignment = Bytes::new();
             if let Some(token) = member.awaits_sync.take() {
                 turn.refuse_sync(token, error);
-                self.heard_from(&member_id, turn);
+                self.renew_session(&member_id, turn);
             }
         }
     }
 
-    /// What the group's record will take, at most.
+    /// Returns an upper bound for the size of the group's record.
     fn record_bytes(&self, assignments: &HashMap<String, Bytes>) -> usize {
         const MEMBER_BYTES: usize = 64;
         const HEAD_BYTES: usize = 1024;

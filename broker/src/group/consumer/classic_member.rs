@@ -1,9 +1,10 @@
-//! Members of the classic protocol in a consumer group: what a group has while its application is
-//! upgraded one instance at a time. Pure.
+//! Supports members of the classic protocol in a consumer group, as needed during a rolling upgrade
+//! of the application. Pure.
 //!
-//! They join, sync and send heartbeats as ever, and no answer waits for others: a member's
-//! generation is its epoch, its assignment what reconciliation gives it, and instead of a leader the
-//! broker assigns. A member is told to join again when there is something for it to learn.
+//! They join, sync and send heartbeats as usual, but no response waits for other members. A
+//! member's generation is its member epoch, its assignment comes from reconciliation, and the
+//! broker assigns instead of a leader. A member is told to rejoin when its epoch or assignment must
+//! change.
 
 use std::collections::BTreeSet;
 
@@ -25,11 +26,10 @@ use super::subscription::Preview;
 use super::timers::{Timer, TimerChange};
 use crate::group::classic::{Joining, Leaving, Syncing};
 
-/// `JoinGroup`. A member that comes without an id is given one, and maybe sent away to come back
-/// with it.
+/// Handles `JoinGroup`. A member without an id is assigned one, and may have to rejoin with it.
 ///
 /// # Errors
-/// Kafka's answer to a member that may not join.
+/// Kafka's error for a member that may not join.
 pub(crate) fn join(
     group: &ConsumerGroup,
     request: &Joining,
@@ -81,8 +81,7 @@ pub(crate) fn join(
     Ok(work.answer(response))
 }
 
-/// Brings the group's epoch and target up to what the member joined with, and the member as far
-/// towards it as it goes.
+/// Updates the group epoch and the target assignment for the joining member, and reconciles it.
 fn settle(
     work: &mut Work<'_>,
     before: &Member,
@@ -103,7 +102,7 @@ fn settle(
         gone: &gone,
         come: Some(member),
     };
-    // it may take the place of a static member that subscribed by a pattern
+    // The member may replace a static member that subscribed with a pattern.
     let pattern = resolution::on_heartbeat(work, preview, before.pattern(), member)?;
     let changed = member.topic_names != before.topic_names || pattern != PatternChange::None;
     let epoch = work.next_epoch(preview, changed);
@@ -117,7 +116,7 @@ fn settle(
     )
 }
 
-/// An answer to a join that says nothing.
+/// Returns a join response without a generation.
 fn no_join() -> JoinGroupResponse {
     JoinGroupResponse {
         generation_id: -1,
@@ -125,8 +124,8 @@ fn no_join() -> JoinGroupResponse {
     }
 }
 
-/// The members' own assignors have no say here, but a member must offer one that all others of the
-/// classic protocol offer too: the group may go back to that protocol.
+/// The client-side assignors are not used here, but a member must support one that all other
+/// classic members support, because the group may be downgraded to the classic protocol.
 fn check_protocols(
     group: &ConsumerGroup,
     request: &Joining,
@@ -187,7 +186,7 @@ fn protocol_name(member: &Member) -> Option<&str> {
     Some(&first.0)
 }
 
-/// A member that is known and speaks the classic protocol.
+/// Returns an existing member that uses the classic protocol.
 fn classic_member<'g>(
     group: &'g ConsumerGroup,
     group_id: &str,
@@ -215,10 +214,10 @@ fn check_generation(member: &Member, generation: i32) -> Result<(), Refusal> {
     Err(Refusal::new(ErrorCode::IllegalGeneration, message))
 }
 
-/// `SyncGroup`: what the member is to own now.
+/// Handles `SyncGroup`, which returns the member's current assignment.
 ///
 /// # Errors
-/// Kafka's answer to a member that may not ask.
+/// The member is unknown or fenced, or its generation or protocol does not match.
 pub(crate) fn sync(
     group: &ConsumerGroup,
     group_id: &str,
@@ -234,11 +233,11 @@ pub(crate) fn sync(
         .is_some_and(|given| given != PROTOCOL_TYPE);
     let given_name = request.protocol.as_deref();
     if wrong_type || given_name.is_some_and(|given| Some(given) != protocol_name(member)) {
-        let message = format!("The protocol of member {} is another one.", member.id);
+        let message = format!("The protocol does not match that of member {}.", member.id);
         return Err(Refusal::new(ErrorCode::InconsistentGroupProtocol, message));
     }
     let mut work = Work::on(group, context);
-    // one that gives up partitions has joined for this epoch already and first has to finish
+    // A member that is revoking partitions has already joined for this epoch and must finish first.
     if group.epoch() > member.epoch && member.state != MemberState::UnrevokedPartitions {
         work.timers.push(join_again(&work, member));
         return Ok(work.answer(SyncGroupResponse {
@@ -262,10 +261,10 @@ pub(crate) fn sync(
     Ok(work.answer(response))
 }
 
-/// `Heartbeat`: the member is alive, and learns whether it has to join again.
+/// Handles `Heartbeat`: renews the session and tells the member whether it must rejoin.
 ///
 /// # Errors
-/// Kafka's answer to a member that is not, or not any more.
+/// The member is unknown or fenced, or its generation does not match.
 pub(crate) fn heartbeat(
     group: &ConsumerGroup,
     group_id: &str,
@@ -278,17 +277,17 @@ pub(crate) fn heartbeat(
     let mut work = Work::on(group, context);
     work.timers
         .push(work.start(&member.id, Timer::Session, classic.session_timeout_ms));
-    let has_news = member.epoch < group.epoch()
+    let must_rejoin = member.epoch < group.epoch()
         || member.state == MemberState::UnrevokedPartitions
         || (member.state == MemberState::UnreleasedPartitions && !waits(group, member));
-    if !has_news {
+    if !must_rejoin {
         return Ok(work.answer(ErrorCode::None));
     }
     work.timers.push(join_again(&work, member));
     Ok(work.answer(ErrorCode::RebalanceInProgress))
 }
 
-/// Whether others still hold some of what the target gives the member.
+/// Whether other members still own partitions of this member's target assignment.
 fn waits(group: &ConsumerGroup, member: &Member) -> bool {
     let targets = group.target(&member.id).iter();
     let mut missing = targets.flat_map(|(topic, partitions)| {
@@ -310,7 +309,7 @@ fn join_again(work: &Work<'_>, member: &Member) -> TimerChange {
     }
 }
 
-/// Which of these members `LeaveGroup` removes, and what each of them is answered.
+/// Returns the members that `LeaveGroup` removes, and the response for each requested member.
 pub(crate) fn leaving(
     group: &ConsumerGroup,
     group_id: &str,

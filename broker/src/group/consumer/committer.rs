@@ -1,4 +1,4 @@
-//! Who may commit and fetch offsets of a consumer group. Pure.
+//! Validates offset commits and offset fetches for a consumer group. Pure.
 
 use protocol::error_code::ErrorCode;
 use protocol::types::Uuid;
@@ -7,21 +7,22 @@ use super::group::ConsumerGroup;
 use super::member::Member;
 use crate::group::offset_commit::Committer;
 
-/// From this version on commits carry member epochs.
+/// The first version of `OffsetCommit` that carries a member epoch.
 pub(crate) const EPOCHS_FROM_VERSION: i16 = 9;
 
-/// What a member may commit.
+/// The partitions for which a member may commit offsets.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum CommitRight<'a> {
+pub(crate) enum CommitScope<'a> {
     Everything,
-    /// It is behind with its epoch: only what it has had since then, and has still.
+    /// The member's epoch is stale. It may commit only partitions that it has owned since that
+    /// epoch.
     HeldSince {
         member: &'a Member,
         epoch: i32,
     },
 }
 
-impl CommitRight<'_> {
+impl CommitScope<'_> {
     pub(crate) fn check(&self, topic: Uuid, partition: i32) -> ErrorCode {
         let Self::HeldSince { member, epoch } = self else {
             return ErrorCode::None;
@@ -33,7 +34,7 @@ impl CommitRight<'_> {
     }
 }
 
-/// A member of either protocol hears it in its own words.
+/// Returns the error for a stale epoch in the member's protocol.
 fn stale(member: &Member) -> ErrorCode {
     if member.classic.is_some() {
         ErrorCode::IllegalGeneration
@@ -43,16 +44,18 @@ fn stale(member: &Member) -> ErrorCode {
 }
 
 impl ConsumerGroup {
+    /// Returns the partitions for which the client may commit.
+    ///
     /// # Errors
-    /// This one may commit nothing.
-    pub(crate) fn commit_right(
+    /// The client may not commit any offset.
+    pub(crate) fn commit_scope(
         &self,
         committer: &Committer,
         in_transaction: bool,
-    ) -> Result<CommitRight<'_>, ErrorCode> {
+    ) -> Result<CommitScope<'_>, ErrorCode> {
         let epoch = committer.generation_or_epoch;
         if committer.needs_no_membership(self.is_empty(), in_transaction) {
-            return Ok(CommitRight::Everything);
+            return Ok(CommitScope::Everything);
         }
         let member = self
             .member(&committer.member_id)
@@ -62,18 +65,18 @@ impl ConsumerGroup {
             return Err(ErrorCode::UnsupportedVersion);
         }
         if epoch == member.epoch {
-            Ok(CommitRight::Everything)
+            Ok(CommitScope::Everything)
         } else if epoch > member.epoch {
             Err(stale(member))
         } else {
-            Ok(CommitRight::HeldSince { member, epoch })
+            Ok(CommitScope::HeldSince { member, epoch })
         }
     }
 
-    /// A fetch by somebody who says to be a member must be right about it.
+    /// Validates the member id and epoch of an offset fetch, if it has them.
     ///
     /// # Errors
-    /// There is no such member, or not in this epoch.
+    /// The member is unknown, or its epoch does not match.
     pub(crate) fn check_fetcher(
         &self,
         member_id: Option<&str>,

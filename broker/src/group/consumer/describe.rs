@@ -1,4 +1,4 @@
-//! What tools are told of a consumer group. Pure.
+//! Describes a consumer group for `ConsumerGroupDescribe`. Pure.
 
 use std::collections::BTreeMap;
 
@@ -62,7 +62,7 @@ impl ConsumerGroup {
     }
 }
 
-/// Topics that are gone are left out: they have no name any more.
+/// Adds topic names to an assignment. Deleted topics have no name and are omitted.
 fn named(assignment: &Assignment, image: &ClusterImage) -> Described {
     let names: BTreeMap<&Uuid, _> = assignment
         .keys()

@@ -1,8 +1,8 @@
-//! The bytes that classic consumers exchange through the broker: their subscriptions and their
-//! assignments. Pure.
+//! The embedded consumer protocol: the subscriptions and assignments that classic consumers
+//! exchange through the broker. Pure.
 //!
-//! In a classic group only the members read them. In a consumer group the broker stands in for the
-//! leader, so it has to.
+//! In a classic group the members interpret them. In a consumer group the broker takes the leader's
+//! role, so it must interpret them too.
 
 use bytes::Bytes;
 use protocol::codec::{DecodeError, Message, Reader};
@@ -16,16 +16,18 @@ use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSu
 use super::member::{Member, Owned};
 use crate::metadata::image::ClusterImage;
 
-/// The type of protocol that consumers join with.
+/// The protocol type that consumers join with.
 pub(crate) const PROTOCOL_TYPE: &str = "consumer";
 
+/// Decodes a subscription.
+///
 /// # Errors
-/// The bytes are no subscription.
+/// The bytes are not a valid subscription.
 pub(crate) fn subscription(metadata: &Bytes) -> Result<ConsumerProtocolSubscription, DecodeError> {
     decode(metadata)
 }
 
-/// The partitions that the subscription says the member owns, as far as their topics exist.
+/// Returns the owned partitions that a subscription reports, without those of unknown topics.
 pub(crate) fn reported(
     subscription: &ConsumerProtocolSubscription,
     image: &ClusterImage,
@@ -41,17 +43,17 @@ pub(crate) fn reported(
         .collect()
 }
 
-/// What a classic member was assigned by its leader, each with this epoch.
+/// Decodes the assignment of a classic member, and tags each partition with `epoch`.
 ///
 /// # Errors
-/// The bytes are no assignment.
+/// The bytes are not a valid assignment.
 pub(crate) fn assigned(
     bytes: &Bytes,
     epoch: i32,
     image: &ClusterImage,
 ) -> Result<Owned, DecodeError> {
     let mut owned = Owned::new();
-    // a member that has not got any yet
+    // The member has not received an assignment yet.
     if bytes.is_empty() {
         return Ok(owned);
     }
@@ -70,7 +72,7 @@ pub(crate) fn assigned(
     Ok(owned)
 }
 
-/// What a member of the classic protocol is told to own, in the version that it speaks.
+/// Encodes a classic member's assignment in the version of its subscription.
 pub(crate) fn assignment(member: &Member, image: &ClusterImage) -> Bytes {
     let spoken = member
         .classic

@@ -1,5 +1,4 @@
-//! Members that go: by their own will, because a deadline passed, or because somebody with the
-//! right to it removes them. Pure.
+//! Removes members that leave, time out, or are removed by an administrator. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +8,7 @@ use super::records::ConsumerRecord;
 use super::step::{Context, Step, Work};
 use super::subscription::Preview;
 
-/// The group without these members. What they held is free, and the group's epoch moves.
+/// Removes these members, releases their partitions and bumps the group epoch.
 pub(crate) fn fence<R>(
     group: &ConsumerGroup,
     gone: &BTreeSet<&str>,
@@ -21,7 +20,7 @@ pub(crate) fn fence<R>(
         return work.answer(response);
     }
     for id in gone {
-        work.records.extend(ConsumerRecord::member_ends(id));
+        work.records.extend(ConsumerRecord::member_tombstones(id));
     }
     for text in last_subscribed(group, gone) {
         work.records
@@ -41,7 +40,7 @@ pub(crate) fn fence<R>(
     }
 }
 
-/// The patterns that nobody but these members subscribes to.
+/// Returns the patterns to which only these members subscribe.
 fn last_subscribed<'g>(group: &'g ConsumerGroup, gone: &BTreeSet<&str>) -> Vec<&'g str> {
     let members = gone.iter().filter_map(|id| group.member(id));
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
@@ -52,7 +51,7 @@ fn last_subscribed<'g>(group: &'g ConsumerGroup, gone: &BTreeSet<&str>) -> Vec<&
     counts.into_keys().collect()
 }
 
-/// The records that end the group and all that belongs to it.
+/// Returns the tombstones of the group and all its records.
 pub(crate) fn end(group: &ConsumerGroup) -> Vec<ConsumerRecord> {
     let ids = || group.members().map(|member| member.id.clone());
     let mut records: Vec<_> = ids().map(|id| ConsumerRecord::Current(id, None)).collect();
@@ -62,7 +61,7 @@ pub(crate) fn end(group: &ConsumerGroup) -> Vec<ConsumerRecord> {
     let patterns = group.resolved_patterns();
     records.extend(patterns.map(|(text, _)| ConsumerRecord::Pattern(text.clone(), None)));
     if group.has_partitions_record() {
-        records.push(ConsumerRecord::PartitionsEnd);
+        records.push(ConsumerRecord::PartitionsTombstone);
     }
     records.push(ConsumerRecord::Group(None));
     records

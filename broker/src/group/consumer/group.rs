@@ -1,8 +1,8 @@
-//! The state of one consumer group, and replay: the only thing that changes it. Pure.
+//! The state of one consumer group, which only replay changes. Pure.
 //!
-//! Steps (`heartbeat`, `fence`, ...) read the state and answer records; these are appended, and
-//! replayed here, at run time and after a restart alike. What is lost in a crash without harm
-//! (deadlines, and when topics were last looked at) is in `timers` and is not replayed.
+//! Steps (`heartbeat`, `fence`, ...) read the state and return records. These are appended, and
+//! replayed here both at run time and after a restart. State that may be lost in a crash
+//! (deadlines, and when the topic metadata was last checked) is in `timers` and is not replayed.
 
 use std::collections::BTreeMap;
 
@@ -14,13 +14,13 @@ use super::member::Member;
 use super::records::ConsumerRecord;
 use super::timers::Timers;
 
-/// What a group is doing, in Kafka's words.
+/// The state of a consumer group, with Kafka's names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum GroupState {
     Empty,
-    /// The target of the group's epoch is still to be worked out.
+    /// The target assignment for the group epoch has not been computed yet.
     Assigning,
-    /// Not all members are where the target wants them.
+    /// Some members have not reached their target assignment.
     Reconciling,
     Stable,
 }
@@ -43,12 +43,12 @@ pub(crate) struct ConsumerGroup {
     static_members: BTreeMap<String, String>,
     epoch: i32,
     metadata_hash: i64,
-    /// An old release left a record of the topics' metadata, which has to be ended.
+    /// An old release wrote a partition metadata record, which needs a tombstone.
     has_partitions_record: bool,
     target_epoch: i32,
     target_timestamp_ms: i64,
     targets: BTreeMap<String, Assignment>,
-    /// The member that holds each partition; no other may get it.
+    /// The current owner of each partition. No other member may be assigned it.
     holders: BTreeMap<Uuid, BTreeMap<i32, String>>,
     matched: Matched,
     /// How many members subscribe to each name, and to each pattern.
@@ -57,7 +57,7 @@ pub(crate) struct ConsumerGroup {
     pub(crate) timers: Timers,
 }
 
-/// The epoch of a group that nothing has happened to.
+/// The epoch of a new group.
 const FIRST_EPOCH: i32 = 1;
 
 impl Default for ConsumerGroup {
@@ -80,7 +80,7 @@ impl Default for ConsumerGroup {
     }
 }
 
-/// What a member without a target is to have.
+/// The assignment of a member without a target.
 static NOTHING: Assignment = Assignment::new();
 
 impl ConsumerGroup {
@@ -128,12 +128,12 @@ impl ConsumerGroup {
         self.targets.get(member_id).unwrap_or(&NOTHING)
     }
 
-    /// The target of a member as it stands in a record.
+    /// Returns a member's target assignment, or `None` if it has no such record.
     pub(crate) fn recorded_target(&self, member_id: &str) -> Option<&Assignment> {
         self.targets.get(member_id)
     }
 
-    /// The target of a member, or of the one whose instance id it takes over.
+    /// Returns the target assignment of a member, or of the static member that it replaces.
     pub(crate) fn target_of(&self, member: &Member) -> &Assignment {
         let instance = member.instance_id.as_deref();
         let holder = instance.and_then(|instance| self.static_members.get(instance));
@@ -154,12 +154,12 @@ impl ConsumerGroup {
         self.matched.iter()
     }
 
-    /// What the patterns of the members match.
+    /// Returns the topics that the members' patterns match.
     pub(crate) fn matched(&self) -> &Matched {
         &self.matched
     }
 
-    /// How many topics the members subscribe to: what it costs to look at them all.
+    /// Returns the number of subscribed topics, as an estimate of the cost of checking them.
     pub(crate) fn subscribed_count(&self) -> usize {
         self.topic_counts.len() + self.matched.topic_count()
     }
@@ -203,7 +203,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// The assignor that most members ask for; the first by name of those that are equally wanted.
+    /// Returns the assignor that most members request. A tie goes to the first name alphabetically.
     pub(crate) fn preferred_assignor<'a>(
         members: impl Iterator<Item = &'a Member>,
     ) -> Option<Assignor> {
@@ -216,7 +216,7 @@ impl ConsumerGroup {
         Assignor::from_name(name)
     }
 
-    /// Applies a record. A record that ends the group as a whole is for whoever keeps the groups.
+    /// Applies a record. The caller handles the tombstone of the group itself.
     pub(crate) fn replay(&mut self, record: ConsumerRecord) {
         match record {
             ConsumerRecord::Group(Some(value)) => {
@@ -225,7 +225,7 @@ impl ConsumerGroup {
             }
             ConsumerRecord::Group(None) => {}
             ConsumerRecord::Partitions => self.has_partitions_record = true,
-            ConsumerRecord::PartitionsEnd => self.has_partitions_record = false,
+            ConsumerRecord::PartitionsTombstone => self.has_partitions_record = false,
             ConsumerRecord::Member(id, Some(value)) => {
                 self.change_subscription(&id, |member| member.set_metadata(value));
             }
@@ -265,7 +265,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Everything that records say, for comparison.
+    /// Formats all durable state for comparison.
     #[cfg(test)]
     pub(super) fn durable(&self) -> String {
         let epochs = (
@@ -325,8 +325,8 @@ impl ConsumerGroup {
         self.members.insert(id.to_owned(), member);
     }
 
-    /// Frees what the member holds, unless another member has got hold of it: after compaction a
-    /// member's older records may come behind those of the partition's next holder.
+    /// Releases the member's partitions, except those that another member now owns. After
+    /// compaction, a member's records may follow those of the partition's next owner.
     fn release(&mut self, member: &Member) {
         for (topic, partition) in member.held() {
             let Some(holders) = self.holders.get_mut(&topic) else {

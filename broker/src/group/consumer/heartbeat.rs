@@ -1,5 +1,5 @@
-//! `ConsumerGroupHeartbeat`: a member joins, says that it is alive and what it owns, learns what it
-//! is to own, or leaves. Pure.
+//! Handles `ConsumerGroupHeartbeat`, with which a member joins, renews its session, reports its
+//! owned partitions, receives its assignment, or leaves. Pure.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use protocol::messages::consumer_group_heartbeat_request::{
     ConsumerGroupHeartbeatRequest as Request, TopicPartitions as ReportedPartitions,
 };
 use protocol::messages::consumer_group_heartbeat_response::{
-    Assignment as AnsweredAssignment, ConsumerGroupHeartbeatResponse as Response, TopicPartitions,
+    Assignment as ResponseAssignment, ConsumerGroupHeartbeatResponse as Response, TopicPartitions,
 };
 
 use super::fence;
@@ -21,10 +21,10 @@ use super::step::{Context, Refusal, Settings, Step, Work};
 use super::subscription::Preview;
 use super::timers::Timer;
 
-/// Checks what can be told without the group.
+/// Validates the fields that do not depend on the group.
 ///
 /// # Errors
-/// Kafka's answer to the first thing that is wrong.
+/// Kafka's error for the first invalid field.
 pub(crate) fn validate(
     request: &Request,
     version: i16,
@@ -86,10 +86,10 @@ fn validate_assignor(request: &Request, settings: &Settings) -> Result<(), Refus
     Err(Refusal::new(ErrorCode::UnsupportedAssignor, message))
 }
 
-/// The step of a request that [`validate`] let pass, in the group that it names.
+/// Processes a request that has passed [`validate`].
 ///
 /// # Errors
-/// Kafka's answer to a member that may not do this.
+/// Kafka's error if the group rejects the request.
 pub(crate) fn heartbeat(
     group: &ConsumerGroup,
     request: &Request,
@@ -186,22 +186,23 @@ fn stay(
         member_id: Some(after.id.clone()),
         member_epoch: after.epoch,
         heartbeat_interval_ms: context.settings.heartbeat_interval_ms,
-        assignment: (must_tell(request) || after.assigned != before.assigned)
-            .then(|| answered(&after)),
+        assignment: (must_send_assignment(request) || after.assigned != before.assigned)
+            .then(|| assignment_of(&after)),
         ..Default::default()
     };
     Ok(work.answer(response))
 }
 
-/// A request with everything in it comes from a member that joins, or that missed an answer.
-fn must_tell(request: &Request) -> bool {
+/// Whether to send the assignment even if it is unchanged. A full request comes from a member that
+/// joins or has missed a response.
+fn must_send_assignment(request: &Request) -> bool {
     let is_full = request.rebalance_timeout_ms != -1
         && is_subscribed(request)
         && request.topic_partitions.is_some();
     request.member_epoch == 0 || is_full
 }
 
-fn answered(member: &Member) -> AnsweredAssignment {
+fn assignment_of(member: &Member) -> ResponseAssignment {
     let topic_partitions = member
         .assigned
         .iter()
@@ -210,7 +211,7 @@ fn answered(member: &Member) -> AnsweredAssignment {
             partitions: partitions.keys().copied().collect(),
         })
         .collect();
-    AnsweredAssignment { topic_partitions }
+    ResponseAssignment { topic_partitions }
 }
 
 pub(super) fn too_many(members_max: usize) -> Refusal {
@@ -220,6 +221,8 @@ pub(super) fn too_many(members_max: usize) -> Refusal {
     )
 }
 
+/// Returns the member with this id.
+///
 /// # Errors
 /// The group has no such member.
 pub(super) fn known_member<'g>(
@@ -233,7 +236,7 @@ pub(super) fn known_member<'g>(
     })
 }
 
-/// The member that the request is from, as it is now.
+/// Returns the current state of the member that sent the request.
 fn find_or_create(
     work: &mut Work<'_>,
     request: &Request,
@@ -259,20 +262,21 @@ fn find_or_create(
     }
 }
 
-/// A member may come with its epoch, or with the one before if it owns nothing that it was not
-/// given since: the answer with the new epoch may have been lost. With 0 it joins again.
+/// Accepts the member's current epoch, and 0 for a rejoin. Also accepts the previous epoch if the
+/// member owns only partitions that are still assigned to it, because the response with the new
+/// epoch may have been lost.
 fn check_epoch(
     member: &Member,
     epoch: i32,
     reported: Option<&[ReportedPartitions]>,
 ) -> Result<(), Refusal> {
-    let missed_answer =
+    let missed_response =
         epoch == member.previous_epoch && reported.is_some_and(|owned| member.covers(owned));
     let relation = if epoch == 0 || epoch == member.epoch {
         return Ok(());
     } else if epoch > member.epoch {
         "greater"
-    } else if missed_answer {
+    } else if missed_response {
         return Ok(());
     } else {
         "smaller"
@@ -285,7 +289,7 @@ fn check_epoch(
     Err(Refusal::new(ErrorCode::FencedMemberEpoch, message))
 }
 
-/// The member with everything that the request says about it; what it leaves out stays.
+/// Returns the member updated from the request. Omitted fields keep their values.
 fn with_request(before: &Member, request: &Request, context: Context<'_>) -> Member {
     let mut member = before.clone();
     context.client_id.clone_into(&mut member.client_id);

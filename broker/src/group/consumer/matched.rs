@@ -1,13 +1,13 @@
-//! What the patterns of a group match. Pure.
+//! The topics that a group's regular expressions match. Pure.
 //!
-//! A thousand members may bring a pattern each that matches ten thousand topics. So a name is kept
-//! once for the group, patterns that match the same topics share one list, and how many patterns
-//! match a topic is counted, not searched for.
+//! A thousand members may each have a pattern that matches ten thousand topics. Each name is
+//! therefore stored once per group, patterns that match the same topics share one list, and each
+//! topic has a count of the patterns that match it.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-/// Names in their order, each once.
+/// Sorted topic names without duplicates.
 pub(crate) type TopicNames = Rc<[Rc<str>]>;
 
 /// What a pattern matched when it was last resolved.
@@ -28,11 +28,11 @@ impl Resolved {
     }
 }
 
-/// See the module.
+/// The resolved patterns of one group.
 #[derive(Debug, Default)]
 pub(crate) struct Matched {
     patterns: BTreeMap<String, Resolved>,
-    /// By how many patterns each topic is matched.
+    /// The number of patterns that match each topic.
     counts: BTreeMap<Rc<str>, usize>,
 }
 
@@ -54,7 +54,7 @@ impl Matched {
         self.counts.len()
     }
 
-    /// The topics that are matched by some other pattern than these, in order.
+    /// Returns the sorted topics that are matched by a pattern other than these.
     pub(crate) fn topics_without<'m>(
         &'m self,
         patterns: &[&str],

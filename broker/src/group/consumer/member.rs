@@ -1,4 +1,4 @@
-//! One member of a consumer group: what it asked for, its epoch, and what it owns. Pure.
+//! One member of a consumer group: its subscription, its epoch and its assignment. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,24 +8,24 @@ use protocol::messages::coordinator::consumer_group_current_member_assignment_va
 use protocol::messages::coordinator::consumer_group_member_metadata_value as metadata;
 use protocol::types::Uuid;
 
-/// A member that leaves for good sends this epoch.
+/// The epoch that a member sends to leave the group permanently.
 pub(crate) const LEAVE_EPOCH: i32 = -1;
-/// A static member that will be back sends this epoch, and keeps it until then.
+/// The epoch that a static member sends to leave temporarily. It keeps this epoch until it rejoins.
 pub(crate) const LEAVE_STATIC_EPOCH: i32 = -2;
 
-/// Partitions by topic, each with the target's epoch at which the member got it. No topic is empty.
+/// Partitions by topic, each with the epoch in which it was assigned. No topic is empty.
 pub(crate) type Owned = BTreeMap<Uuid, BTreeMap<i32, i32>>;
 
-/// Where a member is on the way to its target.
+/// The reconciliation state of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MemberState {
-    /// It has what its epoch's target gives it.
+    /// The member has the target assignment of its epoch.
     Stable,
-    /// It has been told to give up partitions and has not said yet that it did.
+    /// The member must revoke partitions and has not acknowledged the revocation yet.
     UnrevokedPartitions,
-    /// It is in the target's epoch, but others still own some of its partitions.
+    /// The member has reached the target epoch, but others still own some of its partitions.
     UnreleasedPartitions,
-    /// Written by a release that knows more states.
+    /// A state written by a newer release.
     Unknown,
 }
 
@@ -49,7 +49,7 @@ impl MemberState {
     }
 }
 
-/// What a member that still speaks the classic protocol joined with.
+/// The join metadata of a member that uses the classic protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ClassicMember {
     pub(crate) session_timeout_ms: i32,
@@ -67,7 +67,7 @@ pub(crate) struct Member {
     pub(crate) rebalance_timeout_ms: i32,
     pub(crate) server_assignor: Option<String>,
     pub(crate) topic_names: BTreeSet<String>,
-    /// The pattern as it was sent; clients drop theirs by sending an empty one.
+    /// The regular expression as sent. A client clears it by sending an empty one.
     pub(crate) topic_regex: Option<String>,
     /// None for members of the consumer protocol.
     pub(crate) classic: Option<ClassicMember>,
@@ -79,7 +79,7 @@ pub(crate) struct Member {
 }
 
 impl Member {
-    /// A member that has just come.
+    /// Creates a member that has just joined.
     pub(crate) fn new(id: &str) -> Self {
         Self {
             id: id.to_owned(),
@@ -109,14 +109,14 @@ impl Member {
         self.state == MemberState::Stable && self.epoch == target_epoch
     }
 
-    /// Enters an epoch, or stays in it, and remembers the one before: the answer that tells the
-    /// member may get lost, and then it comes back with the old one.
+    /// Sets the member epoch and remembers the previous one. If the response is lost, the member
+    /// retries with the previous epoch.
     pub(crate) fn enter(&mut self, epoch: i32) {
         self.previous_epoch = self.epoch;
         self.epoch = epoch;
     }
 
-    /// Every partition that no other member may have.
+    /// Returns the partitions that the member owns: assigned or pending revocation.
     pub(crate) fn held(&self) -> impl Iterator<Item = (Uuid, i32)> + '_ {
         [&self.assigned, &self.pending_revocation]
             .into_iter()
@@ -124,14 +124,14 @@ impl Member {
             .flat_map(|(topic, partitions)| partitions.keys().map(|partition| (*topic, *partition)))
     }
 
-    /// The target's epoch at which it got the partition, if it has it.
+    /// Returns the epoch in which the partition was assigned, if the member owns it.
     pub(crate) fn held_since(&self, topic: Uuid, partition: i32) -> Option<i32> {
         [&self.assigned, &self.pending_revocation]
             .into_iter()
             .find_map(|owned| owned.get(&topic)?.get(&partition).copied())
     }
 
-    /// Whether all that the member reports to own is assigned to it.
+    /// Whether every partition that the member reports as owned is assigned to it.
     pub(crate) fn covers(&self, reported: &[ReportedPartitions]) -> bool {
         reported.iter().all(|topic| {
             self.assigned.get(&topic.topic_id).is_some_and(|assigned| {
@@ -180,7 +180,7 @@ impl Member {
             protocols: classic
                 .supported_protocols
                 .into_iter()
-                // a copy: a slice would keep the whole batch in memory
+                // Copy the bytes, because a slice would keep the whole batch in memory.
                 .map(|protocol| (protocol.name, Bytes::copy_from_slice(&protocol.metadata)))
                 .collect(),
         });
@@ -209,7 +209,7 @@ impl Member {
             owned_of(&value.partitions_pending_revocation, value.member_epoch);
     }
 
-    /// Replays the end of its assignment.
+    /// Replays the tombstone of its current assignment.
     pub(crate) fn clear_current(&mut self) {
         self.epoch = LEAVE_EPOCH;
         self.previous_epoch = LEAVE_EPOCH;
@@ -230,7 +230,7 @@ fn owned_value(owned: &Owned) -> Vec<current::TopicPartitions> {
         .collect()
 }
 
-/// Records of releases before 4.3 carry no epochs; the member's own stands in for them.
+/// Records of releases before 4.3 have no assignment epochs, so the member epoch is used instead.
 fn owned_of(topics: &[current::TopicPartitions], member_epoch: i32) -> Owned {
     let mut owned = Owned::new();
     for topic in topics {

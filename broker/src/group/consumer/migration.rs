@@ -1,5 +1,6 @@
-//! A group that changes its protocol while it has members: a classic group that a member of the
-//! consumer protocol joins, and a consumer group whose last such member leaves. Pure.
+//! Online migration between the group protocols. A classic group is upgraded when a member of the
+//! consumer protocol joins, and a consumer group is downgraded when the last such member leaves.
+//! Pure.
 
 use std::collections::BTreeSet;
 
@@ -14,13 +15,13 @@ use super::records::ConsumerRecord;
 use super::step::{Context, Refusal};
 use super::subscription::Preview;
 use super::timers::{Timer, TimerChange};
-use crate::group::classic::{ClassicGroup, Migrant, Protocol};
+use crate::group::classic::{ClassicGroup, MigratedMember, Protocol};
 
-/// The consumer group that a classic one with members becomes, and the records that make it. Each
-/// member keeps what its leader assigned; the generation is the epoch.
+/// Converts a non-empty classic group, and returns the consumer group with its records. Each member
+/// keeps its assignment, and the generation becomes the epoch.
 ///
 /// # Errors
-/// `GROUP_ID_NOT_FOUND`: the group has to stay what it is.
+/// `GROUP_ID_NOT_FOUND` if the group cannot be upgraded.
 pub(crate) fn upgraded(
     group_id: &str,
     classic: &ClassicGroup,
@@ -54,7 +55,11 @@ pub(crate) fn upgraded(
     Ok(group_of(&members, epoch, context))
 }
 
-fn member_of(migrant: Migrant, epoch: i32, context: Context<'_>) -> Result<Member, DecodeError> {
+fn member_of(
+    migrant: MigratedMember,
+    epoch: i32,
+    context: Context<'_>,
+) -> Result<Member, DecodeError> {
     let mut member = Member::new(&migrant.id);
     if let Some(first) = migrant.protocols.first() {
         let subscription = embedded::subscription(&first.metadata)?;
@@ -86,7 +91,7 @@ fn group_of(
     let mut records: Vec<_> = members.iter().map(ConsumerRecord::member).collect();
     let mut taken = BTreeSet::new();
     for member in members {
-        // leaders of foreign making may assign a partition twice; the first has it
+        // A custom client-side assignor may assign a partition twice. The first member keeps it.
         let mut member = member.clone();
         for (topic, partitions) in &mut member.assigned {
             partitions.retain(|partition, _| taken.insert((*topic, *partition)));
@@ -121,7 +126,7 @@ fn group_of(
     (group, records)
 }
 
-/// The session of a member that the broker has not heard of since it took the group over.
+/// Starts the session of a member after a load or an upgrade.
 pub(crate) fn session_timer(member: &Member, context: Context<'_>) -> TimerChange {
     let classic = member.classic.as_ref();
     let timeout_ms = classic.map_or(context.settings.session_timeout_ms, |classic| {
@@ -134,7 +139,7 @@ pub(crate) fn session_timer(member: &Member, context: Context<'_>) -> TimerChang
     }
 }
 
-/// What a member is given time for when the group has been loaded: all of it, from now on.
+/// Returns a member's timers after a load. Each restarts with its full timeout.
 pub(crate) fn loaded_timers(
     member: &Member,
     context: Context<'_>,
@@ -150,13 +155,13 @@ pub(crate) fn loaded_timers(
         .chain(revocation)
 }
 
-/// The members of the classic group that this one becomes without these members; None if it stays
-/// what it is.
+/// Returns the members of the classic group that results when `gone` leave, or `None` if the group
+/// is not downgraded.
 pub(crate) fn downgraded(
     group: &ConsumerGroup,
     gone: &BTreeSet<String>,
     context: Context<'_>,
-) -> Option<Vec<Migrant>> {
+) -> Option<Vec<MigratedMember>> {
     let stay: Vec<&Member> = group
         .members()
         .filter(|member| !gone.contains(&member.id))
@@ -171,10 +176,10 @@ pub(crate) fn downgraded(
         .collect()
 }
 
-fn migrant_of(member: &Member, context: Context<'_>) -> Option<Migrant> {
+fn migrant_of(member: &Member, context: Context<'_>) -> Option<MigratedMember> {
     let classic = member.classic.as_ref()?;
     let protocols = classic.protocols.iter();
-    Some(Migrant {
+    Some(MigratedMember {
         id: member.id.clone(),
         instance_id: member.instance_id.clone(),
         client_id: member.client_id.clone(),

@@ -1,17 +1,18 @@
-//! Consumer groups of the newer protocol (KIP-848): the broker assigns, members reconcile.
+//! Groups of the consumer protocol (KIP-848): the broker assigns, and members reconcile.
 //!
-//! A group has an epoch, which moves when its members or their topics do; a target, which an
-//! assignor works out for an epoch; and members, each of which moves to the target on its own by
-//! heartbeats. Every step takes the group as it is and answers records; `group` replays them.
+//! A group has an epoch, which is bumped when its members or their topics change; a target
+//! assignment, which an assignor computes for an epoch; and members, each of which converges to the
+//! target independently through heartbeats. Every step reads the group and returns records, which
+//! `group` replays.
 //!
 //! ```text
-//!   heartbeat, fence, resolution, classic     request -> records + response
+//! heartbeat, fence, resolution, classic     request -> records + response
 //!      |        subscription, pattern         what the group subscribes to
-//!      |        target, assignor              who is to have what
+//!      |        target, assignor              the target assignment
 //!      |        reconcile, member             the next step of one member
-//!   records -> group                          replay: the only thing that changes the state
+//! records -> group                          replay: the only thing that changes the state
 //! ```
-//! All of it is pure: time is a parameter, deadlines are answered with the records (`timers`).
+//! All of it is pure: time is a parameter, and deadlines are returned with the records (`timers`).
 
 pub(crate) mod assignor;
 pub(crate) mod classic_member;

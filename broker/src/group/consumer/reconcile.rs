@@ -1,14 +1,15 @@
-//! Reconciliation: the next step of one member towards its target. Pure.
+//! Reconciliation moves one member a step towards its target assignment. Pure.
 //!
-//! A member first gives up what the target does not give it, and says so in a heartbeat; only then
-//! does it enter the target's epoch and get what is free. So a partition has one owner at any time:
-//! it is given to a member only when no member holds it, and held until its owner says otherwise.
+//! A member first revokes the partitions that are not in its target, and acknowledges this in a
+//! heartbeat. Only then does it enter the target epoch and receive the free partitions. A partition
+//! therefore has one owner at a time: it is assigned only when no member owns it, and stays owned
+//! until its owner reports otherwise.
 //!
 //! ```text
-//!             target moved, must give up           told that it did
-//!   Stable ------------------------------> Unrevoked ------------------> (as from Stable)
-//!     |
-//!     +-- target moved, nothing to give up --> Stable, or Unreleased while others hold some of it
+//!          new target, must revoke              acknowledged
+//! Stable ------------------------------> Unrevoked ------------------> (as from Stable)
+//!    |
+//!    +-- new target, nothing to revoke --> Stable, or Unreleased while others own part of it
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,28 +20,28 @@ use protocol::types::Uuid;
 use super::assignor::Assignment;
 use super::member::{Member, MemberState, Owned};
 
-/// What a member is reconciled with.
+/// The inputs for reconciling one member.
 pub(crate) struct Reconciliation<'a> {
     pub(crate) target_epoch: i32,
     pub(crate) target: &'a Assignment,
     /// Whether the topic exists and the member subscribes to it.
     pub(crate) is_subscribed: &'a dyn Fn(Uuid) -> bool,
-    /// The member has just changed what it subscribes to: it must not keep anything else.
+    /// The subscription has just changed, so partitions of other topics must be revoked.
     pub(crate) subscription_changed: bool,
-    /// What the member says it owns; None when it did not say.
+    /// The owned partitions that the member reports, or `None` if the request omits them.
     pub(crate) reported: Option<&'a [ReportedPartitions]>,
     /// Whether some member, this one included, holds the partition.
     pub(crate) is_held: &'a dyn Fn(Uuid, i32) -> bool,
 }
 
-/// The member in a state that this release does not know has to start over.
+/// The member's state is unknown to this release, so the member must rejoin.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct UnknownState;
 
-/// The next state of the member, equal to the present one when it cannot move on.
+/// Returns the member's next state, which equals the current one if it cannot make progress.
 ///
 /// # Errors
-/// The state is unknown and the member still owns something.
+/// The state is unknown and the member still owns partitions.
 pub(crate) fn reconcile(
     member: &Member,
     with: &Reconciliation<'_>,
@@ -71,7 +72,7 @@ pub(crate) fn reconcile(
     Ok(next)
 }
 
-/// Whether the member may still own one of these: it says so, or says nothing.
+/// Whether the member may still own one of these partitions: it reports one, or reports nothing.
 fn owns_any(with: &Reconciliation<'_>, owned: &Owned) -> bool {
     let Some(reported) = with.reported else {
         return true;
@@ -84,8 +85,8 @@ fn owns_any(with: &Reconciliation<'_>, owned: &Owned) -> bool {
     })
 }
 
-/// Takes away what the member no longer subscribes to and leaves the rest as it is: the new target
-/// is still to be worked out.
+/// Revokes the topics that the member no longer subscribes to. Everything else is unchanged,
+/// because the new target has not been computed yet.
 fn strip(member: &Member, with: &Reconciliation<'_>) -> Member {
     let mut next = member.clone();
     let dropped: Owned;
@@ -107,14 +108,14 @@ fn strip(member: &Member, with: &Reconciliation<'_>) -> Member {
     next
 }
 
-/// What becomes of the partitions of a member.
+/// The difference between a member's assignment and its target.
 #[derive(Default)]
 struct Split {
     kept: Owned,
     revoked: Owned,
-    /// In the target and held by nobody else.
+    /// Partitions of the target that no other member owns.
     added: Assignment,
-    /// Some of the target is held by others.
+    /// Whether other members still own part of the target.
     waits: bool,
 }
 
@@ -167,7 +168,8 @@ fn split(member: &Member, with: &Reconciliation<'_>) -> Split {
             continue;
         }
         let assigned = member.assigned.get(topic).unwrap_or(&nothing);
-        // what the member itself is giving up is free again once it has
+        // Partitions that this member was revoking are free once it has acknowledged the
+        // revocation.
         let own = member.pending_revocation.get(topic).unwrap_or(&nothing);
         for partition in target
             .iter()

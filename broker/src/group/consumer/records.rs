@@ -1,7 +1,7 @@
-//! The records of a consumer group: what they say as values, and their bytes. Pure.
+//! The records of a consumer group and their serialization. Pure.
 //!
-//! A record is about one group; its key names the group and what of the group it is about. Without
-//! a value it ends that. The formats are Kafka's, so that its tools read them.
+//! A key identifies the group and the part of its state. A record without a value is a tombstone
+//! for that part. The formats are Kafka's, so that its tools can read them.
 
 use bytes::Bytes;
 use protocol::codec::{DecodeError, Message, Reader, Writer};
@@ -27,13 +27,14 @@ use super::member::Member;
 /// The only version so far of all keys and values.
 const VALUE_VERSION: i16 = 0;
 
-/// A record of one consumer group; the group's id is kept beside it. None ends what it is about.
+/// A record of one consumer group, without the group id. A `None` value is a tombstone.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum ConsumerRecord {
-    /// The group's epoch; None ends the group.
+    /// The group epoch. Its tombstone deletes the group.
     Group(Option<GroupValue>),
-    /// Releases before 4.1 kept the topics' metadata here. Only its end is still written.
-    PartitionsEnd,
+    /// Releases before 4.1 kept partition metadata in this record. Only its tombstone is still
+    /// written.
+    PartitionsTombstone,
     Partitions,
     Member(String, Option<MemberValue>),
     TargetEpoch(Option<TargetEpochValue>),
@@ -57,12 +58,12 @@ pub(crate) fn is_consumer_key(kind: i16) -> bool {
 }
 
 impl ConsumerRecord {
-    /// Whether it ends what it is about.
-    pub(crate) fn is_end(&self) -> bool {
+    /// Whether the record is a tombstone.
+    pub(crate) fn is_tombstone(&self) -> bool {
         matches!(
             self,
             Self::Group(None)
-                | Self::PartitionsEnd
+                | Self::PartitionsTombstone
                 | Self::Member(_, None)
                 | Self::TargetEpoch(None)
                 | Self::Target(_, None)
@@ -104,7 +105,7 @@ impl ConsumerRecord {
         Self::Target(member.to_owned(), Some(TargetValue { topic_partitions }))
     }
 
-    /// What a pattern matches, with the offset of the image and the time.
+    /// Creates the record of a resolved pattern, with the image's offset and the time.
     pub(crate) fn pattern(
         text: &str,
         topics: Vec<String>,
@@ -118,8 +119,8 @@ impl ConsumerRecord {
         Self::Pattern(text.to_owned(), Some(value))
     }
 
-    /// The ends of all that is about one member, in the order in which they must be replayed.
-    pub(crate) fn member_ends(member: &str) -> [Self; 3] {
+    /// Returns the tombstones of a member's records, in the order in which they must be replayed.
+    pub(crate) fn member_tombstones(member: &str) -> [Self; 3] {
         [
             Self::Current(member.to_owned(), None),
             Self::Target(member.to_owned(), None),
@@ -127,12 +128,12 @@ impl ConsumerRecord {
         ]
     }
 
-    /// Key and value, as they lie in the log.
+    /// Serializes the key and the value.
     pub(crate) fn encode(&self, group_id: &str) -> (Bytes, Option<Bytes>) {
         let group_id = group_id.to_owned();
         match self {
             Self::Group(value) => pair(GroupKey::TYPE, &GroupKey { group_id }, value.as_ref()),
-            Self::PartitionsEnd | Self::Partitions => {
+            Self::PartitionsTombstone | Self::Partitions => {
                 let key = PartitionsKey { group_id };
                 pair::<_, GroupValue>(PartitionsKey::TYPE, &key, None)
             }
@@ -175,10 +176,10 @@ impl ConsumerRecord {
         }
     }
 
-    /// The group and the record of a key whose type is one of [`is_consumer_key`], and of its value.
+    /// Decodes the group id and the record for a key type that [`is_consumer_key`] accepts.
     ///
     /// # Errors
-    /// The bytes are no such record.
+    /// The bytes are not a valid record.
     pub(crate) fn decode(
         kind: i16,
         key: Bytes,
@@ -190,7 +191,7 @@ impl ConsumerRecord {
                 Self::Group(value_of(value)?),
             ),
             PartitionsKey::TYPE => {
-                let record = value.map_or(Self::PartitionsEnd, |_| Self::Partitions);
+                let record = value.map_or(Self::PartitionsTombstone, |_| Self::Partitions);
                 (key_of::<PartitionsKey>(key)?.group_id, record)
             }
             MemberKey::TYPE => {
@@ -228,7 +229,7 @@ fn pair<K: Message, V: Message>(kind: i16, key: &K, value: Option<&V>) -> (Bytes
     )
 }
 
-/// A record's key stands behind its type, a value behind its version.
+/// Serializes a message with its prefix: the record type for a key, the version for a value.
 fn with_number<M: Message>(number: i16, message: &M) -> Bytes {
     let mut writer = Writer::new();
     writer.i16(number);

@@ -1,6 +1,5 @@
-//! What members of consumer groups ask for, of either protocol: which group it is for, whether that
-//! is the kind of group they take it for, and what becomes of a group that changes its kind. Pure but for
-//! its log lines.
+//! Routes requests of either protocol to consumer groups, checks the group type, and applies
+//! upgrades and downgrades. Pure but for its log lines.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,29 +23,28 @@ use crate::group::timers::Due;
 use crate::group::{GroupDecision, GroupId, Groups, Kind};
 use crate::metadata::image::ClusterImage;
 
-/// Lengths, offsets and the like of a record, at most.
+/// An upper bound for the size of a record without key and value.
 const RECORD_OVERHEAD_BYTES: usize = 32;
 /// The header of a batch.
 const BATCH_OVERHEAD_BYTES: usize = 61;
 
-/// Who sends a request, as far as the group keeps it.
+/// The identity of the client that sent a request.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Sender {
     pub(crate) client_id: String,
     pub(crate) client_host: String,
-    /// The id of a member that comes without one.
+    /// The id to assign to a member that has none.
     pub(crate) fresh_id: String,
 }
 
-/// The answer to a heartbeat, and the patterns that it made due for resolution.
+/// A heartbeat response, and the patterns that must now be resolved.
 #[derive(Debug)]
 pub(crate) struct Heard {
     pub(crate) response: ConsumerGroupHeartbeatResponse,
     pub(crate) resolve: BTreeSet<String>,
 }
 
-/// A group that is not there yet, or not as a consumer group; it is put in place with the first
-/// step that succeeds.
+/// A new or converted consumer group. It is added only when its first step succeeds.
 struct Fresh {
     group: ConsumerGroup,
     records: Vec<GroupRecord>,
@@ -82,7 +80,9 @@ impl Groups {
         if fresh.is_some() && !self.fits(group_id, records, &step.records) {
             return GroupDecision::only(Err(too_large()));
         }
-        let replaced = fresh.take().map(|fresh| self.put_in_place(group_id, fresh));
+        let replaced = fresh
+            .take()
+            .map(|fresh| self.install_consumer_group(group_id, fresh));
         let (records, replies) = replaced.unwrap_or_default();
         let mut decision = self.apply_step(group_id, step, context);
         decision.records.splice(0..0, records);
@@ -91,7 +91,7 @@ impl Groups {
         with_response(decision, heard)
     }
 
-    /// The consumer group that a join makes, where there is none.
+    /// Creates the consumer group for a join. Returns `None` if it already exists.
     fn fresh(
         &self,
         group_id: &str,
@@ -110,7 +110,7 @@ impl Groups {
             )),
             None | Some(Kind::Classic(_)) if !joins => Err(not_found(group_id)),
             None if self.groups.len() >= self.settings.groups_max => {
-                let message = "The coordinator takes no more groups.";
+                let message = "The coordinator has reached its maximum number of groups.";
                 Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message))
             }
             None => empty(Vec::new()),
@@ -118,14 +118,14 @@ impl Groups {
                 let has_record = !classic.has_no_history();
                 empty(
                     has_record
-                        .then(|| classic_end(group_id))
+                        .then(|| classic_tombstone(group_id))
                         .into_iter()
                         .collect(),
                 )
             }
             Some(Kind::Classic(classic)) => {
                 let (group, records) = migration::upgraded(group_id, classic, context)?;
-                let mut all = vec![classic_end(group_id)];
+                let mut all = vec![classic_tombstone(group_id)];
                 all.extend(of_group(group_id, records));
                 Ok(Some(Fresh {
                     group,
@@ -135,8 +135,12 @@ impl Groups {
         }
     }
 
-    /// The group is a consumer group from now on; who waits in the classic one is sent away.
-    fn put_in_place(&mut self, group_id: &str, fresh: Fresh) -> (Vec<GroupRecord>, Vec<Reply>) {
+    /// Installs the consumer group. Requests that wait in the replaced classic group must rejoin.
+    fn install_consumer_group(
+        &mut self,
+        group_id: &str,
+        fresh: Fresh,
+    ) -> (Vec<GroupRecord>, Vec<Reply>) {
         let group = self.group_or_new(group_id);
         let before = std::mem::replace(&mut group.kind, Kind::Consumer(fresh.group));
         let replies = match before {
@@ -146,8 +150,8 @@ impl Groups {
         (fresh.records, replies)
     }
 
-    /// Whether the records can be written in one batch: what changes the kind of a group must not
-    /// fail when it has been done.
+    /// Whether the records fit in one batch. The write must not fail after the group's type has
+    /// changed in memory.
     fn fits<'r>(
         &self,
         group_id: &str,
@@ -175,8 +179,7 @@ impl Groups {
         }
     }
 
-    /// Keeps what a step decided. A group without a member of the consumer protocol left goes back
-    /// to the classic one.
+    /// Applies a step. The group is downgraded if no member of the consumer protocol remains.
     fn apply_step<R>(
         &mut self,
         group_id: &str,
@@ -206,7 +209,7 @@ impl Groups {
         GroupDecision::with(of_group(group_id, step.records).collect(), response)
     }
 
-    /// A step in a consumer group that exists.
+    /// Runs a step on an existing consumer group.
     fn in_consumer<R>(
         &mut self,
         group_id: &str,
@@ -228,7 +231,7 @@ impl Groups {
         }
     }
 
-    /// A member of the classic protocol joins a consumer group; it need not wait for the others.
+    /// Handles a classic member's join to a consumer group. It does not wait for other members.
     pub(in crate::group) fn join_consumer(
         &mut self,
         group_id: &str,
@@ -290,7 +293,7 @@ impl Groups {
         with_response(left, Result::unwrap_or_default)
     }
 
-    /// Patterns of a group have been matched with the topics of an image.
+    /// Records the topics that a group's patterns were resolved to.
     pub(crate) fn patterns_resolved(
         &mut self,
         group_id: &str,
@@ -300,11 +303,11 @@ impl Groups {
         let resolved = self.in_consumer(group_id, &Sender::default(), at, |group, context| {
             Ok(resolution::resolved(group, topics, context))
         });
-        // the group may be gone meanwhile
+        // The group may have been deleted in the meantime.
         with_response(resolved, |resolved| resolved.unwrap_or(()))
     }
 
-    /// Some deadline of the group may have passed.
+    /// Fences the members whose deadlines have passed.
     pub(in crate::group) fn consumer_due(
         &mut self,
         group_id: &GroupId,
@@ -318,7 +321,7 @@ impl Groups {
             tracing::info!(
                 group = &**group_id,
                 member,
-                "a silent or late member is fenced"
+                "fenced group member after a session or rebalance timeout"
             );
         }
         let gone = due.iter().map(String::as_str).collect();
@@ -328,7 +331,7 @@ impl Groups {
         with_response(fenced, |fenced| fenced.unwrap_or(()))
     }
 
-    /// Begins to watch the members of a group that was loaded.
+    /// Starts the members' timers after a load.
     pub(in crate::group) fn consumer_loaded(
         &mut self,
         group_id: &GroupId,
@@ -353,13 +356,13 @@ impl Groups {
         }
     }
 
-    /// How many topics a heartbeat in this group may have to look at.
+    /// Returns how many topics a heartbeat in this group may have to check.
     pub(crate) fn subscribed_count(&self, group_id: &str) -> usize {
         let group = self.consumer(group_id);
         group.map_or(0, ConsumerGroup::subscribed_count)
     }
 
-    /// A consumer group, with its members.
+    /// Describes a consumer group and its members.
     pub(crate) fn describe_consumer(&self, group_id: &str, image: &ClusterImage) -> DescribedGroup {
         if let Some(group) = self.consumer(group_id) {
             return group.describe(group_id, self.settings.consumer.default_assignor(), image);
@@ -399,18 +402,18 @@ fn not_found(group_id: &str) -> Refusal {
 }
 
 fn too_large() -> Refusal {
-    let message = "The group's records would be larger than a batch may be.";
+    let message = "The group's records would exceed the maximum batch size.";
     Refusal::new(ErrorCode::UnknownServerError, message)
 }
 
-fn classic_end(group_id: &str) -> GroupRecord {
+fn classic_tombstone(group_id: &str) -> GroupRecord {
     GroupRecord::GroupMetadata {
         group: group_id.to_owned(),
         value: None,
     }
 }
 
-/// The records, each with the group that it is about.
+/// Attaches the group id to each record.
 pub(in crate::group) fn of_group(
     group_id: &str,
     records: Vec<ConsumerRecord>,
@@ -423,7 +426,7 @@ pub(in crate::group) fn of_group(
         })
 }
 
-/// The same decision, with the response that `convert` makes of its own.
+/// Maps the response of a decision.
 fn with_response<R, S>(
     decision: GroupDecision<R>,
     convert: impl FnOnce(R) -> S,
@@ -437,7 +440,7 @@ fn with_response<R, S>(
     }
 }
 
-/// The same decision, with its response as the answer of a request that waits.
+/// Turns the response of a decision into a reply to the waiting request.
 fn reply<R>(
     decision: GroupDecision<Result<R, Refusal>>,
     token: crate::group::answer::Token,

@@ -1,10 +1,10 @@
-//! When the patterns of a group are resolved to topics, and what comes of it. Pure.
+//! Schedules the resolution of a group's regular expressions, and applies the result. Pure.
 //!
-//! Matching a pattern against many topics takes time that a heartbeat should not wait for. So a
-//! heartbeat only says that it is due; the patterns are matched beside the requests, and the result
-//! is a step of its own, as in Kafka: a member that brings a new pattern gets its partitions with a
-//! later heartbeat. The patterns of a group are resolved together, so that it rebalances once; only
-//! where they match very many topics it takes several steps.
+//! Matching a pattern against many topics takes too long for a heartbeat. A heartbeat therefore
+//! only schedules it. The patterns are matched in the background and the result is a separate step,
+//! as in Kafka: a member with a new pattern gets its partitions in a later heartbeat. A group's
+//! patterns are resolved together, so that it rebalances once, unless they match so many topics
+//! that several steps are needed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -20,19 +20,21 @@ use super::subscription::{Preview, hash_of};
 use super::timers::TimerChange;
 use crate::pattern::Pattern;
 
-/// Two resolutions of one group are at least this far apart.
+/// The minimum interval between two resolutions for one group.
 const INTERVAL_MS_MIN: i64 = 10_000;
 
-/// What a heartbeat did to the member's pattern.
+/// How a heartbeat changed the member's pattern.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PatternChange {
     None,
-    /// It has another one whose topics are not known yet.
+    /// The member has a new pattern that is not resolved yet.
     Unresolved,
-    /// It has another one whose topics are known, or none any more.
+    /// The member has a new pattern that is already resolved, or has dropped its pattern.
     Resolved,
 }
 
+/// Applies a change of the member's pattern, and schedules a resolution if one is due.
+///
 /// # Errors
 /// The pattern is new and invalid.
 pub(super) fn on_heartbeat(
@@ -71,12 +73,12 @@ pub(super) fn on_heartbeat(
     Ok(change)
 }
 
-/// Asks for a resolution if one is due.
+/// Requests a resolution if one is due.
 fn schedule(work: &mut Work<'_>, patterns: &BTreeSet<&str>, is_new: bool) {
     let context = work.context;
     let (resolved_with, resolved_at) = last_resolved(work.group);
     let age = resolved_at.map(|at| context.now.wall_ms.saturating_sub(at));
-    // one from the future says that the clock has gone back since
+    // A negative age means that the clock was set back, and does not delay the resolution.
     if age.is_some_and(|age| (0..=INTERVAL_MS_MIN).contains(&age)) {
         return;
     }
@@ -88,7 +90,7 @@ fn schedule(work: &mut Work<'_>, patterns: &BTreeSet<&str>, is_new: bool) {
         .any(|text| work.group.resolved(text).is_none());
     let all = is_old || resolved_with < image_offset;
     if is_new || is_missing || all {
-        // those that are known of this image need no second look
+        // Patterns that were already resolved with this image are skipped.
         let due = |text: &&&str| all || work.group.resolved(text).is_none();
         let due = patterns.iter().filter(due).map(|text| (*text).to_owned());
         work.resolve = due.collect();
@@ -99,7 +101,7 @@ fn schedule(work: &mut Work<'_>, patterns: &BTreeSet<&str>, is_new: bool) {
     }
 }
 
-/// The image with which the group's patterns were last resolved, and when, if ever.
+/// Returns the image offset and the time of the last resolution, if there was one.
 fn last_resolved(group: &ConsumerGroup) -> (i64, Option<i64>) {
     if let Some((image_offset, at_ms)) = group.timers.resolved() {
         return (image_offset, Some(at_ms));
@@ -109,20 +111,19 @@ fn last_resolved(group: &ConsumerGroup) -> (i64, Option<i64>) {
     (oldest, known().map(|resolved| resolved.timestamp_ms).max())
 }
 
-/// The step that follows when some patterns have been matched with the topics of an image; the
-/// names are in order.
+/// Applies the result of a resolution. The topic names must be sorted.
 pub(crate) fn resolved(
     group: &ConsumerGroup,
     topics: BTreeMap<String, Vec<String>>,
     context: Context<'_>,
 ) -> Step<()> {
     let mut work = Work::on(group, context);
-    // in the meantime the last member with a pattern may have gone
+    // The last member with a pattern may have left in the meantime.
     let topics: BTreeMap<_, _> = topics
         .into_iter()
         .filter(|(text, _)| group.pattern_count(text) > 0)
         .collect();
-    // a pattern that came meanwhile is still to be resolved; one resolved earlier still counts
+    // A pattern added in the meantime is still unresolved. One resolved earlier remains valid.
     let renewed: Vec<&str> = topics.keys().map(String::as_str).collect();
     let mut names: BTreeSet<&str> = group.topic_counts().into_keys().collect();
     names.extend(group.matched().topics_without(&renewed));

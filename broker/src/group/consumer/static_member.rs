@@ -1,5 +1,5 @@
-//! Members with an instance id: they may leave for a while and come back under another member id
-//! without a rebalance. Pure.
+//! Static members, which have an instance id. They may leave temporarily and rejoin with another
+//! member id without a rebalance. Pure.
 
 use protocol::error_code::ErrorCode;
 
@@ -8,10 +8,10 @@ use super::member::{LEAVE_STATIC_EPOCH, Member};
 use super::records::ConsumerRecord;
 use super::step::{Refusal, Work};
 
-/// The member that has the instance id, if it is the one that speaks.
+/// Returns the static member with this instance id, if it has `member_id`.
 ///
 /// # Errors
-/// Nobody has it, or somebody else.
+/// The instance id is unknown or belongs to another member.
 pub(super) fn holder<'g>(
     group: &'g ConsumerGroup,
     instance: &str,
@@ -31,12 +31,12 @@ pub(super) fn holder<'g>(
     Ok(member)
 }
 
-/// The member that joins with an instance id: a new one, or one that takes over what the instance
-/// had before. Between two members of the consumer protocol it must have left before; the classic
-/// protocol has no way to say that, so there the last one to join wins.
+/// Returns the member for a join with an instance id: a new one, or one that inherits the
+/// instance's state. If both use the consumer protocol, the old member must have left first. The
+/// classic protocol cannot signal that, so there the last member to join wins.
 ///
 /// # Errors
-/// The instance has not left.
+/// The old member has not left.
 pub(super) fn join(
     work: &mut Work<'_>,
     instance: &str,
@@ -44,7 +44,7 @@ pub(super) fn join(
     joins_by_classic: bool,
 ) -> Result<Member, Refusal> {
     let Some(old) = work.group.static_member(instance) else {
-        // a member that gets an instance id only now stays what it is
+        // An existing member that only now sends an instance id keeps its state.
         return Ok(work
             .group
             .member(member_id)
@@ -64,7 +64,8 @@ pub(super) fn join(
     member_id.clone_into(&mut new.id);
     new.epoch = 0;
     new.previous_epoch = 0;
-    work.records.extend(ConsumerRecord::member_ends(&old.id));
+    work.records
+        .extend(ConsumerRecord::member_tombstones(&old.id));
     work.records.push(ConsumerRecord::member(&new));
     let target = work.group.target(&old.id);
     work.records.push(ConsumerRecord::target(&new.id, target));

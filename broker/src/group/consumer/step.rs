@@ -1,5 +1,5 @@
-//! What every step of a consumer group is given and what it answers, and the parts that steps
-//! share: the next epoch, the next target, the next state of a member. Pure.
+//! The inputs and the result of a step, which is one operation on a consumer group, and the logic
+//! that steps share: updating the group epoch, the target assignment and a member's state. Pure.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,30 +18,30 @@ use super::timers::{Timer, TimerChange};
 use crate::coordinator::machine::Now;
 use crate::metadata::image::ClusterImage;
 
-/// Whether a group may go from one protocol to the other while it has members.
+/// Whether a non-empty group may migrate between the protocols.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MigrationPolicy {
     pub(crate) upgrade: bool,
     pub(crate) downgrade: bool,
 }
 
-/// The settings of one group: the broker's, or those set for the group within the broker's bounds.
+/// The settings of one group: the broker's defaults, or group configs within the broker's bounds.
 #[derive(Clone, Debug)]
 pub(crate) struct Settings {
     pub(crate) session_timeout_ms: i32,
     pub(crate) heartbeat_interval_ms: i32,
-    /// A target stays for at least this long.
+    /// The minimum time between two target assignments.
     pub(crate) assignment_interval_ms: i32,
     pub(crate) members_max: usize,
-    /// Most members that a classic group may have, and so a consumer group that becomes one.
+    /// The maximum size of a classic group, which also limits downgrades.
     pub(crate) classic_members_max: usize,
-    /// The first is the one of groups whose members do not ask for any.
+    /// The first one is the default for groups whose members request none.
     pub(crate) assignors: Vec<Assignor>,
     pub(crate) pattern_refresh_ms: i64,
     pub(crate) migration: MigrationPolicy,
 }
 
-/// Everything a step depends on beside the group and the request.
+/// The inputs of a step other than the group and the request.
 #[derive(Clone, Copy)]
 pub(crate) struct Context<'a> {
     pub(crate) image: &'a ClusterImage,
@@ -49,19 +49,19 @@ pub(crate) struct Context<'a> {
     pub(crate) now: Now,
     pub(crate) client_id: &'a str,
     pub(crate) client_host: &'a str,
-    /// The id of a member that comes without one.
+    /// The id to assign to a member that has none.
     pub(crate) new_member_id: &'a str,
 }
 
 impl Context<'_> {
-    /// A negative timeout is none at all.
+    /// Returns the deadline for a timeout. A negative timeout counts as zero.
     pub(super) fn deadline(&self, timeout_ms: i32) -> Duration {
         let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
         self.now.monotonic.saturating_add(timeout)
     }
 }
 
-/// Why a request is refused.
+/// The error code and message of a rejected request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Refusal {
     pub(crate) error: ErrorCode,
@@ -75,7 +75,7 @@ impl From<ErrorCode> for Refusal {
 }
 
 impl Refusal {
-    /// The message, if it says more than the code.
+    /// Returns the message unless it is the error code's default.
     pub(crate) fn detail(self) -> Option<String> {
         (self.message != self.error.message()).then_some(self.message)
     }
@@ -88,19 +88,19 @@ impl Refusal {
     }
 }
 
-/// What comes of a request: the answer goes out once the records are durable.
+/// The result of a request. The response is sent once the records are durable.
 #[derive(Debug)]
 pub(crate) struct Step<R> {
     pub(crate) records: Vec<ConsumerRecord>,
     pub(crate) timers: Vec<TimerChange>,
-    /// Patterns that are now to be resolved, beside the requests; see `resolution`.
+    /// Patterns to resolve in the background; see `resolution`.
     pub(crate) resolve: BTreeSet<String>,
     /// Members that are removed.
     pub(crate) gone: BTreeSet<String>,
     pub(crate) response: R,
 }
 
-/// A step on its way: what it has decided so far.
+/// A step in progress, with its results so far.
 pub(super) struct Work<'a> {
     pub(super) group: &'a ConsumerGroup,
     pub(super) context: Context<'a>,
@@ -130,12 +130,12 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// The group's epoch from here on. It moves when the subscription did (`bump`), and when the
-    /// topics did: these are looked at again when there is a newer image.
+    /// Returns the new group epoch. It is bumped if the subscription changed (`bump`), or if the
+    /// topic metadata changed, which is checked whenever there is a newer image.
     pub(super) fn next_epoch(&mut self, preview: Preview<'_>, bump: bool) -> i32 {
         let image_offset = self.context.image.applied.offset;
         let epoch = self.group.epoch();
-        if !bump && !self.group.timers.must_look(image_offset, epoch) {
+        if !bump && !self.group.timers.needs_metadata_check(image_offset, epoch) {
             return epoch;
         }
         let hash = preview.metadata_hash(self.context.image);
@@ -148,20 +148,20 @@ impl<'a> Work<'a> {
         if moved {
             self.records.push(ConsumerRecord::epoch(next, hash));
         }
-        self.timers.push(TimerChange::LookedAt {
+        self.timers.push(TimerChange::MetadataChecked {
             image_offset,
             group_epoch: next,
         });
         if self.group.has_partitions_record() {
-            self.records.push(ConsumerRecord::PartitionsEnd);
+            self.records.push(ConsumerRecord::PartitionsTombstone);
         }
         next
     }
 
-    /// The target's epoch and what it gives to `member`. A target is worked out when it is behind
-    /// the group's epoch, but not before the last one has stood for a while: many members that come
-    /// at once cost one assignment, not one each. One from the future says that the clock has gone
-    /// back since, and does not count.
+    /// Returns the target epoch and the target assignment of `member`. A new target is computed if
+    /// the current one is behind the group epoch and the assignment interval has passed, so that
+    /// many members that join at once cause one assignment. A timestamp in the future means that
+    /// the clock was set back, and is ignored.
     pub(super) fn next_target(
         &mut self,
         preview: Preview<'_>,
@@ -190,10 +190,10 @@ impl<'a> Work<'a> {
         )
     }
 
-    /// Moves the member towards its target as far as it goes.
+    /// Reconciles the member with its target as far as possible.
     ///
     /// # Errors
-    /// The member has to start over.
+    /// The member must rejoin.
     pub(super) fn next_member(
         &mut self,
         member: Member,

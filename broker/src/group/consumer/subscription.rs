@@ -1,8 +1,9 @@
-//! What a group subscribes to: topics by name and by pattern, and what is known of them. Pure.
+//! The topics that a group subscribes to by name or by pattern, and their metadata hash. Pure.
 //!
-//! The hash over all topics of a group is kept in its records: when it differs from the hash of the
-//! present image, topics came, went or grew, and the group needs another assignment. The hash is
-//! computed as Kafka does, so that a group may go from one broker to the other without a rebalance.
+//! The group's records hold a hash of all its topics. If it differs from the hash for the current
+//! image, topics were created, deleted or expanded, and the group needs a new assignment. The hash
+//! is the same as Kafka's, so that a group can move between Kafka and this broker without a
+//! rebalance.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -14,11 +15,11 @@ use super::group::ConsumerGroup;
 use super::member::Member;
 use crate::metadata::image::{ClusterImage, TopicImage};
 
-/// Stands first in what is hashed; another number if the hash should ever cover something else.
+/// The first hashed byte. It must change if the hash ever covers other data.
 const HASH_VERSION: u8 = 0;
 
-/// A group with the changes that a request is about to make: `gone` members are not in it, `come`
-/// stands in the place of the member with its id.
+/// A view of a group with a request's pending changes: the `gone` members are removed, and `come`
+/// is added or replaces the member with its id.
 #[derive(Clone, Copy)]
 pub(crate) struct Preview<'a> {
     pub(crate) group: &'a ConsumerGroup,
@@ -35,7 +36,7 @@ impl<'a> Preview<'a> {
         self.group.members().filter(stays).chain(come)
     }
 
-    /// The members of the group that will not be in it, or not as they are.
+    /// Returns the current members that are being removed or replaced.
     fn leaving(self) -> impl Iterator<Item = &'a Member> {
         let replaced = self.come.map(|come| come.id.as_str());
         let ids = self.gone.iter().copied().chain(replaced);
@@ -102,13 +103,14 @@ pub(crate) fn is_subscribed(
     })
 }
 
-/// The existing topics of many members; those that subscribe to the same share one set.
+/// Caches the ids of the members' existing topics. Members with the same subscription share one
+/// set.
 #[derive(Default)]
 pub(crate) struct TopicIds<'a> {
     known: BTreeMap<Subscription<'a>, Rc<BTreeSet<Uuid>>>,
 }
 
-/// Names, and where the topics lie that a pattern matches: those of equal patterns are shared.
+/// The subscribed names, and the address of the pattern's topic list, which equal patterns share.
 type Subscription<'a> = (&'a BTreeSet<String>, Option<*const Rc<str>>);
 
 impl<'a> TopicIds<'a> {
@@ -132,7 +134,7 @@ impl<'a> TopicIds<'a> {
     }
 }
 
-/// The hash over the topics that exist, in the order of their names.
+/// Hashes the existing topics. The names must be sorted.
 pub(crate) fn hash_of<'a>(names: impl Iterator<Item = &'a str>, image: &ClusterImage) -> i64 {
     let mut hashes = Vec::new();
     for topic in names.filter_map(|name| image.topic(name)) {
@@ -147,7 +149,7 @@ pub(crate) fn hash_of<'a>(names: impl Iterator<Item = &'a str>, image: &ClusterI
 fn hash_of_topic(topic: &TopicImage, image: &ClusterImage) -> u64 {
     let id = topic.id.to_u128();
     let mut bytes = vec![HASH_VERSION];
-    // the id goes in as two numbers, the upper half first
+    // The id is hashed as two numbers, the upper half first.
     bytes.extend_from_slice(&upper_half(id).to_le_bytes());
     bytes.extend_from_slice(&lower_half(id).to_le_bytes());
     put_text(&mut bytes, &topic.name);
@@ -178,7 +180,7 @@ fn lower_half(id: u128) -> u64 {
     u64::try_from(id & u128::from(u64::MAX)).unwrap_or_default()
 }
 
-/// A text as Java hashes it: its UTF-16 units, then how many they are.
+/// Appends a string as Java hashes it: its UTF-16 code units, then their count.
 fn put_text(bytes: &mut Vec<u8>, text: &str) {
     for unit in text.encode_utf16() {
         bytes.extend_from_slice(&unit.to_le_bytes());

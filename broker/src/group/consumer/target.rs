@@ -1,4 +1,4 @@
-//! The target: what each member is to have in the group's next epoch. Pure.
+//! Computes the target assignment for the group's next epoch. Pure.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use super::records::ConsumerRecord;
 use super::step::Context;
 use super::subscription::{Preview, TopicIds};
 
-/// The target of every member of the group as it is going to be.
+/// Returns the target assignment of every member, with the pending changes applied.
 pub(super) fn next<'a>(
     preview: Preview<'a>,
     context: Context<'_>,
@@ -40,7 +40,7 @@ fn assignor(preview: Preview<'_>, context: Context<'_>) -> Assignor {
         .unwrap_or(Assignor::Uniform)
 }
 
-/// A record for each member whose target is another than before.
+/// Returns a record for each member whose target assignment has changed.
 pub(super) fn changes<'a>(
     group: &'a ConsumerGroup,
     next: &'a BTreeMap<&str, Assignment>,

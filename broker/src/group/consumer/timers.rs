@@ -1,24 +1,24 @@
-//! The deadlines of a group's members, and when its topics were last looked at. Pure.
+//! The deadlines of a group's members, and when its topic metadata was last checked. Pure.
 //!
-//! None of it is in the log: after a restart every member gets its whole timeout again.
+//! None of this is persisted: after a restart every member gets its full timeout again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// What a member is given a limited time for.
+/// The kinds of member timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Timer {
-    /// To be heard of again.
+    /// The member must send its next heartbeat.
     Session,
-    /// To give up partitions that it was told to.
+    /// The member must acknowledge a revocation.
     Revocation,
-    /// To join again, for a member of the classic protocol that was told to.
+    /// A classic member must rejoin after it was told to.
     Join,
-    /// To fetch its assignment, for a member of the classic protocol that has joined.
+    /// A classic member must fetch its assignment after it has joined.
     Sync,
 }
 
-/// A change of the deadlines that goes with an answer.
+/// A timer update that a step returns with its response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum TimerChange {
     Start {
@@ -26,7 +26,7 @@ pub(crate) enum TimerChange {
         timer: Timer,
         deadline: Duration,
     },
-    /// Leaves a running one as it is.
+    /// Starts the timer unless it is already running.
     StartIfIdle {
         member: String,
         timer: Timer,
@@ -36,12 +36,12 @@ pub(crate) enum TimerChange {
         member: String,
         timer: Timer,
     },
-    /// The topics' metadata were compared with the image at this offset of the metadata log.
-    LookedAt {
+    /// The topic metadata was checked against the image at this offset of the metadata log.
+    MetadataChecked {
         image_offset: i64,
         group_epoch: i32,
     },
-    /// The patterns are being resolved, or were, with this image.
+    /// A resolution of the patterns with this image is in progress or complete.
     Resolved {
         image_offset: i64,
         at_ms: i64,
@@ -52,9 +52,9 @@ pub(crate) enum TimerChange {
 pub(crate) struct Timers {
     deadlines: BTreeMap<(String, Timer), Duration>,
     by_time: BTreeSet<(Duration, String, Timer)>,
-    /// When the group is next looked after, if that is planned.
+    /// When the group's entry in the coordinator's timer queue fires, if it has one.
     planned: Option<Duration>,
-    looked_at: Option<(i64, i32)>,
+    last_checked: Option<(i64, i32)>,
     resolved: Option<(i64, i64)>,
 }
 
@@ -78,10 +78,10 @@ impl Timers {
                     }
                 }
                 TimerChange::Stop { member, timer } => self.stop(&(member, timer)),
-                TimerChange::LookedAt {
+                TimerChange::MetadataChecked {
                     image_offset,
                     group_epoch,
-                } => self.looked_at = Some((image_offset, group_epoch)),
+                } => self.last_checked = Some((image_offset, group_epoch)),
                 TimerChange::Resolved {
                     image_offset,
                     at_ms,
@@ -103,15 +103,15 @@ impl Timers {
         }
     }
 
-    /// The member is gone.
+    /// Cancels all timers of a removed member.
     pub(crate) fn forget(&mut self, member: &str) {
         for timer in [Timer::Session, Timer::Revocation, Timer::Join, Timer::Sync] {
             self.stop(&(member.to_owned(), timer));
         }
     }
 
-    /// When the group must be looked after and that is not planned yet. Heartbeats move deadlines
-    /// away from what is planned: then it is looked after too early, which does no harm.
+    /// Returns the time for a new entry in the coordinator's timer queue, if one is needed.
+    /// Heartbeats postpone deadlines, so an entry may fire too early, which is harmless.
     pub(crate) fn plan(&mut self) -> Option<Duration> {
         let (deadline, ..) = self.by_time.first()?;
         if self.planned.is_some_and(|planned| planned <= *deadline) {
@@ -121,7 +121,7 @@ impl Timers {
         self.planned
     }
 
-    /// The members whose deadlines have passed; these are taken out.
+    /// Removes the expired timers and returns their members.
     pub(crate) fn due(&mut self, now: Duration) -> BTreeSet<String> {
         if self.planned.is_some_and(|planned| planned <= now) {
             self.planned = None;
@@ -137,14 +137,14 @@ impl Timers {
         members
     }
 
-    /// Whether the topics must be compared with the image: it is newer than the one they were
-    /// compared with, or the epoch that came of it has not been written.
-    pub(crate) fn must_look(&self, image_offset: i64, group_epoch: i32) -> bool {
-        self.looked_at
+    /// Whether the topic metadata must be checked: the image is newer than at the last check, or
+    /// the epoch that resulted from that check was not written.
+    pub(crate) fn needs_metadata_check(&self, image_offset: i64, group_epoch: i32) -> bool {
+        self.last_checked
             .is_none_or(|(offset, epoch)| offset != image_offset || group_epoch < epoch)
     }
 
-    /// The image with which patterns were last resolved, and when.
+    /// Returns the image offset and the time of the last pattern resolution.
     pub(crate) fn resolved(&self) -> Option<(i64, i64)> {
         self.resolved
     }

@@ -1,4 +1,5 @@
-//! The assignor `simple`: every member reads a partition, every partition is read, and as few as possible move. Pure.
+//! The `simple` assignor: every member gets a partition, every partition gets a member, and as few
+//! partitions as possible move. Pure.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,12 +15,12 @@ pub(super) struct Subscriber {
     pub(super) before: Partitions,
 }
 
-/// In the order of the members. Topics that have the same subscribers are balanced together.
+/// Returns the assignments in member order. Topics with the same subscribers are balanced together.
 pub(super) fn assign(members: &[Subscriber], ready: &Partitions) -> Vec<Partitions> {
     let mut readers: BTreeMap<Uuid, Vec<usize>> = BTreeMap::new();
-    for (place, member) in members.iter().enumerate() {
+    for (member_index, member) in members.iter().enumerate() {
         for topic in &member.topics {
-            readers.entry(*topic).or_default().push(place);
+            readers.entry(*topic).or_default().push(member_index);
         }
     }
     let mut pools: BTreeMap<Vec<usize>, Vec<PartitionId>> = BTreeMap::new();
@@ -39,23 +40,23 @@ pub(super) fn assign(members: &[Subscriber], ready: &Partitions) -> Vec<Partitio
         let mut open: BTreeMap<PartitionId, usize> =
             pool.into_iter().map(|id| (id, sharing)).collect();
         let mut short = Vec::new();
-        readers.sort_by_key(|place| Reverse(members[*place].before.len()));
-        for (rank, place) in readers.into_iter().enumerate() {
+        readers.sort_by_key(|member_index| Reverse(members[*member_index].before.len()));
+        for (rank, member_index) in readers.into_iter().enumerate() {
             let mut room = each + usize::from(rank < extra);
-            for id in &members[place].before {
+            for id in &members[member_index].before {
                 if let Some(left @ 1..) = open.get_mut(id).filter(|_| room > 0) {
                     (*left, room) = (*left - 1, room - 1);
-                    assigned[place].insert(*id);
+                    assigned[member_index].insert(*id);
                 }
             }
-            short.extend((0..room).map(|round| (round, place)));
+            short.extend((0..room).map(|round| (round, member_index)));
         }
         short.sort_unstable();
-        for ((_, place), id) in short
+        for ((_, member_index), id) in short
             .into_iter()
             .zip(open.into_iter().flat_map(|(id, left)| repeat_n(id, left)))
         {
-            assigned[place].insert(id);
+            assigned[member_index].insert(id);
         }
     }
     assigned

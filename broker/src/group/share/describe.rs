@@ -1,4 +1,4 @@
-//! `ShareGroupDescribe`. Pure.
+//! Describes a share group for `ShareGroupDescribe`. Pure.
 
 use protocol::messages::share_group_describe_response::{
     Assignment, DescribedGroup, Member, TopicPartitions,
@@ -8,18 +8,18 @@ use super::ShareGroup;
 use crate::metadata::image::ClusterImage;
 
 impl ShareGroup {
-    /// But for its id.
+    /// Describes the group. The caller fills in the group id.
     pub(crate) fn describe(&self, image: &ClusterImage) -> DescribedGroup {
         let members = self.stored.members.iter().map(|(id, member)| {
             let (member, current) = (
                 member.clone(),
                 self.stored.current.get(id).cloned().unwrap_or_default(),
             );
-            let topics = current.assigned_partitions.into_iter().filter_map(|it| {
+            let topics = current.assigned_partitions.into_iter().filter_map(|topic| {
                 Some(TopicPartitions {
-                    topic_id: it.topic_id,
-                    topic_name: image.topic_by_id(it.topic_id)?.name.to_string(),
-                    partitions: it.partitions,
+                    topic_id: topic.topic_id,
+                    topic_name: image.topic_by_id(topic.topic_id)?.name.to_string(),
+                    partitions: topic.partitions,
                 })
             });
             Member {

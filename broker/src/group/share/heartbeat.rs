@@ -1,6 +1,7 @@
-//! `ShareGroupHeartbeat`. Pure.
+//! Handles `ShareGroupHeartbeat`. Pure.
 //!
-//! It has two halves. Between them the states of new partitions are made, so the first answer has the assignment already.
+//! A heartbeat has two phases. The share state of new partitions is initialized between them, so
+//! that the first response already has the assignment.
 
 use std::collections::BTreeSet;
 
@@ -22,8 +23,10 @@ use crate::group::turn::{ByTurns as _, Turn, check_epoch, check_ids, require};
 
 const LEAVING: i32 = -1;
 
+/// Validates the fields that do not depend on the group.
+///
 /// # Errors
-/// What is wrong with a heartbeat whatever the group.
+/// A field is missing or invalid.
 pub(crate) fn validate(request: &Request) -> Result<(), Refusal> {
     let check = |holds, message| require(holds, ErrorCode::InvalidRequest, message);
     check_ids(
@@ -36,14 +39,14 @@ pub(crate) fn validate(request: &Request) -> Result<(), Refusal> {
             || request
                 .subscribed_topic_names
                 .as_ref()
-                .is_some_and(|it| !it.is_empty()),
+                .is_some_and(|names| !names.is_empty()),
         "SubscribedTopicNames must be set in first request.",
     )?;
     check(request.member_epoch >= LEAVING, "MemberEpoch is invalid.")
 }
 
 impl ShareGroup {
-    /// The first half: the member comes, changes or goes.
+    /// The first phase: adds, updates or removes the member.
     pub(crate) fn hear(
         &mut self,
         turn: &mut Turn<'_>,
@@ -60,11 +63,9 @@ impl ShareGroup {
                 self.remove_member(turn, id);
                 return Ok(Change::new());
             }
-            (Some(_), epoch) => {
-                check_epoch(self.stored.current.get(id).is_some_and(|it| {
-                    [it.member_epoch, it.previous_member_epoch].contains(&epoch)
-                }))?
-            }
+            (Some(_), epoch) => check_epoch(self.stored.current.get(id).is_some_and(|current| {
+                [current.member_epoch, current.previous_member_epoch].contains(&epoch)
+            }))?,
         }
         let mut member = before.cloned().unwrap_or_default();
         member.rack_id = request.rack_id.clone().or_else(|| before?.rack_id.clone());
@@ -76,20 +77,21 @@ impl ShareGroup {
             member.subscribed_topic_names.dedup();
         }
         if before != Some(&member) {
-            let has_other_topics =
-                before.is_none_or(|it| it.subscribed_topic_names != member.subscribed_topic_names);
+            let has_other_topics = before.is_none_or(|previous| {
+                previous.subscribed_topic_names != member.subscribed_topic_names
+            });
             let record = ShareRecord::Member(id.clone(), Some(member));
             turn.check_fits(&record.encode(turn.group_id))?;
             self.stored.write(turn, record);
             if has_other_topics {
-                self.raise_epoch(turn);
+                self.bump_epoch(turn);
             }
         }
         turn.renew_session(&mut self.timers, id);
         self.follow_topics(turn)
     }
 
-    /// The second half: the member takes its target.
+    /// The second phase: gives the member its target assignment and builds the response.
     pub(crate) fn answer(
         &mut self,
         turn: &mut Turn<'_>,
@@ -118,15 +120,15 @@ impl ShareGroup {
         );
         let assigned_partitions = self.next_partitions(turn, request, &before);
         let is_changed = assigned_partitions != before.assigned_partitions;
-        // who comes with its previous epoch has missed an answer
-        let must_tell = is_changed
+        // A member that sends its previous epoch has missed a response.
+        let must_send_assignment = is_changed
             || request.subscribed_topic_names.is_some()
             || request.member_epoch != before.member_epoch;
-        let told = assigned_partitions.iter().map(|it| TopicPartitions {
-            topic_id: it.topic_id,
-            partitions: it.partitions.clone(),
+        let told = assigned_partitions.iter().map(|topic| TopicPartitions {
+            topic_id: topic.topic_id,
+            partitions: topic.partitions.clone(),
         });
-        let assignment = must_tell.then(|| Assignment {
+        let assignment = must_send_assignment.then(|| Assignment {
             topic_partitions: told.collect(),
         });
         if is_changed || member_epoch != before.member_epoch {
@@ -148,7 +150,8 @@ impl ShareGroup {
         })
     }
 
-    /// Its target, without topics that are gone or that it has given up since that was made.
+    /// Returns the member's target without topics that were deleted or unsubscribed since it was
+    /// computed.
     fn next_partitions(
         &self,
         turn: &Turn<'_>,
@@ -163,11 +166,11 @@ impl ShareGroup {
                     .targets
                     .get(&request.member_id)
                     .into_iter()
-                    .flat_map(|it| &it.topic_partitions);
+                    .flat_map(|target| &target.topic_partitions);
                 target
-                    .map(|it| current::TopicPartitions {
-                        topic_id: it.topic_id,
-                        partitions: it.partitions.clone(),
+                    .map(|topic| current::TopicPartitions {
+                        topic_id: topic.topic_id,
+                        partitions: topic.partitions.clone(),
                     })
                     .collect()
             }
@@ -175,9 +178,9 @@ impl ShareGroup {
         let names: Option<BTreeSet<&str>> = request
             .subscribed_topic_names
             .as_ref()
-            .map(|it| it.iter().map(String::as_str).collect());
-        assigned.retain(|it| {
-            turn.image.topic_by_id(it.topic_id).is_some_and(|topic| {
+            .map(|names| names.iter().map(String::as_str).collect());
+        assigned.retain(|entry| {
+            turn.image.topic_by_id(entry.topic_id).is_some_and(|topic| {
                 names
                     .as_ref()
                     .is_none_or(|names| names.contains(&*topic.name))
@@ -193,7 +196,7 @@ impl ShareGroup {
                 .targets
                 .get(id)
                 .into_iter()
-                .flat_map(|it| &it.topic_partitions);
+                .flat_map(|target| &target.topic_partitions);
             let topics = member
                 .subscribed_topic_names
                 .iter()
@@ -203,7 +206,7 @@ impl ShareGroup {
                 Subscriber {
                     topics: topics.collect(),
                     before: target
-                        .flat_map(|it| each_of(it.topic_id, &it.partitions))
+                        .flat_map(|topic| each_of(topic.topic_id, &topic.partitions))
                         .collect(),
                 },
             )

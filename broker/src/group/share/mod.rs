@@ -1,7 +1,7 @@
-//! Share groups (KIP-932) at the group coordinator: who the members are, and which partitions each of them reads. Pure.
+//! Share groups (KIP-932) at the group coordinator: their members and partition assignments. Pure.
 //!
-//! Several members may read one partition, so nothing is revoked first. Which records are done is not kept here: see
-//! `crate::share`.
+//! Several members may consume one partition, so no revocation is needed. The delivery state of
+//! records is in `crate::share`.
 
 mod assignor;
 mod describe;
@@ -51,9 +51,11 @@ type Partitions = BTreeSet<PartitionId>;
 pub(crate) struct ShareGroup {
     pub(super) stored: Stored,
     timers: Timers,
-    /// States of its partitions are being made or deleted, until then at most; one such change runs at a time.
+    /// The deadline of the share state initialization or deletion in progress. Only one runs at a
+    /// time.
     busy_until: Duration,
-    /// The offset of the image and the group's epoch when every subscribed partition had its state.
+    /// The image offset and group epoch at which all subscribed partitions were last found
+    /// initialized.
     complete_at: Option<(i64, i32)>,
 }
 
@@ -70,7 +72,7 @@ impl ShareGroup {
         self.stored
             .members
             .values()
-            .flat_map(|it| &it.subscribed_topic_names)
+            .flat_map(|member| &member.subscribed_topic_names)
             .map(String::as_str)
             .collect()
     }
@@ -79,7 +81,7 @@ impl ShareGroup {
         hash_of(self.topic_names().into_iter(), image)
     }
 
-    fn raise_epoch(&mut self, turn: &mut Turn<'_>) {
+    fn bump_epoch(&mut self, turn: &mut Turn<'_>) {
         let epoch = Epoch {
             epoch: self.stored.group_epoch() + 1,
             metadata_hash: self.metadata_hash(turn.image),
@@ -121,11 +123,11 @@ impl ByTurns for ShareGroup {
     }
 
     fn remove_member(&mut self, turn: &mut Turn<'_>, member_id: &str) {
-        for end in ShareRecord::ends_of_member(member_id) {
+        for end in ShareRecord::member_tombstones(member_id) {
             self.stored.write(turn, end);
         }
         self.timers.forget(member_id);
-        self.raise_epoch(turn);
+        self.bump_epoch(turn);
     }
 
     fn loaded(&mut self, turn: &Turn<'_>) {

@@ -1,11 +1,14 @@
-//! Which partitions have a state for the group, and the changes of that. Pure but for a log line.
+//! Tracks which partitions have share state for the group, and initializes and deletes it. Pure but
+//! for a log line.
 //!
-//! A change is recorded, then made by the states' coordinators, then recorded as done: whatever is interrupted, the group
-//! knows every state that it may have. Only partitions whose state is known to exist are assigned.
+//! A change is recorded, then executed by the share coordinators, then recorded as complete. After
+//! any interruption the group therefore knows every state that may exist. Only partitions whose
+//! state is known to exist are assigned.
 //!
-//! All partitions that a topic has when the group first uses it are recorded as initializing, and start where
-//! `share.auto.offset.reset` says. Any other partition was added later and starts at offset 0, so that no record is skipped. It
-//! is recorded only once its state exists, so a retry still recognizes it; a deletion covers it with its topic.
+//! All partitions that a topic has when the group first uses it are recorded as initializing, and
+//! start where `share.auto.offset.reset` says. Any other partition was added later and starts at
+//! offset 0, so that no record is skipped. It is recorded only once its state exists, so a retry
+//! still recognizes it; a deletion covers it with its topic.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -24,10 +27,11 @@ use crate::metadata::image::{ClusterImage, TopicImage};
 use crate::partition::table::PartitionId;
 use crate::share::state::{NO_OFFSET, Operation};
 
-/// What the states' coordinators are to do; [`ShareGroup::end_change`] must follow unless it is empty.
+/// Operations for the share coordinators. [`ShareGroup::end_change`] must follow unless it is
+/// empty.
 pub(crate) type Change = Vec<(PartitionId, Operation)>;
 
-/// Of the topics that exist.
+/// The group's state partition metadata, restricted to existing topics.
 struct Known {
     initializing: Partitions,
     initialized: Partitions,
@@ -44,7 +48,7 @@ impl Known {
         of_topic(&self.initialized) || of_topic(&self.initializing)
     }
 
-    /// For a partition without a state.
+    /// Returns the start offset for a partition that has no state yet.
     fn start_offset(&self, id: PartitionId) -> i64 {
         let was_added = self.has_topic(id.0) && !self.initializing.contains(&id);
         if was_added { 0 } else { NO_OFFSET }
@@ -56,8 +60,8 @@ impl ShareGroup {
         let exists = |topic| image.topic_by_id(topic).is_some();
         let set = |list: &[TopicPartitionsInfo]| {
             list.iter()
-                .filter(|it| exists(it.topic_id))
-                .flat_map(|it| each_of(it.topic_id, &it.partitions))
+                .filter(|topic| exists(topic.topic_id))
+                .flat_map(|topic| each_of(topic.topic_id, &topic.partitions))
                 .collect()
         };
         let none = States::default();
@@ -68,8 +72,8 @@ impl ShareGroup {
             deleting: states
                 .deleting_topics
                 .iter()
-                .map(|it| it.topic_id)
-                .filter(|it| exists(*it))
+                .map(|topic| topic.topic_id)
+                .filter(|topic_id| exists(*topic_id))
                 .collect(),
         }
     }
@@ -78,12 +82,13 @@ impl ShareGroup {
         self.known(image).initialized
     }
 
-    /// Raises the epoch too: by it a later change overrules an earlier one that is still on its way.
+    /// Records the metadata and bumps the group epoch, so that a later change fences one still in
+    /// flight.
     fn record(&mut self, turn: &mut Turn<'_>, known: Known) -> Result<(), Refusal> {
         let name = |id| {
             turn.image
                 .topic_by_id(id)
-                .map(|it| it.name.to_string())
+                .map(|topic| topic.name.to_string())
                 .unwrap_or_default()
         };
         let list = |set: Partitions| {
@@ -106,7 +111,7 @@ impl ShareGroup {
                 .collect(),
         }));
         turn.check_fits(&record.encode(turn.group_id))?;
-        self.raise_epoch(turn);
+        self.bump_epoch(turn);
         self.stored.write(turn, record);
         Ok(())
     }
@@ -154,7 +159,7 @@ impl ShareGroup {
         self.begin(turn, known, change.collect())
     }
 
-    /// Takes up topics that have come, gone or grown.
+    /// Handles subscribed topics that were created, deleted or expanded.
     pub(super) fn follow_topics(&mut self, turn: &mut Turn<'_>) -> Result<Change, Refusal> {
         if self.is_busy(turn)
             || self.complete_at == Some((turn.image.applied.offset, self.stored.group_epoch()))
@@ -166,7 +171,7 @@ impl ShareGroup {
             .topic_names()
             .into_iter()
             .filter_map(|name| turn.image.topic(name))
-            .flat_map(|it| all_of(it));
+            .flat_map(|topic| all_of(topic));
         let missing: Vec<_> = subscribed
             .filter(|id| !known.initialized.contains(id))
             .map(|id| (id, known.start_offset(id)))
@@ -174,10 +179,10 @@ impl ShareGroup {
         if !missing.is_empty() {
             return self.initialize(turn, missing);
         }
-        if self.stored.epoch.as_ref().map(|it| it.metadata_hash)
+        if self.stored.epoch.as_ref().map(|epoch| epoch.metadata_hash)
             != Some(self.metadata_hash(turn.image))
         {
-            self.raise_epoch(turn);
+            self.bump_epoch(turn);
         }
         self.complete_at = Some((turn.image.applied.offset, self.stored.group_epoch()));
         Ok(Change::new())
@@ -192,12 +197,14 @@ impl ShareGroup {
         require(
             !self.is_busy(turn),
             ErrorCode::CoordinatorLoadInProgress,
-            "Another change of the group's offsets is under way.",
+            "Another change of the group's offsets is in progress.",
         )
     }
 
+    /// Starts resetting the start offsets of partitions.
+    ///
     /// # Errors
-    /// The group has members, or another change is under way.
+    /// The group has members, or another change is in progress.
     pub(crate) fn begin_reset(
         &mut self,
         turn: &mut Turn<'_>,
@@ -207,39 +214,43 @@ impl ShareGroup {
         self.initialize(turn, starts)
     }
 
+    /// Starts deleting the share state of the selected topics.
+    ///
     /// # Errors
     /// As [`Self::begin_reset`].
     pub(crate) fn begin_deletion(
         &mut self,
         turn: &mut Turn<'_>,
-        is_meant: impl Fn(&Uuid) -> bool,
+        is_selected: impl Fn(&Uuid) -> bool,
     ) -> Result<Change, Refusal> {
         self.check_idle(turn)?;
         let mut known = self.known(turn.image);
         for set in [&mut known.initializing, &mut known.initialized] {
             known
                 .deleting
-                .extend(set.iter().map(|id| id.0).filter(&is_meant));
-            set.retain(|id| !is_meant(&id.0));
+                .extend(set.iter().map(|id| id.0).filter(&is_selected));
+            set.retain(|id| !is_selected(&id.0));
         }
         let topics = known
             .deleting
             .iter()
-            .filter(|it| is_meant(it))
+            .filter(|topic_id| is_selected(topic_id))
             .filter_map(|id| turn.image.topic_by_id(*id));
         let change = topics
-            .flat_map(|it| all_of(it))
+            .flat_map(|topic| all_of(topic))
             .map(|id| (id, Operation::Delete))
             .collect();
         self.begin(turn, known, change)
     }
 
-    /// The change that has begun is not made, because its record was not committed in time. The next request may begin it again.
+    /// Cancels a started change whose record was not committed in time. The next request may
+    /// restart it.
     pub(crate) fn cancel_change(&mut self) {
         self.busy_until = Duration::ZERO;
     }
 
-    /// What has failed stays recorded as begun, and is tried again by the next who needs it.
+    /// Records the outcome of a change. Failed operations remain recorded as started, and the next
+    /// request that needs them retries them.
     pub(crate) fn end_change(
         &mut self,
         turn: &mut Turn<'_>,
@@ -254,7 +265,7 @@ impl ShareGroup {
             .collect();
         for (id, operation) in change.iter().filter(|(id, _)| !has_failed(id)) {
             if *operation != Operation::Delete {
-                // the topic's states may have been deleted meanwhile
+                // The topic's state may have been deleted in the meantime.
                 if known.has_topic(id.0) {
                     known.initializing.remove(id);
                     known.initialized.insert(*id);
@@ -266,14 +277,14 @@ impl ShareGroup {
         if !unfinished.is_empty() {
             tracing::warn!(
                 group = turn.group_id,
-                "states of a share group could not be changed; is __share_group_state available?"
+                "failed to update share group state; check that __share_group_state is available"
             );
         }
         self.busy_until = Duration::ZERO;
         self.record(turn, known)
     }
 
-    /// Whether the group can go without leaving a state behind.
+    /// Whether the group can be deleted without leaving share state behind.
     pub(crate) fn has_no_states(&self, image: &ClusterImage) -> bool {
         let known = self.known(image);
         known.initializing.is_empty() && known.initialized.is_empty() && known.deleting.is_empty()

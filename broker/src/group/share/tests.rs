@@ -44,8 +44,8 @@ fn beat(
         answer
             .assignment
             .iter()
-            .flat_map(|it| &it.topic_partitions)
-            .map(|it| it.partitions.len())
+            .flat_map(|assignment| &assignment.topic_partitions)
+            .map(|topic| topic.partitions.len())
             .sum(),
     ))
 }

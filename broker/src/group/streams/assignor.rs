@@ -1,5 +1,5 @@
-//! The assignor `sticky`: members get equally many active tasks, a task stays where its state is, and no process gets a
-//! task twice. Pure.
+//! The `sticky` assignor: active tasks are spread evenly, a task stays with its state, and no
+//! process gets the same task twice. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -12,19 +12,19 @@ pub(super) struct Candidate<'a> {
     pub(super) before: Tasks,
 }
 
-/// Members are named by their places.
-struct Board<'a> {
+/// An assignment in progress. Members are identified by their index.
+struct AssignmentBuilder<'a> {
     members: &'a [Candidate<'a>],
     before: BTreeMap<&'a (Role, Task), Vec<usize>>,
     assigned: Vec<Tasks>,
-    /// The number of a member among those of its process: equally loaded ones take turns by process.
+    /// Each member's position within its process, so that ties in load alternate between processes.
     ranks: Vec<usize>,
-    /// Load, rank and place.
+    /// The members, sorted by load, rank and index.
     by_load: BTreeSet<(usize, usize, usize)>,
     copies: BTreeSet<(Task, &'a str)>,
 }
 
-/// In the order of the members. With too few processes there are fewer standbys.
+/// Returns the assignments in member order. With too few processes there are fewer standby tasks.
 pub(super) fn assign(
     members: &[Candidate<'_>],
     subtopologies: &BTreeMap<Rc<str>, Part>,
@@ -33,21 +33,21 @@ pub(super) fn assign(
     let tasks = |has_state: bool| {
         subtopologies
             .iter()
-            .filter(move |(_, it)| it.has_state == has_state)
-            .flat_map(|(id, it)| (0..it.tasks).map(|index| (Rc::clone(id), index)))
+            .filter(move |(_, part)| part.has_state == has_state)
+            .flat_map(|(id, part)| (0..part.tasks).map(|index| (Rc::clone(id), index)))
     };
-    let mut board = Board::new(members);
-    board.deal(Role::Active, tasks(true).chain(tasks(false)).collect());
-    let processes = board.ranks.iter().filter(|rank| **rank == 0).count();
+    let mut builder = AssignmentBuilder::new(members);
+    builder.assign_role(Role::Active, tasks(true).chain(tasks(false)).collect());
+    let processes = builder.ranks.iter().filter(|rank| **rank == 0).count();
     for _ in (0..standbys).take(processes.saturating_sub(1)) {
-        board.deal(Role::Standby, tasks(true).collect());
+        builder.assign_role(Role::Standby, tasks(true).collect());
     }
-    board.assigned
+    builder.assigned
 }
 
-impl<'a> Board<'a> {
+impl<'a> AssignmentBuilder<'a> {
     fn new(members: &'a [Candidate<'a>]) -> Self {
-        let mut board = Self {
+        let mut builder = Self {
             members,
             before: BTreeMap::new(),
             assigned: vec![Tasks::new(); members.len()],
@@ -56,25 +56,27 @@ impl<'a> Board<'a> {
             copies: BTreeSet::new(),
         };
         let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
-        for (place, member) in members.iter().enumerate() {
+        for (member_index, member) in members.iter().enumerate() {
             let rank = *seen
                 .entry(member.process)
-                .and_modify(|it| *it += 1)
+                .and_modify(|count| *count += 1)
                 .or_default();
-            board.ranks.push(rank);
-            board.by_load.insert((0, rank, place));
+            builder.ranks.push(rank);
+            builder.by_load.insert((0, rank, member_index));
             for key in member.before.keys() {
-                board.before.entry(key).or_default().push(place);
+                builder.before.entry(key).or_default().push(member_index);
             }
         }
-        board
+        builder
     }
 
-    /// Gives out one copy of each task: to who had it in this role, else in the other, else to the least loaded.
-    fn deal(&mut self, role: Role, mut tasks: Vec<Task>) {
+    /// Assigns one copy of each task. Prefers its previous owner in this role, then in the other
+    /// role, then the least loaded member.
+    fn assign_role(&mut self, role: Role, mut tasks: Vec<Task>) {
         let (total, members) = (self.copies.len() + tasks.len(), self.members.len().max(1));
         let (each, mut extra) = (total / members, total % members);
-        // who must give some up keeps a share of every subtopology
+        // Sort by partition, so that a member that must give up tasks keeps some of every
+        // subtopology.
         let order = tasks.clone();
         tasks.sort_by_key(|task| task.1);
         for former in if role == Role::Active {
@@ -89,43 +91,44 @@ impl<'a> Board<'a> {
                     .get(&key)
                     .into_iter()
                     .flatten()
-                    .filter(|place| self.may_take(**place, task));
+                    .filter(|member_index| self.may_take(**member_index, task));
                 let least = holders
-                    .map(|place| (self.assigned[*place].len(), *place))
+                    .map(|member_index| (self.assigned[*member_index].len(), *member_index))
                     .min();
-                let Some((load, place)) = least.filter(|(load, _)| *load < each + extra.min(1))
+                let Some((load, member_index)) =
+                    least.filter(|(load, _)| *load < each + extra.min(1))
                 else {
                     return true;
                 };
                 extra -= usize::from(load == each);
-                self.give(place, role, task);
+                self.give(member_index, role, task);
                 false
             });
         }
         let left: BTreeSet<Task> = tasks.into_iter().collect();
         for task in order.iter().filter(|task| left.contains(task)) {
-            if let Some(&(.., place)) = self
+            if let Some(&(.., member_index)) = self
                 .by_load
                 .iter()
-                .find(|(.., place)| self.may_take(*place, task))
+                .find(|(.., member_index)| self.may_take(*member_index, task))
             {
-                self.give(place, role, task);
+                self.give(member_index, role, task);
             }
         }
     }
 
-    fn may_take(&self, place: usize, task: &Task) -> bool {
+    fn may_take(&self, member_index: usize, task: &Task) -> bool {
         !self
             .copies
-            .contains(&(task.clone(), self.members[place].process))
+            .contains(&(task.clone(), self.members[member_index].process))
     }
 
-    fn give(&mut self, place: usize, role: Role, task: &Task) {
-        let (load, rank) = (self.assigned[place].len(), self.ranks[place]);
-        self.by_load.remove(&(load, rank, place));
-        self.by_load.insert((load + 1, rank, place));
-        self.assigned[place].insert((role, task.clone()), 0);
+    fn give(&mut self, member_index: usize, role: Role, task: &Task) {
+        let (load, rank) = (self.assigned[member_index].len(), self.ranks[member_index]);
+        self.by_load.remove(&(load, rank, member_index));
+        self.by_load.insert((load + 1, rank, member_index));
+        self.assigned[member_index].insert((role, task.clone()), 0);
         self.copies
-            .insert((task.clone(), self.members[place].process));
+            .insert((task.clone(), self.members[member_index].process));
     }
 }

@@ -1,4 +1,4 @@
-//! Who may commit and fetch offsets of a streams group. Pure.
+//! Validates offset commits and offset fetches for a streams group. Pure.
 
 use protocol::error_code::ErrorCode;
 
@@ -10,16 +10,20 @@ use crate::group::offset_commit::{Committer, OffsetToCommit};
 
 impl StreamsGroup {
     fn readers_of<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a str> {
-        let all = self.stored.topology.iter().flat_map(|it| &it.subtopologies);
-        all.filter(move |it| inputs(it).any(|name| name == topic))
-            .map(|it| it.subtopology_id.as_str())
+        let all = self
+            .stored
+            .topology
+            .iter()
+            .flat_map(|topology| &topology.subtopologies);
+        all.filter(move |subtopology| inputs(subtopology).any(|name| name == topic))
+            .map(|subtopology| subtopology.subtopology_id.as_str())
     }
 
     pub(in crate::group) fn subscribes_to(&self, topic: &str) -> bool {
         !self.stored.is_empty() && self.readers_of(topic).next().is_some()
     }
 
-    /// A member that is behind with its epoch may commit for the tasks that it has had since then.
+    /// A member with a stale epoch may commit only for tasks that it has owned since that epoch.
     pub(in crate::group) fn check_committer(
         &self,
         committer: &Committer,
@@ -42,9 +46,9 @@ impl StreamsGroup {
             return Ok(());
         }
         let held = tasks::held(current);
-        let is_held = |it: &OffsetToCommit| {
-            self.readers_of(&it.topic).any(|id| {
-                held.get(&(Role::Active, (id.into(), it.partition)))
+        let is_held = |offset: &OffsetToCommit| {
+            self.readers_of(&offset.topic).any(|id| {
+                held.get(&(Role::Active, (id.into(), offset.partition)))
                     .is_some_and(|since| *since <= epoch)
             })
         };

@@ -1,4 +1,5 @@
-//! A streams group as `StreamsGroupDescribe` tells of it, and as its members see it for their queries. Pure.
+//! Describes a streams group for `StreamsGroupDescribe`, and its endpoints for interactive queries.
+//! Pure.
 
 use std::collections::BTreeMap;
 
@@ -17,29 +18,29 @@ use super::tasks::{self, Tasks};
 use crate::metadata::image::ClusterImage;
 
 impl StreamsGroup {
-    /// But for its id.
+    /// Describes the group. The caller fills in the group id.
     pub(crate) fn describe(&self, image: &ClusterImage) -> DescribedGroup {
-        let members = self.stored.members.iter().map(|(id, it)| {
-            let (it, current) = (it.clone(), self.stored.current.get(id));
+        let members = self.stored.members.iter().map(|(id, member)| {
+            let (member, current) = (member.clone(), self.stored.current.get(id));
             Member {
                 member_id: id.clone(),
-                member_epoch: current.map_or(0, |it| it.member_epoch),
-                instance_id: it.instance_id,
-                rack_id: it.rack_id,
-                client_id: it.client_id,
-                client_host: it.client_host,
-                topology_epoch: it.topology_epoch,
-                process_id: it.process_id,
-                user_endpoint: it.user_endpoint.map(|it| Endpoint {
-                    host: it.host,
-                    port: it.port,
+                member_epoch: current.map_or(0, |current| current.member_epoch),
+                instance_id: member.instance_id,
+                rack_id: member.rack_id,
+                client_id: member.client_id,
+                client_host: member.client_host,
+                topology_epoch: member.topology_epoch,
+                process_id: member.process_id,
+                user_endpoint: member.user_endpoint.map(|endpoint| Endpoint {
+                    host: endpoint.host,
+                    port: endpoint.port,
                 }),
-                client_tags: it
+                client_tags: member
                     .client_tags
                     .into_iter()
-                    .map(|it| KeyValue {
-                        key: it.key,
-                        value: it.value,
+                    .map(|tag| KeyValue {
+                        key: tag.key,
+                        value: tag.value,
                     })
                     .collect(),
                 assignment: assignment(&current.map(tasks::assigned).unwrap_or_default()),
@@ -51,36 +52,40 @@ impl StreamsGroup {
             group_state: self.state().to_owned(),
             group_epoch: self.stored.group_epoch(),
             assignment_epoch: self.stored.assignment_epoch(),
-            topology: self.stored.topology.as_ref().map(|it| topology(it, image)),
+            topology: self
+                .stored
+                .topology
+                .as_ref()
+                .map(|stored| topology(stored, image)),
             members: members.collect(),
             ..Default::default()
         }
     }
 
-    /// Which partitions' stores can be queried where.
+    /// Returns the partitions whose state stores can be queried at each endpoint.
     pub(super) fn endpoints(&self, image: &ClusterImage) -> Vec<EndpointToPartitions> {
         let by_id: BTreeMap<_, _> = self
             .stored
             .topology
             .iter()
-            .flat_map(|it| &it.subtopologies)
-            .map(|it| (&it.subtopology_id, it))
+            .flat_map(|topology| &topology.subtopologies)
+            .map(|subtopology| (&subtopology.subtopology_id, subtopology))
             .collect();
         let read_by = |id: String, tasks: Vec<i32>, _| -> Vec<TopicPartition> {
             let topics = by_id
                 .get(&id)
                 .into_iter()
-                .flat_map(|it| inputs(it))
+                .flat_map(|subtopology| inputs(subtopology))
                 .filter_map(|name| image.topic(name));
-            let read = topics.map(|it| TopicPartition {
-                topic: it.name.to_string(),
+            let read = topics.map(|topic| TopicPartition {
+                topic: topic.name.to_string(),
                 partitions: tasks
                     .iter()
                     .copied()
-                    .filter(|task| *task < it.partition_count())
+                    .filter(|task| *task < topic.partition_count())
                     .collect(),
             });
-            read.filter(|it| !it.partitions.is_empty()).collect()
+            read.filter(|topic| !topic.partitions.is_empty()).collect()
         };
         let endpoints = self.stored.members.iter().filter_map(|(id, member)| {
             let endpoint = member.user_endpoint.clone()?;
@@ -112,22 +117,22 @@ fn assignment(tasks: &Tasks) -> Assignment {
     }
 }
 
-/// Once it is ready, with the partitions that its internal topics have.
+/// Describes a topology. Once it is ready, its internal topics show their actual partition counts.
 fn topology(topology: &super::Topology, image: &ClusterImage) -> Topology {
-    let is_ready = Layout::new(topology, image).is_ok_and(|it| it.obstacle.is_none());
-    let topic = |it: stored::TopicInfo| TopicInfo {
+    let is_ready = Layout::new(topology, image).is_ok_and(|layout| layout.obstacle.is_none());
+    let topic = |info: stored::TopicInfo| TopicInfo {
         partitions: image
-            .topic(&it.name)
+            .topic(&info.name)
             .filter(|_| is_ready)
-            .map_or(it.partitions, |it| it.partition_count()),
-        name: it.name,
-        replication_factor: it.replication_factor,
-        topic_configs: it
+            .map_or(info.partitions, |existing| existing.partition_count()),
+        name: info.name,
+        replication_factor: info.replication_factor,
+        topic_configs: info
             .topic_configs
             .into_iter()
-            .map(|it| KeyValue {
-                key: it.key,
-                value: it.value,
+            .map(|config| KeyValue {
+                key: config.key,
+                value: config.value,
             })
             .collect(),
     };
@@ -135,12 +140,16 @@ fn topology(topology: &super::Topology, image: &ClusterImage) -> Topology {
         .subtopologies
         .iter()
         .cloned()
-        .map(|it| Subtopology {
-            subtopology_id: it.subtopology_id,
-            source_topics: it.source_topics,
-            repartition_sink_topics: it.repartition_sink_topics,
-            state_changelog_topics: it.state_changelog_topics.into_iter().map(topic).collect(),
-            repartition_source_topics: it
+        .map(|subtopology| Subtopology {
+            subtopology_id: subtopology.subtopology_id,
+            source_topics: subtopology.source_topics,
+            repartition_sink_topics: subtopology.repartition_sink_topics,
+            state_changelog_topics: subtopology
+                .state_changelog_topics
+                .into_iter()
+                .map(topic)
+                .collect(),
+            repartition_source_topics: subtopology
                 .repartition_source_topics
                 .into_iter()
                 .map(topic)

@@ -1,4 +1,4 @@
-//! `StreamsGroupHeartbeat`. Pure.
+//! Handles `StreamsGroupHeartbeat`. Pure.
 
 use std::rc::Rc;
 
@@ -26,7 +26,7 @@ const SHUTDOWN_APPLICATION: i8 = 4;
 const ASSIGNMENT_DELAYED: i8 = 5;
 
 impl StreamsGroup {
-    /// The answer, and the internal topics that are to be made in the member's name.
+    /// Returns the response, and the internal topics to create on behalf of the member.
     pub(crate) fn heartbeat(
         &mut self,
         turn: &mut Turn<'_>,
@@ -60,7 +60,7 @@ impl StreamsGroup {
                     || (epoch == before.previous_member_epoch
                         && owned
                             .as_ref()
-                            .is_some_and(|it| it.keys().all(|key| had.contains_key(key)))),
+                            .is_some_and(|owned| owned.keys().all(|key| had.contains_key(key)))),
             )?,
         }
         let layout = self.admit(turn, request, sender, owned.as_ref())?;
@@ -71,10 +71,10 @@ impl StreamsGroup {
         if request.member_epoch == 0 || has != had {
             self.note_changed_tasks(id);
         }
-        // who lists other tasks than its own may have missed an answer
+        // A member that reports tasks other than its assigned ones may have missed a response.
         if request.member_epoch == 0
             || has != had
-            || owned.is_some_and(|it| !it.keys().eq(has.keys()))
+            || owned.is_some_and(|owned| !owned.keys().eq(has.keys()))
         {
             [response.active_tasks, response.standby_tasks] =
                 tasks::lists(&has, |subtopology_id, partitions, _| TaskIds {
@@ -102,7 +102,8 @@ impl StreamsGroup {
         }
     }
 
-    /// Writes the member, the first topology, and a new epoch if anything that an assignment rests on has changed.
+    /// Records the member and the first topology, and bumps the epoch if an input of the assignment
+    /// changed.
     fn admit(
         &mut self,
         turn: &mut Turn<'_>,
@@ -115,13 +116,13 @@ impl StreamsGroup {
         let is_changed = self.stored.members.get(id) != Some(&member);
         let first = brought.clone().filter(|_| self.stored.topology.is_none());
         let records = [
-            first.map(|it| StreamsRecord::Topology(Some(it))),
+            first.map(|topology| StreamsRecord::Topology(Some(topology))),
             is_changed.then(|| StreamsRecord::Member(id.clone(), Some(member))),
         ];
         records
             .iter()
             .flatten()
-            .try_for_each(|it| turn.check_fits(&it.encode(turn.group_id)))?;
+            .try_for_each(|record| turn.check_fits(&record.encode(turn.group_id)))?;
         let topology = self
             .stored
             .topology
@@ -131,7 +132,7 @@ impl StreamsGroup {
         require(
             brought
                 .as_ref()
-                .is_none_or(|it| it.epoch < topology.epoch || is_same(it, topology)),
+                .is_none_or(|sent| sent.epoch < topology.epoch || is_same(sent, topology)),
             ErrorCode::InvalidRequest,
             "Topology updates are not supported yet.",
         )?;
@@ -177,7 +178,7 @@ impl StreamsGroup {
         Ok(layout)
     }
 
-    /// What it waits for, if it must.
+    /// Computes a new target assignment if one is due. Returns the reason if it is delayed.
     fn assign_if_due(&mut self, turn: &mut Turn<'_>, layout: &Layout) -> Option<&'static str> {
         if turn.now.monotonic < self.delayed_until {
             return Some("initial rebalance delay");
@@ -188,11 +189,11 @@ impl StreamsGroup {
         if !turn.may_assign(self.stored.assigned_at_ms()) {
             return Some("assignment interval");
         }
-        let members = self.stored.members.iter().map(|(id, it)| {
+        let members = self.stored.members.iter().map(|(id, member)| {
             (
                 id.clone(),
                 Candidate {
-                    process: &it.process_id,
+                    process: &member.process_id,
                     before: tasks::targeted(self.stored.targets.get(id)),
                 },
             )
@@ -237,18 +238,18 @@ impl StreamsGroup {
             .stored
             .members
             .get(id)
-            .map(|it| it.topology_epoch)
-            .zip(self.stored.topology.as_ref().map(|it| it.epoch));
+            .map(|member| member.topology_epoch)
+            .zip(self.stored.topology.as_ref().map(|topology| topology.epoch));
         let stale = epochs.filter(|(own, of_group)| own < of_group).map(|(own, of_group)| format!("The member's topology epoch {own} is behind the group's topology epoch {of_group}."));
         let stopped = self.stopped_by.as_ref().map(|member| {
             format!("Member {member} has asked for the whole application to shut down.")
         });
         let delay = delay.map(|cause| format!("Assignment delayed due to the configured {cause}."));
         [
-            stale.map(|it| status(STALE_TOPOLOGY, it)),
-            delay.map(|it| status(ASSIGNMENT_DELAYED, it)),
+            stale.map(|detail| status(STALE_TOPOLOGY, detail)),
+            delay.map(|detail| status(ASSIGNMENT_DELAYED, detail)),
             layout.obstacle.clone(),
-            stopped.map(|it| status(SHUTDOWN_APPLICATION, it)),
+            stopped.map(|detail| status(SHUTDOWN_APPLICATION, detail)),
         ]
         .into_iter()
         .flatten()
@@ -256,11 +257,11 @@ impl StreamsGroup {
     }
 }
 
-/// The order of subtopologies does not count.
+/// Compares topologies, ignoring the order of their subtopologies.
 fn is_same(one: &Topology, other: &Topology) -> bool {
     let [one, other] = [one, other].map(|topology| {
         let mut parts: Vec<_> = topology.subtopologies.iter().collect();
-        parts.sort_by_key(|it| &it.subtopology_id);
+        parts.sort_by_key(|subtopology| &subtopology.subtopology_id);
         (topology.epoch, parts)
     });
     one == other

@@ -1,4 +1,5 @@
-//! What a topology comes to with the topics that exist: the partitions of its internal topics, and its tasks. Pure.
+//! Derives the tasks of a topology and the partition counts of its internal topics from the
+//! existing topics. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -18,7 +19,7 @@ use crate::metadata::image::ClusterImage;
 
 const MISSING_SOURCE_TOPICS: i8 = 1;
 const INCORRECTLY_PARTITIONED_TOPICS: i8 = 2;
-/// Repartition topics behind each other; each takes a pass over the topology.
+/// The longest supported chain of repartition topics. Each link takes one pass over the topology.
 const DEPTH_MAX: usize = 200;
 
 #[derive(Debug, Default)]
@@ -41,32 +42,40 @@ enum Stop {
     Waits(i8, String),
 }
 
-/// Partitions, by topic.
+/// Partition counts by topic.
 type Counts<'t> = BTreeMap<&'t str, i32>;
 
-/// The topics that its tasks read.
-pub(super) fn inputs(it: &Subtopology) -> impl Iterator<Item = &str> {
-    it.source_topics
+/// Returns the topics that a subtopology's tasks read.
+pub(super) fn inputs(subtopology: &Subtopology) -> impl Iterator<Item = &str> {
+    subtopology
+        .source_topics
         .iter()
-        .chain(it.repartition_source_topics.iter().map(|it| &it.name))
+        .chain(
+            subtopology
+                .repartition_source_topics
+                .iter()
+                .map(|topic| &topic.name),
+        )
         .map(String::as_str)
 }
 
 impl Layout {
+    /// Computes the layout of a topology.
+    ///
     /// # Errors
-    /// No topics could make this topology work.
+    /// The topology is invalid regardless of which topics exist.
     pub(super) fn new(topology: &Topology, image: &ClusterImage) -> Result<Self, Refusal> {
         let all = &topology.subtopologies;
         let changelogs = all
             .iter()
-            .flat_map(|it| &it.state_changelog_topics)
-            .map(|it| it.name.as_str());
+            .flat_map(|subtopology| &subtopology.state_changelog_topics)
+            .map(|topic| topic.name.as_str());
         let names: BTreeSet<&str> = all.iter().flat_map(inputs).chain(changelogs).collect();
         let mut layout = Self {
             metadata_hash: hash_of(names.into_iter(), image),
             ..Self::default()
         };
-        match layout.work_out(all, image) {
+        match layout.compute(all, image) {
             Ok(()) => {}
             Err(Stop::Waits(status_code, status_detail)) => {
                 layout.obstacle = Some(Status {
@@ -85,7 +94,7 @@ impl Layout {
         let are_known = owned.keys().all(|(_, task)| {
             self.subtopologies
                 .get(&task.0)
-                .is_some_and(|it| (0..it.tasks).contains(&task.1))
+                .is_some_and(|part| (0..part.tasks).contains(&task.1))
         });
         require(
             are_known || self.obstacle.is_some(),
@@ -94,35 +103,39 @@ impl Layout {
         )
     }
 
-    fn work_out(&mut self, all: &[Subtopology], image: &ClusterImage) -> Result<(), Stop> {
+    fn compute(&mut self, all: &[Subtopology], image: &ClusterImage) -> Result<(), Stop> {
         let mut counts = source_counts(all, image)?;
         add_repartition_counts(all, &mut counts)?;
-        all.iter().try_for_each(|it| copartition(it, &mut counts))?;
+        all.iter()
+            .try_for_each(|subtopology| copartition(subtopology, &mut counts))?;
         let (mut subtopologies, mut internal) = (BTreeMap::new(), BTreeMap::new());
-        for it in all {
-            let tasks =
-                widest(it, &counts).ok_or(Stop::Invalid("A subtopology has no source topics."))?;
+        for subtopology in all {
+            let tasks = widest(subtopology, &counts)
+                .ok_or(Stop::Invalid("A subtopology has no source topics."))?;
             subtopologies.insert(
-                it.subtopology_id.as_str().into(),
+                subtopology.subtopology_id.as_str().into(),
                 Part {
                     tasks,
-                    has_state: !it.state_changelog_topics.is_empty(),
+                    has_state: !subtopology.state_changelog_topics.is_empty(),
                 },
             );
-            let repartitions = it
+            let repartitions = subtopology
                 .repartition_source_topics
                 .iter()
                 .filter_map(|topic| Some((topic, *counts.get(topic.name.as_str())?)));
-            for (topic, count) in
-                repartitions.chain(it.state_changelog_topics.iter().map(|topic| (topic, tasks)))
-            {
+            for (topic, count) in repartitions.chain(
+                subtopology
+                    .state_changelog_topics
+                    .iter()
+                    .map(|topic| (topic, tasks)),
+            ) {
                 let (_, most) = internal.entry(&topic.name).or_insert((topic, count));
                 *most = count.max(*most);
             }
         }
         if subtopologies
             .values()
-            .map(|it| it.tasks.unsigned_abs() as usize)
+            .map(|part| part.tasks.unsigned_abs() as usize)
             .sum::<usize>()
             > TASKS_MAX
         {
@@ -132,7 +145,7 @@ impl Layout {
         }
         let mut missing = Vec::new();
         for (name, (topic, expected)) in internal {
-            match image.topic(name).map(|it| it.partition_count()) {
+            match image.topic(name).map(|existing| existing.partition_count()) {
                 None => missing.push(creatable(topic, expected)),
                 Some(found) if found == expected => {}
                 Some(found) => {
@@ -149,7 +162,7 @@ impl Layout {
             self.subtopologies = subtopologies;
             return Ok(());
         }
-        let names = some_of(missing.iter().map(|it| it.name.as_str()));
+        let names = some_of(missing.iter().map(|topic| topic.name.as_str()));
         self.to_create = missing;
         Err(Stop::Waits(
             MISSING_INTERNAL_TOPICS,
@@ -161,7 +174,7 @@ impl Layout {
 fn source_counts<'t>(all: &'t [Subtopology], image: &ClusterImage) -> Result<Counts<'t>, Stop> {
     let sources = || {
         all.iter()
-            .flat_map(|it| &it.source_topics)
+            .flat_map(|subtopology| &subtopology.source_topics)
             .map(String::as_str)
     };
     let missing: BTreeSet<&str> = sources()
@@ -181,27 +194,31 @@ fn source_counts<'t>(all: &'t [Subtopology], image: &ClusterImage) -> Result<Cou
         .collect())
 }
 
-fn widest(it: &Subtopology, counts: &Counts<'_>) -> Option<i32> {
-    inputs(it)
+fn widest(subtopology: &Subtopology, counts: &Counts<'_>) -> Option<i32> {
+    inputs(subtopology)
         .filter_map(|name| counts.get(name).copied())
         .max()
 }
 
-/// A repartition topic without a count of its own is as wide as the first subtopology that is found to write it.
+/// A repartition topic without an explicit partition count gets the task count of the first
+/// subtopology that is found to write it.
 fn add_repartition_counts<'t>(all: &'t [Subtopology], counts: &mut Counts<'t>) -> Result<(), Stop> {
-    let repartitions = || all.iter().flat_map(|it| &it.repartition_source_topics);
+    let repartitions = || {
+        all.iter()
+            .flat_map(|subtopology| &subtopology.repartition_source_topics)
+    };
     counts.extend(
         repartitions()
-            .filter(|it| it.partitions != 0)
-            .map(|it| (it.name.as_str(), it.partitions)),
+            .filter(|topic| topic.partitions != 0)
+            .map(|topic| (topic.name.as_str(), topic.partitions)),
     );
     for _ in 0..DEPTH_MAX {
         let known = counts.len();
-        for it in all {
-            let Some(count) = widest(it, counts) else {
+        for subtopology in all {
+            let Some(count) = widest(subtopology, counts) else {
                 continue;
             };
-            for sink in &it.repartition_sink_topics {
+            for sink in &subtopology.repartition_sink_topics {
                 counts.entry(sink).or_insert(count);
             }
         }
@@ -209,28 +226,32 @@ fn add_repartition_counts<'t>(all: &'t [Subtopology], counts: &mut Counts<'t>) -
             break;
         }
     }
-    let is_known =
-        repartitions().all(|it| counts.get(it.name.as_str()).is_some_and(|count| *count > 0));
+    let is_known = repartitions().all(|topic| {
+        counts
+            .get(topic.name.as_str())
+            .is_some_and(|count| *count > 0)
+    });
     is_known.then_some(()).ok_or(Stop::Invalid("A repartition topic has no number of partitions: nothing writes it, or the topology has a loop."))
 }
 
-/// Topics that are joined have one count; repartition topics without their own follow the others.
-fn copartition<'t>(it: &'t Subtopology, counts: &mut Counts<'t>) -> Result<(), Stop> {
-    for group in &it.copartition_groups {
-        let sources = at(&it.source_topics, &group.source_topics)?
+/// Enforces co-partitioning: joined topics must have the same partition count, and repartition
+/// topics without an explicit count adopt it.
+fn copartition<'t>(subtopology: &'t Subtopology, counts: &mut Counts<'t>) -> Result<(), Stop> {
+    for group in &subtopology.copartition_groups {
+        let sources = at(&subtopology.source_topics, &group.source_topics)?
             .into_iter()
             .map(|name| (name.as_str(), true));
         let repartitions = at(
-            &it.repartition_source_topics,
+            &subtopology.repartition_source_topics,
             &group.repartition_source_topics,
         )?
         .into_iter()
-        .map(|it| (it.name.as_str(), it.partitions != 0));
+        .map(|topic| (topic.name.as_str(), topic.partitions != 0));
         let topics: BTreeMap<&str, bool> = sources.chain(repartitions).collect();
         let counted = |is_fixed| -> Counts<'t> {
             topics
                 .iter()
-                .filter(|(_, it)| **it == is_fixed)
+                .filter(|(_, has_fixed_count)| **has_fixed_count == is_fixed)
                 .filter_map(|(name, _)| Some((*name, *counts.get(name)?)))
                 .collect()
         };
@@ -255,10 +276,10 @@ fn copartition<'t>(it: &'t Subtopology, counts: &mut Counts<'t>) -> Result<(), S
     Ok(())
 }
 
-fn at<'t, T>(list: &'t [T], places: &[i16]) -> Result<Vec<&'t T>, Stop> {
-    let found: Option<_> = places
+fn at<'t, T>(list: &'t [T], indexes: &[i16]) -> Result<Vec<&'t T>, Stop> {
+    let found: Option<_> = indexes
         .iter()
-        .map(|place| list.get(usize::try_from(*place).ok()?))
+        .map(|index| list.get(usize::try_from(*index).ok()?))
         .collect();
     found.ok_or(Stop::Invalid(
         "A copartition group refers to a topic that its subtopology does not have.",
@@ -266,10 +287,13 @@ fn at<'t, T>(list: &'t [T], places: &[i16]) -> Result<Vec<&'t T>, Stop> {
 }
 
 fn creatable(topic: &TopicInfo, num_partitions: i32) -> CreatableTopic {
-    let configs = topic.topic_configs.iter().map(|it| CreatableTopicConfig {
-        name: it.key.clone(),
-        value: Some(it.value.clone()),
-    });
+    let configs = topic
+        .topic_configs
+        .iter()
+        .map(|config| CreatableTopicConfig {
+            name: config.key.clone(),
+            value: Some(config.value.clone()),
+        });
     CreatableTopic {
         name: topic.name.clone(),
         num_partitions,

@@ -44,33 +44,36 @@ stored_records! {
     }
 }
 
-/// The `status_code` under which a member is told of internal topics that do not exist yet.
+/// The `status_code` that reports internal topics which do not exist yet.
 pub(crate) const MISSING_INTERNAL_TOPICS: i8 = 3;
 
 #[derive(Debug, Default)]
 pub(crate) struct StreamsGroup {
     pub(super) stored: Stored,
     timers: Timers,
-    /// With the offset of the image that it was made from.
+    /// The cached layout, with the offset of the image that it was computed from.
     layout: Option<(i64, Rc<Layout>)>,
-    /// Until then the first member waits for others.
+    /// The end of the initial rebalance delay, during which the first member waits for others.
     delayed_until: Duration,
-    /// Changes with the tasks of members that have an endpoint for queries.
+    /// Bumped when the tasks of a member with an interactive query endpoint change.
     endpoint_epoch: i32,
-    /// The member that wants the whole application stopped.
+    /// The member that requested the shutdown of the whole application.
     stopped_by: Option<String>,
 }
 
 impl StreamsGroup {
     pub(super) fn state(&self) -> &'static str {
         let stored = &self.stored;
-        let is_settled = |it: &Current| {
-            it.state == reconcile::STABLE && it.member_epoch == stored.assignment_epoch()
+        let is_settled = |current: &Current| {
+            current.state == reconcile::STABLE && current.member_epoch == stored.assignment_epoch()
         };
         if stored.is_empty() {
             "Empty"
-        } else if stored.epoch.as_ref().map(|it| it.validated_topology_epoch)
-            != stored.topology.as_ref().map(|it| it.epoch)
+        } else if stored
+            .epoch
+            .as_ref()
+            .map(|epoch| epoch.validated_topology_epoch)
+            != stored.topology.as_ref().map(|topology| topology.epoch)
         {
             "NotReady"
         } else if stored.group_epoch() > stored.assignment_epoch() {
@@ -87,7 +90,7 @@ impl StreamsGroup {
             .stored
             .members
             .get(member_id)
-            .is_some_and(|it| it.user_endpoint.is_some())
+            .is_some_and(|member| member.user_endpoint.is_some())
         {
             self.endpoint_epoch = self.endpoint_epoch.wrapping_add(1);
         }
@@ -132,7 +135,7 @@ impl ByTurns for StreamsGroup {
             epoch: self.stored.group_epoch() + 1,
             ..self.stored.epoch.clone().unwrap_or_default()
         };
-        for record in StreamsRecord::ends_of_member(member_id)
+        for record in StreamsRecord::member_tombstones(member_id)
             .into_iter()
             .chain([StreamsRecord::Epoch(Some(epoch))])
         {
@@ -150,7 +153,7 @@ impl ByTurns for StreamsGroup {
             self.stored
                 .time_revocation(turn, &mut self.timers, member_id);
         }
-        // not one that a member has from the coordinator before
+        // Start at an epoch that members are unlikely to have from the previous coordinator.
         self.endpoint_epoch = i32::try_from(turn.now.wall_ms % i64::from(i32::MAX)).unwrap_or(0);
     }
 }

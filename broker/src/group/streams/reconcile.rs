@@ -1,7 +1,7 @@
-//! How a member gets from the tasks that it has to its target. Pure.
+//! Reconciles a member's tasks with its target assignment. Pure.
 //!
-//! It gives up first, and gets a task only when it is free: no two members run it, and no two of one process use its
-//! directory.
+//! A member revokes tasks first, and receives a task only when it is free: no two members run it,
+//! and no two members of one process use its state directory.
 
 use protocol::messages::coordinator::streams_group_current_member_assignment_value::TaskIds;
 
@@ -12,13 +12,14 @@ use crate::group::consumer::timers::{Timer, Timers};
 use crate::group::turn::Turn;
 
 pub(super) const STABLE: i8 = 1;
-/// It keeps its epoch until it has given up tasks.
+/// The member keeps its epoch until it has revoked tasks.
 const UNREVOKED: i8 = 2;
-/// It waits for tasks that others have.
+/// The member waits for tasks that others still own.
 pub(super) const UNRELEASED: i8 = 3;
 
 impl StreamsGroup {
-    /// `owned` is what the member says it runs, if it says so.
+    /// Returns the member's next assignment. `owned` has the tasks that it reports, if it reports
+    /// any.
     pub(super) fn reconcile(
         &mut self,
         turn: &mut Turn<'_>,
@@ -80,7 +81,7 @@ impl StreamsGroup {
     }
 
     fn free_of(&self, id: &str, mut wanted: Tasks) -> Tasks {
-        let process = |id: &str| self.stored.members.get(id).map(|it| &it.process_id);
+        let process = |id: &str| self.stored.members.get(id).map(|member| &member.process_id);
         for (other, current) in self.stored.current.iter().filter(|(other, _)| *other != id) {
             if wanted.is_empty() {
                 break;

@@ -1,4 +1,4 @@
-//! What a heartbeat must look like, and what the group keeps of it. Pure.
+//! Validates a streams heartbeat and converts it to the values that the group stores. Pure.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::coordinator::streams_group_member_metadata_value::{Endpoint, KeyValue};
@@ -17,47 +17,54 @@ use crate::group::turn::{check_ids, require};
 use crate::metadata::image::is_internal_topic;
 use crate::metadata::topic_names;
 
-/// A member with this epoch leaves; one below would be a static member that will be back.
+/// The epoch with which a member leaves. The next lower one would be a static member's temporary
+/// leave.
 pub(super) const LEAVING: i32 = -1;
-/// Of a group. With an epoch each they fit into one record.
+/// The maximum number of tasks in a group. This many, with an epoch each, fit in one record.
 pub(super) const TASKS_MAX: usize = 50_000;
 
 fn subtopologies(request: &Request) -> impl Iterator<Item = &sent::Subtopology> {
-    request.topology.iter().flat_map(|it| &it.subtopologies)
+    request
+        .topology
+        .iter()
+        .flat_map(|topology| &topology.subtopologies)
 }
 
 /// Every topic that the topology names.
 pub(crate) fn topics(request: &Request) -> impl Iterator<Item = &String> {
-    subtopologies(request).flat_map(|it| {
-        let internal = it
+    subtopologies(request).flat_map(|subtopology| {
+        let internal = subtopology
             .repartition_source_topics
             .iter()
-            .chain(&it.state_changelog_topics)
-            .map(|it| &it.name);
-        it.source_topics
+            .chain(&subtopology.state_changelog_topics)
+            .map(|topic| &topic.name);
+        subtopology
+            .source_topics
             .iter()
-            .chain(&it.repartition_sink_topics)
+            .chain(&subtopology.repartition_sink_topics)
             .chain(internal)
     })
 }
 
+/// Validates the fields that do not depend on the group.
+///
 /// # Errors
-/// What is wrong with a heartbeat whatever the group.
+/// A field or the topology is invalid or unsupported.
 pub(crate) fn validate(request: &Request) -> Result<(), Refusal> {
     let of_topology = |holds, message| require(holds, ErrorCode::StreamsInvalidTopology, message);
     of_topology(
-        !topics(request).any(|it| is_internal_topic(it)),
+        !topics(request).any(|name| is_internal_topic(name)),
         "A topology may not use Kafka's internal topics.",
     )?;
     of_topology(
-        topics(request).all(|it| topic_names::validate(it).is_ok()),
-        "The topology has names that no topic can have.",
+        topics(request).all(|name| topic_names::validate(name).is_ok()),
+        "The topology contains invalid topic names.",
     )?;
     validate_member(request)?;
     of_topology(
         subtopologies(request)
-            .flat_map(|it| &it.state_changelog_topics)
-            .all(|it| it.partitions == 0),
+            .flat_map(|subtopology| &subtopology.state_changelog_topics)
+            .all(|topic| topic.partitions == 0),
         "A changelog topic must have an undefined partition count.",
     )
 }
@@ -77,7 +84,7 @@ fn validate_member(request: &Request) -> Result<(), Refusal> {
         "WarmupTasks are not supported yet.",
     )?;
     check(
-        subtopologies(request).all(|it| it.source_topic_regex.is_empty()),
+        subtopologies(request).all(|subtopology| subtopology.source_topic_regex.is_empty()),
         "Regular expressions for source topics are not supported yet.",
     )?;
     check_ids(
@@ -92,7 +99,9 @@ fn validate_member(request: &Request) -> Result<(), Refusal> {
         &request.warmup_tasks,
     ];
     check(
-        lists.iter().all(|it| it.is_some() == lists[0].is_some()),
+        lists
+            .iter()
+            .all(|list| list.is_some() == lists[0].is_some()),
         "If one task-type is non-null, all must be non-null.",
     )?;
     check(
@@ -100,10 +109,10 @@ fn validate_member(request: &Request) -> Result<(), Refusal> {
             .into_iter()
             .flatten()
             .flatten()
-            .map(|it| it.partitions.len())
+            .map(|ids| ids.partitions.len())
             .sum::<usize>()
             <= TASKS_MAX,
-        "No group has so many tasks.",
+        "The request exceeds the maximum number of tasks in a group.",
     )?;
     let joins = request.member_epoch == 0;
     check(
@@ -118,22 +127,22 @@ fn validate_member(request: &Request) -> Result<(), Refusal> {
         !joins
             || lists
                 .iter()
-                .all(|it| it.as_ref().is_some_and(Vec::is_empty)),
+                .all(|list| list.as_ref().is_some_and(Vec::is_empty)),
         "The lists of tasks must be empty when (re-)joining.",
     )?;
     Ok(())
 }
 
-/// `None` when they are as before.
+/// Returns the tasks that the member reports, or `None` if they are unchanged.
 pub(super) fn owned_tasks(request: &Request) -> Option<Tasks> {
     Some(tasks::of_lists(
         request.active_tasks.as_ref()?,
         request.standby_tasks.as_ref()?,
-        |it| (&it.subtopology_id, &it.partitions, &[]),
+        |ids| (&ids.subtopology_id, &ids.partitions, &[]),
     ))
 }
 
-/// What a heartbeat leaves out stays as it was.
+/// Returns the member updated from the request. Omitted fields keep their values.
 pub(super) fn member(request: &Request, sender: &Sender, before: Option<&Member>) -> Member {
     let new = || Member {
         rack_id: None,
@@ -143,9 +152,9 @@ pub(super) fn member(request: &Request, sender: &Sender, before: Option<&Member>
     let before = before.cloned().unwrap_or_else(new);
     let tags = request.client_tags.clone().map(|tags| {
         tags.into_iter()
-            .map(|it| KeyValue {
-                key: it.key,
-                value: it.value,
+            .map(|tag| KeyValue {
+                key: tag.key,
+                value: tag.value,
             })
             .collect()
     });
@@ -161,14 +170,14 @@ pub(super) fn member(request: &Request, sender: &Sender, before: Option<&Member>
         topology_epoch: request
             .topology
             .as_ref()
-            .map_or(before.topology_epoch, |it| it.epoch),
+            .map_or(before.topology_epoch, |topology| topology.epoch),
         process_id: request.process_id.clone().unwrap_or(before.process_id),
         user_endpoint: request
             .user_endpoint
             .clone()
-            .map(|it| Endpoint {
-                host: it.host,
-                port: it.port,
+            .map(|endpoint| Endpoint {
+                host: endpoint.host,
+                port: endpoint.port,
             })
             .or(before.user_endpoint),
         client_tags: tags.unwrap_or(before.client_tags),
@@ -178,35 +187,41 @@ pub(super) fn member(request: &Request, sender: &Sender, before: Option<&Member>
 pub(super) fn topology(request: &Request) -> Option<Topology> {
     let topics = |list: Vec<sent::TopicInfo>| {
         list.into_iter()
-            .map(|it| TopicInfo {
-                name: it.name,
-                partitions: it.partitions,
-                replication_factor: it.replication_factor,
-                topic_configs: it
+            .map(|topic| TopicInfo {
+                name: topic.name,
+                partitions: topic.partitions,
+                replication_factor: topic.replication_factor,
+                topic_configs: topic
                     .topic_configs
                     .into_iter()
-                    .map(|it| TopicConfig {
-                        key: it.key,
-                        value: it.value,
+                    .map(|config| TopicConfig {
+                        key: config.key,
+                        value: config.value,
                     })
                     .collect(),
             })
             .collect()
     };
-    let group = |it: sent::CopartitionGroup| CopartitionGroup {
-        source_topics: it.source_topics,
-        source_topic_regex: it.source_topic_regex,
-        repartition_source_topics: it.repartition_source_topics,
+    let group = |group: sent::CopartitionGroup| CopartitionGroup {
+        source_topics: group.source_topics,
+        source_topic_regex: group.source_topic_regex,
+        repartition_source_topics: group.repartition_source_topics,
     };
-    let subtopologies = subtopologies(request).cloned().map(|it| Subtopology {
-        subtopology_id: it.subtopology_id,
-        source_topics: it.source_topics,
-        source_topic_regex: it.source_topic_regex,
-        state_changelog_topics: topics(it.state_changelog_topics),
-        repartition_sink_topics: it.repartition_sink_topics,
-        repartition_source_topics: topics(it.repartition_source_topics),
-        copartition_groups: it.copartition_groups.into_iter().map(group).collect(),
-    });
+    let subtopologies = subtopologies(request)
+        .cloned()
+        .map(|subtopology| Subtopology {
+            subtopology_id: subtopology.subtopology_id,
+            source_topics: subtopology.source_topics,
+            source_topic_regex: subtopology.source_topic_regex,
+            state_changelog_topics: topics(subtopology.state_changelog_topics),
+            repartition_sink_topics: subtopology.repartition_sink_topics,
+            repartition_source_topics: topics(subtopology.repartition_source_topics),
+            copartition_groups: subtopology
+                .copartition_groups
+                .into_iter()
+                .map(group)
+                .collect(),
+        });
     Some(Topology {
         epoch: request.topology.as_ref()?.epoch,
         subtopologies: subtopologies.collect(),

@@ -1,4 +1,4 @@
-//! Sets of tasks, from and to the lists of messages and records. Pure.
+//! Task sets, and their conversion to and from the lists in messages and records. Pure.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -17,7 +17,7 @@ pub(super) enum Role {
     Standby,
 }
 
-/// Each with the member's epoch when it got it, where that is kept.
+/// Tasks, each with the member epoch in which it was assigned, where that is stored.
 pub(super) type Tasks = BTreeMap<(Role, Task), i32>;
 
 /// `parts` gives an entry's subtopology, partitions and epochs.
@@ -32,18 +32,18 @@ pub(super) fn of_lists<T>(
             let subtopology: Rc<str> = subtopology.into();
             let keys = partitions
                 .iter()
-                .map(|it| (role, (Rc::clone(&subtopology), *it)));
+                .map(|partition| (role, (Rc::clone(&subtopology), *partition)));
             tasks.extend(keys.zip(epochs.iter().copied().chain(std::iter::repeat(i32::MAX))));
         }
     }
     tasks
 }
 
-fn recorded_parts(it: &TaskIds) -> (&str, &[i32], &[i32]) {
+fn recorded_parts(ids: &TaskIds) -> (&str, &[i32], &[i32]) {
     (
-        &it.subtopology_id,
-        &it.partitions,
-        it.assignment_epochs.as_deref().unwrap_or_default(),
+        &ids.subtopology_id,
+        &ids.partitions,
+        ids.assignment_epochs.as_deref().unwrap_or_default(),
     )
 }
 
@@ -55,7 +55,7 @@ pub(super) fn assigned(current: &Current) -> Tasks {
     )
 }
 
-/// What the member is told to give up, and may still run.
+/// Returns the tasks that are pending revocation, which the member may still run.
 pub(super) fn revoked(current: &Current) -> Tasks {
     of_lists(
         &current.active_tasks_pending_revocation,
@@ -74,14 +74,15 @@ pub(super) fn held(current: &Current) -> Tasks {
 pub(super) fn targeted(target: Option<&Target>) -> Tasks {
     target
         .map(|target| {
-            of_lists(&target.active_tasks, &target.standby_tasks, |it| {
-                (&it.subtopology_id, &it.partitions, &[])
+            of_lists(&target.active_tasks, &target.standby_tasks, |ids| {
+                (&ids.subtopology_id, &ids.partitions, &[])
             })
         })
         .unwrap_or_default()
 }
 
-/// The active tasks and the standbys; `entry` is given a subtopology, its partitions and their epochs.
+/// Returns the lists of active and standby tasks. `entry` receives a subtopology, its partitions
+/// and their epochs.
 pub(super) fn lists<T>(
     tasks: &Tasks,
     entry: impl Fn(String, Vec<i32>, Vec<i32>) -> T,

@@ -58,7 +58,7 @@ fn beat(
             .active_tasks
             .into_iter()
             .flatten()
-            .flat_map(|it| it.partitions)
+            .flat_map(|ids| ids.partitions)
             .collect(),
     ))
 }
@@ -153,13 +153,13 @@ fn internal_topics_follow_their_sources() {
             ..Default::default()
         };
         let layout = Layout::new(&request::topology(&sent).unwrap(), &Bed::new().image)
-            .map_err(|it| it.error)?;
+            .map_err(|refusal| refusal.error)?;
         Ok((
             layout.obstacle.unwrap().status_code,
             layout
                 .to_create
                 .iter()
-                .map(|it| it.num_partitions)
+                .map(|topic| topic.num_partitions)
                 .collect(),
         ))
     };
@@ -175,7 +175,7 @@ fn assignments_are_even_and_sticky_and_keep_copies_apart() {
     let active = |tasks: &Tasks| {
         tasks
             .keys()
-            .filter(|it| it.0 == Role::Active)
+            .filter(|key| key.0 == Role::Active)
             .cloned()
             .collect::<BTreeSet<_>>()
     };
@@ -208,7 +208,7 @@ fn assignments_are_even_and_sticky_and_keep_copies_apart() {
             let copies = candidates
                 .iter()
                 .zip(&assigned)
-                .flat_map(|(member, tasks)| tasks.keys().map(|it| (member.process, &it.1)));
+                .flat_map(|(member, tasks)| tasks.keys().map(|key| (member.process, &key.1)));
             assert_eq!(
                 copies.collect::<BTreeSet<_>>().len(),
                 stateful * members.min(3) + 3
@@ -217,7 +217,7 @@ fn assignments_are_even_and_sticky_and_keep_copies_apart() {
             assert!(
                 assigned
                     .iter()
-                    .all(|it| active(it).len() - (stateful + 3) / members <= 1)
+                    .all(|tasks| active(tasks).len() - (stateful + 3) / members <= 1)
             );
             assert!(
                 candidates

@@ -1,7 +1,7 @@
-//! Server-side assignors: which member of a group is to have which partitions. Pure.
+//! Server-side assignors, which distribute partitions among the members of a group. Pure.
 //!
-//! An assignor sees the members, the topics each of them subscribes to, and what each is to have
-//! now; it answers what each is to have next. It does not move anything: reconciliation does.
+//! An assignor receives the members with their subscribed topics and current targets, and returns
+//! their next targets. Reconciliation then moves the partitions.
 
 mod range;
 mod uniform;
@@ -18,12 +18,13 @@ use protocol::types::Uuid;
 /// The partitions of one member, by topic. No topic has an empty set.
 pub(crate) type Assignment = BTreeMap<Uuid, BTreeSet<i32>>;
 
-/// An assignor that members may ask for by name.
+/// An assignor that members may request by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Assignor {
     /// Spreads all partitions evenly and moves as few as it can.
     Uniform,
-    /// Gives each member the same range of every topic, so that equal numbers stay together.
+    /// Gives each member the same range of every topic, so that co-partitioned topics stay
+    /// together.
     Range,
 }
 
@@ -43,9 +44,10 @@ impl Assignor {
         }
     }
 
-    /// What every member is to have. Each member is in the answer, be it with nothing.
+    /// Computes the target assignment. The result has every member, even those without partitions.
     pub(crate) fn assign<'a>(self, mut group: Group<'a>) -> BTreeMap<&'a str, Assignment> {
-        // members whose patterns are not resolved yet: without them the others are often alike
+        // Set aside members without topics, such as those with unresolved patterns. The others then
+        // often have the same subscription.
         let members = std::mem::take(&mut group.members).into_iter();
         let (idle, members): (BTreeMap<_, _>, BTreeMap<_, _>) =
             members.partition(|(_, member)| member.topics.is_empty());
@@ -64,21 +66,21 @@ impl Assignor {
     }
 }
 
-/// What an assignor sees of a group.
+/// The assignor's view of a group.
 #[derive(Debug, Default)]
 pub(crate) struct Group<'a> {
     pub(crate) members: BTreeMap<&'a str, Subscriber<'a>>,
-    /// How many partitions each topic has that some member subscribes to.
+    /// The partition count of each subscribed topic.
     pub(crate) partition_counts: BTreeMap<Uuid, i32>,
 }
 
-/// What an assignor sees of a member.
+/// The assignor's view of a member.
 #[derive(Clone, Debug)]
 pub(crate) struct Subscriber<'a> {
     pub(crate) instance_id: Option<&'a str>,
-    /// The existing topics it subscribes to; shared between members that subscribe to the same.
+    /// The existing topics that it subscribes to. Members with the same subscription share the set.
     pub(crate) topics: Rc<BTreeSet<Uuid>>,
-    /// What it is to have so far; the partitions of no two members overlap.
+    /// Its current target assignment. No two members have the same partition.
     pub(crate) current: &'a Assignment,
 }
 

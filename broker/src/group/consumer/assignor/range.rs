@@ -1,8 +1,8 @@
-//! The `range` assignor: each topic is cut into as many ranges as it has subscribers. Pure.
+//! The `range` assignor, which splits each topic into one range per subscriber. Pure.
 //!
-//! Members with an instance id come first, in the order of those ids, so that a restart which
-//! changes member ids does not move partitions. Where all members subscribe to the same topics and
-//! these have equally many partitions, partitions with the same number end up with the same member.
+//! Static members come first, sorted by instance id, so that a restart which changes member ids
+//! does not move partitions. If all members subscribe to the same topics and these have the same
+//! partition count, partitions with the same index go to the same member.
 
 use std::collections::BTreeMap;
 
@@ -10,18 +10,18 @@ use protocol::types::Uuid;
 
 use super::{Assignment, Group, Subscriber};
 
-/// A topic on the way of being handed out.
-struct Cut {
+/// The progress of splitting one topic into ranges.
+struct RangeSplit {
     partitions: i32,
-    /// Subscribers that have not got their range yet.
+    /// The number of subscribers that have no range yet.
     left: i32,
-    /// The first partition not handed out.
+    /// The first unassigned partition.
     next: i32,
 }
 
-impl Cut {
-    /// The next range: an equal share, and one more for the first subscribers when the number of
-    /// partitions cannot be divided. The shares of those left never differ by more than one.
+impl RangeSplit {
+    /// Returns the next range: an equal share, plus one for the first subscribers if the partitions
+    /// do not divide evenly. The remaining shares never differ by more than one.
     fn take(&mut self) -> std::ops::Range<i32> {
         let remaining = self.partitions - self.next;
         let share = remaining / self.left + i32::from(remaining % self.left > 0);
@@ -33,23 +33,23 @@ impl Cut {
 }
 
 pub(super) fn assign<'a>(group: &Group<'a>) -> BTreeMap<&'a str, Assignment> {
-    let mut cuts: BTreeMap<Uuid, Cut> = BTreeMap::new();
+    let mut splits: BTreeMap<Uuid, RangeSplit> = BTreeMap::new();
     for topic in group.members.values().flat_map(|member| &*member.topics) {
-        let cut = cuts.entry(*topic).or_insert_with(|| Cut {
+        let split = splits.entry(*topic).or_insert_with(|| RangeSplit {
             partitions: group.partition_count(topic),
             left: 0,
             next: 0,
         });
-        cut.left += 1;
+        split.left += 1;
     }
     let mut assigned = BTreeMap::new();
     for (id, member) in in_order(group) {
         let mut assignment = Assignment::new();
         for topic in &*member.topics {
-            let Some(cut) = cuts.get_mut(topic) else {
+            let Some(split) = splits.get_mut(topic) else {
                 continue;
             };
-            let range = cut.take();
+            let range = split.take();
             if !range.is_empty() {
                 assignment.insert(*topic, range.collect());
             }

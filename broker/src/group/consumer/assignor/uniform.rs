@@ -1,8 +1,8 @@
 //! The `uniform` assignor for members that all subscribe to the same topics. Pure.
 //!
-//! With n members every one gets a n-th of the partitions, rounded down, and the partitions left
-//! over go to one member each. Those that already have more than the rounded share are the first to
-//! get one more, so that no partition moves that need not move.
+//! Each member gets an equal share of the partitions, rounded down, and the remaining partitions go
+//! to one member each. Members that already have more than the rounded share get these first, so
+//! that no partition moves unnecessarily.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +43,7 @@ pub(super) fn assign<'a>(group: &Group<'a>) -> BTreeMap<&'a str, Assignment> {
 
 /// How many partitions each member gets.
 struct Shares<'a> {
-    /// The share of everybody, rounded down.
+    /// The minimum share of every member.
     floor: usize,
     /// The members that get one more.
     larger: BTreeSet<&'a str>,

@@ -11,13 +11,13 @@ use protocol::types::Uuid;
 
 use super::{Assignment, Group};
 
-/// A pass moves partitions of every topic once more; each about halves what is left to even out
-/// between overlapping subscriptions, and the last one changes nothing.
+/// Each pass rebalances every topic and roughly halves the imbalance between overlapping
+/// subscriptions. The last pass changes nothing.
 const PASSES_MAX: usize = 16;
 
 pub(super) fn assign<'a>(group: &Group<'a>) -> BTreeMap<&'a str, Assignment> {
     let mut spread = Spread::of(group);
-    spread.give_away_free(group);
+    spread.assign_unowned(group);
     for _ in 0..PASSES_MAX {
         if !spread.even_out() {
             break;
@@ -27,20 +27,20 @@ pub(super) fn assign<'a>(group: &Group<'a>) -> BTreeMap<&'a str, Assignment> {
     ids.zip(spread.assignments).collect()
 }
 
-/// Members by their index in the order of ids.
+/// An assignment in progress. Members are identified by their index in member id order.
 struct Spread {
     assignments: Vec<Assignment>,
     /// How many partitions each member has.
     loads: Vec<usize>,
     /// The partitions that have an owner.
     taken: BTreeSet<(Uuid, i32)>,
-    /// The subscribers of each topic. Topics with few subscribers come first: there is the least
-    /// choice in who gets their partitions.
+    /// The subscribers of each topic. Topics with few subscribers come first, because they leave
+    /// the least choice.
     topics: Vec<(Uuid, Vec<usize>)>,
 }
 
 impl Spread {
-    /// Everybody has what it keeps.
+    /// Starts with the partitions that each member may keep.
     fn of(group: &Group<'_>) -> Self {
         let mut subscribers: BTreeMap<Uuid, Vec<usize>> = BTreeMap::new();
         let mut taken: BTreeSet<(Uuid, i32)> = BTreeSet::new();
@@ -52,7 +52,7 @@ impl Spread {
             }
             let mut assignment = Assignment::new();
             for (topic, partition) in group.kept(member) {
-                // what classic members brought along may overlap
+                // Assignments inherited from classic members may overlap.
                 if !taken.insert((topic, partition)) {
                     continue;
                 }
@@ -71,7 +71,7 @@ impl Spread {
         }
     }
 
-    fn give_away_free(&mut self, group: &Group<'_>) {
+    fn assign_unowned(&mut self, group: &Group<'_>) {
         for (topic, subscribers) in &self.topics {
             let mut least: BinaryHeap<_> = subscribers
                 .iter()
@@ -92,7 +92,7 @@ impl Spread {
         }
     }
 
-    /// One pass over the topics; whether anything moved.
+    /// Makes one balancing pass over the topics. Returns whether any partition moved.
     fn even_out(&mut self) -> bool {
         let topics = std::mem::take(&mut self.topics);
         let mut moved = false;
@@ -137,7 +137,7 @@ impl Spread {
         moved
     }
 
-    /// Moves the last partition of the topic; whether the giver has more of it.
+    /// Moves the last partition of the topic. Returns whether `from` still has partitions of it.
     fn move_one(&mut self, topic: Uuid, from: usize, to: usize) -> bool {
         let Some(partitions) = self.assignments[from].get_mut(&topic) else {
             return false;
