@@ -1,5 +1,4 @@
-//! Features: what this release supports, the levels a new cluster starts with, and `UpdateFeatures`.
-//! Owns the table and the rules of a change. Pure.
+//! The features that this release supports, with their default levels, and `UpdateFeatures`. Pure.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +22,7 @@ pub(crate) struct SupportedFeature {
     pub(crate) name: &'static str,
     pub(crate) min: i16,
     pub(crate) max: i16,
-    /// The levels of `metadata.version` from which on a new cluster begins with level 1, 2 and so on of this feature.
+    /// The `metadata.version` levels from which a new cluster defaults to level 1, 2 and so on of this feature.
     pub(super) since: &'static [i16],
 }
 
@@ -78,7 +77,7 @@ pub(crate) const SUPPORTED: [SupportedFeature; 7] = [
 const UPGRADE: i8 = 1;
 const SAFE_DOWNGRADE: i8 = 2;
 const UNSAFE_DOWNGRADE: i8 = 3;
-/// Until this version each feature has a result of its own.
+/// The last API version whose response has a result for each feature.
 const RESULTS_UNTIL_VERSION: i16 = 1;
 
 pub(super) fn level_record(name: &str, feature_level: i16) -> MetadataRecord {
@@ -89,8 +88,8 @@ pub(super) fn level_record(name: &str, feature_level: i16) -> MetadataRecord {
     .into()
 }
 
-/// With eligible leader replicas the minimum of in-sync replicas is the cluster's alone: what it is
-/// now becomes a setting of the cluster, and those of single brokers go.
+/// The config changes that enabling ELR requires: the current `min.insync.replicas` becomes the cluster default
+/// if there is none, and per-broker overrides are removed.
 pub(super) fn safety_records(
     image: &ClusterImage,
     settings: &ControllerSettings,
@@ -126,12 +125,12 @@ fn is_kraft_upgrade(update: &FeatureUpdateKey) -> bool {
         && update.max_version_level > 0
 }
 
-/// Whether the request is about the quorum too, which makes such a change itself.
+/// Whether the request upgrades `kraft.version`, which the Raft layer handles.
 pub(crate) fn has_kraft_upgrade(request: &UpdateFeaturesRequest) -> bool {
     !request.validate_only && request.feature_updates.iter().any(is_kraft_upgrade)
 }
 
-/// Takes that part out of the request: the level that the quorum is to have.
+/// Removes the `kraft.version` upgrade from the request and returns its level.
 pub(crate) fn take_kraft_upgrade(request: &mut UpdateFeaturesRequest) -> Option<i16> {
     let taken = request
         .feature_updates
@@ -139,7 +138,7 @@ pub(crate) fn take_kraft_upgrade(request: &mut UpdateFeaturesRequest) -> Option<
     taken.map(|update| update.max_version_level).last()
 }
 
-/// All of the request's changes are made, or none.
+/// Applies all of the request's updates, or none.
 pub(crate) fn update_features(
     image: &ClusterImage,
     request: &UpdateFeaturesRequest,
@@ -236,7 +235,8 @@ fn changes_records(lower: i16, higher: i16) -> bool {
     new.any(|level| (lower + 1..=higher).contains(level))
 }
 
-/// Every node must support the level: one that does not would end at the next record that depends on it.
+/// Checks that every node supports the level. One that does not would exit at the first record that depends on
+/// it.
 fn check_nodes(image: &ClusterImage, name: &str, wanted: i16, own: i32) -> Result<(), String> {
     let brokers = image.brokers.values().map(|broker| {
         let features = broker.features.iter();
@@ -271,7 +271,7 @@ fn not_supported(node: &str, min: i16, max: i16) -> String {
     }
 }
 
-/// In Kafka's order, as the first that is wrong is told.
+/// Validates an update. The checks run in Kafka's order, because the first failure is the one reported.
 fn check_update(
     image: &ClusterImage,
     update: &FeatureUpdateKey,

@@ -1,4 +1,4 @@
-//! The features that a new cluster begins with: those of a release, or chosen when its first directories are formatted.
+//! The initial feature levels of a new cluster: the defaults of a release, or those chosen when formatting.
 //! Pure.
 
 use protocol::releases::{NAMES, OLDEST, level_of};
@@ -10,13 +10,13 @@ use crate::controller::features::{ELR, SUPPORTED, SupportedFeature, level_record
 use crate::metadata::image::{ClusterImage, KRAFT_VERSION, METADATA_VERSION};
 use crate::metadata::records::{ELIGIBLE_LEADERS, MetadataRecord};
 
-/// What somebody may say of a new cluster's features.
+/// The feature options of `storage format`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Chosen<'a> {
-    /// As `3.9` or `3.9-IV0`.
+    /// For example `3.9` or `3.9-IV0`.
     pub(crate) release: Option<&'a str>,
     pub(crate) levels: &'a [(String, i16)],
-    /// The voters will stand in the log, and not in each node's configuration.
+    /// The voters are stored in the log instead of each node's configuration.
     pub(crate) has_dynamic_quorum: bool,
 }
 
@@ -30,10 +30,11 @@ impl SupportedFeature {
     }
 }
 
-/// The records of the levels. `metadata.version` comes first, as later records are written in its versions.
+/// Builds the feature level records. `metadata.version` comes first, because it determines the versions of
+/// later records.
 ///
 /// # Errors
-/// What was chosen does not exist, or does not go together; in Kafka's words.
+/// Kafka's message for an unknown feature or level, or an invalid combination.
 pub(crate) fn first_levels(chosen: &Chosen<'_>) -> Result<Vec<MetadataRecord>, String> {
     let mut wanted: BTreeMap<&str, i16> = BTreeMap::new();
     wanted.extend(
@@ -79,7 +80,7 @@ pub(crate) fn first_levels(chosen: &Chosen<'_>) -> Result<Vec<MetadataRecord>, S
             records.push(level_record(name, level));
         }
     }
-    // one that is not known is off
+    // An unknown feature is accepted only at level 0.
     match wanted.into_iter().find(|(_, level)| *level != 0) {
         Some((name, _)) => {
             let names: Vec<_> = others.iter().map(|feature| feature.name).collect();
@@ -92,7 +93,7 @@ pub(crate) fn first_levels(chosen: &Chosen<'_>) -> Result<Vec<MetadataRecord>, S
     }
 }
 
-/// It follows from where the voters stand.
+/// `kraft.version` must be 1 for a dynamic quorum and 0 for a static one.
 fn check_kraft_version(level: i16, has_dynamic_quorum: bool) -> Result<(), String> {
     let flags = "--standalone, --initial-controllers, or --no-initial-controllers";
     match (level, has_dynamic_quorum) {
@@ -111,7 +112,8 @@ fn check_kraft_version(level: i16, has_dynamic_quorum: bool) -> Result<(), Strin
     }
 }
 
-/// What the first active controller writes: the levels that the directory was formatted with, or those of this release.
+/// The records that the first active controller writes: the bootstrap records from formatting, or this
+/// release's defaults.
 pub(crate) fn first_records(
     image: &ClusterImage,
     settings: &ControllerSettings,

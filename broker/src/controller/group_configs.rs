@@ -1,4 +1,4 @@
-//! Settings of single groups: within the bounds that the broker's settings give. Pure.
+//! Validates group configs against the bounds in the broker's configuration. Pure.
 
 use protocol::error_code::ErrorCode;
 
@@ -77,7 +77,7 @@ const BOUNDS: [Bounds; 12] = [
     },
 ];
 
-/// A session must outlast the calls that keep it alive.
+/// Each session timeout must be greater than its heartbeat interval.
 const SESSIONS: [(&str, &str); 3] = [
     (
         "consumer.session.timeout.ms",
@@ -90,10 +90,10 @@ const SESSIONS: [(&str, &str); 3] = [
     ),
 ];
 
-/// Checks the values that a group is to have; each has passed its own check.
+/// Validates a group's resulting config. Each value has already been validated individually.
 ///
 /// # Errors
-/// Kafka's text for the first that is out of bounds.
+/// Kafka's message for the first value that is out of bounds.
 pub(super) fn check_group(values: &ConfigMap, layers: &Layers) -> Result<(), Refusal> {
     let refuse = |text: String| Err(Refusal::new(ErrorCode::InvalidConfig, text));
     if values

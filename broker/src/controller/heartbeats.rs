@@ -1,5 +1,5 @@
-//! `BrokerHeartbeat`: what a broker wants to be, and what it becomes.
-//! Owns the states of a broker, as Kafka's table has them. Pure; who is alive is in the sessions.
+//! `BrokerHeartbeat`: the broker state machine, with the same transitions as Kafka's. Pure; liveness is tracked
+//! in `sessions`.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
@@ -15,9 +15,9 @@ use crate::metadata::records::{CORDONED_DIRECTORIES, DIRECTORIES};
 enum State {
     Fenced,
     Unfenced,
-    /// Its leaders move; it waits until the others know.
+    /// Leadership is moving away. The broker waits until the other brokers have applied that.
     ControlledShutdown,
-    /// Fenced, and it may stop.
+    /// Fenced and allowed to shut down.
     Stopped,
 }
 
@@ -67,7 +67,7 @@ pub(crate) fn broker_heartbeat(
     (records, response)
 }
 
-/// A broker that does not know its own registration yet would serve what is long over.
+/// Whether the broker has caught up with its own registration. Before that it would serve stale metadata.
 fn has_read_of_itself(broker: &BrokerImage, request: &BrokerHeartbeatRequest) -> bool {
     request.current_metadata_offset >= broker.epoch
 }
@@ -106,7 +106,7 @@ fn next_state(
     }
 }
 
-/// Directories that failed, and those that take no new partitions.
+/// Applies the offline and cordoned log directories that a heartbeat reports.
 fn note_directories(
     metadata_version: i16,
     broker: &mut BrokerImage,
@@ -114,7 +114,7 @@ fn note_directories(
 ) {
     if metadata_version >= DIRECTORIES {
         let is_left = |id: &Uuid| !request.offline_log_dirs.contains(id);
-        // a record cannot say that none is left; such a broker stops by itself
+        // A record cannot express that no directory is left. Such a broker shuts itself down.
         if broker.log_dirs.iter().any(is_left) {
             broker.log_dirs.retain(is_left);
         }

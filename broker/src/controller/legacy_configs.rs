@@ -1,5 +1,5 @@
-//! `AlterConfigs`: the whole configuration of a resource is replaced.
-//! Owns nothing but the replacement; the rules are those of `configs`. Pure.
+//! The legacy `AlterConfigs`, which replaces a resource's whole config. Validation is shared with `configs`.
+//! Pure.
 
 use std::collections::HashSet;
 

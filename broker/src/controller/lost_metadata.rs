@@ -1,7 +1,8 @@
-//! What a controller writes after committed metadata may have been lost, so that no number is used twice. Pure.
+//! The records that a controller writes after committed metadata may have been lost, so that no id or epoch is
+//! reused. Pure.
 //!
-//! Partition logs and clients still have the lost numbers. A reused producer id makes new records look like duplicates, and
-//! a reused leader epoch hides that replicas have diverged.
+//! Partition logs and clients still have the lost ids and epochs. A reused producer id makes new records look
+//! like duplicates, and a reused leader epoch hides that replicas have diverged.
 
 use protocol::messages::metadata::no_op_record::NoOpRecord;
 use protocol::messages::metadata::producer_ids_record::ProducerIdsRecord;

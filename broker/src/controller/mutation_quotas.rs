@@ -1,4 +1,5 @@
-//! `controller_mutation_rate`: the partitions that a client creates or deletes, topic by topic (KIP-599). Pure.
+//! Enforces `controller_mutation_rate`, the quota on the partitions that a client creates or deletes (KIP-599).
+//! Pure.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -12,13 +13,13 @@ use crate::metadata::image::ClusterImage;
 use crate::metadata::records::MetadataRecord;
 use crate::quota::rate::{Rate, throttle_time_ms};
 
-/// From these versions on a topic that comes too late is refused; older clients are only muted.
+/// From these API versions on, topics over the quota are rejected. Older clients are only throttled.
 pub(crate) const CREATION_REFUSED_FROM_VERSION: i16 = 6;
 const DELETION_REFUSED_FROM_VERSION: i16 = 5;
 const GROWTH_REFUSED_FROM_VERSION: i16 = 3;
 const EXCEEDED: ErrorCode = ErrorCode::ThrottlingQuotaExceeded;
 
-/// What was decided of a request, before the quota has had its say.
+/// The records of a handled request, before the quota is applied.
 #[derive(Debug)]
 pub(crate) struct Mutations<'a> {
     pub(crate) image: &'a ClusterImage,
@@ -71,7 +72,8 @@ impl Mutations<'_> {
         }
     }
 
-    /// A topic passes whole if there is no debt when its first record comes. The others lose their records; their names.
+    /// Accepts a whole topic if the quota is not exceeded at its first record. Removes the records of the other
+    /// topics and returns their names.
     fn limit(self, refused_from_version: i16, throttle_time: &mut i32) -> HashSet<String> {
         let refuses = self.version >= refused_from_version;
         let (mut late, mut current, mut passes) = (HashSet::new(), String::new(), true);
@@ -94,7 +96,8 @@ impl Mutations<'_> {
     }
 }
 
-/// The topic of a record, unless it is that of the record before, and the partitions that it makes or ends.
+/// The record's topic (`None` if it is the previous record's), and the number of partitions that it creates or
+/// deletes.
 fn mutation<'a>(image: &'a ClusterImage, record: &'a MetadataRecord) -> (Option<&'a str>, i32) {
     if let MetadataRecord::Topic(created) = record {
         (Some(&created.name), 0)

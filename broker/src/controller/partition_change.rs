@@ -1,6 +1,6 @@
-//! The one record that changes a partition: its leader, its in-sync and eligible replicas, its assignment.
-//! Owns the election and what follows from it, exactly as Kafka's controllers have it, because every broker applies the
-//! same record. Pure.
+//! Builds the `PartitionChangeRecord` for a change of a partition's leader, ISR, eligible leader replicas (ELR)
+//! or assignment. The election rules follow Kafka's controller exactly, because every broker applies the same
+//! record. Pure.
 
 use protocol::messages::metadata::partition_change_record::PartitionChangeRecord;
 use protocol::types::Uuid;
@@ -13,20 +13,21 @@ pub(super) const RECOVERING: i8 = 1;
 /// `PartitionChangeRecord.leader` when the leader stays and no new epoch begins.
 const NO_LEADER_CHANGE: i32 = -2;
 
-/// Who leads when the present leader may or must not.
+/// How the leader is chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Election {
-    /// The first replica of the assignment, if it is in sync.
+    /// The first replica of the assignment, if it is in the ISR.
     Preferred,
-    /// The present leader while it can, else the next that is in sync.
+    /// The current leader if it can lead, or else the next replica in the ISR.
     Clean,
-    /// The same, and rather one that lost records than none.
+    /// Like `Clean`, but falls back to an out-of-sync replica rather than leave the partition offline.
     Unclean,
     /// An operator's unclean election: as a last resort also a replica whose directory is lost or offline.
     Forced,
 }
 
-/// A partition as it is to become. Everything starts as it is; what is set here is wanted, the rest follows.
+/// A builder that starts from the partition's current state. Callers set the target fields, and `record`
+/// derives the rest.
 #[derive(Debug)]
 pub(super) struct PartitionChange<'a> {
     rules: &'a ReplicationRules<'a>,
@@ -39,11 +40,11 @@ pub(super) struct PartitionChange<'a> {
     pub(super) adding: Vec<i32>,
     pub(super) removing: Vec<i32>,
     pub(super) recovery_state: i8,
-    /// The directory that a replica lies in now.
+    /// A replica and its new log directory.
     pub(super) moved: Option<(i32, Uuid)>,
-    /// A broker that may have lost records: it is no longer eligible.
+    /// A broker that may have lost records and is therefore removed from the ELR.
     pub(super) unclean_shutdown: Option<i32>,
-    /// Begins a new leader epoch even if the leader stays.
+    /// Bumps the leader epoch even if the leader does not change.
     pub(super) new_epoch: bool,
 }
 
@@ -71,7 +72,7 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
-    /// The record, or none when nothing changes.
+    /// Builds the record, or returns `None` if nothing changes.
     pub(super) fn record(
         mut self,
         topic_id: Uuid,
@@ -95,7 +96,7 @@ impl<'a> PartitionChange<'a> {
         (record != nothing).then_some(record)
     }
 
-    /// A reassignment ends once the replicas that stay are in sync.
+    /// Completes a reassignment once the adding replicas are in the ISR.
     fn complete_reassignment(&mut self) {
         if self.adding.is_empty() && self.removing.is_empty() {
             return;
@@ -103,7 +104,8 @@ impl<'a> PartitionChange<'a> {
         let stay = |replicas: &[i32]| without(replicas, &self.removing);
         let (isr, replicas) = (stay(&self.isr), stay(&self.replicas));
         let are_in_sync = |replicas: &[i32]| replicas.iter().all(|replica| isr.contains(replica));
-        // with fewer replicas than before all of them must be, or the in-sync ones would get fewer without need
+        // If the replication factor decreases, wait for all remaining replicas, so that the ISR does not shrink
+        // needlessly.
         let is_smaller = self.adding.len() < self.removing.len();
         if isr.is_empty() || !are_in_sync(&self.adding) || (is_smaller && !are_in_sync(&replicas)) {
             return;
@@ -113,8 +115,8 @@ impl<'a> PartitionChange<'a> {
         self.removing.clear();
     }
 
-    /// Below the minimum of in-sync replicas the high watermark stands still: who leaves then still has every committed
-    /// record, and may lead later.
+    /// Updates the ELR. The high watermark does not advance while the ISR is below `min.insync.replicas`, so a
+    /// replica that leaves it then still has every committed record and may be elected later.
     fn choose_eligible(&mut self) {
         if !self.rules.has_elr() {
             return;
@@ -166,7 +168,8 @@ impl<'a> PartitionChange<'a> {
             let mut before = before.iter();
             before.any(|replica| !after.contains(replica))
         };
-        // followers start anew when the assignment loses a replica, and with old brokers also when the in-sync ones do
+        // Bump the leader epoch when the assignment loses a replica, and with an old `metadata.version` also
+        // when the ISR shrinks.
         let begins_epoch = self.new_epoch
             || loses_replica(&self.before.replicas, &self.replicas)
             || (self.rules.bumps_epoch_on_shrink()
@@ -177,7 +180,7 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
-    /// Who leads, and whether it may lack committed records.
+    /// The elected leader, and whether the election is unclean.
     fn elected(&self) -> (i32, bool) {
         let can_lead = |replica: &i32| self.rules.may_lead(*replica, self.directory(*replica));
         let has_all = |replica: &i32| {
@@ -216,7 +219,7 @@ impl<'a> PartitionChange<'a> {
     fn set_replica_states(&mut self, record: &mut PartitionChangeRecord) {
         let before = self.before;
         if self.rules.has_elr() {
-            // remembers who led last for as long as nobody does
+            // Remember the last leader while the partition is offline.
             if record.leader == NO_LEADER && before.leader != NO_LEADER {
                 record.last_known_elr = changed(&before.last_known_elr, &[before.leader]);
             } else if record.leader >= 0 {
@@ -252,7 +255,7 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
-    /// Where the replica lies then.
+    /// The replica's log directory after the change.
     fn directory(&self, replica: i32) -> Uuid {
         match self.moved {
             Some((moved, directory)) if moved == replica => directory,

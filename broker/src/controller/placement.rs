@@ -1,5 +1,5 @@
-//! Which brokers hold a new partition: chosen by us, or named by the request and checked.
-//! Pure; the crate `placement` has the algorithm.
+//! Replica placement for new partitions: automatic, or a validated manual assignment. Pure; the algorithm is in
+//! the `placement` crate.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::metadata::partition_record::PartitionRecord;
@@ -56,8 +56,7 @@ fn candidate(broker: &BrokerImage) -> Option<placement::Broker<'_>> {
     })
 }
 
-/// Checks the replicas that a request names for one partition; `replication_factor` is that of the
-/// partitions before it.
+/// Validates the manual assignment of one partition. `replication_factor` is that of the preceding partitions.
 ///
 /// # Errors
 /// `InvalidReplicaAssignment` with Kafka's text.
@@ -107,10 +106,10 @@ pub(crate) fn validate_manual(
     }
 }
 
-/// The record of a new partition: in sync are the replicas that are up, the first of them leads.
+/// Builds the record of a new partition. The active replicas form the ISR, and the first of them is the leader.
 ///
 /// # Errors
-/// `InvalidReplicaAssignment` when none of them is up.
+/// `InvalidReplicaAssignment` if no replica is active.
 pub(crate) fn new_partition(
     image: &ClusterImage,
     topic_id: Uuid,

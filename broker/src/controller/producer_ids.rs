@@ -1,5 +1,4 @@
-//! Blocks of producer ids: each broker takes a thousand at a time.
-//! Owns the block rule. Pure.
+//! `AllocateProducerIds`: gives each broker blocks of a thousand producer ids. Pure.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;

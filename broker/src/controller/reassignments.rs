@@ -1,5 +1,5 @@
-//! `AlterPartitionReassignments` and `ListPartitionReassignments`: replicas move to other brokers.
-//! Owns how a reassignment begins and is given up; it ends with the change that brings the last replica in sync. Pure.
+//! `AlterPartitionReassignments` and `ListPartitionReassignments`: starts, cancels and lists reassignments.
+//! `partition_change` completes one when its last replica joins the ISR. Pure.
 
 use std::collections::HashSet;
 
@@ -34,7 +34,7 @@ pub(crate) fn alter_partition_reassignments(
     let mut records: Vec<MetadataRecord> = Vec::new();
     let mut response = AlterPartitionReassignmentsResponse {
         allow_replication_factor_change: may_resize,
-        // as Kafka has it: empty when nothing was asked, else null
+        // As in Kafka, the message is empty for an empty request and null otherwise.
         error_message: request.topics.is_empty().then(String::new),
         ..Default::default()
     };
@@ -95,7 +95,8 @@ fn alter(
     Ok(change.record(topic.id, index).map(MetadataRecord::from))
 }
 
-/// The replicas that are to stay or come stand first; those that are to go stay until the others are in sync.
+/// Starts a reassignment. The target replicas come first; the removing replicas stay until the others are in
+/// sync.
 fn reassigned<'a>(
     rules: &'a ReplicationRules<'a>,
     topic: &TopicImage,
@@ -112,7 +113,7 @@ fn reassigned<'a>(
     change
 }
 
-/// Back to the replicas of before the reassignment.
+/// Cancels a reassignment by reverting to the original replicas.
 fn cancelled<'a>(
     rules: &'a ReplicationRules<'a>,
     topic: &TopicImage,

@@ -1,6 +1,6 @@
-//! Brokers and controllers join: `BrokerRegistration`, `ControllerRegistration`, and the controller's own broker.
-//! Owns the checks, in Kafka's order, and what is left of a broker's former incarnation. Pure.
-//! A broker joins fenced; its heartbeats bring it into service.
+//! `BrokerRegistration` and `ControllerRegistration`. The checks run in Kafka's order, and a broker's previous
+//! incarnation is removed from its partitions. Pure. A broker registers as fenced and is unfenced by its
+//! heartbeats, except for the sole controller's own broker.
 
 use std::collections::HashSet;
 
@@ -24,9 +24,10 @@ use crate::metadata::image::{ClusterImage, METADATA_VERSION, PartitionImage, dir
 use crate::metadata::records::{CONTROLLER_REGISTRATION, DIRECTORIES, MetadataRecord};
 use crate::metadata::refusal::Refusal;
 
-/// Plaintext, TLS, and both with SASL. A record with another number ends every Kafka node that reads it.
+/// `PLAINTEXT`, `SSL`, `SASL_PLAINTEXT` and `SASL_SSL`. A record with any other id crashes every Kafka node
+/// that reads it.
 const SECURITY_PROTOCOLS: std::ops::RangeInclusive<i16> = 0..=3;
-/// Every node keeps every registration, so that nobody may register a novel, or a crowd.
+/// Limits on the size and number of registrations, because every node stores all of them.
 const REGISTRATION_BYTES_MAX: usize = 64 * 1024;
 const NODES_MAX: usize = 10_000;
 
@@ -46,7 +47,7 @@ pub(crate) fn register_broker(
     let id = request.broker_id;
     let mut records = Vec::new();
     match image.brokers.get(&id) {
-        // the same process again: it knows more now, or an answer was lost
+        // The same process is updating its registration, or retrying after a lost response.
         Some(broker) if broker.incarnation_id == request.incarnation_id => {
             record.broker_epoch = broker.epoch;
             record.fenced = broker.fenced;
@@ -55,7 +56,8 @@ pub(crate) fn register_broker(
         _ => {
             records = clean_up(image, request, situation.settings);
             record.broker_epoch = offset_behind(&records, situation.next_offset);
-            // else a late request of the process before it could take its place until its first heartbeat
+            // Start the session now. Otherwise a delayed request from the previous process could replace this
+            // registration before the first heartbeat.
             situation
                 .sessions
                 .heard(id, record.broker_epoch, -1, situation.now);
@@ -65,7 +67,7 @@ pub(crate) fn register_broker(
         broker_epoch: record.broker_epoch,
         ..Default::default()
     };
-    // last, so that a broker asks again if only a part of this is written
+    // The registration comes last, so that the broker retries if only some of the records are written.
     records.push(record.into());
     (records, response)
 }
@@ -79,9 +81,9 @@ fn refused(code: ErrorCode) -> Outcome<BrokerRegistrationResponse> {
     (Vec::new(), response)
 }
 
-/// The broker of the only controller starts: in service with one write, as its former incarnation is gone for sure. What it
-/// alone has needs no record; where others follow it a new leader epoch begins, so that they compare their logs with what
-/// is left of its own.
+/// Registers and unfences the sole controller's own broker in one write, since its previous incarnation is
+/// certainly gone. Its unreplicated partitions need no records. Replicated ones get a new leader epoch, so that
+/// the followers check their logs for divergence.
 fn start_own_broker(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
@@ -122,7 +124,8 @@ fn own_records(
     Ok((epoch, records))
 }
 
-/// A broker's epoch is the offset of its registration, by which it is also known whether the broker has read of it.
+/// The offset after `records`. A broker epoch is the offset of the registration record, which also shows
+/// whether the broker has caught up with it.
 fn offset_behind(records: &[MetadataRecord], next_offset: i64) -> i64 {
     next_offset.saturating_add(i64::try_from(records.len()).unwrap_or(i64::MAX))
 }
@@ -132,7 +135,7 @@ fn was_clean(image: &ClusterImage, request: &BrokerRegistrationRequest) -> bool 
     former.is_some_and(|former| former.epoch == request.previous_broker_epoch)
 }
 
-/// Takes the former incarnation out of all partitions; after an unclean end also out of those that it might lead later.
+/// Removes the previous incarnation from the ISRs, and after an unclean shutdown also from the ELRs.
 fn clean_up(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
@@ -149,7 +152,8 @@ fn clean_up(
     })
 }
 
-/// New epochs for what the broker leads and others follow, and leaders for what has none.
+/// Bumps the leader epoch of the replicated partitions that the broker leads, and elects leaders for offline
+/// partitions.
 fn resume(rules: &ReplicationRules<'_>, own: i32) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
     for topic in rules.image.topics.iter() {
@@ -181,7 +185,7 @@ fn checked_broker(
         broker.incarnation_id != request.incarnation_id
             && sessions.is_alive(broker.id, broker.epoch, situation.now)
     });
-    // another process has the id of this one
+    // Another process is using this node's id.
     let is_foreign = situation.forwarded && request.broker_id == situation.settings.node_id;
     if is_another || is_foreign {
         return Err(ErrorCode::DuplicateBrokerRegistration);
@@ -189,7 +193,7 @@ fn checked_broker(
     checked_record(image, request)
 }
 
-/// The registration of a broker that fulfils what holds for all, checked in Kafka's order.
+/// Runs the checks that apply to every broker, in Kafka's order, and builds the record.
 fn checked_record(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
@@ -255,7 +259,8 @@ fn check_protocols(mut protocols: impl Iterator<Item = i16>) -> Result<(), Error
     }
 }
 
-/// A feature that the broker does not mention it has at level 0 only.
+/// Checks that the broker supports all finalized levels. A feature that it does not list counts as supported at
+/// level 0 only.
 fn check_features(
     image: &ClusterImage,
     features: &[broker_registration_request::Feature],
@@ -281,7 +286,7 @@ fn check_features(
     }
 }
 
-/// Everything but the epoch, which depends on what is written before.
+/// Builds the record without the broker epoch, which depends on the records before it.
 fn registration_record(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,

@@ -1,5 +1,5 @@
-//! `AssignReplicasToDirs`: a broker says in which of its directories its replicas lie.
-//! Owns what follows when that directory is gone. Pure.
+//! `AssignReplicasToDirs`: a broker reports the log directories of its replicas. A replica in an offline or
+//! lost directory leaves the ISR. Pure.
 
 use std::collections::HashSet;
 
@@ -94,7 +94,8 @@ fn assign(
         change.isr = without(&partition.isr, &[broker]);
     }
     if directory == directories::LOST {
-        // Beyond Kafka: the replica is no eligible leader either, and fetches that its former log has sent are fenced.
+        // Unlike in Kafka, the replica also leaves the ELR, and a new leader epoch fences the fetches sent for
+        // its lost log.
         change.unclean_shutdown = Some(broker);
         let is_news =
             partition.directory(broker) != Some(directory) || partition.isr.contains(&broker);

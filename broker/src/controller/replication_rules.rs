@@ -1,5 +1,6 @@
-//! What the cluster says about every change of a partition: who may lead, how many replicas must be in sync, whether a
-//! leader may lack records. Read once for an operation, because it may change ten thousand partitions. Pure.
+//! The cluster state and configs that govern partition changes: which brokers may lead, `min.insync.replicas`,
+//! and unclean leader election. They are read once per operation, which may change ten thousand partitions.
+//! Pure.
 
 use protocol::types::Uuid;
 
@@ -14,17 +15,17 @@ use crate::metadata::image::{
 use crate::metadata::records::DIRECTORIES;
 
 const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
-/// From this level on a leader keeps its epoch when in-sync replicas leave.
+/// From this `metadata.version` on, an ISR shrink does not bump the leader epoch.
 const EPOCH_STAYS_ON_SHRINK: i16 = 12;
 
 #[derive(Debug)]
 pub(super) struct ReplicationRules<'a> {
     pub(super) image: &'a ClusterImage,
-    /// What counts for topics without a value of their own.
+    /// The defaults for topics without an override.
     defaults: Layers,
 }
 
-/// What a topic's configuration says about its partitions.
+/// A topic's effective replication configs.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TopicRules {
     pub(super) min_isr: usize,
@@ -55,7 +56,7 @@ impl<'a> ReplicationRules<'a> {
         }
     }
 
-    /// A change of the partition after something happened to it: a new leader is found by the topic's rules.
+    /// Starts a partition change whose election follows the topic's configs.
     pub(super) fn change<'b>(
         &'b self,
         partition: &'b PartitionImage,
@@ -80,13 +81,13 @@ impl<'a> ReplicationRules<'a> {
         self.image.metadata_version() < EPOCH_STAYS_ON_SHRINK
     }
 
-    /// Whether the broker is active, and has the directory in which its replica lies.
+    /// Whether the broker is active and the replica's directory is online.
     pub(super) fn may_lead(&self, broker: i32, directory: Uuid) -> bool {
         let broker = self.image.brokers.get(&broker);
         broker.is_some_and(|broker| broker.is_active() && broker.has_online(directory))
     }
 
-    /// Where a broker puts a new replica, as far as it can be known.
+    /// The directory in which a broker will put a new replica, if that is known.
     pub(super) fn default_directory(&self, broker: i32) -> Uuid {
         let broker = self.image.brokers.get(&broker);
         broker.map_or(directories::UNASSIGNED, |broker| broker.default_directory())

@@ -1,5 +1,4 @@
-//! `AlterUserScramCredentials`: what users prove their passwords with, stored.
-//! Owns the checks. Pure.
+//! Validates and handles `AlterUserScramCredentials`. Pure.
 
 use std::collections::BTreeMap;
 
@@ -78,10 +77,10 @@ fn delete(image: &ClusterImage, user: &str, mechanism: i8) -> Result<Vec<Metadat
     ])
 }
 
-/// The credential as a record.
+/// Validates a credential and builds its record.
 ///
 /// # Errors
-/// It is not as a client may have it.
+/// The user name, mechanism, iteration count or salted password is invalid.
 pub(crate) fn upsert(wanted: &ScramCredentialUpsertion) -> Result<Vec<MetadataRecord>, Refusal> {
     let mechanism = check(&wanted.name, wanted.mechanism)?;
     let unacceptable = |text: &str| Err(Refusal::new(ErrorCode::UnacceptableCredential, text));

@@ -1,7 +1,6 @@
-//! Which brokers are alive: when the active controller heard from each of them last, and how far each has followed the
-//! metadata log.
-//! Owns the sessions. Pure: the time is a parameter. That of the controller's own broker is never over: it lives and dies
-//! with the controller.
+//! Broker sessions: the time of each broker's last heartbeat, and how far it has applied the metadata log.
+//! Pure: the time is a parameter. The session of the controller's own broker never expires, because they share
+//! a process.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,7 +13,8 @@ struct Session {
     heard: Duration,
     /// Last offset of the metadata log that the broker has applied.
     applied: i64,
-    /// Where the log ended when the broker's leaders had moved: it may stop once all others have read this far.
+    /// The offset of the last leader change of a controlled shutdown. The broker may stop once all others have
+    /// applied it.
     leaders_moved: Option<i64>,
 }
 
@@ -64,7 +64,8 @@ impl Sessions {
         self.brokers.insert(id, session);
     }
 
-    /// The broker stopped, or was told that it may: its id is free at once.
+    /// Ends the session of a broker that has stopped or may stop, so that its id can register again
+    /// immediately.
     pub(crate) fn ended(&mut self, id: i32) {
         self.brokers.remove(&id);
     }
@@ -74,7 +75,7 @@ impl Sessions {
             .is_some_and(|session| now < session.heard + self.timeout)
     }
 
-    /// The broker that is silent for longest of those whose session is over, with its epoch.
+    /// The id and epoch of the expired broker with the oldest heartbeat.
     pub(crate) fn expired(&self, now: Duration) -> Option<(i32, i64)> {
         let silent = self.brokers.iter();
         let silent =
@@ -83,12 +84,12 @@ impl Sessions {
         longest.map(|(id, session)| (*id, session.broker_epoch))
     }
 
-    /// How often to look for sessions that are over.
+    /// How often to check for expired sessions.
     pub(crate) fn look_interval(&self) -> Duration {
         self.timeout / 8
     }
 
-    /// The records that take the leaders off a stopping broker end at `offset`. Told again, the first one counts.
+    /// Records the offset of the last leader change of a controlled shutdown. Only the first call counts.
     pub(super) fn leaders_moved(&mut self, id: i32, offset: i64) {
         if let Some(session) = self.brokers.get_mut(&id) {
             session.leaders_moved.get_or_insert(offset);
@@ -100,7 +101,7 @@ impl Sessions {
             .is_some_and(|session| session.leaders_moved.is_some())
     }
 
-    /// Whether all other active brokers know who leads the partitions of this one now.
+    /// Whether all other active brokers have applied the leader changes of this broker's controlled shutdown.
     pub(super) fn others_know(&self, image: &ClusterImage, id: i32) -> bool {
         let Some(moved) = self
             .brokers
@@ -113,7 +114,7 @@ impl Sessions {
         let others = self
             .brokers
             .iter()
-            // the own one has the metadata from this process
+            // The controller's own broker gets the metadata within the process.
             .filter(|(other, session)| {
                 **other != id && **other != self.own && session.leaders_moved.is_none()
             });

@@ -1,6 +1,5 @@
-//! `CreateTopics`: every rule of it, for all topics of a request.
-//! Owns the order in which the rules are asked, which decides the error that a client sees. Pure.
-//! A topic's records are its `TopicRecord`, its configuration, its partitions, in this order.
+//! Validates and handles `CreateTopics`. The order of the checks determines which error a client sees. Pure. A
+//! topic's records are its `TopicRecord`, its configs and its partitions, in that order.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -24,10 +23,10 @@ use crate::metadata::refusal::Refusal;
 use crate::metadata::topic_names;
 use crate::metadata::topic_names::CollidingTopics;
 
-/// The values of a request field that ask for the broker's default.
+/// The value with which a request field selects the broker's default.
 const DEFAULT: i32 = -1;
 
-/// What the creation of one topic comes to.
+/// A validated new topic.
 struct NewTopic {
     id: Uuid,
     configs: ConfigMap,
@@ -192,7 +191,7 @@ fn check_name(
     }
 }
 
-/// The topic's own configuration; of a key given twice the last one counts.
+/// Validates the topic's config overrides. If a key is repeated, the last value wins.
 fn check_configs(topic: &CreatableTopic) -> Result<ConfigMap, Refusal> {
     let mut configs = ConfigMap::new();
     let mut without_value = Vec::new();
@@ -280,7 +279,8 @@ fn manual_replicas(image: &ClusterImage, topic: &CreatableTopic) -> Result<Vec<V
     Ok(by_partition.into_values().collect())
 }
 
-/// A version-4 id; those whose text begins with a dash are left out, for command lines' sake.
+/// A random version 4 UUID. Ids that begin with a dash are skipped, because they look like command-line
+/// options.
 pub(super) fn new_id(random: Random<'_>) -> Uuid {
     loop {
         let bits = (u128::from(random()) << 64) | u128::from(random());

@@ -1,4 +1,4 @@
-//! `UnregisterBroker`: takes a broker that is gone out of the cluster. Pure.
+//! `UnregisterBroker`: removes a broker's registration from the cluster. Pure.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::metadata::unregister_broker_record::UnregisterBrokerRecord;
@@ -30,7 +30,7 @@ pub(crate) fn unregister_broker(
     }
 }
 
-/// Its replicas leave the in-sync ones; the assignments still name it until they are changed.
+/// Removes the broker from all ISRs. Replica assignments still name it until they are changed.
 fn decide(
     image: &ClusterImage,
     id: i32,
@@ -41,7 +41,7 @@ fn decide(
         return Err(Refusal::new(ErrorCode::BrokerIdNotRegistered, text));
     };
     if id == settings.node_id {
-        // Kafka obeys, and serves no partition from then on
+        // Kafka accepts this request, and the broker then serves no partitions.
         let text = format!("Broker ID {id} runs and serves this cluster; stop it first");
         return Err(Refusal::new(ErrorCode::InvalidRequest, text));
     }

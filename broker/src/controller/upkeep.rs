@@ -1,6 +1,5 @@
-//! What the active controller does without being asked: silent brokers are fenced, leaders return to the preferred
-//! replicas, partitions without a leader get an unclean one where that is allowed.
-//! Owns when each is due. Pure: the time is a parameter.
+//! Schedules the active controller's periodic tasks: fencing brokers whose session has expired, preferred
+//! leader rebalancing, and unclean leader election where it is enabled. Pure: the time is a parameter.
 
 use std::time::Duration;
 
@@ -10,12 +9,12 @@ use crate::controller::{ControllerSettings, Situation};
 use crate::metadata::image::ClusterImage;
 use crate::metadata::records::MetadataRecord;
 
-/// More elections than this are made in several steps, so that requests come in between.
+/// The maximum number of elections per step, so that requests are handled in between.
 const ELECTIONS_MAX: usize = 1_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Duty {
-    /// The broker was silent for longer than its session.
+    /// The broker's session has expired.
     FenceBroker(i32),
     BalanceLeaders,
     ElectUncleanLeaders,
@@ -48,13 +47,14 @@ impl Upkeep {
         }
     }
 
-    /// When to ask for the next duty.
+    /// When the next task is due.
     pub(crate) fn next_due(&self) -> Duration {
         let elections = self.balance_at.min(self.elect_at);
         self.look_for_silence_at.min(elections)
     }
 
-    /// One duty that is due and changes something. Ask again once its records are proposed, until there is none.
+    /// Runs one due task that changes something. Call it again after proposing the records, until it returns
+    /// `None`.
     pub(crate) fn next_duty(
         &mut self,
         image: &ClusterImage,

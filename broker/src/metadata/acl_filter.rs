@@ -1,4 +1,4 @@
-//! Which access control entries a filter means, and the `DescribeAcls` answer. Pure.
+//! Matches ACLs against a filter, and builds the `DescribeAcls` response. Pure.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use protocol::messages::describe_acls_response::{
 
 use super::acls::{ANY, Acl, AclsImage, MATCH, covers};
 
-/// In the order of their ids.
+/// The ACLs that match the filter, sorted by id.
 pub(crate) fn matching<'a>(acls: &'a AclsImage, filter: &AclFilter) -> Vec<&'a Acl> {
     let fits = |acl: &&Acl| fits(filter, acl);
     let mut found: Vec<_> = match (&filter.resource_name_filter, filter.pattern_type_filter) {
@@ -26,7 +26,7 @@ pub(crate) fn matching<'a>(acls: &'a AclsImage, filter: &AclFilter) -> Vec<&'a A
     found
 }
 
-/// In everything but the name.
+/// Whether an ACL matches the filter in everything but the resource name.
 fn fits(filter: &AclFilter, acl: &Acl) -> bool {
     let code = |wanted: i8, own: i8| wanted == ANY || wanted == own;
     let text = |wanted: &Option<String>, own: &str| wanted.as_ref().is_none_or(|it| it == own);

@@ -1,4 +1,4 @@
-//! Access control entries as the image holds them, found by the name of a resource; and Kafka's codes for their parts. Pure.
+//! The ACLs of the metadata image, indexed by resource name, and Kafka's codes for their fields. Pure.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,21 +8,21 @@ use protocol::types::Uuid;
 
 use super::buckets::BucketMap;
 
-/// Of every part of an entry: a code that means nothing, and in a filter one that fits all.
+/// Codes that all ACL fields share. `ANY` matches every value in a filter.
 pub(crate) const UNKNOWN: i8 = 0;
 pub(crate) const ANY: i8 = 1;
-/// Pattern types; the first is for filters.
+/// Pattern types. `MATCH` is valid only in filters.
 pub(crate) const MATCH: i8 = 2;
 pub(crate) const LITERAL: i8 = 3;
 pub(crate) const PREFIXED: i8 = 4;
 /// Permission types.
 pub(crate) const DENY: i8 = 2;
 pub(crate) const ALLOW: i8 = 3;
-/// As a literal name or a host it stands for all.
+/// Matches everything when used as a literal name or a host.
 pub(crate) const WILDCARD: &str = "*";
 pub(crate) const CLUSTER_NAME: &str = "kafka-cluster";
 
-/// The names of one part's codes, in their order.
+/// The names of one field's codes, in code order and separated by spaces.
 #[derive(Debug)]
 pub(crate) struct Names(&'static str);
 
@@ -48,7 +48,7 @@ impl Names {
     }
 }
 
-/// The variants are named as Kafka's audit log has them.
+/// A resource type. The variants are named as in Kafka's authorizer log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Resource {
     Topic = 2,
@@ -76,7 +76,7 @@ pub(crate) enum Operation {
     DescribeTokens = 14,
 }
 
-/// Whether an entry's pattern takes in a resource of this name.
+/// Whether an ACL's pattern matches a resource name.
 pub(crate) fn covers(acl: &Acl, name: &str) -> bool {
     match acl.pattern_type {
         LITERAL => acl.resource_name == name || acl.resource_name == WILDCARD,
@@ -88,13 +88,13 @@ pub(crate) fn covers(acl: &Acl, name: &str) -> bool {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct AclsImage {
     by_id: BucketMap<Uuid, Arc<Acl>>,
-    /// By the name in the pattern, in the order of the ids.
+    /// Keyed by the pattern's name. Each list is sorted by id.
     #[expect(
         clippy::rc_buffer,
         reason = "it grows in place while no older image shares it"
     )]
     by_name: BucketMap<Arc<str>, Arc<Vec<Arc<Acl>>>>,
-    /// How many prefixes there are of each length: only those beginnings of a name are looked up.
+    /// The number of prefixed patterns of each length. Only prefixes of these lengths are looked up.
     prefix_lengths: Arc<BTreeMap<usize, usize>>,
 }
 
@@ -114,7 +114,7 @@ impl AclsImage {
         named.flat_map(|named| named.iter()).map(Arc::as_ref)
     }
 
-    /// The entries of a resource, of anybody; some of them perhaps twice.
+    /// The ACLs that apply to a resource, for all principals. Some may appear twice.
     pub(crate) fn of_resource(&self, resource: Resource, name: &str) -> impl Iterator<Item = &Acl> {
         let lengths = self.prefix_lengths.range(..name.len());
         let prefixes = lengths.filter_map(|(length, _)| name.get(..*length));

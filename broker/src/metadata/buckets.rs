@@ -1,6 +1,6 @@
-//! A map for images: cheap to clone, and a change copies one bucket, not the whole map.
-//! Owns: `BucketMap`, a fixed fan-out of reference-counted hash maps. Pure.
-//! Surprise: iteration order is arbitrary; callers that page through names sort them first.
+//! `BucketMap`, a copy-on-write map for images. It is a fixed number of reference-counted hash maps, so a clone
+//! is cheap and a change copies only one bucket. Pure. Iteration order is arbitrary, so callers that page
+//! through names sort them first.
 
 use std::borrow::Borrow;
 use std::collections::HashMap;

@@ -1,4 +1,4 @@
-//! Client quotas as the image holds them, and the `DescribeClientQuotas` answer. Pure.
+//! The client quotas of the metadata image, and the `DescribeClientQuotas` response. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ const MATCH_EXACT: i8 = 0;
 const MATCH_DEFAULT: i8 = 1;
 const MATCH_SPECIFIED: i8 = 2;
 
-/// Whom a quota is for: a name of each type, or `None` for all that have no quota of their own.
+/// A quota entity: a name for each entity type, where `None` is the default entity.
 pub(crate) type QuotaEntity = BTreeMap<String, Option<String>>;
 
 /// The quotas of each entity; an entity without any is absent.
@@ -37,7 +37,7 @@ impl ClientQuotasImage {
         self.entities.is_empty()
     }
 
-    /// Whether no record lies between the two.
+    /// Whether both share the same storage, which means that no quota record was applied in between.
     pub(crate) fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.entities, &other.entities)
     }
@@ -133,7 +133,7 @@ fn entry(entity: &QuotaEntity, values: &BTreeMap<String, f64>) -> EntryData {
     }
 }
 
-/// What an entity must have to be described.
+/// The entity filter of a `DescribeClientQuotas` request.
 #[derive(Debug, Default)]
 struct Filter<'a> {
     /// Types with exactly this name, or with the default.
@@ -190,7 +190,7 @@ impl<'a> Filter<'a> {
         self.exact.contains_key(kind) || self.any.contains(kind)
     }
 
-    /// Strict: the entity has nothing beside what the filter names.
+    /// Whether the entity matches. With `strict`, it must have no entity types beyond those in the filter.
     fn holds(&self, entity: &QuotaEntity, strict: bool) -> bool {
         let exact = |(kind, name): (&&str, &Option<&str>)| {
             entity.get(*kind).map(Option::as_deref) == Some(*name)

@@ -1,6 +1,6 @@
-//! What a configuration key is worth here, and whether a resource may have the values it is given.
-//! Owns the check of a resource's values, in Kafka's words, and the join of the broker's own
-//! layers with the dynamic ones of the image. Pure; keys and precedence are `config`'s.
+//! Resolves and validates config values. It merges the broker's static layers with the image's dynamic configs,
+//! and reports invalid values with Kafka's messages. Pure; the keys and their precedence are defined in
+//! `config`.
 
 use crate::config::describe::{self, Entry};
 use crate::config::layers::Layers;
@@ -12,7 +12,7 @@ use crate::metadata::image::{ClusterImage, ConfigMap, ConfigResource, ResourceTy
 /// Largest value that is stored, as in Kafka.
 const VALUE_BYTES_MAX: usize = 32_767;
 
-/// The values that the broker was started with; everything else is in the table or in the image.
+/// The broker's static configuration. Defaults are in the settings table, and dynamic configs in the image.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ConfigCatalog {
     layers: Layers,
@@ -40,7 +40,7 @@ impl ConfigCatalog {
         }
     }
 
-    /// Every value that some layer gives this broker, the dynamic ones of the image among them.
+    /// All config layers of this broker, including the image's dynamic configs.
     pub(crate) fn layers(&self, image: &ClusterImage, node_id: i32) -> Layers {
         let dynamic = |resource: ConfigResource| {
             image
@@ -55,8 +55,7 @@ impl ConfigCatalog {
     }
 }
 
-/// Every topic key in the order of names, with the value it has for a topic with the configuration
-/// `own` on a broker with these values.
+/// The effective value of every topic config, sorted by name, for a topic with the overrides `own`.
 pub(crate) fn effective_topic(own: &ConfigMap, layers: &Layers) -> Vec<Entry> {
     let mut entries: Vec<Entry> = describe::topic(own, layers).collect();
     entries.sort_unstable_by_key(|entry| entry.setting.name);
@@ -83,7 +82,7 @@ pub(crate) fn check_values(kind: ResourceType, values: &ConfigMap) -> Result<(),
     check_relations(kind, values)
 }
 
-/// Values of one topic that contradict each other.
+/// Rejects topic configs that contradict each other.
 fn check_relations(kind: ResourceType, values: &ConfigMap) -> Result<(), String> {
     let number = |name: &str| {
         let text = values.get(name).map(String::as_str);
@@ -146,7 +145,7 @@ pub(crate) fn check_value(setting: &Setting, value: &str) -> Result<(), String> 
     }
 }
 
-/// Of a list the elements are blamed one by one.
+/// The value to quote in an error message. For a list, that is its first invalid element.
 fn blamed<'a>(setting: &Setting, value: &'a str) -> &'a str {
     match setting.range {
         Range::ListOf(allowed) => value

@@ -1,7 +1,7 @@
-//! From one image to the next: metadata records applied in order.
-//! Owns: `MetadataDelta` and `ImageChange`. Pure and total: a record that does not fit the image is
-//! an error, never a panic, and replaying the same records always gives the same image.
-//! A changed topic is opened once and closed by `finish`, so a topic of n partitions costs n, not n².
+//! `MetadataDelta` applies metadata records to an image in order, and produces the next image and an
+//! `ImageChange`. Pure and total: an invalid record is an error, never a panic, and replaying the same records
+//! always gives the same image. A changed topic is copied once and stored by `finish`, so a topic with n
+//! partitions costs O(n), not O(n²).
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -48,14 +48,14 @@ pub(crate) enum ApplyError {
     ProducerIdWentBack { from: i64, to: i64 },
 }
 
-/// What differs between an image and its predecessor, for those who keep something per topic.
+/// The differences between an image and its predecessor, for components that keep per-topic state.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct ImageChange {
     /// The first image since the process started: everything in it is listed as created.
     pub(crate) initial: bool,
     pub(crate) topics_created: Vec<Arc<TopicImage>>,
     pub(crate) topics_deleted: Vec<Arc<TopicImage>>,
-    /// Topics that were there before, with the number of their first new partition.
+    /// Existing topics that gained partitions, each with the index of its first new partition.
     pub(crate) partitions_added: Vec<(Arc<TopicImage>, i32)>,
     /// Partitions that were there before and whose leader, replicas or epochs changed.
     pub(crate) partitions_changed: Vec<(Arc<TopicImage>, i32)>,
@@ -65,7 +65,7 @@ pub(crate) struct ImageChange {
 }
 
 impl ImageChange {
-    /// What a shard is told first.
+    /// The change that describes a shard's first image.
     pub(crate) fn initial(image: &ClusterImage) -> Self {
         let resources = image.configs.iter().map(|(resource, _)| resource.clone());
         Self {
@@ -79,7 +79,7 @@ impl ImageChange {
     }
 }
 
-/// The image that these records lead to, wherever they will lie in the log.
+/// The image that results from applying `records`. The log position does not advance.
 pub(crate) fn after(
     image: &ClusterImage,
     records: &[MetadataRecord],
@@ -91,7 +91,7 @@ pub(crate) fn after(
     Ok(delta.finish().0)
 }
 
-/// The image with this broker in it.
+/// The image with this broker registration applied.
 pub(crate) fn with_registration(
     image: &ClusterImage,
     record: &RegisterBrokerRecord,
@@ -101,7 +101,7 @@ pub(crate) fn with_registration(
     delta.finish().0
 }
 
-/// A topic under change.
+/// A mutable copy of a topic that this delta changes.
 #[derive(Debug)]
 struct OpenTopic {
     image: TopicImage,
@@ -130,7 +130,7 @@ impl MetadataDelta {
         }
     }
 
-    /// Applies one record, which lies at `position` in the log.
+    /// Applies the record at `position` in the log.
     pub(crate) fn apply(
         &mut self,
         record: &MetadataRecord,
@@ -180,7 +180,8 @@ impl MetadataDelta {
             MetadataRecord::RemoveDelegationToken(record) => {
                 Arc::make_mut(&mut self.image.delegation_tokens).remove(&record.token_id);
             }
-            // the second is what migrated clusters still hold, and means nothing any more
+            // Clusters migrated from ZooKeeper still contain `ZkMigrationState`, which no longer has any
+            // effect.
             MetadataRecord::NoOp(_) | MetadataRecord::ZkMigrationState(_) => {}
             MetadataRecord::BeginTransaction(_)
             | MetadataRecord::EndTransaction(_)
@@ -190,18 +191,18 @@ impl MetadataDelta {
         Ok(())
     }
 
-    /// The level that the log's control records say.
+    /// Sets `kraft.version`, which comes from the log's control records.
     pub(crate) fn set_kraft_version(&mut self, level: i16) {
         self.image.kraft_version = level;
         self.change.features_changed = true;
     }
 
-    /// Moves on over log entries that carry no record.
+    /// Advances the position over entries that are not metadata records.
     pub(crate) fn skip_to(&mut self, position: LogPosition) {
         self.image.applied = position;
     }
 
-    /// Closes the delta: the next image and what changed in it.
+    /// Returns the new image and its changes.
     pub(crate) fn finish(mut self) -> (ClusterImage, ImageChange) {
         for (_, topic) in self.open {
             let OpenTopic {
@@ -226,7 +227,7 @@ impl MetadataDelta {
             }
         }
         self.change.topics_deleted = self.deleted.into_values().collect();
-        // The order of the records is lost in the maps; names give one that is the same everywhere.
+        // The maps lose the order of the records. Sorting by name gives the same order on every node.
         self.change
             .topics_created
             .sort_by(|left, right| left.name.cmp(&right.name));
@@ -357,7 +358,7 @@ impl MetadataDelta {
         }
     }
 
-    /// A record for an existing partition replaces it; a new one must be the next in number.
+    /// Replaces an existing partition, or adds one, which must have the next index.
     fn set_partition(&mut self, record: &PartitionRecord) -> Result<(), ApplyError> {
         let topic = self.open_topic(record.topic_id)?;
         let partitions = topic.image.partitions.len();
@@ -548,7 +549,7 @@ pub(crate) fn merge_partition_change(
     partition.partition_epoch = partition.partition_epoch.saturating_add(1);
 }
 
-/// Records from before there were ids of directories have none: then each replica has the id that stands for that.
+/// Records that predate directory ids have none, so each replica gets `MIGRATING`.
 fn known_directories(given: &[Uuid], replicas: usize) -> Vec<Uuid> {
     if given.iter().all(|id| *id == directories::MIGRATING) {
         vec![directories::MIGRATING; replicas]

@@ -1,4 +1,4 @@
-//! The `DescribeCluster` answers, of brokers and of controllers. Pure.
+//! Builds `DescribeCluster` responses for broker and controller listeners. Pure.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
@@ -18,7 +18,7 @@ pub(crate) fn describe_cluster(
     request: &DescribeClusterRequest,
     context: DescribeContext<'_>,
 ) -> DescribeClusterResponse {
-    // before version 1 there was only one kind of endpoints, which is this one
+    // Version 0 has no endpoint type and implies broker endpoints.
     if let Err(refusal) = check_endpoints(request.endpoint_type, BROKER_ENDPOINTS, 1) {
         return refuse(refusal);
     }
@@ -45,7 +45,7 @@ pub(crate) fn describe_cluster(
     }
 }
 
-/// The answer of a controller's listener: the controllers that have registered there, and which of them leads.
+/// The response on a controller listener: the controllers registered with that listener, and the active one.
 pub(crate) fn describe_controllers(
     image: &ClusterImage,
     request: &DescribeClusterRequest,

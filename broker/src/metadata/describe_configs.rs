@@ -1,5 +1,4 @@
-//! The `DescribeConfigs` answer: every key of a resource with its value, source and synonyms.
-//! Owns which keys each kind of resource shows. Pure.
+//! Builds the `DescribeConfigs` response: each config of a resource with its value, source and synonyms. Pure.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_configs_request::{
@@ -21,11 +20,11 @@ use crate::metadata::topic_names;
 /// The source of a logger's level.
 const DYNAMIC_BROKER_LOGGER: i8 = 6;
 
-/// What the resources of a request are described from.
+/// The state from which a request's resources are described.
 pub(crate) struct Described<'a> {
     image: &'a ClusterImage,
     node_id: i32,
-    /// The broker's own values, which stand behind those of every resource.
+    /// The broker's configs, which are the fallback for every resource.
     layers: Layers,
     loggers: &'a Loggers,
 }
@@ -45,7 +44,7 @@ impl<'a> Described<'a> {
         }
     }
 
-    /// The answer for some resources of a request.
+    /// Builds the response for some of a request's resources.
     pub(crate) fn answer(
         &self,
         request: &DescribeConfigsRequest,
@@ -162,7 +161,7 @@ fn shown(entry: Entry, request: &DescribeConfigsRequest) -> DescribeConfigsResou
     }
 }
 
-/// No keys, or null, asks for all.
+/// An empty or null key list selects all keys.
 fn is_wanted(resource: &DescribeConfigsResource, name: &str) -> bool {
     match &resource.configuration_keys {
         Some(keys) if !keys.is_empty() => keys.iter().any(|key| key == name),

@@ -1,5 +1,4 @@
-//! The `DescribeTopicPartitions` answer: topics in the order of their names, page by page.
-//! Owns the paging. Pure.
+//! Builds the paginated `DescribeTopicPartitions` response, with topics sorted by name. Pure.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +15,8 @@ use crate::metadata::image::{
 };
 use crate::metadata::topic_names;
 
-/// `limit_max` is the broker's own bound of partitions in one answer. Topics that the client may not see are left out.
+/// `limit_max` is the broker's limit on partitions per response. Topics that the client is not authorized to
+/// see are omitted.
 pub(crate) fn describe_topic_partitions(
     image: &ClusterImage,
     request: &DescribeTopicPartitionsRequest,
@@ -73,7 +73,7 @@ pub(crate) fn describe_topic_partitions(
     response
 }
 
-/// A cursor must name one of the topics asked for.
+/// A cursor must name one of the requested topics.
 fn is_among(request: &DescribeTopicPartitionsRequest, name: &str) -> bool {
     request.topics.is_empty() || request.topics.iter().any(|topic| topic.name == name)
 }
@@ -93,7 +93,7 @@ fn refuse_all(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitio
     }
 }
 
-/// The topics asked for, or all of them.
+/// The requested topics, or all topics if the request names none.
 fn names<'a>(
     image: &'a ClusterImage,
     request: &'a DescribeTopicPartitionsRequest,

@@ -1,6 +1,5 @@
-//! The Metadata answer: brokers, topics, leaders, as the clients of one listener see them.
-//! Owns the rules of that answer in all its versions. Pure; creating missing topics is the
-//! caller's decision, with `missing_topics`.
+//! Builds the `Metadata` response in all its versions: the brokers, topics and leaders for the clients of one
+//! listener. Pure; the caller decides on automatic topic creation, using `missing_topics`.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -18,7 +17,7 @@ use crate::metadata::image::{
 };
 use crate::metadata::topic_names;
 
-/// Who asks where.
+/// The broker and listener that received a request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DescribeContext<'a> {
     /// Name of the listener that the request came in on: its endpoints are the ones to return.
@@ -27,8 +26,8 @@ pub(crate) struct DescribeContext<'a> {
     pub(crate) catalog: &'a ConfigCatalog,
 }
 
-/// The named topics that do not exist, may be created on first use, and have a legal name. Internal
-/// ones are for the coordinators to create, with their own number of partitions.
+/// The requested topics that are missing, have a valid name and may be created automatically. Internal topics
+/// are excluded, because the coordinators create them with their own partition counts.
 pub(crate) fn missing_topics<'a>(
     image: &ClusterImage,
     request: &'a MetadataRequest,
@@ -65,7 +64,7 @@ pub(crate) fn describe_topics(
             .iter()
             .map(|topic| known(image, topic, version, context))
             .collect(),
-        // Version 0 has no null: all topics are asked for by naming none.
+        // Version 0 has no null array, so an empty one requests all topics.
         Some(topics) if topics.is_empty() && version == 0 => image
             .topics
             .iter()
@@ -82,7 +81,7 @@ pub(crate) fn describe_topics(
     }
 }
 
-/// Ids in a request are for version 12 and later; a topic must be named one way or the other.
+/// Topic ids require version 12 or later, and each topic needs a name or an id.
 fn malformed(request: &MetadataRequest, version: i16) -> Option<ErrorCode> {
     let topics = request.topics.as_deref().unwrap_or_default();
     let by_id = |topic: &MetadataRequestTopic| topic.name.is_none() || !topic.topic_id.is_zero();
@@ -110,7 +109,8 @@ fn refuse_all(request: &MetadataRequest, code: ErrorCode) -> MetadataResponse {
     }
 }
 
-/// Kafka names a random live broker as the controller, so that clients spread their requests.
+/// Kafka reports a random live broker as the controller, to spread client requests. Here a broker reports
+/// itself if it is active.
 pub(super) fn controller_id(image: &ClusterImage, node_id: i32) -> i32 {
     let is_usable = image.usable_brokers().any(|broker| broker.id == node_id);
     if is_usable {
@@ -143,7 +143,7 @@ fn asked_for(
     context: DescribeContext<'_>,
 ) -> Vec<MetadataResponseTopic> {
     let mut seen = HashSet::new();
-    // one id makes it a request by ids: names beside it do not count
+    // If any topic has an id, topics given only by name are ignored.
     let by_id = topics.iter().any(|topic| !topic.topic_id.is_zero());
     let once = topics
         .iter()
@@ -212,11 +212,11 @@ fn describe_partition(
     let reachable = leader_is_reachable(image, partition, listener);
     let error = match reachable {
         Ok(()) => ErrorCode::None,
-        // The more telling error came with version 6.
+        // `LISTENER_NOT_FOUND` exists since version 6.
         Err(ErrorCode::ListenerNotFound) if version < 6 => ErrorCode::LeaderNotAvailable,
         Err(code) => code,
     };
-    // The first version lists only brokers that it also describes.
+    // Version 0 lists only the replicas whose brokers are in the response.
     let listed = |replicas: &[i32]| -> Vec<i32> {
         let replicas = replicas.iter().copied();
         replicas
@@ -263,7 +263,7 @@ fn leader_is_reachable(
     }
 }
 
-/// Replicas on brokers that are gone, fenced, or without this listener, and those whose directory is gone.
+/// The replicas whose broker is unregistered, fenced or without this listener, or whose directory is offline.
 pub(super) fn offline_replicas(
     image: &ClusterImage,
     partition: &PartitionImage,

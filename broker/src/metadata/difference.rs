@@ -1,6 +1,6 @@
-//! What differs between two images when no records lead from one to the other: after a snapshot, or after a time in
-//! which the shards were not told. Pure.
-//! A topic is deleted only when its id is gone, because its files go with it.
+//! Compares two images when the records between them are unavailable: after loading a snapshot, or after a
+//! period without publishing. Pure. A topic counts as deleted only if its id is gone, because deletion removes
+//! its files.
 
 use std::sync::Arc;
 

@@ -1,7 +1,6 @@
-//! The cluster as one immutable value: what every shard reads and no one changes in place.
-//! Owns: `ClusterImage` and its parts. Pure.
-//! A new image shares with the previous one everything that did not change, so a clone costs a few
-//! reference counts. Only `delta` makes a new one, from metadata records.
+//! `ClusterImage`, the immutable view of the cluster metadata that every shard reads. Pure. A new image shares
+//! all unchanged parts with its predecessor, so a clone costs a few reference counts. Only `delta` builds new
+//! images, from metadata records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +23,7 @@ pub(crate) const GROUP_OFFSETS_TOPIC: &str = "__consumer_offsets";
 pub(crate) const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 pub(crate) const SHARE_STATE_TOPIC: &str = "__share_group_state";
 pub(crate) const METADATA_TOPIC: &str = "__cluster_metadata";
-/// Every cluster has the same.
+/// The same in every cluster.
 pub(crate) const METADATA_TOPIC_ID: Uuid = Uuid::from_u128(1);
 
 pub(crate) const METADATA_VERSION: &str = "metadata.version";
@@ -38,7 +37,7 @@ pub(crate) fn is_internal_topic(name: &str) -> bool {
     )
 }
 
-/// Where the last applied record lies in the metadata log.
+/// The position of the last applied record in the metadata log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct LogPosition {
     pub(crate) offset: i64,
@@ -58,13 +57,13 @@ pub(crate) struct ClusterImage {
     /// Kafka's form: 22 characters of base64url. It is not a record: `meta.properties` holds it.
     pub(crate) cluster_id: Arc<str>,
     pub(crate) brokers: Arc<BTreeMap<i32, Arc<BrokerImage>>>,
-    /// As they registered themselves. Nodes before `metadata.version` 15 do not.
+    /// The controller registrations, which exist from `metadata.version` 15.
     pub(crate) controllers: Arc<BTreeMap<i32, RegisterControllerRecord>>,
     pub(crate) topics: TopicsImage,
     pub(crate) configs: ConfigsImage,
     /// Finalized level of each feature; a feature at level 0 is absent.
     pub(crate) features: Arc<BTreeMap<Arc<str>, i16>>,
-    /// Level of `kraft.version`, which is no metadata record: control records of the log say it.
+    /// The level of `kraft.version`, which comes from control records rather than metadata records.
     pub(crate) kraft_version: i16,
     pub(crate) client_quotas: ClientQuotasImage,
     pub(crate) scram_credentials: ScramCredentialsImage,
@@ -136,7 +135,7 @@ impl ClusterImage {
         features.map(|(name, level)| (&**name, *level)).chain(kraft)
     }
 
-    /// The same cluster with one broker changed: what a rule decides on before the change is written.
+    /// A copy with one broker changed, so that the controller can plan a change before writing it.
     pub(crate) fn with_broker(&self, id: i32, change: impl FnOnce(&mut BrokerImage)) -> Self {
         let mut image = self.clone();
         if let Some(broker) = Arc::make_mut(&mut image.brokers).get_mut(&id) {
@@ -145,7 +144,7 @@ impl ClusterImage {
         image
     }
 
-    /// Whether this incarnation of the broker is the present one.
+    /// Whether `epoch` is the broker's current registration.
     pub(crate) fn is_registered(&self, broker: i32, epoch: i64) -> bool {
         self.brokers
             .get(&broker)
@@ -165,16 +164,16 @@ impl ClusterImage {
     }
 }
 
-/// Ids that stand for a directory that has none, or is not known.
+/// Reserved directory ids, as in Kafka's `DirectoryId`.
 pub(crate) mod directories {
     use protocol::types::Uuid;
 
-    /// From before there were ids of directories.
+    /// The replica predates directory ids.
     pub(crate) const MIGRATING: Uuid = Uuid::from_u128(0);
-    /// The broker has not said yet which one it chose.
+    /// The broker has not reported the replica's directory yet.
     pub(crate) const UNASSIGNED: Uuid = Uuid::from_u128(1);
     pub(crate) const LOST: Uuid = Uuid::from_u128(2);
-    /// Ids below are no directory's.
+    /// Ids below this value are reserved.
     pub(crate) const RESERVED: u128 = 100;
 }
 
@@ -189,7 +188,7 @@ pub(crate) struct BrokerImage {
     pub(crate) fenced: bool,
     pub(crate) in_controlled_shutdown: bool,
     pub(crate) log_dirs: Vec<Uuid>,
-    /// Directories that take no new partitions; `None` where the broker has not said yet.
+    /// Directories that accept no new partitions. `None` until the broker has reported them.
     pub(crate) cordoned_log_dirs: Option<Vec<Uuid>>,
 }
 
@@ -199,17 +198,17 @@ impl BrokerImage {
         !self.fenced && !self.in_controlled_shutdown
     }
 
-    /// Whether a replica can lie in the directory: it is there, or not known yet.
+    /// Whether the directory is online. A directory that is not known yet counts as online.
     pub(crate) fn has_online(&self, directory: Uuid) -> bool {
         match directory {
             directories::MIGRATING | directories::UNASSIGNED => true,
             directories::LOST => false,
-            // registered before there were ids of directories
+            // A registration that predates directory ids lists none.
             _ => self.log_dirs.is_empty() || self.log_dirs.contains(&directory),
         }
     }
 
-    /// Where the broker puts a new replica, as far as that can be known.
+    /// The directory in which the broker will put a new replica, if that is known.
     pub(crate) fn default_directory(&self) -> Uuid {
         match self.log_dirs[..] {
             [] => directories::MIGRATING,
@@ -359,7 +358,7 @@ impl PartitionImage {
     }
 }
 
-/// What a configuration belongs to, with Kafka's numbers of the resource types.
+/// The type of a config resource. `code` gives Kafka's id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum ResourceType {
     Topic,
@@ -392,7 +391,7 @@ impl ResourceType {
     }
 }
 
-/// The empty name of a broker resource stands for all brokers.
+/// A config resource. A broker resource with an empty name is the cluster-wide default.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ConfigResource {
     pub(crate) kind: ResourceType,

@@ -1,5 +1,5 @@
-//! The cluster's metadata as every shard sees it: the image, what changes it, what describes it.
-//! All pure; the log of the records and the thread that owns it are in `control`.
+//! The cluster metadata that every shard reads: the image, the records that change it, and the responses that
+//! describe it. All pure; the metadata log and its thread are in `quorum`.
 
 pub(crate) mod acl_filter;
 pub(crate) mod acls;

@@ -1,7 +1,6 @@
-//! One record of the metadata log: Kafka's record types in Kafka's frame.
-//! Owns: `MetadataRecord`, its encoding and its decoding. Pure.
-//! A frame is three unsigned varints (frame version 1, record type, record version) and the message;
-//! a type or version unknown here is an error, because skipping it would silently lose state.
+//! `MetadataRecord` and its encoding: Kafka's metadata record types in Kafka's framing. Pure. A frame is three
+//! unsigned varints (frame version 1, record type, record version) followed by the message. An unknown type or
+//! version is an error, because skipping it would silently lose state.
 
 use bytes::Bytes;
 use protocol::codec::{DecodeError, Message, Reader, Writer};
@@ -46,8 +45,9 @@ pub(crate) enum RecordError {
     TrailingBytes { key: u32, bytes: usize },
 }
 
-/// Declares the enum with, for each record type, its key and the levels of `metadata.version` that brought versions 1, 2
-/// and so on. Every version is read; written is the newest that the finalized level allows, as older nodes read no other.
+/// Declares the enum. Each record type has its key and the `metadata.version` levels that introduced its
+/// versions 1, 2 and so on. All versions can be read. The newest one that the finalized level allows is
+/// written, because older nodes cannot read later ones.
 macro_rules! metadata_records {
     ($($variant:ident($message:ty) = $key:literal, $levels:expr;)*) => {
         #[derive(Clone, Debug, PartialEq)]
@@ -101,7 +101,7 @@ macro_rules! metadata_records {
     };
 }
 
-/// The version of a record at this level, as both encoders take it.
+/// The record version for this `metadata.version`, as `i16` for the message and as `u32` for the frame.
 fn version_at(metadata_version: i16, levels: &[i16]) -> (i16, u32) {
     let reached = levels.iter().filter(|level| metadata_version >= **level);
     reached.fold((0, 0), |(short, version), _| (short + 1, version + 1))

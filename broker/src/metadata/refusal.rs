@@ -1,11 +1,10 @@
-//! Why a part of a request about the cluster's metadata is refused. Pure.
+//! The error for one item of a metadata request. Pure.
 
 use protocol::error_code::ErrorCode;
 
 const OPERATION_TOO_LARGE: &str = "Unable to perform excessively large batch operation.";
 
-/// Why one topic or one resource of a request was refused: Kafka's code and, where Kafka has one,
-/// its text.
+/// Why a topic or resource of a request was rejected: Kafka's error code and, where Kafka has one, its message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Refusal {
     pub(crate) code: ErrorCode,

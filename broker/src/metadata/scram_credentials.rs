@@ -1,5 +1,5 @@
-//! SCRAM credentials as the image holds them, and the `DescribeUserScramCredentials` answer, which
-//! tells mechanisms and iterations only. Pure.
+//! The SCRAM credentials of the metadata image, and the `DescribeUserScramCredentials` response, which reveals
+//! only mechanisms and iteration counts. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -66,7 +66,7 @@ impl ScramCredentialsImage {
     }
 }
 
-/// No users, or null, asks for all.
+/// An empty or null user list selects all users.
 pub(crate) fn describe_user_scram_credentials(
     image: &ScramCredentialsImage,
     request: &DescribeUserScramCredentialsRequest,

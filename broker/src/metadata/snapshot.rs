@@ -1,5 +1,5 @@
-//! An image as the records that build it, for the snapshots of the metadata log.
-//! Pure. Applied to an empty image they give an equal one, position aside: a test holds this.
+//! Converts an image to the records of a metadata snapshot. Pure. Applying them to an empty image gives an
+//! equal image apart from its position, which a test checks.
 
 use protocol::messages::metadata::config_record::ConfigRecord;
 use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
@@ -14,8 +14,8 @@ use protocol::types::Uuid;
 use crate::metadata::image::{BrokerImage, ClusterImage, METADATA_VERSION, PartitionImage};
 use crate::metadata::records::MetadataRecord;
 
-/// In Kafka's order. `metadata.version` comes first, as it decides the versions of the rest; topics in the order of their
-/// names.
+/// The records in Kafka's order. `metadata.version` comes first, because it determines the versions of the
+/// others. Topics are sorted by name.
 pub(crate) fn image_records(image: &ClusterImage) -> Vec<MetadataRecord> {
     let mut records = feature_records(image);
     let brokers = image.brokers.values();

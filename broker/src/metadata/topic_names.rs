@@ -1,5 +1,4 @@
-//! Which topic names are legal, and which two cannot live together.
-//! Owns the name rules. Pure.
+//! Validates topic names and detects collisions between them. Pure.
 
 use std::collections::{HashMap, HashSet};
 
@@ -37,8 +36,8 @@ fn is_legal(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-')
 }
 
-/// The existing topics whose names are those of a request but for `.` against `_`: metric names of the
-/// two would be the same. Looked up for all names of the request at once.
+/// The existing topics whose names differ from a requested name only in `.` versus `_`, so that their metric
+/// names would collide. All names of a request are looked up at once.
 pub(crate) struct CollidingTopics<'a>(HashMap<String, &'a TopicImage>);
 
 impl<'a> CollidingTopics<'a> {

@@ -1,5 +1,5 @@
-//! Metadata transactions: records between a Begin and an End count together, or not at all after an Abort.
-//! Owns what is held back meanwhile, over as many batches as it takes. Pure.
+//! Metadata transactions: the records between Begin and End are applied atomically, or discarded on Abort. They
+//! are buffered until then, across any number of batches. Pure.
 
 use crate::metadata::delta::{ApplyError, MetadataDelta};
 use crate::metadata::image::LogPosition;
@@ -11,12 +11,14 @@ pub(crate) struct MetadataTransactions {
 }
 
 impl MetadataTransactions {
-    /// No snapshot is taken while one is open: the image lacks what the log has.
+    /// Whether a transaction is open. No snapshot is taken meanwhile, because the image lacks the buffered
+    /// records.
     pub(crate) fn is_open(&self) -> bool {
         self.held_back.is_some()
     }
 
-    /// Applies a record of the log, or holds it back; the image's position stands still meanwhile.
+    /// Applies a record, or buffers it within a transaction, during which the image's position does not
+    /// advance.
     pub(crate) fn apply(
         &mut self,
         delta: &mut MetadataDelta,
