@@ -29,25 +29,25 @@ pub(crate) fn create_acls(
     let names: HashSet<_> = request
         .creations
         .iter()
-        .map(|it| &it.resource_name)
+        .map(|creation| &creation.resource_name)
         .collect();
     let existing = names.into_iter().flat_map(|name| image.acls.named(name));
     let mut known: HashSet<_> = existing
-        .map(|it| {
+        .map(|acl| {
             (
                 [
-                    it.resource_type,
-                    it.pattern_type,
-                    it.operation,
-                    it.permission_type,
+                    acl.resource_type,
+                    acl.pattern_type,
+                    acl.operation,
+                    acl.permission_type,
                 ],
-                [&it.resource_name, &it.principal, &it.host],
+                [&acl.resource_name, &acl.principal, &acl.host],
             )
         })
         .collect();
     let (mut records, mut response) = (Vec::new(), CreateAclsResponse::default());
-    for it in &request.creations {
-        if let Err(text) = check(it) {
+    for creation in &request.creations {
+        if let Err(text) = check(creation) {
             response.results.push(AclCreationResult {
                 error_code: ErrorCode::InvalidRequest.code(),
                 error_message: Some(text),
@@ -56,21 +56,24 @@ pub(crate) fn create_acls(
         }
         response.results.push(AclCreationResult::default());
         let codes = [
-            it.resource_type,
-            it.resource_pattern_type,
-            it.operation,
-            it.permission_type,
+            creation.resource_type,
+            creation.resource_pattern_type,
+            creation.operation,
+            creation.permission_type,
         ];
-        if known.insert((codes, [&it.resource_name, &it.principal, &it.host])) {
+        if known.insert((
+            codes,
+            [&creation.resource_name, &creation.principal, &creation.host],
+        )) {
             let acl = Acl {
                 id: new_id(random),
-                resource_type: it.resource_type,
-                resource_name: it.resource_name.clone(),
-                pattern_type: it.resource_pattern_type,
-                principal: it.principal.clone(),
-                host: it.host.clone(),
-                operation: it.operation,
-                permission_type: it.permission_type,
+                resource_type: creation.resource_type,
+                resource_name: creation.resource_name.clone(),
+                pattern_type: creation.resource_pattern_type,
+                principal: creation.principal.clone(),
+                host: creation.host.clone(),
+                operation: creation.operation,
+                permission_type: creation.permission_type,
             };
             records.push(acl.into());
         }
@@ -142,7 +145,7 @@ pub(crate) fn delete_acls(
             listed += found.len();
             if listed > OPERATION_RECORDS_MAX {
                 let text = format!(
-                    "The filters mean more than {OPERATION_RECORDS_MAX} ACLs; delete them in parts."
+                    "The filters match more than {OPERATION_RECORDS_MAX} ACLs; delete them in parts."
                 );
                 return (
                     Vec::new(),

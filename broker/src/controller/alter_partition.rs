@@ -107,7 +107,7 @@ impl Altering<'_> {
             return Err(ErrorCode::IneligibleReplica);
         }
         if !self.altered.insert((topic_id, index)) {
-            return Err(ErrorCode::InvalidUpdateVersion); // its epoch moves with what was asked before
+            return Err(ErrorCode::InvalidUpdateVersion); // Its earlier entry makes the epoch stale.
         }
         let mut change = self.rules.change(partition, self.rules.of_topic(topic));
         change.recovery_state = asked.leader_recovery_state;

@@ -51,7 +51,7 @@ impl Tokens<'_> {
             renewers: request
                 .renewers
                 .iter()
-                .map(|it| Principal::named(&it.principal_name).to_string())
+                .map(|renewer| Principal::named(&renewer.principal_name).to_string())
                 .collect(),
             issue_timestamp: self.now_ms,
             max_timestamp,
@@ -85,7 +85,7 @@ impl Tokens<'_> {
                 token,
                 self.after(request.renew_period_ms, self.enabled()?.expiry_ms),
             )?;
-            self.check_keeper(token).map(|()| renewed)
+            self.check_owner_or_renewer(token).map(|()| renewed)
         });
         let (records, (error_code, expiry_timestamp_ms)) = outcome(renewed);
         (
@@ -103,7 +103,7 @@ impl Tokens<'_> {
         request: &ExpireDelegationTokenRequest,
     ) -> Outcome<ExpireDelegationTokenResponse> {
         let ended = self.find(&request.hmac).and_then(|token| {
-            self.check_keeper(token)?;
+            self.check_owner_or_renewer(token)?;
             match request.expiry_time_period_ms {
                 ..0 => Ok((removal(token), self.now_ms)),
                 period => self.ending_at(token, self.now_ms.saturating_add(period)),
@@ -135,7 +135,7 @@ impl Tokens<'_> {
             .ok_or(ErrorCode::DelegationTokenNotFound)
     }
 
-    fn check_keeper(&self, token: &DelegationTokenRecord) -> Result<(), ErrorCode> {
+    fn check_owner_or_renewer(&self, token: &DelegationTokenRecord) -> Result<(), ErrorCode> {
         // Only the owner and the renewers qualify. The requester may only describe the token.
         let mut keepers = token.renewers.iter().chain([&token.owner]);
         keepers

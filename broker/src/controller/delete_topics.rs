@@ -51,7 +51,7 @@ pub(crate) fn delete_topics(
             continue;
         }
         if named_twice.contains(&state.topic_id) {
-            continue; // its name is answered
+            continue; // The entry with its name gets the error.
         }
         let found = find(image, state, repeated.contains(&key(state))).and_then(|topic| {
             if named_twice.contains(&topic.id) {

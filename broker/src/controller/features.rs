@@ -134,7 +134,7 @@ pub(crate) fn has_kraft_upgrade(request: &UpdateFeaturesRequest) -> bool {
 pub(crate) fn take_kraft_upgrade(request: &mut UpdateFeaturesRequest) -> Option<i16> {
     let taken = request
         .feature_updates
-        .extract_if(.., |it| is_kraft_upgrade(it));
+        .extract_if(.., |update| is_kraft_upgrade(update));
     taken.map(|update| update.max_version_level).last()
 }
 

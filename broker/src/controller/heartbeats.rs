@@ -28,7 +28,7 @@ pub(crate) fn broker_heartbeat(
 ) -> Outcome<BrokerHeartbeatResponse> {
     let (id, own) = (request.broker_id, situation.settings.node_id);
     let broker = image.brokers.get(&id);
-    let is_foreign = id == own && situation.forwarded; // another process has the id of this one
+    let is_foreign = id == own && situation.forwarded; // Another process is using this node's id.
     let known = broker.filter(|broker| broker.epoch == request.broker_epoch && !is_foreign);
     let Some(broker) = known else {
         let response = BrokerHeartbeatResponse {
@@ -59,7 +59,7 @@ pub(crate) fn broker_heartbeat(
         State::Fenced | State::Unfenced => {}
     }
     let response = BrokerHeartbeatResponse {
-        is_caught_up: has_read_of_itself(broker, request),
+        is_caught_up: has_caught_up(broker, request),
         is_fenced: matches!(next, State::Fenced | State::Stopped),
         should_shut_down: next == State::Stopped,
         ..Default::default()
@@ -68,7 +68,7 @@ pub(crate) fn broker_heartbeat(
 }
 
 /// Whether the broker has caught up with its own registration. Before that it would serve stale metadata.
-fn has_read_of_itself(broker: &BrokerImage, request: &BrokerHeartbeatRequest) -> bool {
+fn has_caught_up(broker: &BrokerImage, request: &BrokerHeartbeatRequest) -> bool {
     request.current_metadata_offset >= broker.epoch
 }
 
@@ -86,12 +86,12 @@ fn next_state(
     if broker.fenced {
         return match (request.want_shut_down, request.want_fence) {
             (true, _) => State::Stopped,
-            (false, false) if has_read_of_itself(broker, request) => State::Unfenced,
+            (false, false) if has_caught_up(broker, request) => State::Unfenced,
             (false, _) => State::Fenced,
         };
     }
     if sessions.is_shutting_down(broker.id, broker.epoch) {
-        return if !leads() && sessions.others_know(image, broker.id) {
+        return if !leads() && sessions.others_have_applied(image, broker.id) {
             State::Stopped
         } else {
             State::ControlledShutdown

@@ -26,7 +26,7 @@ pub(crate) fn alter_configs(
     let keys = request
         .resources
         .iter()
-        .map(|r| (r.resource_type, r.resource_name.as_str()));
+        .map(|resource| (resource.resource_type, resource.resource_name.as_str()));
     let repeated = repeated_resources(keys);
     let mut records = Vec::new();
     let mut responses = Vec::new();

@@ -38,7 +38,7 @@ impl Mutations<'_> {
         for topic in response
             .topics
             .iter_mut()
-            .filter(|it| late.contains(&it.name))
+            .filter(|topic| late.contains(&topic.name))
         {
             *topic = CreatableTopicResult {
                 name: topic.name.clone(),
@@ -66,7 +66,7 @@ impl Mutations<'_> {
         for topic in response
             .results
             .iter_mut()
-            .filter(|it| late.contains(&it.name))
+            .filter(|topic| late.contains(&topic.name))
         {
             topic.error_code = EXCEEDED.code();
         }

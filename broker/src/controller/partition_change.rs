@@ -198,7 +198,7 @@ impl<'a> PartitionChange<'a> {
             && self.rules.has_elr()
             && self.isr.is_empty()
             && self.elr.is_empty()
-            && self.replicas.contains(&last_leader) // a reassignment may have taken it out since
+            && self.replicas.contains(&last_leader) // A reassignment may have removed it.
             && can_lead(&last_leader)
         {
             return (last_leader, true);
@@ -228,7 +228,7 @@ impl<'a> PartitionChange<'a> {
         } else {
             self.elr.clear();
             if self.isr.is_empty() {
-                self.isr.clone_from(&before.isr); // the last one stays
+                self.isr.clone_from(&before.isr); // Without ELR, the last ISR member is kept.
             }
         }
         let is_in_sync = |replica| self.isr.contains(replica);

@@ -55,7 +55,7 @@ pub(crate) fn register_broker(
         }
         _ => {
             records = clean_up(image, request, situation.settings);
-            record.broker_epoch = offset_behind(&records, situation.next_offset);
+            record.broker_epoch = offset_after(&records, situation.next_offset);
             // Start the session now. Otherwise a delayed request from the previous process could replace this
             // registration before the first heartbeat.
             situation
@@ -118,7 +118,7 @@ fn own_records(
     let image = with_registration(&image, &record);
     let rules = ReplicationRules::new(&image, settings);
     records.extend(resume(&rules, request.broker_id));
-    let epoch = offset_behind(&records, situation.next_offset);
+    let epoch = offset_after(&records, situation.next_offset);
     record.broker_epoch = epoch;
     records.push(record.into());
     Ok((epoch, records))
@@ -126,7 +126,7 @@ fn own_records(
 
 /// The offset after `records`. A broker epoch is the offset of the registration record, which also shows
 /// whether the broker has caught up with it.
-fn offset_behind(records: &[MetadataRecord], next_offset: i64) -> i64 {
+fn offset_after(records: &[MetadataRecord], next_offset: i64) -> i64 {
     next_offset.saturating_add(i64::try_from(records.len()).unwrap_or(i64::MAX))
 }
 
@@ -207,7 +207,10 @@ fn checked_record(
     if image.metadata_version() >= DIRECTORIES {
         check_directories(image, request)?;
     }
-    let protocols = request.listeners.iter().map(|l| l.security_protocol);
+    let protocols = request
+        .listeners
+        .iter()
+        .map(|listener| listener.security_protocol);
     check_protocols(protocols)?;
     check_features(image, &request.features)?;
     let record = registration_record(image, request);
@@ -344,7 +347,10 @@ fn checked_controller(
         let text = "The current MetadataVersion is too old to support controller registrations.";
         return Err(Refusal::new(ErrorCode::UnsupportedVersion, text));
     }
-    let protocols = request.listeners.iter().map(|l| l.security_protocol);
+    let protocols = request
+        .listeners
+        .iter()
+        .map(|listener| listener.security_protocol);
     check_protocols(protocols).map_err(Refusal::silent)?;
     let end_points = request.listeners.iter().map(|listener| ControllerEndpoint {
         name: listener.name.clone(),

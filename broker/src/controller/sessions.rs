@@ -85,7 +85,7 @@ impl Sessions {
     }
 
     /// How often to check for expired sessions.
-    pub(crate) fn look_interval(&self) -> Duration {
+    pub(crate) fn check_interval(&self) -> Duration {
         self.timeout / 8
     }
 
@@ -102,7 +102,7 @@ impl Sessions {
     }
 
     /// Whether all other active brokers have applied the leader changes of this broker's controlled shutdown.
-    pub(super) fn others_know(&self, image: &ClusterImage, id: i32) -> bool {
+    pub(super) fn others_have_applied(&self, image: &ClusterImage, id: i32) -> bool {
         let Some(moved) = self
             .brokers
             .get(&id)

@@ -24,7 +24,7 @@ pub(crate) enum Duty {
 pub(crate) struct Upkeep {
     balance_every: Option<Duration>,
     elect_every: Duration,
-    look_for_silence_at: Duration,
+    check_sessions_at: Duration,
     balance_at: Duration,
     elect_at: Duration,
 }
@@ -41,7 +41,7 @@ impl Upkeep {
         Self {
             balance_every,
             elect_every,
-            look_for_silence_at: now,
+            check_sessions_at: now,
             balance_at: balance_every.map_or(Duration::MAX, |every| now + every),
             elect_at: now + elect_every,
         }
@@ -50,7 +50,7 @@ impl Upkeep {
     /// When the next task is due.
     pub(crate) fn next_due(&self) -> Duration {
         let elections = self.balance_at.min(self.elect_at);
-        self.look_for_silence_at.min(elections)
+        self.check_sessions_at.min(elections)
     }
 
     /// Runs one due task that changes something. Call it again after proposing the records, until it returns
@@ -61,7 +61,7 @@ impl Upkeep {
         situation: &mut Situation<'_>,
     ) -> Option<(Duty, Vec<MetadataRecord>)> {
         let (now, settings) = (situation.now, situation.settings);
-        if now >= self.look_for_silence_at {
+        if now >= self.check_sessions_at {
             while let Some((id, epoch)) = situation.sessions.expired(now) {
                 situation.sessions.ended(id);
                 let records = if image.is_registered(id, epoch) {
@@ -73,7 +73,7 @@ impl Upkeep {
                     return Some((Duty::FenceBroker(id), records));
                 }
             }
-            self.look_for_silence_at = now + situation.sessions.look_interval();
+            self.check_sessions_at = now + situation.sessions.check_interval();
         }
         if now >= self.balance_at {
             let records = balance_leaders(image, settings, ELECTIONS_MAX);

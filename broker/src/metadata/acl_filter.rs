@@ -29,7 +29,8 @@ pub(crate) fn matching<'a>(acls: &'a AclsImage, filter: &AclFilter) -> Vec<&'a A
 /// Whether an ACL matches the filter in everything but the resource name.
 fn fits(filter: &AclFilter, acl: &Acl) -> bool {
     let code = |wanted: i8, own: i8| wanted == ANY || wanted == own;
-    let text = |wanted: &Option<String>, own: &str| wanted.as_ref().is_none_or(|it| it == own);
+    let text =
+        |wanted: &Option<String>, own: &str| wanted.as_ref().is_none_or(|value| value == own);
     code(filter.resource_type_filter, acl.resource_type)
         && (filter.pattern_type_filter == MATCH
             || code(filter.pattern_type_filter, acl.pattern_type))

@@ -42,7 +42,7 @@ pub(crate) enum ApplyError {
     UnknownBroker { id: i32, epoch: i64 },
     #[error("metadata record configures the unknown resource type {code}")]
     UnknownResource { code: i8 },
-    #[error("begin or end of a metadata transaction where there can be none")]
+    #[error("unexpected begin or end of a metadata transaction")]
     TransactionOutOfOrder,
     #[error("metadata record moves the next producer id back from {from} to {to}")]
     ProducerIdWentBack { from: i64, to: i64 },
@@ -471,7 +471,7 @@ impl MetadataDelta {
 
     fn set_feature(&mut self, record: &FeatureLevelRecord) {
         if record.name == KRAFT_VERSION {
-            return; // said by control records
+            return; // Control records set this level.
         }
         let features = Arc::make_mut(&mut self.image.features);
         if record.feature_level == 0 {

@@ -24,11 +24,11 @@ use crate::metadata::records::MetadataRecord;
 use crate::quorum::client_requests::ClientRequests;
 use crate::quorum::dead_broker::HeardBroker;
 use crate::quorum::log_batches;
-use crate::quorum::queue::{Envelope, Reply};
+use crate::quorum::queue::{ControllerCall, Reply};
 use crate::quorum::request::{ControlRequest, ControlResponse};
 
 /// A response that is deferred until its records are applied.
-struct Parked {
+struct DeferredResponse {
     /// The offset after its last record, or 0 if it wrote none.
     end: i64,
     reply: Reply,
@@ -43,7 +43,7 @@ pub(super) struct ActiveController {
     sessions: Sessions,
     upkeep: Upkeep,
     clients: ClientRequests,
-    parked: VecDeque<Parked>,
+    deferred: VecDeque<DeferredResponse>,
 }
 
 impl ActiveController {
@@ -64,7 +64,7 @@ impl ActiveController {
             clients: ClientRequests::new(AccessSettings::read(
                 &settings.catalog.layers(image, settings.node_id),
             )),
-            parked: VecDeque::new(),
+            deferred: VecDeque::new(),
         }
     }
 
@@ -81,12 +81,12 @@ impl ActiveController {
     /// Handles a request and returns the batches to append. The response is deferred until they are applied.
     pub(super) fn decide(
         &mut self,
-        envelope: Envelope,
+        envelope: ControllerCall,
         settings: &ControllerSettings,
         alone: Option<Alone>,
         random: Random<'_>,
     ) -> Result<Vec<Batch>, ApplyError> {
-        let Envelope {
+        let ControllerCall {
             request,
             listener,
             requester,
@@ -124,7 +124,7 @@ impl ActiveController {
         } else {
             self.end.offset
         };
-        self.parked.push_back(Parked {
+        self.deferred.push_back(DeferredResponse {
             end,
             reply,
             response,
@@ -193,10 +193,12 @@ impl ActiveController {
         let count = records.len();
         match duty {
             Duty::FenceBroker(id) => {
-                tracing::warn!("broker {id} is silent: fenced, {count} metadata records");
+                tracing::warn!(
+                    "fenced broker {id} after heartbeat timeout, {count} metadata records"
+                );
             }
             Duty::BalanceLeaders | Duty::ElectUncleanLeaders => {
-                tracing::info!(?duty, "{count} partitions get another leader");
+                tracing::info!(?duty, "elected new leaders for {count} partitions");
             }
         }
         self.propose(&records).map(Some)
@@ -214,7 +216,10 @@ impl ActiveController {
         }
         self.proposed = Arc::new(delta.finish().0);
         let version = self.proposed.metadata_version();
-        let encoded: Vec<Bytes> = records.iter().map(|it| it.encode(version)).collect();
+        let encoded: Vec<Bytes> = records
+            .iter()
+            .map(|record| record.encode(version))
+            .collect();
         let batches = log_batches::encode(&encoded, self.end, clock::now_ms());
         if let Some(last) = batches.last() {
             self.end = last.end();
@@ -237,17 +242,20 @@ impl ActiveController {
     }
 
     /// Sends responses in request order, each once its records are applied.
-    pub(super) fn answer_applied(&mut self, applied: i64) {
-        while let Some(parked) = self.parked.pop_front_if(|parked| parked.end <= applied) {
-            (parked.reply)(parked.response);
+    pub(super) fn send_applied_responses(&mut self, applied: i64) {
+        while let Some(deferred) = self
+            .deferred
+            .pop_front_if(|deferred| deferred.end <= applied)
+        {
+            (deferred.reply)(deferred.response);
         }
     }
 
     /// Fails all deferred responses. Whether their records commit is up to the next active controller, if there
     /// is one.
-    pub(super) fn give_up(&mut self) {
-        for parked in self.parked.drain(..) {
-            (parked.reply)(ControlResponse::Unavailable);
+    pub(super) fn fail_deferred_responses(&mut self) {
+        for deferred in self.deferred.drain(..) {
+            (deferred.reply)(ControlResponse::Unavailable);
         }
     }
 }

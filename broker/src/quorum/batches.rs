@@ -63,7 +63,7 @@ pub(super) fn for_quorum(records: &Bytes) -> Result<Vec<raft::Batch>, BatchFault
             for record in RecordIter::new(&batch.payload) {
                 let control = record
                     .ok()
-                    .and_then(|it| ControlRecord::from_record(&it).ok());
+                    .and_then(|record| ControlRecord::from_record(&record).ok());
                 let Some(control) = control.ok_or(BatchFault::Control)? else {
                     continue;
                 };

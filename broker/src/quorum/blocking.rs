@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 pub(crate) async fn run<R: Send + 'static>(work: impl FnOnce() -> R + Send + 'static) -> R {
     if !super::executor::is_glommio() {
-        return work(); // the thread has no other task
+        return work(); // Blocking is harmless: the thread has no other task.
     }
     let caught = || catch_unwind(AssertUnwindSafe(work));
     match glommio::executor().spawn_blocking(caught).await {

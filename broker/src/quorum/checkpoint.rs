@@ -15,7 +15,7 @@ const BATCH_RECORDS: usize = 1_000;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CheckpointError {
-    #[error("metadata snapshot is damaged at byte {position}")]
+    #[error("metadata snapshot is corrupt at byte {position}")]
     Damaged { position: usize },
     #[error("metadata snapshot has no footer: it was not finished")]
     Unfinished,

@@ -19,7 +19,7 @@ use crate::security::principal::Requester;
 pub(super) struct ClientRequests {
     settings: AccessSettings,
     mutations: Buckets,
-    look_at_tokens_at: Duration,
+    check_tokens_at: Duration,
 }
 
 impl ClientRequests {
@@ -27,7 +27,7 @@ impl ClientRequests {
         Self {
             settings,
             mutations: Buckets::default(),
-            look_at_tokens_at: Duration::ZERO,
+            check_tokens_at: Duration::ZERO,
         }
     }
 
@@ -91,10 +91,7 @@ impl ClientRequests {
 
     /// The time of the next check for expired tokens.
     pub(super) fn next_due(&self) -> Option<Duration> {
-        self.settings
-            .tokens
-            .as_ref()
-            .map(|_| self.look_at_tokens_at)
+        self.settings.tokens.as_ref().map(|_| self.check_tokens_at)
     }
 
     /// Returns the records that remove expired tokens, if a check is due and finds any.
@@ -107,10 +104,10 @@ impl ClientRequests {
             .settings
             .tokens
             .as_ref()
-            .filter(|_| now >= self.look_at_tokens_at)?;
+            .filter(|_| now >= self.check_tokens_at)?;
         let records = remove_expired(image, clock::now_ms());
         if records.is_empty() {
-            self.look_at_tokens_at = now + tokens.check_interval;
+            self.check_tokens_at = now + tokens.check_interval;
             return None;
         }
         Some(records)

@@ -31,9 +31,9 @@ const OF_MILLRACE: [&str; 2] = ["journal-0", "inventory"];
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DataDirsError {
     #[error(
-        "{} is a data directory of Apache Kafka; it is left as it is. Give Millrace a directory of its own (log.dirs, \
-         metadata.log.dir, or --data DIR) and copy the topics from the running Kafka with MirrorMaker 2; a later version \
-         takes them over by joining Kafka's cluster", path.display()
+        "{} is a data directory of Apache Kafka; it was left unchanged. Give Millrace its own directory (log.dirs, \
+         metadata.log.dir, or --data DIR). To migrate, join Kafka's KRaft cluster with process.roles=broker and reassign \
+         the partitions, or copy the topics with MirrorMaker 2", path.display()
     )]
     Kafka { path: PathBuf },
     #[error(
@@ -71,7 +71,7 @@ pub(crate) enum DataDirsError {
     },
 }
 
-/// Who wrote the metadata log in a directory.
+/// Which implementation wrote a directory's metadata log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum MetadataOf {
     /// There is none, or it is empty.
@@ -97,7 +97,7 @@ struct Found {
 
 /// Why `validate` rejects the directories.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Objection {
+enum Rejection {
     KafkasData,
     KafkasMetadata,
     NoMetadata { partition: String },
@@ -106,22 +106,22 @@ enum Objection {
 }
 
 /// Decides whether the broker may start. `metadata` is `None` if the metadata log is in the data directory.
-fn judge(data: &Found, metadata: Option<&Found>) -> Result<(), Objection> {
+fn validate(data: &Found, metadata: Option<&Found>) -> Result<(), Rejection> {
     if data.is_kafkas && !data.is_ours {
-        return Err(Objection::KafkasData);
+        return Err(Rejection::KafkasData);
     }
     match metadata.unwrap_or(data).metadata {
-        MetadataOf::Kafka => return Err(Objection::KafkasMetadata),
+        MetadataOf::Kafka => return Err(Rejection::KafkasMetadata),
         MetadataOf::Millrace if metadata.is_some() && !data.is_marked => {
-            return Err(Objection::NoData);
+            return Err(Rejection::NoData);
         }
         MetadataOf::Millrace => return Ok(()),
         MetadataOf::Nobody => {}
     }
     match &data.partition {
-        _ if data.is_kafkas => Err(Objection::KafkasData),
-        _ if data.metadata == MetadataOf::Millrace => Err(Objection::Moved),
-        Some(partition) => Err(Objection::NoMetadata {
+        _ if data.is_kafkas => Err(Rejection::KafkasData),
+        _ if data.metadata == MetadataOf::Millrace => Err(Rejection::Moved),
+        Some(partition) => Err(Rejection::NoMetadata {
             partition: partition.clone(),
         }),
         None => Ok(()),
@@ -135,7 +135,7 @@ fn judge(data: &Found, metadata: Option<&Found>) -> Result<(), Objection> {
 /// The directories are rejected or unreadable. The message of a rejection gives the remedy.
 pub(crate) fn check(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
     let found = |path: &Path| {
-        look_at(path).map_err(|source| DataDirsError::Io {
+        inspect(path).map_err(|source| DataDirsError::Io {
             path: path.to_owned(),
             source,
         })
@@ -146,19 +146,19 @@ pub(crate) fn check(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
         false => Some(found(metadata)?),
     };
     let (data, metadata) = (data.to_owned(), metadata.to_owned());
-    match judge(&of_data, of_metadata.as_ref()) {
+    match validate(&of_data, of_metadata.as_ref()) {
         // A data directory that has never served adopts any metadata.
         Ok(()) if of_metadata.is_some() && of_data.is_ours => check_identity(&data, &metadata),
         Ok(()) => Ok(()),
-        Err(Objection::KafkasData) => Err(DataDirsError::Kafka { path: data }),
-        Err(Objection::KafkasMetadata) => Err(DataDirsError::Kafka { path: metadata }),
-        Err(Objection::NoMetadata { partition }) => Err(DataDirsError::NoMetadata {
+        Err(Rejection::KafkasData) => Err(DataDirsError::Kafka { path: data }),
+        Err(Rejection::KafkasMetadata) => Err(DataDirsError::Kafka { path: metadata }),
+        Err(Rejection::NoMetadata { partition }) => Err(DataDirsError::NoMetadata {
             data,
             partition,
             metadata,
         }),
-        Err(Objection::Moved) => Err(DataDirsError::Moved { data, metadata }),
-        Err(Objection::NoData) => Err(DataDirsError::NoData { data, metadata }),
+        Err(Rejection::Moved) => Err(DataDirsError::Moved { data, metadata }),
+        Err(Rejection::NoData) => Err(DataDirsError::NoData { data, metadata }),
     }
 }
 
@@ -169,7 +169,7 @@ pub(crate) fn check(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
 /// The directory is Kafka's, or cannot be read.
 pub(crate) fn check_joining(data: &Path) -> Result<(), DataDirsError> {
     let path = data.to_owned();
-    match look_at(data) {
+    match inspect(data) {
         Ok(found) if found.is_kafkas && !found.is_ours => Err(DataDirsError::Kafka { path }),
         Ok(_) => Ok(()),
         Err(source) => Err(DataDirsError::Io { path, source }),
@@ -178,11 +178,12 @@ pub(crate) fn check_joining(data: &Path) -> Result<(), DataDirsError> {
 
 /// Rejects an additional log directory that holds Millrace partitions when there is no metadata log. Read-only.
 pub(crate) fn check_known(further: &Path, metadata: &Path) -> Result<(), DataDirsError> {
-    let partition = look_at(further)
+    let partition = inspect(further)
         .ok()
-        .filter(|it| it.is_ours)
-        .and_then(|it| it.partition);
-    match partition.filter(|_| look_at(metadata).is_ok_and(|it| it.metadata == MetadataOf::Nobody))
+        .filter(|found| found.is_ours)
+        .and_then(|found| found.partition);
+    match partition
+        .filter(|_| inspect(metadata).is_ok_and(|found| found.metadata == MetadataOf::Nobody))
     {
         Some(partition) => Err(DataDirsError::NoMetadata {
             data: further.to_owned(),
@@ -237,7 +238,7 @@ fn identity(path: &Path) -> Result<Option<MetaProperties>, DataDirsError> {
     })
 }
 
-fn look_at(path: &Path) -> io::Result<Found> {
+fn inspect(path: &Path) -> io::Result<Found> {
     let has = |name: &&str| path.join(name).exists();
     let mut found = Found {
         is_marked: has(&MARK) || OF_MILLRACE.iter().any(has),

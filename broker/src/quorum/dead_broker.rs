@@ -29,9 +29,9 @@ const REFUSALS: u32 = 2;
 const BETWEEN_TRIES: Duration = Duration::from_millis(200);
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
 /// The maximum number of concurrent probes. Further brokers are left to the session timeout.
-const LOOKS_MAX: u32 = 16;
+const PROBES_MAX: u32 = 16;
 
-static LOOKS: AtomicU32 = AtomicU32::new(0);
+static PROBES_IN_FLIGHT: AtomicU32 = AtomicU32::new(0);
 
 /// A broker id and the broker epoch of its heartbeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,7 +111,7 @@ pub(crate) fn look_for_broker(
 ) {
     let endpoints = broker.endpoints.iter();
     let addresses = endpoints.map(|endpoint| (endpoint.host.clone(), endpoint.port));
-    look_for(
+    start_probe(
         control,
         broker,
         addresses.collect(),
@@ -121,10 +121,10 @@ pub(crate) fn look_for_broker(
 
 /// Probes the combined nodes at their controller addresses, which the quorum is known to reach. A newly active
 /// controller has had no heartbeats yet, and the previous leader is likely to be dead.
-pub(crate) fn look_for_controllers(control: &ControlHandle, image: &ClusterImage, own: i32) {
+pub(crate) fn probe_controllers(control: &ControlHandle, image: &ClusterImage, own: i32) {
     for broker in image.brokers.values().filter(|broker| broker.id != own) {
         let addresses = controller_addresses(image, broker.id);
-        look_for(control, broker, addresses, controller_addresses(image, own));
+        start_probe(control, broker, addresses, controller_addresses(image, own));
     }
 }
 
@@ -140,7 +140,7 @@ fn controller_addresses(image: &ClusterImage, id: i32) -> Vec<Address> {
 
 /// Starts a probe. The broker's process listens on `addresses` while it is alive; `own_addresses` are this
 /// controller's.
-fn look_for(
+fn start_probe(
     control: &ControlHandle,
     broker: &BrokerImage,
     addresses: Vec<Address>,
@@ -153,8 +153,8 @@ fn look_for(
     if addresses.is_empty() || broker.fenced || wants_none {
         return;
     }
-    if LOOKS.fetch_add(1, Ordering::Relaxed) >= LOOKS_MAX {
-        LOOKS.fetch_sub(1, Ordering::Relaxed);
+    if PROBES_IN_FLIGHT.fetch_add(1, Ordering::Relaxed) >= PROBES_MAX {
+        PROBES_IN_FLIGHT.fetch_sub(1, Ordering::Relaxed);
         return;
     }
     let control = control.clone();
@@ -162,17 +162,20 @@ fn look_for(
         id: broker.id,
         epoch: broker.epoch,
     };
-    let look = move || {
+    let probe = move || {
         if is_dead(&addresses, &own_addresses) {
-            tracing::warn!("broker {} is dead: nobody listens at its address", heard.id);
-            control.tell(Event::BrokerGone(heard)); // if the queue is full, the session decides
+            tracing::warn!(
+                "broker {} is dead: its listeners refuse connections",
+                heard.id
+            );
+            control.tell(Event::BrokerGone(heard)); // If the queue is full, the session timeout applies.
         }
-        LOOKS.fetch_sub(1, Ordering::Relaxed);
+        PROBES_IN_FLIGHT.fetch_sub(1, Ordering::Relaxed);
     };
     let thread = std::thread::Builder::new().name(String::from("dead-broker"));
-    if let Err(error) = thread.spawn(look) {
-        LOOKS.fetch_sub(1, Ordering::Relaxed);
-        tracing::debug!(%error, "broker {} is not looked for", heard.id);
+    if let Err(error) = thread.spawn(probe) {
+        PROBES_IN_FLIGHT.fetch_sub(1, Ordering::Relaxed);
+        tracing::debug!(%error, "failed to start the probe of broker {}", heard.id);
     }
 }
 

@@ -8,21 +8,21 @@ use runtime::clock;
 use crate::metrics::tally::Tally;
 
 #[derive(Debug, Default)]
-pub(super) struct Figures {
+pub(super) struct QuorumMetrics {
     log_end: Option<i64>,
     /// An uncommitted log end offset and the time of its append, for measuring commit latency.
     awaited: Option<(i64, Duration)>,
     leaderless_since: Option<Duration>,
 }
 
-impl Figures {
+impl QuorumMetrics {
     /// Updates the metrics after a round of the control thread that started at `begun`.
     pub(super) fn note(&mut self, status: &Status, begun: Duration) {
         let (standing, end) = (status.standing, status.log_end.offset);
         let since = |time| clock::monotonic().saturating_sub(time).as_micros();
         Tally::QuorumRole.set(standing.role as u8);
         Tally::QuorumLeader.set(standing.leader.unwrap_or(-1));
-        Tally::QuorumVote.set(status.voted.map_or(-1, |it| it.id));
+        Tally::QuorumVote.set(status.voted.map_or(-1, |voter| voter.id));
         Tally::QuorumEpoch.set(standing.epoch);
         Tally::QuorumCommitted.set(status.committed);
         Tally::QuorumLogEnd.set(end);
@@ -35,11 +35,17 @@ impl Figures {
             way.add(grown);
             self.awaited.get_or_insert((end, begun));
         }
-        if let Some((_, time)) = self.awaited.take_if(|it| it.0.min(end) <= status.committed) {
+        if let Some((_, time)) = self
+            .awaited
+            .take_if(|(offset, _)| (*offset).min(end) <= status.committed)
+        {
             Tally::QuorumCommits.add(1);
             Tally::QuorumCommitMicros.add(since(time));
         }
-        Tally::QuorumBehindMicros.set(self.awaited.map_or(0, |it| since(it.1)));
+        Tally::QuorumBehindMicros.set(
+            self.awaited
+                .map_or(0, |(_, appended_at)| since(appended_at)),
+        );
         Tally::QuorumElectionMicrosMax.raise(self.leaderless_since.map_or(0, since));
         self.leaderless_since = standing
             .leader

@@ -23,7 +23,7 @@ pub(crate) struct Found<'a> {
 
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error(
-    "controller.quorum.bootstrap.servers names other nodes, and this directory is not formatted: say who the first \
+    "controller.quorum.bootstrap.servers names other nodes, and this directory is not formatted: specify who the initial \
      controllers are (millrace storage format --initial-controllers, --standalone or --no-initial-controllers, as for Apache \
      Kafka), or list all of them in controller.quorum.voters"
 )]

@@ -24,7 +24,7 @@ pub(crate) enum LoadFault {
     Entry { offset: i64, source: EntryFault },
     #[error("metadata record at offset {offset}: {source}")]
     Apply { offset: i64, source: ApplyError },
-    #[error("a metadata transaction that does not end")]
+    #[error("an open metadata transaction exceeds the size limit")]
     Endless,
     #[error("metadata snapshot: {0}")]
     Snapshot(#[from] BatchFault),
@@ -39,7 +39,7 @@ pub(crate) enum LoadFault {
 
 /// A new image for the shards.
 #[derive(Debug, Clone)]
-pub(crate) struct News {
+pub(crate) struct ImageUpdate {
     pub(super) image: Arc<ClusterImage>,
     pub(super) change: ImageChange,
 }
@@ -87,12 +87,12 @@ impl Loader {
     }
 
     /// Discards the open transaction, so that the log can be read again from the image's position.
-    pub(super) fn step_back(&mut self) {
+    pub(super) fn rewind(&mut self) {
         self.draft = None;
         self.transactions = MetadataTransactions::default();
     }
 
-    pub(super) fn apply(&mut self, batch: &Batch) -> Result<Option<News>, LoadFault> {
+    pub(super) fn apply(&mut self, batch: &Batch) -> Result<Option<ImageUpdate>, LoadFault> {
         let Draft {
             mut delta,
             mut has_changes,
@@ -137,7 +137,7 @@ impl Loader {
         let (image, change) = delta.finish();
         self.image = Arc::new(image);
         let image = Arc::clone(&self.image);
-        Ok(has_changes.then_some(News { image, change }))
+        Ok(has_changes.then_some(ImageUpdate { image, change }))
     }
 
     /// Replaces the whole state with a snapshot. Anything missing from the snapshot gets deleted, so it must
@@ -147,7 +147,7 @@ impl Loader {
         position: LogPosition,
         snapshot: &Bytes,
         node_id: i32,
-    ) -> Result<News, LoadFault> {
+    ) -> Result<ImageUpdate, LoadFault> {
         let (batches, used) = batches::split(snapshot)?;
         let empty = ClusterImage::empty(Arc::clone(&self.image.cluster_id));
         let mut delta = MetadataDelta::new(&empty);
@@ -175,10 +175,10 @@ impl Loader {
         if epoch_in(&image) < epoch_in(&self.image) {
             return Err(LoadFault::Foreign);
         }
-        self.step_back();
+        self.rewind();
         let change = change_between(&self.image, &image);
         self.image = Arc::clone(&image);
-        Ok(News { image, change })
+        Ok(ImageUpdate { image, change })
     }
 }
 
@@ -226,7 +226,7 @@ pub(super) mod tests {
     }
 
     /// Applies batches one after the other, each with these records.
-    fn apply(loader: &mut Loader, log: &[Vec<Bytes>]) -> Result<Vec<News>, LoadFault> {
+    fn apply(loader: &mut Loader, log: &[Vec<Bytes>]) -> Result<Vec<ImageUpdate>, LoadFault> {
         let mut offset = loader.image.applied.offset + 1;
         let mut news = Vec::new();
         for values in log {
@@ -248,7 +248,7 @@ pub(super) mod tests {
             (1, 0)
         );
         // it is read again from before its batch after a fault
-        loader.step_back();
+        loader.rewind();
         let log = [
             vec![bare(BEGIN), level("b", 2)],
             vec![level("c", 1), bare(ABORT), level("d", 1)],
@@ -261,7 +261,7 @@ pub(super) mod tests {
         assert_eq!(["a", "b", "c", "d", "e"].map(level_of), [1, 0, 0, 1, 1]);
         for wrong in [vec![bare(END)], vec![bare(ABORT)], vec![bare(BEGIN); 2]] {
             assert!(apply(&mut loader, &[wrong]).is_err());
-            loader.step_back();
+            loader.rewind();
         }
     }
 
@@ -273,7 +273,7 @@ pub(super) mod tests {
         assert!(apply(&mut loader, &[vec![bare(BEGIN)]]).unwrap().is_empty());
         let endless = apply(&mut loader, &log);
         assert!(matches!(endless, Err(LoadFault::Endless)));
-        loader.step_back();
+        loader.rewind();
         assert!(apply(&mut loader, &log).is_ok());
     }
 

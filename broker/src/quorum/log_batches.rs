@@ -12,15 +12,15 @@ const BATCH_RECORDS_MAX: usize = 10_000;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LogError {
-    #[error("metadata log is damaged at byte {position}: a whole batch follows at byte {next}")]
-    DamagedMiddle { position: usize, next: usize },
+    #[error("metadata log is corrupt at byte {position}: a valid batch follows at byte {next}")]
+    CorruptMiddle { position: usize, next: usize },
     #[error("metadata log has offset {found} at byte {position} instead of {expected}")]
     OffsetGap {
         position: usize,
         expected: i64,
         found: i64,
     },
-    #[error("metadata log has a batch at byte {position} that does not belong there: {source}")]
+    #[error("metadata log has an invalid batch at byte {position}: {source}")]
     Foreign { position: usize, source: BatchFault },
 }
 
@@ -65,7 +65,7 @@ pub(crate) fn decode(log: &Bytes, mut expected: i64) -> Result<DecodedLog, LogEr
     let mut position = 0;
     while position < log.len() {
         let Some(header) = whole_batch(&log[position..]) else {
-            refuse_damage(log, position, expected)?;
+            check_torn_tail(log, position, expected)?;
             break;
         };
         if header.base_offset != expected {
@@ -95,12 +95,12 @@ fn whole_batch(bytes: &[u8]) -> Option<BatchHeader> {
 
 /// Fails if a valid later batch follows the invalid bytes. A crash can tear only the end of a log, so that is
 /// corruption.
-fn refuse_damage(log: &Bytes, position: usize, expected: i64) -> Result<(), LogError> {
+fn check_torn_tail(log: &Bytes, position: usize, expected: i64) -> Result<(), LogError> {
     let later = |start: &usize| {
         whole_batch(&log[*start..]).is_some_and(|header| header.base_offset > expected)
     };
     match (position + 1..log.len()).find(later) {
-        Some(next) => Err(LogError::DamagedMiddle { position, next }),
+        Some(next) => Err(LogError::CorruptMiddle { position, next }),
         None => Ok(()),
     }
 }

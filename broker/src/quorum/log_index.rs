@@ -3,11 +3,11 @@
 use protocol::records::BatchIter;
 
 /// The minimum distance between two index entries of a segment.
-const PLACE_BYTES: u64 = 16 << 10;
+const INDEX_INTERVAL_BYTES: u64 = 16 << 10;
 
 /// An index entry: a batch's base offset and its position in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct IndexEntry {
     pub(super) offset: i64,
     /// The first offset of the segment, which names its file.
     pub(super) segment: i64,
@@ -16,7 +16,7 @@ pub(super) struct Place {
 
 #[derive(Debug, Default)]
 pub(super) struct LogIndex {
-    places: Vec<Place>,
+    entries: Vec<IndexEntry>,
 }
 
 impl LogIndex {
@@ -24,10 +24,11 @@ impl LogIndex {
     pub(super) fn add(&mut self, segment: i64, position: u64, batches: &[u8]) {
         for (start, header, _) in BatchIter::new(batches) {
             let (offset, position) = (header.base_offset, position + start as u64);
-            let is_near =
-                |last: &Place| last.segment == segment && position < last.position + PLACE_BYTES;
-            if !self.places.last().is_some_and(is_near) {
-                self.places.push(Place {
+            let is_near = |last: &IndexEntry| {
+                last.segment == segment && position < last.position + INDEX_INTERVAL_BYTES
+            };
+            if !self.entries.last().is_some_and(is_near) {
+                self.entries.push(IndexEntry {
                     offset,
                     segment,
                     position,
@@ -37,20 +38,20 @@ impl LogIndex {
     }
 
     /// The last entry at or before `offset`, from which a reader scans forward.
-    pub(super) fn place_before(&self, offset: i64) -> Option<Place> {
-        let behind = self.places.partition_point(|place| place.offset <= offset);
-        behind.checked_sub(1).map(|index| self.places[index])
+    pub(super) fn entry_before(&self, offset: i64) -> Option<IndexEntry> {
+        let behind = self.entries.partition_point(|place| place.offset <= offset);
+        behind.checked_sub(1).map(|index| self.entries[index])
     }
 
     /// Removes the entries from `offset` on, and returns the last remaining one.
-    pub(super) fn cut(&mut self, offset: i64) -> Option<Place> {
-        self.places.retain(|place| place.offset < offset);
-        self.places.last().copied()
+    pub(super) fn truncate(&mut self, offset: i64) -> Option<IndexEntry> {
+        self.entries.retain(|place| place.offset < offset);
+        self.entries.last().copied()
     }
 
     /// Removes the entries of the segments before the one with base offset `first`.
     pub(super) fn forget_before(&mut self, first: i64) {
-        self.places.retain(|place| place.segment >= first);
+        self.entries.retain(|place| place.segment >= first);
     }
 }
 
@@ -72,21 +73,21 @@ mod tests {
     #[test]
     fn an_offset_is_found_from_a_batch_at_or_before_it() {
         let mut index = LogIndex::default();
-        assert_eq!(index.place_before(0), None);
+        assert_eq!(index.entry_before(0), None);
         let mut position = 0;
         for offset in 0..100 {
             let batch = batch(offset, 1000);
             index.add(0, position, &batch);
             position += batch.len() as u64;
         }
-        assert!(index.places.len() < 10);
+        assert!(index.entries.len() < 10);
         for offset in 0..100 {
-            let place = index.place_before(offset).unwrap();
+            let place = index.entry_before(offset).unwrap();
             assert!(place.offset <= offset && offset - place.offset <= 16);
         }
         index.add(100, 0, &batch(100, 5));
-        assert_eq!(index.place_before(100).unwrap().segment, 100);
-        assert_eq!(index.cut(100).unwrap().segment, 0);
-        assert_eq!(index.cut(0), None);
+        assert_eq!(index.entry_before(100).unwrap().segment, 100);
+        assert_eq!(index.truncate(100).unwrap().segment, 0);
+        assert_eq!(index.truncate(0), None);
     }
 }

@@ -61,7 +61,7 @@ pub(crate) struct RecoveredLog {
     pub(crate) start: Position,
     pub(crate) batches: Vec<Batch>,
     /// The size of the torn write at the end of the log.
-    pub(crate) cut_bytes: usize,
+    pub(crate) torn_bytes: usize,
     /// How many committed records may be missing at the end. After a crash, corruption looks like a torn write.
     pub(crate) lost_records: usize,
     segments: Vec<Segment>,
@@ -104,7 +104,7 @@ impl Segment {
             let log = fs::read(&path)?;
             durable_file::replace(directory, &segment_name(self.first), &log[..self.length])
         } else if found.len() > self.length as u64 {
-            cut(&path, self.length)
+            truncate_file(&path, self.length)
         } else {
             Ok(())
         }
@@ -150,13 +150,16 @@ pub(crate) fn read(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog, Me
         snapshot,
         start: start_of(log_first, &snapshots),
         batches: Vec::new(),
-        cut_bytes: 0,
+        torn_bytes: 0,
         lost_records: 0,
         segments: Vec::new(),
         index: LogIndex::default(),
     };
     for first in firsts {
-        let end = found.batches.last().map_or(log_first, |it| it.next_offset);
+        let end = found
+            .batches
+            .last()
+            .map_or(log_first, |batch| batch.next_offset);
         if end != first {
             let file = segment_name(first);
             return Err(MetadataLogError::MissingSegment { end, file });
@@ -167,7 +170,7 @@ pub(crate) fn read(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog, Me
         .batches
         .last()
         .map_or(log_first, |batch| batch.next_offset);
-    found.lost_records = lost_records(directory, end, found.cut_bytes)?;
+    found.lost_records = lost_records(directory, end, found.torn_bytes)?;
     let start = found.start.offset;
     found.batches.retain(|batch| batch.base_offset >= start);
     Ok(found)
@@ -175,13 +178,13 @@ pub(crate) fn read(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog, Me
 
 /// Computes [`RecoveredLog::lost_records`]. Fails if records are certainly lost, unless the operator has
 /// accepted that.
-fn lost_records(directory: &Path, end: i64, cut_bytes: usize) -> Result<usize, MetadataLogError> {
+fn lost_records(directory: &Path, end: i64, torn_bytes: usize) -> Result<usize, MetadataLogError> {
     if log_markers::has_loss(directory)? {
         return Ok(LOST_RECORDS_MAX);
     }
     match log_markers::closed_at(directory)? {
         Some(closed_at) if end < closed_at => Err(MetadataLogError::CorruptTail { end, closed_at }),
-        Some(_) | None => Ok(cut_bytes.div_ceil(RECORD_BYTES_MIN)),
+        Some(_) | None => Ok(torn_bytes.div_ceil(RECORD_BYTES_MIN)),
     }
 }
 
@@ -214,7 +217,7 @@ impl RecoveredLog {
         self.index.add(first, 0, &log[..valid_bytes]);
         let padding = log[valid_bytes..].iter().rev();
         let padding = padding.take_while(|byte| **byte == 0).count();
-        self.cut_bytes = log.len() - valid_bytes - padding;
+        self.torn_bytes = log.len() - valid_bytes - padding;
         let length = valid_bytes;
         self.segments.push(Segment { first, length });
         Ok(())
@@ -241,7 +244,7 @@ fn first_offset(file_name: &str) -> Option<i64> {
     (offset >= 0).then_some(offset)
 }
 
-fn cut(path: &Path, length: usize) -> io::Result<()> {
+fn truncate_file(path: &Path, length: usize) -> io::Result<()> {
     let file = fs::OpenOptions::new().write(true).open(path)?;
     file.set_len(length as u64)?;
     file.sync_all()
@@ -293,7 +296,7 @@ impl MetadataLog {
     /// Reads complete batches from `offset`: at least one, and as many as fit in `bytes_max`.
     pub(super) async fn read(&self, offset: i64, bytes_max: usize) -> io::Result<Bytes> {
         let end = self.end;
-        let place = self.index.place_before(offset);
+        let place = self.index.entry_before(offset);
         let Some(place) = place.filter(|_| offset < end) else {
             return Ok(Bytes::new());
         };
@@ -386,7 +389,9 @@ impl MetadataLog {
         let Segment { first, length } = last_of(&self.segments);
         if first < self.end {
             let path = segment_path(&self.directory, first);
-            self.when_full.run(move || cut(&path, length)).await?;
+            self.when_full
+                .run(move || truncate_file(&path, length))
+                .await?;
             self.begin_segment(self.end).await?;
         }
         Ok(())
@@ -409,7 +414,7 @@ impl MetadataLog {
     /// there.
     async fn truncate(&mut self, offset: i64) -> Result<(), MetadataLogError> {
         let is_within = (self.segments[0].first..=self.end).contains(&offset);
-        let place = self.index.cut(offset).filter(|_| is_within);
+        let place = self.index.truncate(offset).filter(|_| is_within);
         let (kept, gone): (Vec<Segment>, Vec<Segment>) = (self.segments.iter())
             .partition(|segment| place.is_some_and(|place| segment.first <= place.segment));
         let was_open = last_of(&self.segments).first;
@@ -434,7 +439,7 @@ impl MetadataLog {
             move || {
                 let log = fs::read(&path)?;
                 let length = position + log_reader::length_before(&log[position..], offset);
-                cut(&path, length).map(|()| length)
+                truncate_file(&path, length).map(|()| length)
             }
         });
         let length = length.await?;
@@ -442,7 +447,7 @@ impl MetadataLog {
             segment.length = length;
         }
         if place.segment != was_open {
-            self.file = open_segment(&path)?; // the open one is locked
+            self.file = open_segment(&path)?; // Reopening the active segment would block on its lock.
         }
         self.reserved = 0;
         Ok(())
@@ -482,7 +487,7 @@ impl MetadataLog {
         drop(self.file);
         let (directory, end) = (self.directory, self.end);
         let close = move || {
-            cut(&path, length)?;
+            truncate_file(&path, length)?;
             log_markers::mark_closed(&directory, end)
         };
         Ok(blocking::run(close).await?)
@@ -506,7 +511,7 @@ fn open_segment(path: &Path) -> io::Result<Arc<File>> {
 /// Waits for the segment locks at startup, before reading: a killed process may still have a write in flight.
 pub(crate) fn wait_until_free(directory: &Path) -> io::Result<()> {
     let Ok(names) = file_names(directory) else {
-        return Ok(()); // the first start
+        return Ok(()); // First startup: there is no log yet.
     };
     let segments = names.iter().filter(|name| first_offset(name).is_some());
     segments

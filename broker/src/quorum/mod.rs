@@ -63,11 +63,11 @@ use crate::metadata::image::ClusterImage;
 use crate::metrics::tally::Tally;
 use crate::quorum::executor::Poke;
 use crate::quorum::meta_properties::MetaProperties;
-use crate::quorum::raft_driver::{DriverError, RaftDriver, Told};
+use crate::quorum::raft_driver::{DriverError, QuorumEvent, RaftDriver};
 use crate::random::random_source;
 
 #[cfg(test)]
-pub(crate) use crate::quorum::queue::Envelope;
+pub(crate) use crate::quorum::queue::ControllerCall as Envelope;
 pub(crate) use crate::quorum::queue::{ControlHandle, ControlQueue, Event, channel};
 pub(crate) use crate::quorum::request::{AskedOfController, ControlRequest, ControlResponse};
 pub(crate) use crate::quorum::startup::ControlError;
@@ -110,7 +110,7 @@ pub(crate) struct Control {
 #[derive(Debug)]
 pub(crate) struct OwnController {
     handle: ControlHandle,
-    told: Receiver<Told>,
+    told: Receiver<QuorumEvent>,
     identity: MetaProperties,
     /// This node as the quorum knows it.
     voter: Voter,
@@ -147,7 +147,7 @@ impl Control {
         let (done, has_left) = mpsc::sync_channel(1);
         self.handle.tell(Event::Leave(done));
         if has_left.recv_timeout(RESIGN_LIMIT) == Err(mpsc::RecvTimeoutError::Timeout) {
-            tracing::warn!("no other controller has taken over yet");
+            tracing::warn!("timed out waiting for another controller to take over");
         }
     }
 }
@@ -198,12 +198,12 @@ fn run(options: ControlOptions, queue: ControlQueue, handle: ControlHandle, star
             (Ok(mut driver), Ok(_poke)) => {
                 tell(Ok(own));
                 if let Err(error) = serve(&mut driver, &queue).await {
-                    tracing::error!(%error, "metadata can no longer be changed");
+                    tracing::error!(%error, "metadata log failed; this node rejects all metadata changes");
                     Tally::MetadataErrors.add(1);
                     driver.fail(&error);
                     refuse_all(&queue).await;
                 } else if let Err(error) = driver.close().await {
-                    tracing::error!(%error, "metadata log was not closed");
+                    tracing::error!(%error, "failed to close the metadata log");
                 }
             }
             (Err(error), _) => tell(Err(error)),
@@ -214,7 +214,7 @@ fn run(options: ControlOptions, queue: ControlQueue, handle: ControlHandle, star
 
 async fn serve(driver: &mut RaftDriver, queue: &ControlQueue) -> Result<(), DriverError> {
     let mut random = random_source();
-    let mut figures = figures::Figures::default();
+    let mut figures = figures::QuorumMetrics::default();
     driver.tick().await?;
     loop {
         let due = driver.next_tick().saturating_sub(clock::monotonic());
@@ -236,7 +236,7 @@ async fn serve(driver: &mut RaftDriver, queue: &ControlQueue) -> Result<(), Driv
         }
         let status = driver.status();
         queue.note_round();
-        queue.tell_leader(status.standing.leader);
+        queue.set_leader(status.standing.leader);
         figures.note(&status, begun);
     }
 }

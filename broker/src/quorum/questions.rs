@@ -14,7 +14,7 @@ use protocol::messages::vote_response::VoteResponse;
 use raft::{Input, Outcome, Snapshot};
 
 use crate::quorum::metadata_log::MetadataLog;
-use crate::quorum::queue::{Envelope, Reply};
+use crate::quorum::queue::{ControllerCall, Reply};
 use crate::quorum::request::{ControlRequest, ControlResponse};
 use crate::quorum::rpc::incoming::{self, Leader};
 
@@ -28,9 +28,9 @@ enum Kind {
 }
 
 /// Where a request is routed.
-pub(super) enum Taken {
+pub(super) enum Routed {
     ForNode(Input),
-    ForController(Envelope),
+    ForController(ControllerCall),
     /// The request was invalid, and an error response has been sent.
     Refused,
 }
@@ -41,13 +41,13 @@ struct Open {
     reply: Reply,
 }
 
-pub(super) struct Questions {
+pub(super) struct InboundRequests {
     next: u64,
     open: BTreeMap<u64, Open>,
     snapshot: Option<Snapshot>,
 }
 
-impl Questions {
+impl InboundRequests {
     pub(super) fn new(snapshot: Option<Snapshot>) -> Self {
         Self {
             next: 0,
@@ -62,7 +62,7 @@ impl Questions {
     }
 
     /// Converts a Raft request to an input for the Raft node. Any other request is routed to the controller.
-    pub(super) fn take(&mut self, envelope: Envelope, cluster_id: &str) -> Taken {
+    pub(super) fn take(&mut self, envelope: ControllerCall, cluster_id: &str) -> Routed {
         let (asked, kind) = if let ControlRequest::Vote(request, _) = &envelope.request {
             (incoming::vote(request, cluster_id), Kind::Vote)
         } else if let ControlRequest::BeginQuorumEpoch(request, _) = &envelope.request {
@@ -79,7 +79,7 @@ impl Questions {
             let asked = incoming::fetch_snapshot(request, cluster_id);
             (asked, Kind::FetchSnapshot { bytes_max })
         } else {
-            return Taken::ForController(envelope);
+            return Routed::ForController(envelope);
         };
         match asked {
             Ok(request) => {
@@ -91,13 +91,13 @@ impl Questions {
                     reply: envelope.reply,
                 };
                 self.open.insert(context, open);
-                Taken::ForNode(Input::Asked { context, request })
+                Routed::ForNode(Input::Asked { context, request })
             }
             Err(code) => {
                 let (api, name) = (envelope.request.key(), code.name());
-                tracing::warn!("{api} of the metadata log is refused: {name}");
+                tracing::warn!("rejected {api} request for the metadata log: {name}");
                 (envelope.reply)(refusal(&kind, code));
-                Taken::Refused
+                Routed::Refused
             }
         }
     }

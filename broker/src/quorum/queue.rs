@@ -16,7 +16,7 @@ use runtime::clock;
 use crate::metrics::tally::Tally;
 use crate::quorum::dead_broker::HeardBroker;
 use crate::quorum::request::{ControlRequest, ControlResponse};
-use crate::quorum::rpc::outgoing::Answered;
+use crate::quorum::rpc::outgoing::RaftResponse;
 use crate::security::principal::Requester;
 
 /// The capacity of the queue.
@@ -24,7 +24,7 @@ const EVENTS_MAX: usize = 1024;
 
 pub(crate) type Reply = Box<dyn FnOnce(ControlResponse) + Send>;
 
-pub(crate) struct Envelope {
+pub(crate) struct ControllerCall {
     pub(crate) request: ControlRequest,
     /// The controller listener on which it arrived. None for a request from this process.
     pub(crate) listener: Option<Arc<str>>,
@@ -33,10 +33,10 @@ pub(crate) struct Envelope {
     pub(crate) reply: Reply,
 }
 
-impl std::fmt::Debug for Envelope {
+impl std::fmt::Debug for ControllerCall {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter
-            .debug_struct("Envelope")
+            .debug_struct("ControllerCall")
             .field("request", &self.request.key())
             .finish_non_exhaustive()
     }
@@ -45,11 +45,11 @@ impl std::fmt::Debug for Envelope {
 /// An input of the control thread.
 #[derive(Debug)]
 pub(crate) enum Event {
-    Asked(Envelope),
+    Asked(ControllerCall),
     /// Another controller has responded.
-    Answered {
+    RaftResponse {
         call: u64,
-        answered: Answered,
+        answered: RaftResponse,
     },
     /// A request to another controller has failed.
     Failed {
@@ -142,7 +142,7 @@ impl ControlHandle {
         requester: Option<Box<Requester>>,
         reply: Reply,
     ) {
-        self.tell(Event::Asked(Envelope {
+        self.tell(Event::Asked(ControllerCall {
             request,
             listener: self.listener.clone(),
             requester,
@@ -193,7 +193,7 @@ impl ControlQueue {
         self.shared.last_round.store(now, Ordering::Relaxed);
     }
 
-    pub(super) fn tell_leader(&self, leader: Option<i32>) {
+    pub(super) fn set_leader(&self, leader: Option<i32>) {
         let leader = leader.unwrap_or(-1);
         self.shared.leader.store(leader, Ordering::Relaxed);
     }

@@ -21,7 +21,7 @@ pub(crate) enum QuorumStateError {
     Io(#[from] io::Error),
     #[error("{FILE} has no usable {key}")]
     Malformed { key: &'static str },
-    #[error("{FILE} is damaged: its checksum is wrong")]
+    #[error("{FILE} is corrupt: checksum mismatch")]
     Damaged,
 }
 
@@ -65,13 +65,13 @@ fn end_of(fields: &str) -> String {
 }
 
 /// Whether the checksum is wrong. Files of older releases have none.
-fn is_damaged(text: &str) -> bool {
+fn is_corrupt(text: &str) -> bool {
     let end = text.find(CHECKSUM).map(|at| text.split_at(at));
     end.is_some_and(|(fields, end)| end != end_of(fields))
 }
 
 fn parse(text: &str, own: ReplicaKey) -> Result<Vote, QuorumStateError> {
-    if is_damaged(text) {
+    if is_corrupt(text) {
         return Err(QuorumStateError::Damaged);
     }
     let field = |key: &'static str| {

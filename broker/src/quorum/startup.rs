@@ -26,7 +26,7 @@ use crate::quorum::formatted::{Formatted, FormattedError};
 use crate::quorum::meta_properties::{MetaProperties, MetaPropertiesError};
 use crate::quorum::metadata_log::{self, MetadataLog, MetadataLogError, RecoveredLog};
 use crate::quorum::peers::Peers;
-use crate::quorum::raft_driver::{Beginning, DriverError, RaftDriver, Told};
+use crate::quorum::raft_driver::{DriverError, InitialState, QuorumEvent, RaftDriver};
 use crate::quorum::voters::{ControlBatches, replica_key, voter};
 use crate::quorum::when_full::WhenFull;
 use crate::random::random_source;
@@ -42,14 +42,14 @@ pub(crate) enum ControlError {
     #[error(transparent)]
     Formatted(#[from] FormattedError),
     #[error(
-        "a snapshot had come when this node stopped, and the log does not go on from it yet: start the node once before"
+        "this node stopped while installing a metadata snapshot; start it once to finish the installation, then retry"
     )]
     HalfInstalled,
     #[error("control thread: {0}")]
     Io(#[from] io::Error),
     #[error("control thread cannot use io_uring: {cause}")]
     Executor { cause: String },
-    #[error("control thread died at its start")]
+    #[error("control thread died during startup")]
     Died,
 }
 
@@ -82,19 +82,18 @@ impl Prepared {
     /// before anything is known to be committed. Unreadable data is skipped here; [`start`] reports it.
     pub(crate) fn stored_users(&self) -> ClusterImage {
         let empty = ClusterImage::empty("".into());
-        if !self
-            .options
-            .controllers
-            .iter()
-            .any(|it| it.security_protocol >= SecurityProtocol::SaslPlaintext.wire_code())
-        {
+        if !self.options.controllers.iter().any(|endpoint| {
+            endpoint.security_protocol >= SecurityProtocol::SaslPlaintext.wire_code()
+        }) {
             return empty;
         }
         let first = match &self.recovered.snapshot {
-            Some(snapshot) => Contents::decode(&snapshot.data).ok().map(|it| it.records),
+            Some(snapshot) => Contents::decode(&snapshot.data)
+                .ok()
+                .map(|contents| contents.records),
             None => Formatted::read(&self.options.data_dir)
                 .ok()
-                .map(|it| it.records),
+                .map(|formatted| formatted.records),
         };
         let records = first
             .into_iter()
@@ -172,10 +171,10 @@ pub(crate) fn prepare(options: ControlOptions) -> Result<Prepared, ControlError>
     metadata_log::wait_until_free(&directory).map_err(MetadataLogError::Io)?;
     let own = replica_key(node_id, identity.directory_id);
     let recovered = metadata_log::recover(&directory, own)?;
-    if recovered.cut_bytes > 0 {
+    if recovered.torn_bytes > 0 {
         tracing::warn!(
-            bytes = recovered.cut_bytes,
-            "cut an unfinished write off the metadata log"
+            bytes = recovered.torn_bytes,
+            "truncated an incomplete write at the end of the metadata log"
         );
     }
     Ok(Prepared {
@@ -232,7 +231,7 @@ fn records_of<'a>(
 /// Creates the Raft node and its driver. No leader is known yet.
 pub(crate) fn start(
     prepared: Prepared,
-    tell: Sender<Told>,
+    tell: Sender<QuorumEvent>,
     when_full: WhenFull,
 ) -> Result<RaftDriver, ControlError> {
     let own = prepared.voter();
@@ -255,7 +254,10 @@ pub(crate) fn start(
     let (configured, quorum) = quorums(found, &recovered, snapshot.as_ref())?;
     let state = RecoveredState {
         vote: recovered.vote,
-        snapshot: snapshot.as_ref().map(|it| it.end).unwrap_or_default(),
+        snapshot: snapshot
+            .as_ref()
+            .map(|snapshot| snapshot.end)
+            .unwrap_or_default(),
         quorum: quorum.clone(),
         log_start: recovered.start,
         batches: std::mem::take(&mut recovered.batches),
@@ -273,7 +275,7 @@ pub(crate) fn start(
     };
     let node = Node::new(config, state, random, records, clock::monotonic());
     let node = node.map_err(DriverError::from)?;
-    let beginning = Beginning {
+    let beginning = InitialState {
         node,
         lost_records: recovered.lost_records,
         log: MetadataLog::open(&directory, recovered, when_full)?,

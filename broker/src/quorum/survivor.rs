@@ -65,7 +65,7 @@ impl Survivor {
         if log
             .snapshot
             .as_ref()
-            .is_some_and(|it| it.end.offset > end.offset)
+            .is_some_and(|snapshot| snapshot.end.offset > end.offset)
         {
             return Err(ControlError::HalfInstalled);
         }
@@ -108,7 +108,7 @@ impl Survivor {
         let recovered = metadata_log::recover(&self.directory, self.own.key)?;
         let epoch = recovered.vote.epoch.saturating_add(EPOCHS_AHEAD);
         let election = self.election(epoch);
-        let mut batches = self.others_out_of_service(&recovered, election.end())?;
+        let mut batches = self.fence_other_voters(&recovered, election.end())?;
         batches.insert(0, election);
         let voted = Some(self.own.key);
         // Store the vote first: the log's epoch must never exceed the vote's.
@@ -151,7 +151,7 @@ impl Survivor {
     /// Fences the brokers of the other voters, as a session timeout would. It also removes them from the
     /// eligible leader replicas of the partitions that this node then leads, which would otherwise wait for
     /// them if this node has crashed.
-    fn others_out_of_service(
+    fn fence_other_voters(
         &self,
         log: &RecoveredLog,
         end: Position,

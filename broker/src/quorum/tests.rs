@@ -16,7 +16,7 @@ use crate::metadata::image::{BrokerEndpoint, ClusterImage};
 use crate::quorum::log_markers;
 use crate::quorum::own_registration::{broker_registration, controller_registration};
 use crate::quorum::queue::Reply;
-use crate::quorum::raft_driver::Told;
+use crate::quorum::raft_driver::QuorumEvent;
 use crate::quorum::startup::random_id;
 use crate::quorum::{
     AskedOfController as _, Control, ControlError, ControlHandle, ControlOptions, ControlRequest,
@@ -74,7 +74,7 @@ pub(super) fn start_with(options: ControlOptions) -> Result<(Running, Published)
     let (sender, published) = mpsc::channel();
     std::thread::spawn(move || {
         while let Ok(told) = own.told.recv_blocking() {
-            if let Told::Applied {
+            if let QuorumEvent::Applied {
                 news: Some(news), ..
             } = told
             {
@@ -339,7 +339,7 @@ fn a_log_that_is_damaged_in_its_middle_is_refused() {
     let refusal = start_with(options(directory.path()))
         .err()
         .map(|error| error.to_string());
-    assert!(refusal.is_some_and(|text| text.contains("damaged at byte")));
+    assert!(refusal.is_some_and(|text| text.contains("corrupt at byte")));
 }
 
 #[test]

@@ -102,7 +102,7 @@ pub(super) fn update(
     })
 }
 
-pub(super) fn add_answer(result: Result<(), Refusal>) -> AddRaftVoterResponse {
+pub(super) fn add_response(result: Result<(), Refusal>) -> AddRaftVoterResponse {
     let refusal = result.err();
     AddRaftVoterResponse {
         error_code: refusal.as_ref().map_or(0, |refusal| refusal.code.code()),
@@ -111,7 +111,7 @@ pub(super) fn add_answer(result: Result<(), Refusal>) -> AddRaftVoterResponse {
     }
 }
 
-pub(super) fn remove_answer(result: Result<(), Refusal>) -> RemoveRaftVoterResponse {
+pub(super) fn remove_response(result: Result<(), Refusal>) -> RemoveRaftVoterResponse {
     let refusal = result.err();
     RemoveRaftVoterResponse {
         error_code: refusal.as_ref().map_or(0, |refusal| refusal.code.code()),
@@ -120,7 +120,7 @@ pub(super) fn remove_answer(result: Result<(), Refusal>) -> RemoveRaftVoterRespo
     }
 }
 
-pub(super) fn update_answer(
+pub(super) fn update_response(
     result: Result<(), ErrorCode>,
     standing: Standing,
 ) -> UpdateRaftVoterResponse {

@@ -28,7 +28,7 @@ impl WhenFull {
         write: impl Fn() -> io::Result<R> + Send + Sync + 'static,
     ) -> io::Result<R> {
         let write = Arc::new(write);
-        let mut has_told = false;
+        let mut has_logged = false;
         loop {
             let write = Arc::clone(&write);
             let written = blocking::run(move || write()).await;
@@ -36,7 +36,7 @@ impl WhenFull {
             if !waits || !written.as_ref().is_err_and(is_full) {
                 return written;
             }
-            if !std::mem::replace(&mut has_told, true) {
+            if !std::mem::replace(&mut has_logged, true) {
                 tracing::error!(
                     "no space left for the metadata log: this controller waits until there is"
                 );

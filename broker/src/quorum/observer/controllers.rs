@@ -25,13 +25,13 @@ use crate::security::SharedSecurity;
 use crate::security::principal::Requester;
 
 /// The backoff before an unreachable controller is tried again.
-pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
+pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 /// The timeout for connecting, and for requests that the controller does not hold for long.
-const ANSWER_LIMIT: Duration = Duration::from_secs(4);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CallError {
-    #[error("{host} is no address: {source}")]
+    #[error("cannot resolve {host}: {source}")]
     Name { host: String, source: io::Error },
     #[error("the address of controller {0} is not known")]
     Unknown(i32),
@@ -39,17 +39,17 @@ pub(super) enum CallError {
     Security(String),
     #[error(transparent)]
     Connection(#[from] ConnectionError),
-    #[error("no answer from {address} within {} s", ANSWER_LIMIT.as_secs())]
+    #[error("no response from {address} within {} s", REQUEST_TIMEOUT.as_secs())]
     Late { address: SocketAddr },
     #[error("another controller is active now")]
     Elsewhere,
-    #[error("the controller of this node cannot write, or stops")]
+    #[error("the controller of this node cannot write or is shutting down")]
     Unavailable,
 }
 
 impl CallError {
     /// Whether this is a TLS or authentication error, which persists until settings or certificates change.
-    pub(super) fn is_of_security(&self) -> bool {
+    pub(super) fn is_security_error(&self) -> bool {
         let is_of_tls = matches!(self, Self::Connection(ConnectionError::Io { source, .. }) if source.kind() == io::ErrorKind::Other);
         is_of_tls
             || matches!(
@@ -67,7 +67,7 @@ impl CallError {
 
 /// Where the active controller is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum ControllerLocation {
     /// In this process.
     Here,
     /// A resolved address, with its host name.
@@ -78,7 +78,7 @@ pub(super) enum Place {
 /// A channel to a controller, either in this process or remote.
 #[derive(Debug)]
 pub(super) struct Link {
-    place: Place,
+    location: ControllerLocation,
     way: Way,
 }
 
@@ -89,8 +89,8 @@ pub(super) enum Way {
 }
 
 impl Link {
-    pub(super) fn place(&self) -> Place {
-        self.place.clone()
+    pub(super) fn location(&self) -> ControllerLocation {
+        self.location.clone()
     }
 
     pub(super) fn way(&mut self) -> &mut Way {
@@ -123,7 +123,7 @@ pub(super) async fn submit(
     request: ControlRequest,
     requester: Option<Box<Requester>>,
 ) -> ControlResponse {
-    let (reply, answer) = one_answer();
+    let (reply, answer) = response_channel();
     controller.submit(request, requester, reply);
     answer.recv().await.unwrap_or(ControlResponse::Unavailable)
 }
@@ -137,7 +137,7 @@ pub(super) async fn submit_for_node(
     submit(controller, request, None).await
 }
 
-fn one_answer() -> (Reply, Receiver<ControlResponse>) {
+fn response_channel() -> (Reply, Receiver<ControlResponse>) {
     let (sender, answer) = async_channel::bounded(1);
     let reply = move |response| drop(sender.try_send(response));
     (Box::new(reply), answer)
@@ -152,7 +152,7 @@ pub(super) struct Controllers {
     next: Cell<usize>,
     /// The controller of this process.
     own: Option<ControlHandle>,
-    active: RefCell<Option<Place>>,
+    active: RefCell<Option<ControllerLocation>>,
     /// The active controller's epoch, as known to the local Raft node.
     pub(super) epoch: Cell<i32>,
     changed: Event,
@@ -177,7 +177,7 @@ impl Controllers {
     /// The time since the local control thread last finished a round. `None` if there is no local controller or
     /// it is the active one.
     pub(super) fn own_stall(&self) -> Option<Duration> {
-        let is_active_here = *self.active.borrow() == Some(Place::Here);
+        let is_active_here = *self.active.borrow() == Some(ControllerLocation::Here);
         let own = self.own.as_ref().filter(|_| !is_active_here)?;
         Some(own.since_last_round())
     }
@@ -233,13 +233,13 @@ impl Controllers {
             &self.client_id,
             &security,
         );
-        let opened = tasks::timeout(ANSWER_LIMIT, Box::pin(opening)).await;
+        let opened = tasks::timeout(REQUEST_TIMEOUT, Box::pin(opening)).await;
         Ok(opened.map_err(|_| CallError::Late { address })??)
     }
 
-    pub(super) fn note_active(&self, place: Option<Place>) {
-        if *self.active.borrow() != place {
-            self.active.replace(place);
+    pub(super) fn note_active(&self, location: Option<ControllerLocation>) {
+        if *self.active.borrow() != location {
+            self.active.replace(location);
             self.changed.notify();
         }
     }
@@ -253,35 +253,39 @@ impl Controllers {
         self.changed.until(|| self.active.borrow().is_some()).await;
         let active = self.active.borrow().clone();
         let kept = link.take();
-        let kept = kept.filter(|link| Some(&link.place) == active.as_ref());
+        let kept = kept.filter(|link| Some(&link.location) == active.as_ref());
         let found = match (kept, active) {
             (Some(kept), _) => kept,
-            (None, Some(place)) => {
+            (None, Some(location)) => {
                 let moved = async {
-                    self.moved_from(&place).await;
+                    self.moved_from(&location).await;
                     Err(CallError::Elsewhere)
                 };
-                let way = future::or(self.open_way(&place), moved).await?;
-                Link { place, way }
+                let way = future::or(self.open_way(&location), moved).await?;
+                Link { location, way }
             }
             (None, None) => return Err(CallError::Unknown(-1)),
         };
         Ok(link.insert(found))
     }
 
-    async fn open_way(&self, place: &Place) -> Result<Way, CallError> {
-        Ok(match place {
-            Place::Here => Way::Own(self.own.clone().ok_or(CallError::Elsewhere)?),
-            Place::At(host, address) => Way::Remote(Box::new(self.open(host, *address).await?)),
-            Place::Named(host, port) => Way::Remote(Box::new(self.connect(host, *port).await?)),
+    async fn open_way(&self, location: &ControllerLocation) -> Result<Way, CallError> {
+        Ok(match location {
+            ControllerLocation::Here => Way::Own(self.own.clone().ok_or(CallError::Elsewhere)?),
+            ControllerLocation::At(host, address) => {
+                Way::Remote(Box::new(self.open(host, *address).await?))
+            }
+            ControllerLocation::Named(host, port) => {
+                Way::Remote(Box::new(self.connect(host, *port).await?))
+            }
         })
     }
 
-    /// Resolves when a controller other than the one at `place` is active.
-    pub(super) async fn moved_from(&self, place: &Place) {
+    /// Resolves when a controller other than the one at `location` is active.
+    pub(super) async fn moved_from(&self, location: &ControllerLocation) {
         let has_moved = || {
             let active = self.active.borrow();
-            active.as_ref().is_some_and(|active| active != place)
+            active.as_ref().is_some_and(|active| active != location)
         };
         self.changed.until(has_moved).await;
     }
@@ -294,7 +298,7 @@ pub(super) async fn call<R: Request>(
 ) -> Result<R::Response, CallError> {
     let address = connection.address();
     let before = connection.traffic();
-    let answered = tasks::timeout(ANSWER_LIMIT, Box::pin(connection.call(request))).await;
+    let answered = tasks::timeout(REQUEST_TIMEOUT, Box::pin(connection.call(request))).await;
     Tally::QuorumRequests.add(1);
     Tally::QuorumResponses.add(matches!(answered, Ok(Ok(_))));
     Tally::QuorumBytesOut.add(connection.traffic().0 - before.0);

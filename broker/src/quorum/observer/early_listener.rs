@@ -150,7 +150,7 @@ impl EarlyListener {
         address: IpAddr,
         is_node: Rc<Cell<bool>>,
     ) -> Option<()> {
-        drop(socket.set_nodelay()); // slower, if it fails
+        drop(socket.set_nodelay()); // A failure only adds latency.
         let mut peer = Peer {
             wire: Wire::clear(self.ring.clone(), socket),
             session: Session::new(),
@@ -181,7 +181,7 @@ impl EarlyListener {
 
     async fn take_request(&self, peer: &mut Peer) -> Option<()> {
         let frame = peer.wire.incoming.frame(REQUEST_BYTES_MAX).await.ok()?;
-        let reply = match self.pass_login(peer, &frame).await? {
+        let reply = match self.authenticate(peer, &frame).await? {
             Step::Serve => self.answer(frame, peer).await?,
             Step::Reply(reply) => reply,
             Step::Welcome(reply, principal) => {
@@ -196,7 +196,7 @@ impl EarlyListener {
         peer.wire.outgoing.send(vec![reply.into()]).await.ok()
     }
 
-    async fn pass_login(&self, peer: &mut Peer, frame: &Bytes) -> Option<Step> {
+    async fn authenticate(&self, peer: &mut Peer, frame: &Bytes) -> Option<Step> {
         let Some(logins) = &self.security.logins else {
             return Some(Step::Serve);
         };

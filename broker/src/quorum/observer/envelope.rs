@@ -16,9 +16,9 @@ use crate::security::principal::Requester;
 pub(super) enum EnvelopeFault {
     #[error("it is not the active controller")]
     NotController,
-    #[error("it refuses: {}", .0.map_or("an unknown error", ErrorCode::name))]
+    #[error("the request failed: {}", .0.map_or("an unknown error", ErrorCode::name))]
     Refused(Option<ErrorCode>),
-    #[error("an answer that cannot be read: {0}")]
+    #[error("malformed response: {0}")]
     Unreadable(#[from] DecodeError),
 }
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 use client::Connection;
 use runtime::tasks;
 
-use super::controllers::{CallError, Place, RETRY_PAUSE, call};
-use super::follower::{Fault, Follower, Question, Step};
-use super::view::{Errand, View};
+use super::controllers::{CallError, ControllerLocation, RETRY_BACKOFF, call};
+use super::follower::{Fault, Follower, OutboundRequest, Step};
+use super::view::{TaskKind, View};
 
 /// The pause after an empty response, which avoids a busy loop if the leader always responds immediately.
 const IDLE_PAUSE: Duration = Duration::from_millis(20);
@@ -33,14 +33,14 @@ pub(super) async fn run(view: Rc<View>, mut follower: Follower) {
         view.controllers.note_active(None);
         let at = asked.map(|address| format!(" at {address}"));
         let at = at.unwrap_or_default();
-        let obstacle = format!("the metadata of the cluster cannot be followed{at}: {error}");
-        view.tell_obstacle(Errand::Follow, obstacle);
+        let obstacle = format!("failed to fetch the cluster metadata{at}: {error}");
+        view.report_error(TaskKind::Follow, obstacle);
         if let TurnError::Fault(fault) = &error
-            && fault.is_of_content()
+            && fault.is_content_error()
         {
             view.note_trouble();
         }
-        tasks::sleep(RETRY_PAUSE).await;
+        tasks::sleep(RETRY_BACKOFF).await;
     }
 }
 
@@ -54,18 +54,23 @@ async fn turn(
         None => link.insert(view.controllers.any().await?),
     };
     let step = match follower.question() {
-        Question::Records(request) => follower.take_records(call(connection, &request).await?)?,
-        Question::Snapshot(request) => follower.take_snapshot(call(connection, &request).await?)?,
+        OutboundRequest::Records(request) => {
+            follower.process_fetch_response(call(connection, &request).await?)?
+        }
+        OutboundRequest::Snapshot(request) => {
+            follower.take_snapshot(call(connection, &request).await?)?
+        }
     };
     match step {
-        Step::Took { news, goes_on } => {
-            let place = Place::At(connection.host().to_owned(), connection.address());
+        Step::Took { news, has_more } => {
+            let location =
+                ControllerLocation::At(connection.host().to_owned(), connection.address());
             view.note(follower, news);
-            view.controllers.note_active(Some(place));
-            if view.clear_obstacle(Errand::Follow) {
-                tracing::info!("the metadata of the cluster is followed again");
+            view.controllers.note_active(Some(location));
+            if view.clear_error(TaskKind::Follow) {
+                tracing::info!("resumed fetching the cluster metadata");
             }
-            if !goes_on {
+            if !has_more {
                 tasks::sleep(IDLE_PAUSE).await;
             }
         }
@@ -73,7 +78,7 @@ async fn turn(
             *link = None;
             view.controllers.note_active(None);
             let Some(leader) = leader else {
-                tasks::sleep(RETRY_PAUSE).await; // they elect one
+                tasks::sleep(RETRY_BACKOFF).await; // An election is in progress.
                 return Ok(());
             };
             tasks::sleep(IDLE_PAUSE).await;

@@ -21,10 +21,10 @@ use protocol::types::Uuid;
 
 use crate::metadata::image::{LogPosition, METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::quorum::batches::{self, Batch, BatchFault};
-use crate::quorum::loader::{LoadFault, Loader, News};
+use crate::quorum::loader::{ImageUpdate, LoadFault, Loader};
 
 const WAIT_MS: i32 = 500;
-const ANSWER_BYTES: i32 = 1 << 20;
+const RESPONSE_BYTES: i32 = 1 << 20;
 /// The limit on uncommitted batches. The last response may exceed it.
 const TAIL_BYTES_MAX: usize = 32 << 20;
 /// Enough for a few million partitions.
@@ -33,33 +33,33 @@ const SNAPSHOT_BYTES_MAX: usize = 1 << 30;
 /// Why a response is rejected.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Fault {
-    #[error("it refuses: {}", .0.map_or("an unknown error", ErrorCode::name))]
+    #[error("the request failed: {}", .0.map_or("an unknown error", ErrorCode::name))]
     Refused(Option<ErrorCode>),
-    #[error("it answers nothing for the metadata log")]
+    #[error("the response has no metadata partition")]
     Nothing,
-    #[error("it is at epoch {theirs}, and epoch {ours} has begun")]
+    #[error("its leader epoch {theirs} is older than the current epoch {ours}")]
     Behind { theirs: i32, ours: i32 },
     #[error("it names {other} as leader of epoch {epoch}, which {leader} leads")]
     TwoLeaders { epoch: i32, leader: i32, other: i32 },
     #[error(
         "its metadata log ends before offset {applied}, which was committed: it has lost records, or is that of another \
-         cluster. This broker keeps to what it knows; when the controllers are right, restart it"
+         cluster. This broker keeps its current metadata; restart it if the controllers are correct"
     )]
     Denied { applied: i64 },
-    #[error("records at offset {found} came where {expected} was due")]
+    #[error("received records at offset {found}, expected offset {expected}")]
     Gap { found: i64, expected: i64 },
     #[error(transparent)]
     Batch(#[from] BatchFault),
     #[error(transparent)]
     Load(#[from] LoadFault),
-    #[error("another part of a metadata snapshot than the one asked for, or one too large")]
+    #[error("received an unexpected chunk of a metadata snapshot, or the snapshot is too large")]
     Snapshot,
 }
 
 impl Fault {
     /// Whether the log's content is invalid or unavailable, so that neither a retry nor another leader will
     /// help.
-    pub(super) fn is_of_content(&self) -> bool {
+    pub(super) fn is_content_error(&self) -> bool {
         match self {
             Self::Refused(_) | Self::Nothing | Self::Behind { .. } | Self::Snapshot => false,
             Self::TwoLeaders { .. }
@@ -81,7 +81,7 @@ pub(super) struct Replica {
 
 /// The next request to the leader.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Question {
+pub(super) enum OutboundRequest {
     Records(FetchRequest),
     Snapshot(FetchSnapshotRequest),
 }
@@ -98,9 +98,9 @@ pub(super) struct LeaderAddress {
 pub(super) enum Step {
     /// The leader responded.
     Took {
-        news: Vec<News>,
+        news: Vec<ImageUpdate>,
         /// More data may be available immediately.
-        goes_on: bool,
+        has_more: bool,
     },
     /// The node is not the leader. Holds the leader, if known.
     Elsewhere(Option<LeaderAddress>),
@@ -177,14 +177,14 @@ impl Follower {
         last.map_or(self.applied, |batch| (batch.next_offset, batch.epoch))
     }
 
-    pub(super) fn question(&self) -> Question {
+    pub(super) fn question(&self) -> OutboundRequest {
         match &self.download {
-            Some(download) => Question::Snapshot(self.ask_snapshot(download)),
-            None => Question::Records(self.ask_records()),
+            Some(download) => OutboundRequest::Snapshot(self.fetch_snapshot_request(download)),
+            None => OutboundRequest::Records(self.fetch_request()),
         }
     }
 
-    fn ask_records(&self) -> FetchRequest {
+    fn fetch_request(&self) -> FetchRequest {
         let (fetch_offset, last_fetched_epoch) = self.end();
         let partition = FetchPartition {
             partition: 0,
@@ -203,7 +203,7 @@ impl Follower {
                 replica_epoch: -1,
             },
             max_wait_ms: WAIT_MS,
-            max_bytes: ANSWER_BYTES,
+            max_bytes: RESPONSE_BYTES,
             topics: vec![FetchTopic {
                 topic: METADATA_TOPIC.to_owned(),
                 topic_id: METADATA_TOPIC_ID,
@@ -213,7 +213,7 @@ impl Follower {
         }
     }
 
-    fn ask_snapshot(&self, download: &Download) -> FetchSnapshotRequest {
+    fn fetch_snapshot_request(&self, download: &Download) -> FetchSnapshotRequest {
         let partition = PartitionSnapshot {
             partition: 0,
             current_leader_epoch: self.epoch,
@@ -224,7 +224,7 @@ impl Follower {
         FetchSnapshotRequest {
             cluster_id: Some(self.replica.cluster_id.to_string()),
             replica_id: self.replica.node_id,
-            max_bytes: ANSWER_BYTES,
+            max_bytes: RESPONSE_BYTES,
             topics: vec![TopicSnapshot {
                 name: METADATA_TOPIC.to_owned(),
                 partitions: vec![partition],
@@ -232,7 +232,10 @@ impl Follower {
         }
     }
 
-    pub(super) fn take_records(&mut self, response: FetchResponse) -> Result<Step, Fault> {
+    pub(super) fn process_fetch_response(
+        &mut self,
+        response: FetchResponse,
+    ) -> Result<Step, Fault> {
         accept(response.error_code)?;
         let topic = response.responses.into_iter().next();
         let data = topic.and_then(|topic| topic.partitions.into_iter().next());
@@ -252,7 +255,7 @@ impl Follower {
         }
         let taken = self.take_data(&data);
         if taken.is_err() {
-            self.step_back();
+            self.rewind();
         }
         taken
     }
@@ -328,7 +331,7 @@ impl Follower {
             let news = Vec::new();
             return Ok(Step::Took {
                 news,
-                goes_on: true,
+                has_more: true,
             });
         }
         let before = self.end();
@@ -338,8 +341,8 @@ impl Follower {
         let end = self.end();
         self.high_watermark = self.high_watermark.max(data.high_watermark.min(end.0));
         let news = self.apply_committed()?;
-        let goes_on = end != before;
-        Ok(Step::Took { news, goes_on })
+        let has_more = end != before;
+        Ok(Step::Took { news, has_more })
     }
 
     /// Truncates the uncommitted batches that diverge from the leader's log.
@@ -366,7 +369,7 @@ impl Follower {
     fn append(&mut self, records: &Bytes) -> Result<(), Fault> {
         let waiting: usize = self.tail.iter().map(Batch::bytes).sum();
         if waiting >= TAIL_BYTES_MAX {
-            return Ok(()); // until some of it is committed
+            return Ok(()); // Drop the records until more of the tail is committed.
         }
         let (batches, _) = batches::split(records)?;
         for batch in batches {
@@ -376,14 +379,14 @@ impl Follower {
                 return Err(Fault::Gap { found, expected });
             }
             if batch.epoch > self.epoch {
-                break; // of a leader that this one is not
+                break; // The batch is from an epoch later than this leader's.
             }
             self.tail.push_back(batch);
         }
         Ok(())
     }
 
-    fn apply_committed(&mut self) -> Result<Vec<News>, Fault> {
+    fn apply_committed(&mut self) -> Result<Vec<ImageUpdate>, Fault> {
         let mut news = Vec::new();
         while let Some(batch) = self.tail.front()
             && batch.next_offset <= self.high_watermark
@@ -392,7 +395,7 @@ impl Follower {
                 Ok(more) => news.extend(more),
                 // Publish the batches before the bad one. The next fetch starts with it and reports the error.
                 Err(_) if !news.is_empty() => {
-                    self.step_back();
+                    self.rewind();
                     return Ok(news);
                 }
                 Err(fault) => return Err(fault.into()),
@@ -404,8 +407,8 @@ impl Follower {
     }
 
     /// Rewinds to the image's position, so that everything after it is fetched again.
-    fn step_back(&mut self) {
-        self.loader.step_back();
+    fn rewind(&mut self) {
+        self.loader.rewind();
         let LogPosition { offset, epoch } = self.loader.image().applied;
         self.applied = (offset + 1, epoch.max(0));
         self.tail.clear();
@@ -472,7 +475,7 @@ impl Follower {
         }
         Ok(Step::Took {
             news,
-            goes_on: true,
+            has_more: true,
         })
     }
 }
@@ -487,6 +490,6 @@ fn accept(error: i16) -> Result<(), Fault> {
 fn nothing_yet() -> Step {
     Step::Took {
         news: Vec::new(),
-        goes_on: false,
+        has_more: false,
     }
 }

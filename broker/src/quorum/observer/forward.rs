@@ -15,18 +15,18 @@ use protocol::messages::describe_quorum_request::{
 };
 use runtime::{clock, tasks};
 
-use super::controllers::{CallError, Link, RETRY_PAUSE, Way, submit};
+use super::controllers::{CallError, Link, RETRY_BACKOFF, Way, submit};
 use super::envelope::{self, EnvelopeFault};
 use super::view::View;
 use crate::metadata::image::METADATA_TOPIC;
-use crate::quorum::queue::{ControlQueue, Envelope, Event, Reply};
+use crate::quorum::queue::{ControlQueue, ControllerCall, Event, Reply};
 use crate::quorum::request::for_each_controller_api;
 use crate::quorum::{ControlRequest, ControlResponse};
 use crate::security::principal::Requester;
 
 /// The number of client requests in flight, each on its own connection. The broker's own requests have as many
 /// again, so that an ISR change never waits behind admin requests.
-const TOGETHER: usize = 8;
+const IN_FLIGHT_MAX: usize = 8;
 const TIME_LIMIT: Duration = Duration::from_secs(60);
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
 
@@ -47,7 +47,7 @@ impl From<ConnectionError> for ForwardError {
 }
 
 /// A request that gets exactly one response, even if it is dropped.
-struct Asked {
+struct ForwardedRequest {
     request: ControlRequest,
     requester: Option<Box<Requester>>,
     /// On the monotonic clock.
@@ -55,7 +55,7 @@ struct Asked {
     reply: Option<Reply>,
 }
 
-impl Asked {
+impl ForwardedRequest {
     fn answer(&mut self, response: ControlResponse) {
         if let Some(reply) = self.reply.take() {
             reply(response);
@@ -63,7 +63,7 @@ impl Asked {
     }
 }
 
-impl Drop for Asked {
+impl Drop for ForwardedRequest {
     fn drop(&mut self) {
         self.answer(ControlResponse::Unavailable);
     }
@@ -72,37 +72,37 @@ impl Drop for Asked {
 /// Forwards requests until the queue is stopped, then fails those still in flight.
 pub(super) async fn run(view: Rc<View>, queue: ControlQueue) {
     // The shards limit the number of queued requests.
-    let (of_clients, client_requests): (Sender<Asked>, _) = async_channel::unbounded();
-    let (of_broker, broker_requests): (Sender<Asked>, _) = async_channel::unbounded();
+    let (of_clients, client_requests): (Sender<ForwardedRequest>, _) = async_channel::unbounded();
+    let (of_broker, broker_requests): (Sender<ForwardedRequest>, _) = async_channel::unbounded();
     let queues = [client_requests, broker_requests].into_iter();
-    let workers = queues.flat_map(|requests| std::iter::repeat_n(requests, TOGETHER));
+    let workers = queues.flat_map(|requests| std::iter::repeat_n(requests, IN_FLIGHT_MAX));
     let workers: Vec<_> = workers
         .map(|requests| tasks::spawn(work(Rc::clone(&view), requests)))
         .collect();
     while !queue.is_stopped() {
         queue.ready().await;
         while let Some(event) = queue.take() {
-            let Event::Asked(Envelope {
+            let Event::Asked(ControllerCall {
                 request,
                 requester,
                 reply,
                 ..
             }) = event
             else {
-                continue; // of a controller: not for a broker
+                continue; // The other events are for the control thread.
             };
             let to_do = if requester.is_some() {
                 &of_clients
             } else {
                 &of_broker
             };
-            let asked = Asked {
+            let forwarded = ForwardedRequest {
                 request,
                 requester,
                 deadline: clock::monotonic() + TIME_LIMIT,
                 reply: Some(reply),
             };
-            drop(to_do.send(asked).await);
+            drop(to_do.send(forwarded).await);
         }
     }
     for worker in workers {
@@ -110,35 +110,41 @@ pub(super) async fn run(view: Rc<View>, queue: ControlQueue) {
     }
 }
 
-async fn work(view: Rc<View>, requests: Receiver<Asked>) {
+async fn work(view: Rc<View>, requests: Receiver<ForwardedRequest>) {
     let mut link = None;
-    while let Ok(mut asked) = requests.recv().await {
-        let forwarding = forward(&view, &mut link, &asked);
-        match tasks::until(asked.deadline, forwarding).await {
-            Ok(response) => asked.answer(response),
+    while let Ok(mut forwarded) = requests.recv().await {
+        let forwarding = forward(&view, &mut link, &forwarded);
+        match tasks::until(forwarded.deadline, forwarding).await {
+            Ok(response) => forwarded.answer(response),
             Err(_) => {
-                let api = asked.request.key();
-                tracing::warn!("no controller has answered {api} within a minute");
+                let api = forwarded.request.key();
+                tracing::warn!(
+                    "{api} request timed out after a minute without a response from the controller"
+                );
                 link = None;
             }
         }
     }
 }
 
-async fn forward(view: &View, link: &mut Option<Link>, asked: &Asked) -> ControlResponse {
-    let request = &asked.request;
+async fn forward(
+    view: &View,
+    link: &mut Option<Link>,
+    forwarded: &ForwardedRequest,
+) -> ControlResponse {
+    let request = &forwarded.request;
     loop {
-        match attempt(view, link, asked).await {
+        match attempt(view, link, forwarded).await {
             Ok(response) => return response,
             Err(ForwardError::Envelope(EnvelopeFault::Refused(code))) => {
                 let (api, fault) = (request.key(), EnvelopeFault::Refused(code));
-                tracing::warn!("the controller does not answer {api}: {fault}");
+                tracing::warn!("failed to forward {api} to the controller: {fault}");
                 return ControlResponse::Unavailable;
             }
             Err(error) => {
-                tracing::debug!("{} is sent again: {error}", request.key());
+                tracing::debug!("retrying {}: {error}", request.key());
                 *link = None;
-                tasks::sleep(RETRY_PAUSE).await;
+                tasks::sleep(RETRY_BACKOFF).await;
             }
         }
     }
@@ -147,14 +153,14 @@ async fn forward(view: &View, link: &mut Option<Link>, asked: &Asked) -> Control
 async fn attempt(
     view: &View,
     link: &mut Option<Link>,
-    Asked {
+    ForwardedRequest {
         request, requester, ..
-    }: &Asked,
+    }: &ForwardedRequest,
 ) -> Result<ControlResponse, ForwardError> {
     let active = view.controllers.active(link).await?;
-    let place = active.place();
+    let location = active.location();
     let moved = async {
-        view.controllers.moved_from(&place).await;
+        view.controllers.moved_from(&location).await;
         Err(ForwardError::Moved)
     };
     let asking = async {
@@ -168,7 +174,7 @@ async fn attempt(
         }
     };
     let response = future::or(asking, moved).await?;
-    if is_refused_by_another(&response) {
+    if is_not_controller(&response) {
         return Err(ForwardError::Moved);
     }
     let is_change = !matches!(
@@ -181,7 +187,7 @@ async fn attempt(
         // The change has been made, so the response is sent even if catching up times out.
         let caught_up = tasks::timeout(CATCH_UP_LIMIT, catch_up(view, active)).await;
         if caught_up != Ok(true) {
-            *link = None; // an answer may still come by it
+            *link = None; // A late response may still arrive on it.
         }
     }
     Ok(response)
@@ -189,7 +195,7 @@ async fn attempt(
 
 /// Whether a response to one of the broker's own requests says `NOT_CONTROLLER`. For a client's request, the
 /// envelope says so.
-fn is_refused_by_another(response: &ControlResponse) -> bool {
+fn is_not_controller(response: &ControlResponse) -> bool {
     let code = if let ControlResponse::AlterPartition(response) = response {
         response.error_code
     } else if let ControlResponse::AssignReplicasToDirs(response) = response {
@@ -214,7 +220,10 @@ async fn catch_up(view: &View, active: &mut Link) -> bool {
     let Ok(quorum) = active.ask(&request).await else {
         return false;
     };
-    let partition = quorum.topics.first().and_then(|it| it.partitions.first());
+    let partition = quorum
+        .topics
+        .first()
+        .and_then(|topic| topic.partitions.first());
     if let Some(partition) = partition {
         view.applied(partition.high_watermark.saturating_sub(1))
             .await;
@@ -222,7 +231,7 @@ async fn catch_up(view: &View, active: &mut Link) -> bool {
     true
 }
 
-macro_rules! ask_by_api {
+macro_rules! send_by_api {
     ($($api:ident($request:ty),)*) => {
         async fn ask(
             connection: &mut Connection,
@@ -231,7 +240,7 @@ macro_rules! ask_by_api {
         ) -> Result<ControlResponse, ForwardError> {
             match request {
                 $(ControlRequest::$api(request, version) => {
-                    let response = ask_as(connection, request, *version, requester).await?;
+                    let response = send_as(connection, request, *version, requester).await?;
                     Ok(ControlResponse::$api(response))
                 })*
             }
@@ -239,11 +248,11 @@ macro_rules! ask_by_api {
     };
 }
 
-for_each_controller_api!(ask_by_api);
+for_each_controller_api!(send_by_api);
 
 /// Sends a request in the client's version, capped at the controller's. A client's request goes in an envelope;
 /// the broker's own is sent directly.
-async fn ask_as<R: Request>(
+async fn send_as<R: Request>(
     connection: &mut Connection,
     request: &R,
     version: i16,

@@ -8,8 +8,8 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
 
 use super::JoinError;
-use super::controllers::{CallError, Controllers, RETRY_PAUSE, call};
-use super::requirements::NO_RIGHT;
+use super::controllers::{CallError, Controllers, RETRY_BACKOFF, call};
+use super::requirements::NOT_AUTHORIZED;
 use crate::host::log_dir::{LogDirs, ids};
 use crate::quorum::meta_properties::MetaProperties;
 use crate::quorum::startup::random_id;
@@ -20,21 +20,23 @@ const CONTROLLERS: i8 = 2;
 /// Gets the cluster id from a controller, retrying until one responds.
 pub(super) async fn cluster_id(controllers: &Controllers, mut tell: impl FnMut(String)) -> String {
     loop {
-        match ask_cluster_id(controllers).await {
+        match request_cluster_id(controllers).await {
             Ok(Ok(id)) => return id,
-            Ok(Err(code)) => tell(format!("a controller does not name its cluster: {code}")),
+            Ok(Err(code)) => tell(format!(
+                "failed to get the cluster id from a controller: {code}"
+            )),
             Err(CallError::Connection(ConnectionError::NoVersion(_))) => {
                 tell(
-                    "a controller does not name its cluster: it is still starting, or older than Kafka 3.7".to_owned(),
+                    "failed to get the cluster id from a controller: it is still starting, or older than Kafka 3.7".to_owned(),
                 );
             }
-            Err(error) => tell(format!("no controller answers yet: {error}")),
+            Err(error) => tell(format!("no response from any controller yet: {error}")),
         }
-        runtime::tasks::sleep(RETRY_PAUSE).await;
+        runtime::tasks::sleep(RETRY_BACKOFF).await;
     }
 }
 
-async fn ask_cluster_id(
+async fn request_cluster_id(
     controllers: &Controllers,
 ) -> Result<Result<String, &'static str>, CallError> {
     let request = DescribeClusterRequest {
@@ -45,7 +47,7 @@ async fn ask_cluster_id(
     let answer = call(&mut connection, &request).await?;
     Ok(match ErrorCode::from_code(answer.error_code) {
         Some(ErrorCode::None) => Ok(answer.cluster_id),
-        Some(ErrorCode::ClusterAuthorizationFailed) => Err(NO_RIGHT),
+        Some(ErrorCode::ClusterAuthorizationFailed) => Err(NOT_AUTHORIZED),
         code => Err(code.map_or("an unknown error", ErrorCode::name)),
     })
 }
@@ -92,10 +94,10 @@ fn claim(data_dir: &Path, node_id: i32, cluster_id: &str) -> Result<MetaProperti
 /// offline.
 pub(super) fn claim_all(dirs: &LogDirs, own: &MetaProperties) {
     dirs[0].id.get_or_init(|| own.directory_id);
-    for dir in dirs[1..].iter().filter(|it| !it.is_offline()) {
+    for dir in dirs[1..].iter().filter(|dir| !dir.is_offline()) {
         match claim(&dir.path, own.node_id, &own.cluster_id) {
             Ok(found) if ids(dirs, |_| true).contains(&found.directory_id) => {
-                dir.take_offline("another has the same directory.id")
+                dir.take_offline("another log directory has the same directory.id")
             }
             Ok(found) => {
                 dir.id.get_or_init(|| found.directory_id);

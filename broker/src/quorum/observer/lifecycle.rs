@@ -14,22 +14,22 @@ use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
 use runtime::{clock, tasks};
 
 use super::JoinError;
-use super::controllers::{CallError, Link, RETRY_PAUSE};
-use super::requirements::NO_RIGHT;
-use super::view::{Errand, View};
+use super::controllers::{CallError, Link, RETRY_BACKOFF};
+use super::requirements::NOT_AUTHORIZED;
+use super::view::{TaskKind, View};
 use crate::host::log_dir::{LogDir, LogDirs, ids};
 
 /// The heartbeat interval while this broker waits for a state change.
-const SOON: Duration = Duration::from_millis(50);
+const FAST_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The heartbeat timeout. A controlled shutdown is abandoned when no heartbeat has succeeded for this long.
-const SILENCE_MAX: Duration = Duration::from_secs(5);
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The same timeout when the last unfenced broker shuts down. The other controllers have probably stopped too.
-const SILENCE_OF_LAST: Duration = Duration::from_millis(300);
+const LAST_BROKER_HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// A command to the lifecycle task, which signals the sender on completion.
 #[derive(Debug)]
-pub(super) enum Wish {
+pub(super) enum LifecycleCommand {
     /// Ask to be unfenced, in order to lead partitions and serve clients.
     Serve(SyncSender<()>),
     /// Close the early listeners, because the shards have taken over.
@@ -52,20 +52,20 @@ pub(super) async fn register(
 ) -> Result<i64, JoinError> {
     let mut link = None;
     loop {
-        let answered = match view.controllers.active(&mut link).await {
+        let result = match view.controllers.active(&mut link).await {
             Ok(link) => link.ask(request).await,
             Err(error) => Err(error),
         };
-        let reason = match answered {
-            Ok(answer) => match ErrorCode::from_code(answer.error_code) {
+        let reason = match result {
+            Ok(response) => match ErrorCode::from_code(response.error_code) {
                 Some(ErrorCode::None) => {
-                    view.clear_obstacle(Errand::Register);
-                    return Ok(answer.broker_epoch);
+                    view.clear_error(TaskKind::Register);
+                    return Ok(response.broker_epoch);
                 }
                 Some(ErrorCode::DuplicateBrokerRegistration) => {
                     let id = request.broker_id;
                     format!(
-                        "broker {id} is still registered: by its last start, which is forgotten after \
+                        "broker {id} is still registered: by its previous process, whose session expires after \
                          broker.session.timeout.ms, or by another process with this node.id"
                     )
                 }
@@ -74,9 +74,9 @@ pub(super) async fn register(
                     | ErrorCode::InvalidRegistration
                     | ErrorCode::UnsupportedVersion),
                 ) => return Err(JoinError::Refused { code }),
-                Some(ErrorCode::ClusterAuthorizationFailed) => NO_RIGHT.to_owned(),
+                Some(ErrorCode::ClusterAuthorizationFailed) => NOT_AUTHORIZED.to_owned(),
                 Some(code) => code.name().to_owned(),
-                None => format!("error code {}", answer.error_code),
+                None => format!("error code {}", response.error_code),
             },
             Err(error) => {
                 link = None;
@@ -90,8 +90,8 @@ pub(super) async fn register(
             }
         };
         let obstacle = format!("this broker is not registered yet: {reason}");
-        view.tell_obstacle(Errand::Register, obstacle);
-        tasks::sleep(RETRY_PAUSE).await;
+        view.report_error(TaskKind::Register, obstacle);
+        tasks::sleep(RETRY_BACKOFF).await;
     }
 }
 
@@ -101,29 +101,29 @@ pub(super) async fn keep_alive(
     dirs: LogDirs,
     epoch: i64,
     interval: Duration,
-    wishes: Receiver<Wish>,
+    commands: Receiver<LifecycleCommand>,
 ) {
     let (mut link, mut phase) = (None, Phase::Starting);
     let mut waiting: Option<SyncSender<()>> = None;
-    let mut heard_at = clock::monotonic();
+    let mut last_success_at = clock::monotonic();
     loop {
         view.log_own_controller_stall();
         let request = heartbeat(&view, &dirs, epoch, phase);
         let silence_max = match phase == Phase::Leaving && is_last(&view) {
-            true => SILENCE_OF_LAST,
-            false => SILENCE_MAX,
+            true => LAST_BROKER_HEARTBEAT_TIMEOUT,
+            false => HEARTBEAT_TIMEOUT,
         };
         let sent = tasks::timeout(silence_max, send(&view, &mut link, &request)).await;
-        let sent = sent.unwrap_or_else(|_| Err("there is no active one".to_owned()));
+        let sent = sent.unwrap_or_else(|_| Err("there is no active controller".to_owned()));
         if sent.is_ok() {
-            heard_at = clock::monotonic();
-        } else if phase == Phase::Leaving && clock::monotonic() > heard_at + silence_max {
+            last_success_at = clock::monotonic();
+        } else if phase == Phase::Leaving && clock::monotonic() > last_success_at + silence_max {
             return;
         }
         let pause = match sent {
-            Ok(answer) if is_reached(&view, epoch, phase, &answer) => {
+            Ok(response) if is_reached(&view, epoch, phase, &response) => {
                 if let Some(waiting) = waiting.take() {
-                    let _ = waiting.send(()); // who wished it may be gone
+                    let _ = waiting.send(()); // The caller may have stopped waiting.
                 }
                 if phase == Phase::Leaving {
                     return;
@@ -131,32 +131,34 @@ pub(super) async fn keep_alive(
                 interval
             }
             Ok(_) if view.is_lost() => interval,
-            Ok(_) => SOON,
+            Ok(_) => FAST_HEARTBEAT_INTERVAL,
             Err(reason) => {
                 link = None;
-                let obstacle = format!("the controller takes no heartbeat: {reason}");
-                view.tell_obstacle(Errand::Heartbeat, obstacle);
-                RETRY_PAUSE
+                let obstacle = format!("broker heartbeat failed: {reason}");
+                view.report_error(TaskKind::Heartbeat, obstacle);
+                RETRY_BACKOFF
             }
         };
         let timer = async {
             let soon = async {
-                match pause == SOON {
-                    true => view.moved_on().await, // perhaps to what is waited for
+                match pause == FAST_HEARTBEAT_INTERVAL {
+                    true => view.moved_on().await, // The awaited change may have arrived.
                     false => future::pending().await,
                 }
             };
             future::or(tasks::sleep(pause), soon).await;
             None
         };
-        match future::or(async { Some(wishes.recv().await) }, timer).await {
+        match future::or(async { Some(commands.recv().await) }, timer).await {
             None => {}
-            Some(Ok(Wish::Serve(done))) => {
+            Some(Ok(LifecycleCommand::Serve(done))) => {
                 view.publisher.flow(&view.image());
                 (phase, waiting) = (Phase::Serving, Some(done));
             }
-            Some(Ok(Wish::HandOver)) => view.end_stand_ins(),
-            Some(Ok(Wish::Leave(done))) => (phase, waiting) = (Phase::Leaving, Some(done)),
+            Some(Ok(LifecycleCommand::HandOver)) => view.close_early_listeners(),
+            Some(Ok(LifecycleCommand::Leave(done))) => {
+                (phase, waiting) = (Phase::Leaving, Some(done))
+            }
             Some(Err(_)) => return,
         }
     }
@@ -164,15 +166,15 @@ pub(super) async fn keep_alive(
 
 /// Handles the commands on a controller-only node, which has no broker registration and completes them
 /// immediately.
-pub(super) async fn grant(view: Rc<View>, wishes: Receiver<Wish>) {
-    while let Ok(wish) = wishes.recv().await {
-        match wish {
-            Wish::Serve(done) => {
+pub(super) async fn grant(view: Rc<View>, commands: Receiver<LifecycleCommand>) {
+    while let Ok(command) = commands.recv().await {
+        match command {
+            LifecycleCommand::Serve(done) => {
                 view.publisher.flow(&view.image());
-                let _ = done.send(()); // who wished it may be gone
+                let _ = done.send(()); // The caller may have stopped waiting.
             }
-            Wish::HandOver => view.end_stand_ins(),
-            Wish::Leave(_) => {} // there is nothing to leave
+            LifecycleCommand::HandOver => view.close_early_listeners(),
+            LifecycleCommand::Leave(_) => {} // It leads no partitions.
         }
     }
 }
@@ -189,7 +191,7 @@ fn heartbeat(view: &View, dirs: &LogDirs, epoch: i64, phase: Phase) -> BrokerHea
     let was_told = image
         .brokers
         .get(&view.identity.node_id)
-        .is_some_and(|it| it.cordoned_log_dirs.is_some());
+        .is_some_and(|broker| broker.cordoned_log_dirs.is_some());
     BrokerHeartbeatRequest {
         broker_id: view.identity.node_id,
         broker_epoch: epoch,
@@ -208,36 +210,37 @@ async fn send(
 ) -> Result<BrokerHeartbeatResponse, String> {
     let in_words = |error: CallError| error.to_string();
     let link = view.controllers.active(link).await.map_err(in_words)?;
-    let answer = link.ask(request).await.map_err(in_words)?;
-    match ErrorCode::from_code(answer.error_code) {
+    let response = link.ask(request).await.map_err(in_words)?;
+    match ErrorCode::from_code(response.error_code) {
         Some(ErrorCode::None) => {
-            if view.clear_obstacle(Errand::Heartbeat) {
-                tracing::info!("the controller takes the heartbeats again");
+            if view.clear_error(TaskKind::Heartbeat) {
+                tracing::info!("broker heartbeats succeed again");
             }
-            Ok(answer)
+            Ok(response)
         }
         Some(code @ (ErrorCode::StaleBrokerEpoch | ErrorCode::BrokerIdNotRegistered)) => {
             let name = code.name();
             Err(format!(
-                "{name}: another process has registered with this node.id, or somebody has unregistered it; a restart \
+                "{name}: another process has registered with this node.id, or the broker was unregistered; a restart \
                  registers it again"
             ))
         }
         Some(code) => Err(code.name().to_owned()),
-        None => Err(format!("error code {}", answer.error_code)),
+        None => Err(format!("error code {}", response.error_code)),
     }
 }
 
 /// Whether the broker has reached the state that `phase` asks for. When serving, the local image must also show
 /// it as unfenced, so that its first `Metadata` responses include it.
-fn is_reached(view: &View, epoch: i64, phase: Phase, answer: &BrokerHeartbeatResponse) -> bool {
+fn is_reached(view: &View, epoch: i64, phase: Phase, response: &BrokerHeartbeatResponse) -> bool {
     match phase {
-        Phase::Starting => answer.is_caught_up,
+        Phase::Starting => response.is_caught_up,
         Phase::Serving => {
             let image = view.image();
             let broker = image.brokers.get(&view.identity.node_id);
-            !answer.is_fenced && broker.is_some_and(|it| it.epoch == epoch && !it.fenced)
+            !response.is_fenced
+                && broker.is_some_and(|broker| broker.epoch == epoch && !broker.fenced)
         }
-        Phase::Leaving => answer.should_shut_down,
+        Phase::Leaving => response.should_shut_down,
     }
 }

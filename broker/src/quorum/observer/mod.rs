@@ -39,14 +39,14 @@ use protocol::error_code::ErrorCode;
 use runtime::ring::{Ring, RingError, RingOptions};
 use runtime::tasks;
 
-use self::controllers::{CallError, Controllers, RETRY_PAUSE, Way, call};
+use self::controllers::{CallError, Controllers, RETRY_BACKOFF, Way, call};
 use self::early_listener::EarlyListener;
 use self::follower::{Follower, Replica};
-use self::lifecycle::Wish;
+use self::lifecycle::LifecycleCommand;
 pub(crate) use self::publisher::Publish;
 use self::publisher::Publisher;
 use self::requirements::Unmet;
-use self::view::{Obstacle, View};
+use self::view::{RecurringError, View};
 use crate::config::access::AccessSettings;
 use crate::config::cluster::ClusterSettings;
 use crate::host::fatal::Fatal;
@@ -63,13 +63,13 @@ use crate::random::random_source;
 use crate::security::SharedSecurity;
 
 /// How often a waiting caller checks for shutdown.
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum JoinError {
     #[error(transparent)]
     Unmet(#[from] Unmet),
-    #[error("the controllers do not take this broker: {}", .code.name())]
+    #[error("the controller rejected this broker's registration: {}", .code.name())]
     Refused { code: ErrorCode },
     #[error("this broker has not joined its cluster within {seconds} s: {reason}")]
     Late { seconds: u64, reason: String },
@@ -84,11 +84,11 @@ pub(crate) enum JoinError {
     },
     #[error(transparent)]
     MetaProperties(#[from] MetaPropertiesError),
-    #[error("the thread for the metadata: {0}")]
+    #[error("metadata thread: {0}")]
     Io(#[from] io::Error),
-    #[error("the thread for the metadata: {0}")]
+    #[error("metadata thread: {0}")]
     Ring(#[from] RingError),
-    #[error("the thread for the metadata has died")]
+    #[error("the metadata thread has died")]
     Died,
 }
 
@@ -125,7 +125,7 @@ pub(crate) struct Observer {
     pub(super) metadata: MetadataThread,
     epoch: Option<i64>,
     dirs: LogDirs,
-    wishes: Sender<Wish>,
+    commands: Sender<LifecycleCommand>,
 }
 
 impl Observer {
@@ -143,7 +143,7 @@ impl Observer {
     ) -> Result<Option<Self>, JoinError> {
         let dirs = Arc::clone(&options.dirs);
         let (handle, queue) = channel();
-        let (wishes, wished) = async_channel::unbounded();
+        let (commands, command_receiver) = async_channel::unbounded();
         let (started, joined) = mpsc::sync_channel(1);
         let thread = thread::Builder::new()
             .name(String::from("observer"))
@@ -157,7 +157,7 @@ impl Observer {
                     own,
                     publish,
                 };
-                let body = run(ring.clone(), source, (queue, wished), started);
+                let body = run(ring.clone(), source, (queue, command_receiver), started);
                 tasks::block_on(&ring, body);
             })?;
         match wait_for(&joined, is_to_stop) {
@@ -165,10 +165,10 @@ impl Observer {
                 metadata: MetadataThread::new(handle, first, thread),
                 epoch,
                 dirs,
-                wishes,
+                commands,
             })),
             Ok(Some(Err(error))) => Err(error),
-            Ok(None) => Ok(None), // the process ends, and the thread with it
+            Ok(None) => Ok(None), // The thread ends with the process.
             Err(Died) => Err(JoinError::Died),
         }
     }
@@ -179,9 +179,9 @@ impl Observer {
     /// # Errors
     /// The thread has died.
     pub(crate) fn serve(&self, is_to_stop: impl FnMut() -> bool) -> Result<bool, JoinError> {
-        let served = wait_for(&self.wish(Wish::Serve), is_to_stop);
+        let served = wait_for(&self.send_command(LifecycleCommand::Serve), is_to_stop);
         served
-            .map(|it| it.is_some())
+            .map(|done| done.is_some())
             .map_err(|Died| JoinError::Died)
     }
 
@@ -194,7 +194,7 @@ impl Observer {
     /// controllers.
     pub(crate) fn hand_over(&self) {
         // If the thread has exited, there is nothing to hand over.
-        drop(self.wishes.try_send(Wish::HandOver));
+        drop(self.commands.try_send(LifecycleCommand::HandOver));
     }
 
     /// Requests a controlled shutdown, and waits up to `limit` for leadership to move to other brokers.
@@ -202,18 +202,24 @@ impl Observer {
         if self.epoch.is_none() {
             return;
         }
-        match self.wish(Wish::Leave).recv_timeout(limit) {
-            Ok(()) => tracing::info!("the controllers have let this broker go"),
+        match self
+            .send_command(LifecycleCommand::Leave)
+            .recv_timeout(limit)
+        {
+            Ok(()) => tracing::info!("controlled shutdown completed"),
             Err(_) => tracing::warn!(
-                "the controllers have not taken over what this broker leads: it stops nevertheless"
+                "controlled shutdown did not complete; stopping without having moved all leadership"
             ),
         }
     }
 
-    fn wish(&self, wish: impl FnOnce(SyncSender<()>) -> Wish) -> Receiver<()> {
+    fn send_command(
+        &self,
+        command: impl FnOnce(SyncSender<()>) -> LifecycleCommand,
+    ) -> Receiver<()> {
         let (done, is_done) = mpsc::sync_channel(1);
         // If the thread has exited, the receiver reports a disconnect.
-        drop(self.wishes.try_send(wish(done)));
+        drop(self.commands.try_send(command(done)));
         is_done
     }
 
@@ -237,7 +243,7 @@ fn wait_for<T>(
     mut is_to_stop: impl FnMut() -> bool,
 ) -> Result<Option<T>, Died> {
     loop {
-        match receiver.recv_timeout(LOOK_AGAIN) {
+        match receiver.recv_timeout(POLL_INTERVAL) {
             Ok(value) => return Ok(Some(value)),
             Err(RecvTimeoutError::Disconnected) => return Err(Died),
             Err(RecvTimeoutError::Timeout) if is_to_stop() => return Ok(None),
@@ -257,7 +263,7 @@ struct Source {
 async fn run(
     ring: Ring,
     source: Source,
-    (queue, wishes): (ControlQueue, async_channel::Receiver<Wish>),
+    (queue, commands): (ControlQueue, async_channel::Receiver<LifecycleCommand>),
     started: SyncSender<Result<Joined, JoinError>>,
 ) {
     let dirs = Arc::clone(&source.options.dirs);
@@ -267,11 +273,11 @@ async fn run(
             let of_view = Rc::clone(&view);
             following.push(match joined.epoch {
                 Some(epoch) => tasks::spawn(lifecycle::keep_alive(
-                    of_view, dirs, epoch, interval, wishes,
+                    of_view, dirs, epoch, interval, commands,
                 )),
-                None => tasks::spawn(lifecycle::grant(of_view, wishes)),
+                None => tasks::spawn(lifecycle::grant(of_view, commands)),
             });
-            drop(started.send(Ok(joined))); // whoever started it may have given up
+            drop(started.send(Ok(joined))); // The caller may have stopped waiting.
             (view, following)
         }
         Err(error) => return drop(started.send(Err(error))),
@@ -306,7 +312,7 @@ async fn join(
         Some(own) => begin_with_own(&ring, &options, own, publisher),
         None => {
             let controllers = Controllers::new(ring, &options, None);
-            let mut obstacle = Obstacle::default();
+            let mut obstacle = RecurringError::default();
             let asking = identity::cluster_id(&controllers, |text| obstacle.tell(text));
             let cluster_id = tasks::timeout(limit, asking).await;
             let cluster_id = cluster_id.map_err(|_| late(obstacle.text))?;
@@ -324,7 +330,7 @@ async fn join(
     let epoch = match options.cluster.has_broker {
         true => {
             let registered = tasks::timeout(limit, register(&view, &options)).await;
-            Some(registered.map_err(|_| late(view.obstacles()))??)
+            Some(registered.map_err(|_| late(view.task_errors()))??)
         }
         false => {
             view.caught_up().await;
@@ -376,7 +382,7 @@ fn begin_with_own(
         };
         tasks::spawn(Rc::new(listener).serve(socket))
     });
-    view.keep_stand_ins(early.collect());
+    view.keep_early_listeners(early.collect());
     let (quorum, quorums) = async_channel::unbounded();
     let following = own::follow(Rc::clone(&view), handle, told, quorum, options.detection);
     let mut tasks = vec![tasks::spawn(following)];
@@ -388,7 +394,8 @@ fn begin_with_own(
         let may_join = move |image: &ClusterImage| {
             joins && (!has_broker || image.brokers.contains_key(&node_id))
         };
-        let staying = own::stay_known(Rc::clone(&view), registration, voter, may_join, quorums);
+        let staying =
+            own::maintain_registration(Rc::clone(&view), registration, voter, may_join, quorums);
         tasks.push(tasks::spawn(staying));
     }
     (view, tasks)
@@ -412,7 +419,7 @@ async fn register(view: &View, options: &ObserverOptions) -> Result<i64, JoinErr
     }
     identity::store_if_new(&options.data_dir, &view.identity)?;
     identity::claim_all(&options.dirs, &view.identity);
-    let online = ids(&options.dirs, |it| !it.is_offline());
+    let online = ids(&options.dirs, |dir| !dir.is_offline());
     let has_lost = online.len() == options.dirs.len()
         && moved_replicas::has_lost_records(&view.image(), node_id, &online);
     let former_epoch = clean_shutdown::read(&options.dirs).filter(|_| !has_lost);
@@ -433,13 +440,13 @@ async fn register(view: &View, options: &ObserverOptions) -> Result<i64, JoinErr
 }
 
 async fn controller_has_authorizer(view: &View) -> bool {
-    let question = requirements::authorizer_question();
+    let question = requirements::authorizer_probe();
     let mut link = None;
     loop {
         let answered = match view.controllers.active(&mut link).await {
             Ok(link) => match link.way() {
                 Way::Remote(connection) => call(connection, &question).await,
-                Way::Own(_) => return false, // it lets everybody in, as this broker does
+                Way::Own(_) => return false, // It shares this broker's configuration.
             },
             Err(error) => Err(error),
         };
@@ -448,6 +455,6 @@ async fn controller_has_authorizer(view: &View) -> bool {
             Err(CallError::Connection(ConnectionError::NoVersion(_))) => return false,
             Err(_) => link = None,
         }
-        tasks::sleep(RETRY_PAUSE).await;
+        tasks::sleep(RETRY_BACKOFF).await;
     }
 }

@@ -13,31 +13,31 @@ use protocol::messages::api_versions_request::ApiVersionsRequest;
 use protocol::messages::controller_registration_request::ControllerRegistrationRequest;
 use runtime::tasks;
 
-use super::controllers::{CallError, Link, Place, RETRY_PAUSE, call};
-use super::view::Errand;
+use super::controllers::{CallError, ControllerLocation, Link, RETRY_BACKOFF, call};
+use super::view::TaskKind;
 use super::view::View;
 use super::voter_upkeep::{self, Wanted};
 use crate::metadata::image::{ClusterImage, KRAFT_VERSION};
 use crate::quorum::dead_broker::{self, Detection};
 use crate::quorum::peers::Address;
 use crate::quorum::queue::{ControlHandle, Event};
-use crate::quorum::raft_driver::{ActiveAt, Told};
-use crate::quorum::rpc::outgoing::{self, AnswerFault, Answered, Question};
+use crate::quorum::raft_driver::{ActiveAt, QuorumEvent};
+use crate::quorum::rpc::outgoing::{self, OutboundRequest, RaftResponse, ResponseError};
 
 /// How often this node checks that its registration and voter entry are up to date.
-const LOOK_AGAIN: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Debug, thiserror::Error)]
-enum AskError {
+enum RequestError {
     #[error(transparent)]
     Call(#[from] CallError),
     #[error(transparent)]
-    Answer(#[from] AnswerFault),
+    Answer(#[from] ResponseError),
 }
 
-impl AskError {
+impl RequestError {
     fn is_other_cluster(&self) -> bool {
-        matches!(self, Self::Answer(AnswerFault::Refused(code)) if *code == ErrorCode::InconsistentClusterId.code())
+        matches!(self, Self::Answer(ResponseError::Refused(code)) if *code == ErrorCode::InconsistentClusterId.code())
     }
 }
 
@@ -57,36 +57,36 @@ type Idle = Rc<RefCell<BTreeMap<Address, Connection>>>;
 pub(super) async fn follow(
     view: Rc<View>,
     controller: ControlHandle,
-    told: Receiver<Told>,
+    told: Receiver<QuorumEvent>,
     quorum: async_channel::Sender<raft::Quorum>,
     detection: Detection,
 ) {
     let idle = Idle::default();
     while let Ok(told) = told.recv().await {
         match told {
-            Told::Applied {
+            QuorumEvent::Applied {
                 offset,
                 news,
                 deleted_topics,
             } => view.note_applied(offset, news, deleted_topics),
-            Told::CaughtUp => view.note_caught_up(),
-            Told::Failed(error) => view.publisher.fatal.raise(format_args!(
+            QuorumEvent::CaughtUp => view.note_caught_up(),
+            QuorumEvent::Failed(error) => view.publisher.fatal.raise(format_args!(
                 "the metadata log of this node has failed: {error}; repair the disk and restart"
             )),
-            Told::Active { at, epoch } => {
-                let place = at.map(|at| match at {
-                    ActiveAt::Here => Place::Here,
-                    ActiveAt::Address((host, port)) => Place::Named(host, port),
+            QuorumEvent::Active { at, epoch } => {
+                let location = at.map(|at| match at {
+                    ActiveAt::Here => ControllerLocation::Here,
+                    ActiveAt::Address((host, port)) => ControllerLocation::Named(host, port),
                 });
-                if place == Some(Place::Here) && detection.probes {
+                if location == Some(ControllerLocation::Here) && detection.probes {
                     let (image, own) = (view.image(), view.identity.node_id);
-                    dead_broker::look_for_controllers(&controller, &image, own);
+                    dead_broker::probe_controllers(&controller, &image, own);
                 }
                 view.controllers.epoch.set(epoch);
-                view.controllers.note_active(place);
+                view.controllers.note_active(location);
             }
-            Told::Quorum(known) => drop(quorum.try_send(known)),
-            Told::Ask {
+            QuorumEvent::Quorum(known) => drop(quorum.try_send(known)),
+            QuorumEvent::Ask {
                 call,
                 address,
                 question,
@@ -95,25 +95,25 @@ pub(super) async fn follow(
                     (Rc::clone(&view), Rc::clone(&idle), controller.clone());
                 let asking = async move {
                     controller.tell(match ask(&view, &idle, &address, &question).await {
-                        Ok(answered) => Event::Answered { call, answered },
+                        Ok(answered) => Event::RaftResponse { call, answered },
                         Err(error) => {
                             let (host, port) = &address;
-                            tracing::debug!("controller at {host}:{port} does not answer: {error}");
-                            if matches!(&error, AskError::Call(call) if call.is_of_security()) {
-                                view.tell_obstacle(Errand::Follow, error.to_string());
+                            tracing::debug!("request to the controller at {host}:{port} failed: {error}");
+                            if matches!(&error, RequestError::Call(call) if call.is_security_error()) {
+                                view.report_error(TaskKind::Follow, error.to_string());
                             }
                             if error.is_other_cluster() {
-                                view.tell_obstacle(Errand::Follow, other_cluster(&view, &address));
+                                view.report_error(TaskKind::Follow, other_cluster(&view, &address));
                             }
                             let is_gone =
-                                matches!(&error, AskError::Call(call) if call.is_refusal());
+                                matches!(&error, RequestError::Call(call) if call.is_refusal());
                             Event::Failed { call, is_gone }
                         }
                     });
                 };
                 tasks::spawn(asking).detach();
             }
-            Told::Probe { change, address } => {
+            QuorumEvent::Probe { change, address } => {
                 let (view, controller) = (Rc::clone(&view), controller.clone());
                 let probing = async move {
                     let kraft_versions = kraft_versions_at(&view, &address).await.ok().flatten();
@@ -134,37 +134,43 @@ async fn ask(
     view: &View,
     idle: &Idle,
     address: &Address,
-    question: &Question,
-) -> Result<Answered, AskError> {
+    question: &OutboundRequest,
+) -> Result<RaftResponse, RequestError> {
     let kept = idle.borrow_mut().remove(address);
     if let Some(mut connection) = kept
-        && let Ok(answered) = put(&mut connection, question).await
+        && let Ok(answered) = exchange(&mut connection, question).await
     {
         idle.borrow_mut().insert(address.clone(), connection);
         return Ok(answered);
     }
     let (host, port) = address;
     let mut connection = view.controllers.connect(host, *port).await?;
-    let answered = put(&mut connection, question).await?;
+    let answered = exchange(&mut connection, question).await?;
     idle.borrow_mut().insert(address.clone(), connection);
     Ok(answered)
 }
 
-async fn put(connection: &mut Connection, question: &Question) -> Result<Answered, AskError> {
+async fn exchange(
+    connection: &mut Connection,
+    question: &OutboundRequest,
+) -> Result<RaftResponse, RequestError> {
     Ok(match question {
-        Question::Vote(request) => outgoing::vote_answer(&call(connection, request).await?)?,
-        Question::BeginEpoch(request) => {
+        OutboundRequest::Vote(request) => outgoing::vote_answer(&call(connection, request).await?)?,
+        OutboundRequest::BeginEpoch(request) => {
             outgoing::begin_epoch_answer(&call(connection, request).await?)?
         }
-        Question::EndEpoch(request) => {
+        OutboundRequest::EndEpoch(request) => {
             outgoing::end_epoch_answer(&call(connection, request).await?)?
         }
-        Question::Fetch(request) => {
-            let asked = request.topics.first().and_then(|it| it.partitions.first());
+        OutboundRequest::Fetch(request) => {
+            let asked = request
+                .topics
+                .first()
+                .and_then(|topic| topic.partitions.first());
             let from = asked.map_or(0, |partition| partition.fetch_offset);
             outgoing::fetch_answer(call(connection, request).await?, from)?
         }
-        Question::FetchSnapshot(request) => {
+        OutboundRequest::FetchSnapshot(request) => {
             outgoing::fetch_snapshot_answer(call(connection, request).await?)?
         }
     })
@@ -186,7 +192,7 @@ async fn kraft_versions_at(
 }
 
 /// Keeps this controller's registration and its entry in the voter set up to date. Never returns.
-pub(super) async fn stay_known(
+pub(super) async fn maintain_registration(
     view: Rc<View>,
     registration: ControllerRegistrationRequest,
     voter: raft::Voter,
@@ -194,7 +200,7 @@ pub(super) async fn stay_known(
     quorums: Receiver<raft::Quorum>,
 ) {
     let (mut link, mut quorum) = (None, raft::Quorum::default());
-    let mut has_told = None;
+    let mut updated_leader = None;
     loop {
         while let Ok(newer) = quorums.try_recv() {
             quorum = newer;
@@ -202,26 +208,26 @@ pub(super) async fn stay_known(
         if let Err(error) = register(&view, &mut link, &registration).await {
             tracing::debug!("this controller is not registered yet: {error}");
             link = None;
-            tasks::sleep(RETRY_PAUSE).await;
+            tasks::sleep(RETRY_BACKOFF).await;
             continue;
         }
-        let told_to = link.as_ref().map(Link::place);
+        let current_leader = link.as_ref().map(Link::location);
         let joins = may_join(&view.image());
-        let wanted = voter_upkeep::wanted(&quorum, &voter, joins, has_told == told_to);
+        let wanted = voter_upkeep::wanted(&quorum, &voter, joins, updated_leader == current_leader);
         let made = match (wanted, &mut link) {
-            (Some(wanted), Some(link)) if link.place() != Place::Here => {
-                tell(&view, link, &voter, wanted).await
+            (Some(wanted), Some(link)) if link.location() != ControllerLocation::Here => {
+                send_voter_request(&view, link, &voter, wanted).await
             }
             _ => Ok(()),
         };
         match made {
-            Ok(()) => has_told = told_to,
+            Ok(()) => updated_leader = current_leader,
             Err(text) => {
-                tracing::warn!("the quorum does not know this controller as it is: {text}");
+                tracing::warn!("failed to update this controller in the voter set: {text}");
                 link = None; // the connection may be dead
             }
         }
-        tasks::sleep(LOOK_AGAIN).await;
+        tasks::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -243,7 +249,7 @@ async fn register(
     Ok(())
 }
 
-async fn tell(
+async fn send_voter_request(
     view: &View,
     link: &mut Link,
     voter: &raft::Voter,

@@ -11,7 +11,7 @@ use crate::host::fatal::Fatal;
 use crate::metadata::delta::ImageChange;
 use crate::metadata::difference::change_between;
 use crate::metadata::image::ClusterImage;
-use crate::quorum::loader::News;
+use crate::quorum::loader::ImageUpdate;
 
 /// Called with each new image, on the observer thread.
 pub(crate) type Publish = Box<dyn Fn(Arc<ClusterImage>, Arc<ImageChange>) + Send>;
@@ -19,7 +19,7 @@ pub(crate) type Publish = Box<dyn Fn(Arc<ClusterImage>, Arc<ImageChange>) + Send
 pub(super) struct Publisher {
     publish: Publish,
     /// The last published image.
-    told: RefCell<Option<Arc<ClusterImage>>>,
+    published: RefCell<Option<Arc<ClusterImage>>>,
     /// The shards are serving, so changes are published as they arrive.
     flows: Cell<bool>,
     /// The node id and the broker epoch of this process, once it has registered.
@@ -40,7 +40,7 @@ impl Publisher {
     pub(super) fn new(publish: Publish, fatal: Fatal, has_authorizer: bool) -> Self {
         Self {
             publish,
-            told: RefCell::default(),
+            published: RefCell::default(),
             flows: Cell::new(false),
             registration: Cell::new(None),
             has_authorizer,
@@ -53,26 +53,26 @@ impl Publisher {
     }
 
     pub(super) fn begin(&self, image: &Arc<ClusterImage>) {
-        self.tell(image, ImageChange::initial(image));
+        self.publish_image(image, ImageChange::initial(image));
     }
 
     /// Starts continuous publishing, beginning with the changes since the first image.
     pub(super) fn flow(&self, image: &Arc<ClusterImage>) {
-        let told = self.told.borrow().clone();
-        if let Some(told) = told
+        let published = self.published.borrow().clone();
+        if let Some(published) = published
             && !self.flows.replace(true)
         {
-            self.tell(image, change_between(&told, image));
+            self.publish_image(image, change_between(&published, image));
         }
     }
 
-    pub(super) fn take(&self, news: News) {
+    pub(super) fn take(&self, news: ImageUpdate) {
         if self.flows.get() {
-            self.tell(&news.image, news.change);
+            self.publish_image(&news.image, news.change);
         }
     }
 
-    fn tell(&self, image: &Arc<ClusterImage>, change: ImageChange) {
+    fn publish_image(&self, image: &Arc<ClusterImage>, change: ImageChange) {
         if let Some((node_id, epoch)) = self.registration.get()
             && let Some(successor) = successor_epoch(image, node_id, epoch)
         {
@@ -85,7 +85,7 @@ impl Publisher {
             return;
         }
         (self.publish)(Arc::clone(image), Arc::new(change));
-        let before = self.told.replace(Some(Arc::clone(image)));
+        let before = self.published.replace(Some(Arc::clone(image)));
         let has_acls = |image: &ClusterImage| check_acls(image).is_err();
         // Exiting would let anyone who adds an ACL stop all such nodes at once.
         if !self.has_authorizer && has_acls(image) && !before.as_deref().is_some_and(has_acls) {

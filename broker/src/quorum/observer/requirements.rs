@@ -6,7 +6,7 @@ use protocol::messages::describe_acls_request::DescribeAclsRequest;
 use crate::controller::features::SUPPORTED;
 use crate::metadata::image::{ClusterImage, METADATA_VERSION};
 
-pub(super) const NO_RIGHT: &str =
+pub(super) const NOT_AUTHORIZED: &str =
     "CLUSTER_AUTHORIZATION_FAILED: add the user of this node to super.users of the others";
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -17,8 +17,8 @@ pub(crate) enum Unmet {
     )]
     MetadataVersion { level: i16, known: i16 },
     #[error(
-        "the cluster has {name} at level {level}, which this version of Millrace knows up to {known}. Bring it down first, \
-         if nobody uses it: kafka-features --bootstrap-server HOST:PORT downgrade --feature {name}={known}"
+        "the cluster has {name} at level {level}, which this version of Millrace knows up to {known}. Downgrade it first, \
+         if it is unused: kafka-features --bootstrap-server HOST:PORT downgrade --feature {name}={known}"
     )]
     Feature {
         name: String,
@@ -26,12 +26,12 @@ pub(crate) enum Unmet {
         known: i16,
     },
     #[error(
-        "the cluster controls access (it has ACLs), and this node would let everybody in: set \
+        "the cluster uses authorization (it has ACLs), and this node has no authorizer, so it would allow every request: set \
          authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
     )]
     AccessControl,
     #[error(
-        "broker {broker} has no listener {listener}, by which this broker reaches others: set inter.broker.listener.name \
+        "broker {broker} has no listener {listener}, which is this broker's inter-broker listener: set inter.broker.listener.name \
          to a name that it has ({theirs}), and add a listener of that name"
     )]
     Listener {
@@ -61,7 +61,10 @@ pub(super) fn check(image: &ClusterImage, node_id: i32, listener: &str) -> Resul
     let others = image.brokers.values().filter(|broker| broker.id != node_id);
     for broker in others {
         if !broker.fenced && broker.endpoint(listener).is_none() {
-            let theirs = broker.endpoints.iter().map(|it| it.listener.as_str());
+            let theirs = broker
+                .endpoints
+                .iter()
+                .map(|endpoint| endpoint.listener.as_str());
             return Err(Unmet::Listener {
                 broker: broker.id,
                 listener: listener.to_owned(),
@@ -81,7 +84,7 @@ pub(super) fn check_acls(image: &ClusterImage) -> Result<(), Unmet> {
 }
 
 /// A `DescribeAcls` request that probes for an authorizer. Only the error code of the response matters.
-pub(super) fn authorizer_question() -> DescribeAclsRequest {
+pub(super) fn authorizer_probe() -> DescribeAclsRequest {
     const ANY: i8 = 1;
     DescribeAclsRequest {
         resource_type_filter: ANY,

@@ -15,7 +15,7 @@ use super::controllers::Controllers;
 use super::follower::Follower;
 use super::publisher::Publisher;
 use crate::metadata::image::ClusterImage;
-use crate::quorum::loader::News;
+use crate::quorum::loader::ImageUpdate;
 use crate::quorum::meta_properties::MetaProperties;
 
 /// A broker that cannot read the metadata for this long asks to be fenced.
@@ -25,11 +25,11 @@ const TROUBLE_LIMIT: Duration = Duration::from_secs(5);
 const STALL_LIMIT: Duration = Duration::from_secs(10);
 
 /// The minimum interval between warnings about a task's recurring error.
-const TELL_AGAIN: Duration = Duration::from_secs(10);
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The tasks of the observer thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Errand {
+pub(super) enum TaskKind {
     Follow,
     Register,
     Heartbeat,
@@ -38,15 +38,15 @@ pub(super) enum Errand {
 
 /// A recurring error with rate-limited logging. Its text may differ for each controller that is tried.
 #[derive(Debug, Default)]
-pub(super) struct Obstacle {
+pub(super) struct RecurringError {
     pub(super) text: String,
     told_at: Option<Duration>,
 }
 
-impl Obstacle {
+impl RecurringError {
     pub(super) fn tell(&mut self, text: String) {
         let now = clock::monotonic();
-        let is_due = |at| now.saturating_sub(at) > TELL_AGAIN;
+        let is_due = |at| now.saturating_sub(at) > LOG_INTERVAL;
         if text != self.text && self.told_at.is_none_or(is_due) {
             tracing::warn!("{text}");
             self.told_at = Some(now);
@@ -67,10 +67,10 @@ pub(super) struct View {
     deleted_topics: RefCell<Option<BTreeSet<Uuid>>>,
     changed: Event,
     /// The early listeners' tasks, which run until the shards accept connections.
-    stand_ins: RefCell<Vec<Task<()>>>,
+    early_listeners: RefCell<Vec<Task<()>>>,
     trouble_since: Cell<Option<Duration>>,
     /// The current error of each task.
-    obstacles: RefCell<BTreeMap<Errand, Obstacle>>,
+    task_errors: RefCell<BTreeMap<TaskKind, RecurringError>>,
 }
 
 impl View {
@@ -89,14 +89,19 @@ impl View {
             is_caught_up: Cell::new(false),
             deleted_topics: RefCell::new(Some(BTreeSet::new())),
             changed: Event::default(),
-            stand_ins: RefCell::default(),
+            early_listeners: RefCell::default(),
             trouble_since: Cell::new(None),
-            obstacles: RefCell::default(),
+            task_errors: RefCell::default(),
         }
     }
 
     /// Records what the local controller has applied, and publishes any new image.
-    pub(super) fn note_applied(&self, offset: i64, news: Option<News>, deleted: BTreeSet<Uuid>) {
+    pub(super) fn note_applied(
+        &self,
+        offset: i64,
+        news: Option<ImageUpdate>,
+        deleted: BTreeSet<Uuid>,
+    ) {
         self.note_deleted(deleted);
         self.applied_offset.set(offset);
         if let Some(news) = news {
@@ -118,7 +123,7 @@ impl View {
     }
 
     /// Records the follower's state after a response from the leader, and publishes the new images.
-    pub(super) fn note(&self, follower: &mut Follower, news: Vec<News>) {
+    pub(super) fn note(&self, follower: &mut Follower, news: Vec<ImageUpdate>) {
         self.note_deleted(follower.take_deleted_topics());
         self.image.replace(Arc::clone(follower.loader().image()));
         self.applied_offset.set(follower.applied_offset());
@@ -130,12 +135,12 @@ impl View {
     }
 
     /// Keeps the early listeners running until the shards take over.
-    pub(super) fn keep_stand_ins(&self, tasks: Vec<Task<()>>) {
-        self.stand_ins.replace(tasks);
+    pub(super) fn keep_early_listeners(&self, tasks: Vec<Task<()>>) {
+        self.early_listeners.replace(tasks);
     }
 
-    pub(super) fn end_stand_ins(&self) {
-        self.stand_ins.take();
+    pub(super) fn close_early_listeners(&self) {
+        self.early_listeners.take();
     }
 
     pub(super) fn note_trouble(&self) {
@@ -158,8 +163,8 @@ impl View {
     pub(super) fn log_own_controller_stall(&self) {
         if self.is_own_controller_stalled() {
             let text = "the metadata log of this node is blocked, so its broker asks to be fenced; check the disk";
-            self.tell_obstacle(Errand::OwnController, text.to_owned());
-        } else if self.clear_obstacle(Errand::OwnController) {
+            self.report_error(TaskKind::OwnController, text.to_owned());
+        } else if self.clear_error(TaskKind::OwnController) {
             tracing::info!("the metadata log of this node is no longer blocked");
         }
     }
@@ -206,25 +211,28 @@ impl View {
             image
                 .brokers
                 .get(&node_id)
-                .is_some_and(|it| it.epoch >= epoch)
+                .is_some_and(|broker| broker.epoch >= epoch)
         };
         self.changed.until(is_there).await;
     }
 
     /// Records a task's error and logs it, subject to the rate limit.
-    pub(super) fn tell_obstacle(&self, errand: Errand, text: String) {
-        let mut obstacles = self.obstacles.borrow_mut();
-        obstacles.entry(errand).or_default().tell(text);
+    pub(super) fn report_error(&self, task_kind: TaskKind, text: String) {
+        let mut task_errors = self.task_errors.borrow_mut();
+        task_errors.entry(task_kind).or_default().tell(text);
     }
 
     /// Clears a task's error, and returns whether it had one.
-    pub(super) fn clear_obstacle(&self, errand: Errand) -> bool {
-        self.obstacles.borrow_mut().remove(&errand).is_some()
+    pub(super) fn clear_error(&self, task_kind: TaskKind) -> bool {
+        self.task_errors.borrow_mut().remove(&task_kind).is_some()
     }
 
-    pub(super) fn obstacles(&self) -> String {
-        let obstacles = self.obstacles.borrow();
-        let texts: Vec<&str> = obstacles.values().map(|it| it.text.as_str()).collect();
+    pub(super) fn task_errors(&self) -> String {
+        let task_errors = self.task_errors.borrow();
+        let texts: Vec<&str> = task_errors
+            .values()
+            .map(|error| error.text.as_str())
+            .collect();
         texts.join("; ")
     }
 }

@@ -21,14 +21,19 @@ pub(super) enum Wanted {
     Remove(ReplicaKey),
 }
 
-/// The request to send, if any. `has_told` means that the current leader has already had an update from this
+/// The request to send, if any. `has_updated` means that the current leader has already had an update from this
 /// node.
-pub(super) fn wanted(quorum: &Quorum, own: &Voter, joins: bool, has_told: bool) -> Option<Wanted> {
+pub(super) fn wanted(
+    quorum: &Quorum,
+    own: &Voter,
+    joins: bool,
+    has_updated: bool,
+) -> Option<Wanted> {
     let known = quorum.voters.get(own.key.id);
     let is_voter = quorum.voters.has(own.key);
     match quorum.kraft_version {
         // A static quorum's leader keeps the update in memory for a later `kraft.version` upgrade.
-        0 => (is_voter && !has_told).then_some(Wanted::Update),
+        0 => (is_voter && !has_updated).then_some(Wanted::Update),
         _ if is_voter => (known != Some(own)).then_some(Wanted::Update),
         _ if !joins => None,
         _ => Some(known.map_or(Wanted::Add, |former| Wanted::Remove(former.key))),

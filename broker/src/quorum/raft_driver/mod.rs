@@ -31,19 +31,19 @@ use crate::quorum::batches::{self, BatchFault};
 use crate::quorum::checkpoint::{CheckpointError, Contents};
 use crate::quorum::dead_broker::HeardBroker;
 use crate::quorum::describe_quorum::describe_quorum;
-use crate::quorum::loader::{LoadFault, Loader, News};
+use crate::quorum::loader::{ImageUpdate, LoadFault, Loader};
 use crate::quorum::log_batches;
 use crate::quorum::metadata_log::{DIRECTORY, MetadataLog, MetadataLogError, Room};
 use crate::quorum::peers::{self, Address, Peers};
-use crate::quorum::questions::{Questions, Taken};
-use crate::quorum::queue::{Envelope, Event};
+use crate::quorum::questions::{InboundRequests, Routed};
+use crate::quorum::queue::{ControllerCall, Event};
 use crate::quorum::request::{ControlRequest, ControlResponse};
 use crate::quorum::rpc::incoming::Leader;
-use crate::quorum::rpc::outgoing::{self, Question};
+use crate::quorum::rpc::outgoing::{self, OutboundRequest};
 
 /// An observer counts as alive for this long after a fetch. A live one always has a fetch in flight, which
 /// waits at most half a second.
-const FOLLOWS: Duration = Duration::from_secs(2);
+const OBSERVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The active controller rejects requests while it has more uncommitted records than this.
 const UNCOMMITTED_MAX: i64 = 100_000;
 
@@ -59,7 +59,7 @@ pub(crate) enum DriverError {
     Batch(#[from] BatchFault),
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
-    #[error("the metadata log {DIRECTORY} is not what it was: {0}")]
+    #[error("the metadata log {DIRECTORY} is inconsistent: {0}")]
     Recovery(#[from] RecoveryError),
 }
 
@@ -72,11 +72,11 @@ pub(crate) enum ActiveAt {
 
 /// An event or command from the control thread to the observer thread, which communicates with other nodes.
 #[derive(Debug)]
-pub(crate) enum Told {
+pub(crate) enum QuorumEvent {
     /// The metadata is applied up to this offset.
     Applied {
         offset: i64,
-        news: Option<News>,
+        news: Option<ImageUpdate>,
         deleted_topics: BTreeSet<Uuid>,
     },
     /// All records that were committed when this process started are applied. Sent once.
@@ -91,14 +91,14 @@ pub(crate) enum Told {
     Ask {
         call: u64,
         address: Address,
-        question: Question,
+        question: OutboundRequest,
     },
     /// Find out which `kraft.version` range a prospective voter supports.
     Probe { change: u64, address: Address },
 }
 
 /// The recovered state from which a driver starts.
-pub(super) struct Beginning {
+pub(super) struct InitialState {
     pub(crate) node: Node,
     pub(crate) log: MetadataLog,
     pub(crate) lost_records: usize,
@@ -127,12 +127,12 @@ pub(crate) struct RaftDriver {
     applied: Position,
     quorum: Quorum,
     active: Option<ActiveController>,
-    questions: Questions,
+    questions: InboundRequests,
     peers: Peers,
     changes: BTreeMap<u64, Change>,
     next_context: u64,
     /// Partly handled requests whose remainder still has to go to the active controller.
-    rests: Vec<Envelope>,
+    remainders: Vec<ControllerCall>,
     bootstrap: Vec<MetadataRecord>,
     /// The disk has no room for more metadata.
     is_short: bool,
@@ -141,8 +141,8 @@ pub(crate) struct RaftDriver {
     /// The first high watermark that a leader has sent to this process.
     leader_watermark: Option<i64>,
     is_caught_up: bool,
-    told_active: (Option<ActiveAt>, i32),
-    tell: Sender<Told>,
+    notified_active: (Option<ActiveAt>, i32),
+    tell: Sender<QuorumEvent>,
 }
 
 impl std::fmt::Debug for RaftDriver {
@@ -157,13 +157,13 @@ impl std::fmt::Debug for RaftDriver {
 impl RaftDriver {
     /// Creates the driver and loads the snapshot, if any. Controllers connect to each other on `listener`.
     pub(super) fn new(
-        beginning: Beginning,
+        beginning: InitialState,
         settings: ControllerSettings,
         snapshot_bytes: u64,
         listener: String,
-        tell: Sender<Told>,
+        tell: Sender<QuorumEvent>,
     ) -> Result<Self, DriverError> {
-        let Beginning {
+        let InitialState {
             node,
             log,
             lost_records,
@@ -176,7 +176,7 @@ impl RaftDriver {
         } = beginning;
         let mut driver = Self {
             loader: Loader::new(Arc::clone(&cluster_id)),
-            questions: Questions::new(snapshot.clone()),
+            questions: InboundRequests::new(snapshot.clone()),
             node,
             log,
             lost_records,
@@ -191,24 +191,24 @@ impl RaftDriver {
             peers,
             changes: BTreeMap::new(),
             next_context: 0,
-            rests: Vec::new(),
+            remainders: Vec::new(),
             bootstrap,
             is_short: false,
             leaving: None,
             leader_watermark: None,
             is_caught_up: false,
-            told_active: (None, 0),
+            notified_active: (None, 0),
             tell,
         };
         if let Some(snapshot) = snapshot {
             driver.load(&snapshot)?;
         }
-        driver.tell(Told::Quorum(driver.quorum.clone()));
+        driver.tell(QuorumEvent::Quorum(driver.quorum.clone()));
         Ok(driver)
     }
 
     /// Sends an event to the observer thread, which may already have exited.
-    fn tell(&self, told: Told) {
+    fn tell(&self, told: QuorumEvent) {
         drop(self.tell.try_send(told));
     }
 
@@ -231,12 +231,12 @@ impl RaftDriver {
             };
             self.append(batches).await?;
         }
-        self.decide_rests().await?;
+        self.handle_remainders().await?;
         self.take_snapshot().await
     }
 
-    async fn decide_rests(&mut self) -> Result<(), DriverError> {
-        while let Some(rest) = self.rests.pop() {
+    async fn handle_remainders(&mut self) -> Result<(), DriverError> {
+        while let Some(rest) = self.remainders.pop() {
             let input = self.decide(rest, Room::Enough, &mut || 0)?;
             self.step(input.into_iter().collect()).await?;
         }
@@ -255,8 +255,8 @@ impl RaftDriver {
         let mut inputs = Vec::new();
         for event in events {
             match event {
-                Event::Answered { call, answered } => {
-                    inputs.push(self.note_answer(call, answered));
+                Event::RaftResponse { call, answered } => {
+                    inputs.push(self.handle_response(call, answered));
                 }
                 Event::Failed { call, is_gone } => inputs.push(Input::Failed { call, is_gone }),
                 Event::BrokerGone(heard) => inputs.extend(self.fail_over(heard, room)?),
@@ -272,25 +272,25 @@ impl RaftDriver {
                     self.on_probe(change, kraft_versions).await?;
                 }
                 Event::Asked(envelope) => match self.questions.take(envelope, &self.cluster_id) {
-                    Taken::Refused => {}
-                    Taken::ForNode(question) => inputs.push(question),
-                    Taken::ForController(envelope) if is_about_voters(&envelope.request) => {
+                    Routed::Refused => {}
+                    Routed::ForNode(question) => inputs.push(question),
+                    Routed::ForController(envelope) if is_about_voters(&envelope.request) => {
                         self.step(std::mem::take(&mut inputs)).await?;
                         self.on_voters(envelope).await?;
                     }
-                    Taken::ForController(envelope) => {
+                    Routed::ForController(envelope) => {
                         inputs.extend(self.decide(envelope, room, random)?);
                     }
                 },
             }
         }
         self.step(inputs).await?;
-        self.decide_rests().await?;
+        self.handle_remainders().await?;
         self.take_snapshot().await
     }
 
-    fn note_answer(&mut self, call: u64, answered: outgoing::Answered) -> Input {
-        let outgoing::Answered { mut answer, leader } = answered;
+    fn handle_response(&mut self, call: u64, answered: outgoing::RaftResponse) -> Input {
+        let outgoing::RaftResponse { mut answer, leader } = answered;
         if let raft::Outcome::Records { high_watermark, .. } = &answer.outcome
             && *high_watermark > 0
         {
@@ -301,10 +301,10 @@ impl RaftDriver {
                 self.peers.note(id, address);
             }
             if id != self.own.key.id && self.peers.of(id, &self.quorum.voters).is_none() {
-                answer.leader = None; // nobody could follow it
+                answer.leader = None; // A leader without an address cannot be followed.
             }
         }
-        Input::Answered { call, answer }
+        Input::RaftResponse { call, answer }
     }
 
     fn note_room(&mut self, room: Room) {
@@ -322,7 +322,7 @@ impl RaftDriver {
     /// records.
     fn decide(
         &mut self,
-        envelope: Envelope,
+        envelope: ControllerCall,
         room: Room,
         random: Random<'_>,
     ) -> Result<Option<Input>, DriverError> {
@@ -339,7 +339,7 @@ impl RaftDriver {
             return Ok(None);
         }
         let uncommitted = active.end().offset - self.applied.offset;
-        if !may_enter(&envelope.request, room) || uncommitted > UNCOMMITTED_MAX {
+        if !is_admitted(&envelope.request, room) || uncommitted > UNCOMMITTED_MAX {
             (envelope.reply)(ControlResponse::Unavailable);
             return Ok(None);
         }
@@ -365,7 +365,7 @@ impl RaftDriver {
         let status = self.node.status();
         let mut following = status.followers.iter().map(|(_, progress)| progress);
         let others_have_read = following.all(|progress| {
-            status.now.saturating_sub(progress.fetched_at) >= FOLLOWS
+            status.now.saturating_sub(progress.fetched_at) >= OBSERVER_TIMEOUT
                 || progress.log_end >= status.committed
         });
         Some(Alone { others_have_read })
@@ -392,7 +392,7 @@ impl RaftDriver {
                         Some(address) => {
                             let endpoints = &self.own.endpoints;
                             let question = outgoing::question(request, &self.cluster_id, endpoints);
-                            self.tell(Told::Ask {
+                            self.tell(QuorumEvent::Ask {
                                 call,
                                 address,
                                 question,
@@ -423,7 +423,7 @@ impl RaftDriver {
                 answering.await;
             }
         }
-        self.take_office().await
+        self.activate_controller().await
     }
 
     /// A leader with its address on `listener`, if that is known. Another listener may have another security protocol.
@@ -445,7 +445,7 @@ impl RaftDriver {
     /// Processes the output of a step, apart from its writes and messages.
     fn take(&mut self, output: Output) -> Result<(), DriverError> {
         if let Some(fault) = output.fault {
-            tracing::error!("another controller is not believed: {fault}");
+            tracing::error!("rejected invalid Raft message from another controller: {fault}");
         }
         if let Some(standing) = output.standing {
             tracing::debug!(?standing, "metadata quorum");
@@ -453,27 +453,27 @@ impl RaftDriver {
         if let Some(snapshot) = output.install {
             self.load(&snapshot)?;
             self.quorum = self.node.status().quorum;
-            self.tell(Told::Quorum(self.quorum.clone()));
+            self.tell(QuorumEvent::Quorum(self.quorum.clone()));
             self.questions.offer(snapshot);
         }
         self.apply(&output.committed)?;
         output
             .changes
             .into_iter()
-            .for_each(|it| self.answer_change(it));
+            .for_each(|changed| self.complete_change(changed));
         let leads = self.node.standing().role == RoleKind::Leader;
         if (!leads || output.refused.is_some())
             && let Some(mut active) = self.active.take()
         {
             tracing::info!("this node is no longer the active controller");
-            active.give_up();
+            active.fail_deferred_responses();
         }
         Ok(())
     }
 
     /// Activates the controller once this node leads and its whole log is committed and applied. Also sends the
     /// responses and events that have become due.
-    async fn take_office(&mut self) -> Result<(), DriverError> {
+    async fn activate_controller(&mut self) -> Result<(), DriverError> {
         let status = self.node.status();
         assert!(
             self.applied.offset <= status.committed,
@@ -486,7 +486,7 @@ impl RaftDriver {
                 "only the leader is the active controller"
             );
             active.skip_to(status.log_end);
-            active.answer_applied(self.applied.offset);
+            active.send_applied_responses(self.applied.offset);
         } else if status.high_watermark.is_some() && self.applied.offset == status.log_end.offset {
             if self.loader.is_within_transaction() {
                 let reason = Some(String::from("Controller failover"));
@@ -513,9 +513,9 @@ impl RaftDriver {
             }
         }
         self.settle_loss().await?;
-        self.tell_caught_up();
-        self.tell_active(status.standing);
-        self.tell_left();
+        self.notify_caught_up();
+        self.notify_active(status.standing);
+        self.notify_resigned();
         Ok(())
     }
 
@@ -524,24 +524,24 @@ impl RaftDriver {
         self.leader_watermark.is_some_and(is_applied)
     }
 
-    fn tell_caught_up(&mut self) {
+    fn notify_caught_up(&mut self) {
         let has_all = self.active.is_some() || self.has_reached_leader();
         if !self.is_caught_up && has_all && !self.loader.image().features.is_empty() {
             self.is_caught_up = true;
-            self.tell(Told::CaughtUp);
+            self.tell(QuorumEvent::CaughtUp);
         }
     }
 
-    fn tell_active(&mut self, standing: Standing) {
+    fn notify_active(&mut self, standing: Standing) {
         let (voters, epoch) = (&self.quorum.voters, standing.epoch);
         let other = standing.leader.filter(|leader| *leader != self.own.key.id);
         let at = match &self.active {
             Some(_) => Some(ActiveAt::Here),
             None => other.and_then(|id| self.peers.of(id, voters).map(ActiveAt::Address)),
         };
-        if self.told_active != (at.clone(), epoch) {
-            self.told_active = (at.clone(), epoch);
-            self.tell(Told::Active { at, epoch });
+        if self.notified_active != (at.clone(), epoch) {
+            self.notified_active = (at.clone(), epoch);
+            self.tell(QuorumEvent::Active { at, epoch });
         }
     }
 
@@ -565,16 +565,16 @@ impl RaftDriver {
                 self.quorum.voters = Arc::clone(voters);
             }
             if batch.kraft_version.is_some() || batch.voters.is_some() {
-                self.tell(Told::Quorum(self.quorum.clone()));
+                self.tell(QuorumEvent::Quorum(self.quorum.clone()));
             }
-            self.tell_applied(news);
+            self.notify_applied(news);
         }
         Ok(())
     }
 
-    fn tell_applied(&mut self, news: Option<News>) {
+    fn notify_applied(&mut self, news: Option<ImageUpdate>) {
         let deleted_topics = self.loader.take_deleted_topics();
-        self.tell(Told::Applied {
+        self.tell(QuorumEvent::Applied {
             offset: self.applied.offset - 1,
             news,
             deleted_topics,
@@ -589,7 +589,7 @@ impl RaftDriver {
         };
         let news = self.loader.load(position, data, self.own.key.id)?;
         self.applied = *end;
-        self.tell_applied(Some(news));
+        self.notify_applied(Some(news));
         Ok(())
     }
 
@@ -617,7 +617,7 @@ impl RaftDriver {
     // Shutdown and failure
 
     /// Completes a pending `Event::Leave` once this node no longer leads, or at once if it is the only voter.
-    fn tell_left(&mut self) {
+    fn notify_resigned(&mut self) {
         let role = self.node.standing().role;
         let leads = matches!(role, RoleKind::Leader | RoleKind::Resigned);
         if !leads || self.quorum.voters.is_only(self.own.key) {
@@ -640,20 +640,20 @@ impl RaftDriver {
             && self.quorum.voters.is_only(self.own.key)
             && brokers.all(|id| *id == self.own.key.id);
         if !is_standalone {
-            self.tell(Told::Failed(error.to_string()));
+            self.tell(QuorumEvent::Failed(error.to_string()));
         }
     }
 
     fn refuse_all(&mut self) {
         self.questions.refuse_all();
         if let Some(mut active) = self.active.take() {
-            active.give_up();
+            active.fail_deferred_responses();
         }
     }
 }
 
 /// Whether a request is admitted with this much disk space left for its records.
-fn may_enter(request: &ControlRequest, room: Room) -> bool {
+fn is_admitted(request: &ControlRequest, room: Room) -> bool {
     if matches!(request, ControlRequest::ListPartitionReassignments(..)) {
         return true;
     }

@@ -7,10 +7,10 @@ use protocol::messages::update_features_response::UpdateFeaturesResponse;
 use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
 use raft::{ChangeError, Changed, Input, Quorum, Voter, VoterChange};
 
-use super::{DriverError, RaftDriver, Told};
+use super::{DriverError, QuorumEvent, RaftDriver};
 use crate::controller::features;
 use crate::metadata::refusal::Refusal;
-use crate::quorum::queue::{Envelope, Reply};
+use crate::quorum::queue::{ControllerCall, Reply};
 use crate::quorum::request::{ControlRequest, ControlResponse};
 use crate::quorum::voter_changes;
 
@@ -29,13 +29,13 @@ pub(super) enum Change {
     },
     /// A `kraft.version` upgrade. `rest` holds the request's other feature updates.
     Upgrade {
-        rest: Envelope,
+        rest: ControllerCall,
     },
 }
 
 impl RaftDriver {
-    pub(super) async fn on_voters(&mut self, envelope: Envelope) -> Result<(), DriverError> {
-        let Envelope {
+    pub(super) async fn on_voters(&mut self, envelope: ControllerCall) -> Result<(), DriverError> {
+        let ControllerCall {
             request,
             listener,
             requester,
@@ -53,7 +53,7 @@ impl RaftDriver {
         } else if let ControlRequest::UpdateRaftVoter(request, _) = &request {
             self.update(request, reply).await
         } else {
-            let rest = Envelope {
+            let rest = ControllerCall {
                 request,
                 listener,
                 requester,
@@ -72,19 +72,19 @@ impl RaftDriver {
         });
         match voter {
             Err(refusal) => {
-                let response = voter_changes::add_answer(Err(refusal));
+                let response = voter_changes::add_response(Err(refusal));
                 reply(ControlResponse::AddRaftVoter(response));
             }
             Ok(voter) => {
                 let endpoint = voter_changes::endpoint_of(&voter.endpoints, listener);
-                let address = endpoint.map(|it| (it.host.clone(), it.port));
+                let address = endpoint.map(|endpoint| (endpoint.host.clone(), endpoint.port));
                 let address = address.unwrap_or_default();
                 let change = self.note_change(Change::Add {
                     voter,
                     is_answered_early: !request.ack_when_committed,
                     reply,
                 });
-                self.tell(Told::Probe { change, address });
+                self.tell(QuorumEvent::Probe { change, address });
             }
         }
     }
@@ -96,7 +96,7 @@ impl RaftDriver {
     ) -> Result<(), DriverError> {
         match voter_changes::removal(request, &self.cluster_id) {
             Err(refusal) => {
-                let response = voter_changes::remove_answer(Err(refusal));
+                let response = voter_changes::remove_response(Err(refusal));
                 reply(ControlResponse::RemoveRaftVoter(response));
                 Ok(())
             }
@@ -114,7 +114,7 @@ impl RaftDriver {
     ) -> Result<(), DriverError> {
         match voter_changes::update(request, &self.cluster_id) {
             Err(code) => {
-                let response = voter_changes::update_answer(Err(code), self.node.standing());
+                let response = voter_changes::update_response(Err(code), self.node.standing());
                 reply(ControlResponse::UpdateRaftVoter(response));
                 Ok(())
             }
@@ -125,7 +125,7 @@ impl RaftDriver {
         }
     }
 
-    async fn upgrade(&mut self, mut rest: Envelope) -> Result<(), DriverError> {
+    async fn upgrade(&mut self, mut rest: ControllerCall) -> Result<(), DriverError> {
         let mut wanted = self.quorum.kraft_version;
         if let ControlRequest::UpdateFeatures(request, _) = &mut rest.request {
             wanted = features::take_kraft_upgrade(request).unwrap_or(wanted);
@@ -177,7 +177,7 @@ impl RaftDriver {
         let Some(kraft_versions) = kraft_versions else {
             let result = Err(ChangeError::Behind(voter.key));
             let context = change;
-            self.answer_change(Changed { context, result });
+            self.complete_change(Changed { context, result });
             return Ok(());
         };
         voter.kraft_versions = kraft_versions;
@@ -188,29 +188,29 @@ impl RaftDriver {
         self.change(change, add).await
     }
 
-    pub(super) fn answer_change(&mut self, changed: Changed) {
+    pub(super) fn complete_change(&mut self, changed: Changed) {
         let Changed { context, result } = changed;
         match self.changes.remove(&context) {
             None => {}
             Some(Change::Add { reply, .. }) => {
                 let result = result.map_err(|error| self.refusal(&error, "adding"));
-                reply(ControlResponse::AddRaftVoter(voter_changes::add_answer(
+                reply(ControlResponse::AddRaftVoter(voter_changes::add_response(
                     result,
                 )));
             }
             Some(Change::Remove { reply }) => {
                 let result = result.map_err(|error| self.refusal(&error, "removing"));
-                let response = voter_changes::remove_answer(result);
+                let response = voter_changes::remove_response(result);
                 reply(ControlResponse::RemoveRaftVoter(response));
             }
             Some(Change::Update { reply }) => {
                 let result = result.map_err(|error| self.refusal(&error, "updating").code);
-                let response = voter_changes::update_answer(result, self.node.standing());
+                let response = voter_changes::update_response(result, self.node.standing());
                 reply(ControlResponse::UpdateRaftVoter(response));
             }
             Some(Change::Upgrade { rest }) => match result {
                 // Handle the other feature updates next, as a request without the upgrade.
-                Ok(()) => self.rests.push(rest),
+                Ok(()) => self.remainders.push(rest),
                 Err(error) => {
                     let Refusal { code, message } = self.refusal(&error, "upgrading");
                     (rest.reply)(ControlResponse::UpdateFeatures(UpdateFeaturesResponse {

@@ -30,12 +30,12 @@ use crate::quorum::voters::replica_key;
 const TOPIC_IDS_FROM_VERSION: i16 = 13;
 const WAIT_MAX: Duration = Duration::from_secs(30);
 /// The size limit of a response, whatever the request allows. A larger batch is still sent whole.
-const ANSWER_BYTES_MAX: i32 = 1 << 20;
+const RESPONSE_BYTES_MAX: i32 = 1 << 20;
 const NOBODY: i32 = -1;
 
 /// The size limit of a response whose request allows `wanted` bytes.
 pub(in crate::quorum) fn bytes_max(wanted: i32) -> usize {
-    usize::try_from(wanted.min(ANSWER_BYTES_MAX)).unwrap_or(0)
+    usize::try_from(wanted.min(RESPONSE_BYTES_MAX)).unwrap_or(0)
 }
 
 fn check_cluster(given: Option<&str>, own: &str) -> Result<(), ErrorCode> {
@@ -108,21 +108,24 @@ pub(in crate::quorum) fn vote(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(request.cluster_id.as_deref(), cluster_id)?;
-    let asked = only(
+    let partition_request = only(
         &request.topics,
         |topic| &topic.topic_name,
         |topic| &topic.partitions,
         |partition| partition.partition_index,
     )?;
     Ok(Request::Vote(raft::VoteRequest {
-        epoch: asked.replica_epoch,
-        candidate: replica_key(asked.replica_id, asked.replica_directory_id),
-        voter: meant(request.voter_id, asked.voter_directory_id),
+        epoch: partition_request.replica_epoch,
+        candidate: replica_key(
+            partition_request.replica_id,
+            partition_request.replica_directory_id,
+        ),
+        voter: meant(request.voter_id, partition_request.voter_directory_id),
         log_end: Position {
-            epoch: asked.last_offset_epoch,
-            offset: asked.last_offset,
+            epoch: partition_request.last_offset_epoch,
+            offset: partition_request.last_offset,
         },
-        pre_vote: asked.pre_vote,
+        pre_vote: partition_request.pre_vote,
     }))
 }
 
@@ -151,16 +154,16 @@ pub(in crate::quorum) fn begin_epoch(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(request.cluster_id.as_deref(), cluster_id)?;
-    let asked = only(
+    let partition_request = only(
         &request.topics,
         |topic| &topic.topic_name,
         |topic| &topic.partitions,
         |partition| partition.partition_index,
     )?;
     Ok(Request::BeginEpoch {
-        epoch: asked.leader_epoch,
-        leader: asked.leader_id,
-        voter: meant(request.voter_id, asked.voter_directory_id),
+        epoch: partition_request.leader_epoch,
+        leader: partition_request.leader_id,
+        voter: meant(request.voter_id, partition_request.voter_directory_id),
     })
 }
 
@@ -191,23 +194,23 @@ pub(in crate::quorum) fn end_epoch(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(request.cluster_id.as_deref(), cluster_id)?;
-    let asked = only(
+    let partition_request = only(
         &request.topics,
         |topic| &topic.topic_name,
         |topic| &topic.partitions,
         |partition| partition.partition_index,
     )?;
-    let candidates = asked.preferred_candidates.iter();
+    let candidates = partition_request.preferred_candidates.iter();
     let mut successors: Vec<ReplicaKey> = candidates
-        .map(|it| replica_key(it.candidate_id, it.candidate_directory_id))
+        .map(|candidate| replica_key(candidate.candidate_id, candidate.candidate_directory_id))
         .collect();
     if successors.is_empty() {
-        let ids = asked.preferred_successors.iter();
+        let ids = partition_request.preferred_successors.iter();
         successors = ids.map(|id| replica_key(*id, Uuid::ZERO)).collect();
     }
     Ok(Request::EndEpoch {
-        epoch: asked.leader_epoch,
-        leader: asked.leader_id,
+        epoch: partition_request.leader_epoch,
+        leader: partition_request.leader_id,
         successors,
     })
 }
@@ -247,22 +250,22 @@ pub(in crate::quorum) fn fetch(
         TOPIC_IDS_FROM_VERSION.. => topic.topic_id == METADATA_TOPIC_ID,
         _ => topic.topic == METADATA_TOPIC,
     };
-    let [asked] = topic.partitions.as_slice() else {
+    let [partition_request] = topic.partitions.as_slice() else {
         return Err(ErrorCode::InvalidRequest);
     };
-    if !is_metadata || asked.partition != 0 {
+    if !is_metadata || partition_request.partition != 0 {
         return Err(ErrorCode::InvalidRequest);
     }
     let replica_id = request.replica_state.replica_id.max(request.replica_id);
     let wait = u64::try_from(request.max_wait_ms).unwrap_or(0);
     Ok(Request::Fetch(raft::FetchRequest {
-        replica: replica_key(replica_id, asked.replica_directory_id),
-        epoch: asked.current_leader_epoch,
+        replica: replica_key(replica_id, partition_request.replica_directory_id),
+        epoch: partition_request.current_leader_epoch,
         log_end: Position {
-            epoch: asked.last_fetched_epoch,
-            offset: asked.fetch_offset,
+            epoch: partition_request.last_fetched_epoch,
+            offset: partition_request.fetch_offset,
         },
-        high_watermark: asked.high_watermark,
+        high_watermark: partition_request.high_watermark,
         wait: Duration::from_millis(wait).min(WAIT_MAX),
     }))
 }
@@ -316,20 +319,20 @@ pub(in crate::quorum) fn fetch_snapshot(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(request.cluster_id.as_deref(), cluster_id)?;
-    let asked = only(
+    let partition_request = only(
         &request.topics,
         |topic| &topic.name,
         |topic| &topic.partitions,
         |partition| partition.partition,
     )?;
     Ok(Request::FetchSnapshot {
-        replica: replica_key(request.replica_id, asked.replica_directory_id),
-        epoch: asked.current_leader_epoch,
+        replica: replica_key(request.replica_id, partition_request.replica_directory_id),
+        epoch: partition_request.current_leader_epoch,
         snapshot: Position {
-            epoch: asked.snapshot_id.epoch,
-            offset: asked.snapshot_id.end_offset,
+            epoch: partition_request.snapshot_id.epoch,
+            offset: partition_request.snapshot_id.end_offset,
         },
-        position: usize::try_from(asked.position).unwrap_or(usize::MAX),
+        position: usize::try_from(partition_request.position).unwrap_or(usize::MAX),
     })
 }
 

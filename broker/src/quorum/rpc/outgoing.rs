@@ -21,11 +21,11 @@ use crate::metadata::image::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::quorum::batches::{self, BatchFault};
 use crate::quorum::voters::uuid_of;
 
-const ANSWER_BYTES: i32 = 1 << 20;
+const RESPONSE_BYTES: i32 = 1 << 20;
 
 /// An outbound Raft request.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Question {
+pub(crate) enum OutboundRequest {
     Vote(VoteRequest),
     BeginEpoch(BeginQuorumEpochRequest),
     EndEpoch(EndQuorumEpochRequest),
@@ -35,20 +35,20 @@ pub(crate) enum Question {
 
 /// A parsed response, with the address of the leader that it names.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Answered {
+pub(crate) struct RaftResponse {
     pub(crate) answer: Answer,
     pub(crate) leader: Option<(String, u16)>,
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum AnswerFault {
-    #[error("it answers nothing for the metadata log")]
+pub(crate) enum ResponseError {
+    #[error("the response has no metadata partition")]
     Nothing,
-    #[error("it refuses: error {0}")]
+    #[error("the request failed with error {0}")]
     Refused(i16),
     #[error(transparent)]
     Batch(#[from] BatchFault),
-    #[error("an impossible number")]
+    #[error("the response has a negative offset, epoch or size")]
     Number,
 }
 
@@ -66,10 +66,14 @@ macro_rules! endpoints {
 }
 
 /// Converts a Raft request to a Kafka request. `endpoints` are this node's.
-pub(crate) fn question(request: Request, cluster_id: &str, endpoints: &[Endpoint]) -> Question {
+pub(crate) fn question(
+    request: Request,
+    cluster_id: &str,
+    endpoints: &[Endpoint],
+) -> OutboundRequest {
     let cluster_id = Some(cluster_id.to_owned());
     match request {
-        Request::Vote(request) => Question::Vote(vote(&request, cluster_id)),
+        Request::Vote(request) => OutboundRequest::Vote(vote(&request, cluster_id)),
         Request::BeginEpoch {
             epoch,
             leader,
@@ -82,7 +86,7 @@ pub(crate) fn question(request: Request, cluster_id: &str, endpoints: &[Endpoint
                 leader_id: leader,
                 leader_epoch: epoch,
             };
-            Question::BeginEpoch(BeginQuorumEpochRequest {
+            OutboundRequest::BeginEpoch(BeginQuorumEpochRequest {
                 cluster_id,
                 voter_id,
                 topics: vec![begin_quorum_epoch_request::TopicData {
@@ -96,12 +100,12 @@ pub(crate) fn question(request: Request, cluster_id: &str, endpoints: &[Endpoint
             epoch,
             leader,
             successors,
-        } => Question::EndEpoch(EndQuorumEpochRequest {
+        } => OutboundRequest::EndEpoch(EndQuorumEpochRequest {
             cluster_id,
             topics: vec![end_epoch(epoch, leader, &successors)],
             leader_endpoints: endpoints!(endpoints, end_quorum_epoch_request),
         }),
-        Request::Fetch(request) => Question::Fetch(fetch(&request, cluster_id)),
+        Request::Fetch(request) => OutboundRequest::Fetch(fetch(&request, cluster_id)),
         Request::FetchSnapshot {
             replica,
             epoch,
@@ -118,10 +122,10 @@ pub(crate) fn question(request: Request, cluster_id: &str, endpoints: &[Endpoint
                 position: i64::try_from(position).unwrap_or(i64::MAX),
                 replica_directory_id: uuid_of(replica),
             };
-            Question::FetchSnapshot(FetchSnapshotRequest {
+            OutboundRequest::FetchSnapshot(FetchSnapshotRequest {
                 cluster_id,
                 replica_id: replica.id,
-                max_bytes: ANSWER_BYTES,
+                max_bytes: RESPONSE_BYTES,
                 topics: vec![TopicSnapshot {
                     name: METADATA_TOPIC.to_owned(),
                     partitions: vec![partition],
@@ -197,7 +201,7 @@ fn fetch(request: &raft::FetchRequest, cluster_id: Option<String>) -> FetchReque
             replica_epoch: -1,
         },
         max_wait_ms: i32::try_from(request.wait.as_millis()).unwrap_or(i32::MAX),
-        max_bytes: ANSWER_BYTES,
+        max_bytes: RESPONSE_BYTES,
         topics: vec![FetchTopic {
             topic: METADATA_TOPIC.to_owned(),
             topic_id: METADATA_TOPIC_ID,
@@ -214,7 +218,7 @@ struct Standing {
     epoch: i32,
 }
 
-fn answered(standing: &Standing, outcome: Outcome, leader: Option<(String, u16)>) -> Answered {
+fn answered(standing: &Standing, outcome: Outcome, leader: Option<(String, u16)>) -> RaftResponse {
     let Standing {
         error,
         leader: id,
@@ -226,23 +230,23 @@ fn answered(standing: &Standing, outcome: Outcome, leader: Option<(String, u16)>
         leader: (id >= 0).then_some(id),
         outcome,
     };
-    Answered { answer, leader }
+    RaftResponse { answer, leader }
 }
 
-fn accept(error: i16) -> Result<(), AnswerFault> {
+fn accept(error: i16) -> Result<(), ResponseError> {
     match error {
         0 => Ok(()),
-        error => Err(AnswerFault::Refused(error)),
+        error => Err(ResponseError::Refused(error)),
     }
 }
 
 /// Parses a `Vote`, `BeginQuorumEpoch` or `EndQuorumEpoch` response, which all have the same shape.
-macro_rules! answer_of_epochs {
+macro_rules! parse_epoch_response {
     ($response:expr, |$partition:ident| $outcome:expr) => {{
         accept($response.error_code)?;
         let topic = $response.topics.first();
-        let $partition = topic.and_then(|it| it.partitions.first());
-        let $partition = $partition.ok_or(AnswerFault::Nothing)?;
+        let $partition = topic.and_then(|topic| topic.partitions.first());
+        let $partition = $partition.ok_or(ResponseError::Nothing)?;
         let standing = Standing {
             error: $partition.error_code,
             leader: $partition.leader_id,
@@ -255,28 +259,33 @@ macro_rules! answer_of_epochs {
     }};
 }
 
-pub(crate) fn vote_answer(response: &VoteResponse) -> Result<Answered, AnswerFault> {
-    answer_of_epochs!(response, |partition| Outcome::Vote {
+pub(crate) fn vote_answer(response: &VoteResponse) -> Result<RaftResponse, ResponseError> {
+    parse_epoch_response!(response, |partition| Outcome::Vote {
         granted: partition.vote_granted
     })
 }
 
 pub(crate) fn begin_epoch_answer(
     response: &BeginQuorumEpochResponse,
-) -> Result<Answered, AnswerFault> {
-    answer_of_epochs!(response, |partition| Outcome::Heard)
+) -> Result<RaftResponse, ResponseError> {
+    parse_epoch_response!(response, |partition| Outcome::Heard)
 }
 
-pub(crate) fn end_epoch_answer(response: &EndQuorumEpochResponse) -> Result<Answered, AnswerFault> {
-    answer_of_epochs!(response, |partition| Outcome::Heard)
+pub(crate) fn end_epoch_answer(
+    response: &EndQuorumEpochResponse,
+) -> Result<RaftResponse, ResponseError> {
+    parse_epoch_response!(response, |partition| Outcome::Heard)
 }
 
 /// Parses a `Fetch` response. `from` is the request's fetch offset.
-pub(crate) fn fetch_answer(response: FetchResponse, from: i64) -> Result<Answered, AnswerFault> {
+pub(crate) fn fetch_answer(
+    response: FetchResponse,
+    from: i64,
+) -> Result<RaftResponse, ResponseError> {
     accept(response.error_code)?;
     let topic = response.responses.into_iter().next();
     let data = topic.and_then(|topic| topic.partitions.into_iter().next());
-    let data = data.ok_or(AnswerFault::Nothing)?;
+    let data = data.ok_or(ResponseError::Nothing)?;
     let standing = Standing {
         error: data.error_code,
         leader: data.current_leader.leader_id,
@@ -300,19 +309,19 @@ pub(crate) fn fetch_answer(response: FetchResponse, from: i64) -> Result<Answere
     Ok(answered(&standing, outcome, leader))
 }
 
-fn position(epoch: i32, offset: i64) -> Result<Position, AnswerFault> {
+fn position(epoch: i32, offset: i64) -> Result<Position, ResponseError> {
     let is_possible = epoch >= 0 && offset >= 0;
     let position = Position { epoch, offset };
-    is_possible.then_some(position).ok_or(AnswerFault::Number)
+    is_possible.then_some(position).ok_or(ResponseError::Number)
 }
 
 pub(crate) fn fetch_snapshot_answer(
     response: FetchSnapshotResponse,
-) -> Result<Answered, AnswerFault> {
+) -> Result<RaftResponse, ResponseError> {
     accept(response.error_code)?;
     let topic = response.topics.into_iter().next();
     let part = topic.and_then(|topic| topic.partitions.into_iter().next());
-    let part = part.ok_or(AnswerFault::Nothing)?;
+    let part = part.ok_or(ResponseError::Nothing)?;
     let standing = Standing {
         error: part.error_code,
         leader: part.current_leader.leader_id,
@@ -321,7 +330,7 @@ pub(crate) fn fetch_snapshot_answer(
     let mut nodes = response.node_endpoints.iter();
     let leader = nodes.find(|node| node.node_id == standing.leader);
     let leader = leader.map(|node| (node.host.clone(), node.port));
-    let number = |number: i64| usize::try_from(number).map_err(|_| AnswerFault::Number);
+    let number = |number: i64| usize::try_from(number).map_err(|_| ResponseError::Number);
     let outcome = match refusal_of(part.error_code) {
         Some(refusal) => Outcome::Refused(refusal),
         None => Outcome::SnapshotPart {

@@ -13,7 +13,7 @@ use protocol::messages::fetch_snapshot_response as snapshot;
 use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
 use protocol::types::Uuid;
 
-use super::super::follower::{Fault, Follower, LeaderAddress, Question, Replica, Step};
+use super::super::follower::{Fault, Follower, LeaderAddress, OutboundRequest, Replica, Step};
 use crate::controller::tests::cluster;
 use crate::metadata::records::MetadataRecord;
 use crate::quorum::batches::tests::{bare, batch};
@@ -63,7 +63,7 @@ fn answer(data: PartitionData) -> FetchResponse {
 
 /// Offset, epoch of the record before it, epoch of the leader.
 fn asks_for(follower: &Follower) -> (i64, i32, i32) {
-    let Question::Records(request) = follower.question() else {
+    let OutboundRequest::Records(request) = follower.question() else {
         panic!("{:?}", follower.question())
     };
     let asked = &request.topics[0].partitions[0];
@@ -82,8 +82,10 @@ fn level_of(follower: &Follower) -> i16 {
 fn following() -> Follower {
     let mut follower = follower();
     let log = [batch(0, 1, &[level(1)]), batch(1, 3, &[level(2)])];
-    let step = follower.take_records(answer(data(2, &log))).unwrap();
-    assert!(matches!(step, Step::Took { news, goes_on: true } if news.len() == 2));
+    let step = follower
+        .process_fetch_response(answer(data(2, &log)))
+        .unwrap();
+    assert!(matches!(step, Step::Took { news, has_more: true } if news.len() == 2));
     follower
 }
 
@@ -101,7 +103,7 @@ fn the_leader_is_found_by_asking_anybody() {
         port: 9093,
         rack: None,
     }];
-    let step = follower.take_records(fenced).unwrap();
+    let step = follower.process_fetch_response(fenced).unwrap();
     let expected = LeaderAddress {
         id: LEADER,
         address: Some((String::from("h"), 9093)),
@@ -114,18 +116,26 @@ fn the_leader_is_found_by_asking_anybody() {
 fn only_what_is_committed_is_applied_and_in_whole_batches() {
     let mut follower = follower();
     let log = [batch(0, 3, &[level(1)]), batch(1, 3, &[level(2), level(3)])];
-    follower.take_records(answer(data(-1, &log))).unwrap();
+    follower
+        .process_fetch_response(answer(data(-1, &log)))
+        .unwrap();
     assert_eq!((asks_for(&follower).0, level_of(&follower)), (3, 0));
-    follower.take_records(answer(data(2, &[]))).unwrap();
+    follower
+        .process_fetch_response(answer(data(2, &[])))
+        .unwrap();
     assert_eq!((follower.applied_offset(), level_of(&follower)), (0, 1));
     assert!(!follower.is_caught_up());
     // a watermark that goes back is an old one
     for watermark in [1, -1, 3] {
-        follower.take_records(answer(data(watermark, &[]))).unwrap();
+        follower
+            .process_fetch_response(answer(data(watermark, &[])))
+            .unwrap();
     }
     assert_eq!((follower.applied_offset(), level_of(&follower)), (2, 3));
     assert!(follower.is_caught_up());
-    follower.take_records(answer(data(9, &[]))).unwrap();
+    follower
+        .process_fetch_response(answer(data(9, &[])))
+        .unwrap();
     assert!(!follower.is_caught_up());
 }
 
@@ -133,7 +143,9 @@ fn only_what_is_committed_is_applied_and_in_whole_batches() {
 fn what_a_new_leader_does_not_have_is_taken_back_unless_it_was_committed() {
     let mut follower = following();
     let tail = [batch(2, 3, &[level(3)]), batch(3, 3, &[level(4)])];
-    follower.take_records(answer(data(2, &tail))).unwrap();
+    follower
+        .process_fetch_response(answer(data(2, &tail)))
+        .unwrap();
     assert_eq!(asks_for(&follower).0, 4);
     let diverging = |epoch, end_offset| {
         let mut data = data(2, &[]);
@@ -141,10 +153,12 @@ fn what_a_new_leader_does_not_have_is_taken_back_unless_it_was_committed() {
         data.diverging_epoch = EpochEndOffset { epoch, end_offset };
         answer(data)
     };
-    follower.take_records(diverging(3, 3)).unwrap();
+    follower.process_fetch_response(diverging(3, 3)).unwrap();
     assert_eq!(asks_for(&follower), (3, 3, 4));
     for (epoch, end) in [(3, 1), (2, 9), (0, 0)] {
-        let fault = follower.take_records(diverging(epoch, end)).unwrap_err();
+        let fault = follower
+            .process_fetch_response(diverging(epoch, end))
+            .unwrap_err();
         assert!(matches!(fault, Fault::Denied { applied: 1 }), "{fault}");
         assert_eq!(level_of(&follower), 2);
     }
@@ -187,7 +201,10 @@ fn answers_that_break_a_rule_change_nothing() {
     for data in wrong {
         let mut follower = following();
         let text = format!("{data:?}");
-        assert!(follower.take_records(answer(data)).is_err(), "{text}");
+        assert!(
+            follower.process_fetch_response(answer(data)).is_err(),
+            "{text}"
+        );
         assert_eq!(
             (asks_for(&follower), level_of(&follower)),
             ((2, 3, 3), 2),
@@ -195,10 +212,20 @@ fn answers_that_break_a_rule_change_nothing() {
         );
     }
     let mut follower = following();
-    assert!(follower.take_records(FetchResponse::default()).is_err());
-    // of a leader that this one is not: left out, not refused
-    let step = follower.take_records(answer(data(9, &[batch(2, 4, &[level(9)])])));
-    assert!(matches!(step, Ok(Step::Took { goes_on: false, .. })));
+    assert!(
+        follower
+            .process_fetch_response(FetchResponse::default())
+            .is_err()
+    );
+    // The batch is from an epoch later than this leader's.: left out, not refused
+    let step = follower.process_fetch_response(answer(data(9, &[batch(2, 4, &[level(9)])])));
+    assert!(matches!(
+        step,
+        Ok(Step::Took {
+            has_more: false,
+            ..
+        })
+    ));
 }
 
 /// A part of the snapshot that ends at 9.
@@ -233,8 +260,8 @@ fn sent_to_snapshot() -> Follower {
         end_offset: 9,
         epoch: 3,
     };
-    follower.take_records(answer(data)).unwrap();
-    assert!(matches!(follower.question(), Question::Snapshot(_)));
+    follower.process_fetch_response(answer(data)).unwrap();
+    assert!(matches!(follower.question(), OutboundRequest::Snapshot(_)));
     follower
 }
 
@@ -247,7 +274,7 @@ fn a_snapshot_comes_in_parts_and_then_the_log_behind_it() {
     follower
         .take_snapshot(part(bytes.len(), 0, bytes.slice(..half)))
         .unwrap();
-    let Question::Snapshot(asked) = follower.question() else {
+    let OutboundRequest::Snapshot(asked) = follower.question() else {
         panic!("the other half is missing")
     };
     assert_eq!(
@@ -309,15 +336,15 @@ proptest! {
                 1 => data.snapshot_id = SnapshotId { epoch: other_epoch, end_offset: end },
                 _ => {}
             }
-            drop(follower.take_records(answer(data)));
+            drop(follower.process_fetch_response(answer(data)));
             prop_assert!(follower.applied_offset() >= applied);
             applied = follower.applied_offset();
             match follower.question() {
-                Question::Records(_) => {
+                OutboundRequest::Records(_) => {
                     let (offset, last_epoch, epoch) = asks_for(&follower);
                     prop_assert!(offset > applied && last_epoch <= epoch);
                 }
-                Question::Snapshot(_) => {
+                OutboundRequest::Snapshot(_) => {
                     let nothing = part(7, 0, Bytes::from_static(b"records"));
                     prop_assert!(follower.take_snapshot(nothing).is_err());
                 }
