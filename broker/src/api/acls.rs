@@ -1,7 +1,7 @@
-//! `DescribeAcls` (29), `CreateAcls` (30), `DeleteAcls` (31): the first is answered from the image, the others
-//! by the controller. Shell.
+//! `DescribeAcls` (29), `CreateAcls` (30), `DeleteAcls` (31): the first is served from the metadata image, and the
+//! others are forwarded to the controller. Shell.
 //!
-//! As in Kafka an element whose kind is 0, which means unknown, closes the connection.
+//! As in Kafka, an enum field with the value 0 (`UNKNOWN`) closes the connection.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_acls_request::CreateAclsRequest;
@@ -29,7 +29,7 @@ pub(crate) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
             request.permission_type,
         ],
     )?;
-    if call.rights().are_checked() {
+    if call.rights().is_enforced() {
         let shard = &call.connection.shard;
         let image = shard.image();
         shard.long_work.pieces().spend(image.acls.len()).await;
@@ -55,7 +55,7 @@ pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
             ],
         )?;
     }
-    Ok(call.respond(&match call.rights().are_checked() {
+    Ok(call.respond(&match call.rights().is_enforced() {
         true => ask(&call, request, call.header.api_version).await?,
         false => creations_refused(
             &request,
@@ -77,7 +77,7 @@ pub(crate) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
             ],
         )?;
     }
-    Ok(call.respond(&match call.rights().are_checked() {
+    Ok(call.respond(&match call.rights().is_enforced() {
         true => ask(&call, request, call.header.api_version).await?,
         false => deletions_refused(
             &request,

@@ -15,7 +15,7 @@ use crate::txn::coordinator;
 use crate::txn::partitions::PartitionsRequest;
 use crate::txn::transaction::{ProducerIdentity, Topics, TransactionVersion};
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: AddOffsetsToTxnRequest = call.request()?;
     let added = add(&call.connection.shard, request).await;
     let error = added.err().unwrap_or(ErrorCode::None);
@@ -31,7 +31,7 @@ async fn add(shard: &Rc<Shard>, request: AddOffsetsToTxnRequest) -> Result<(), E
         return Err(ErrorCode::InvalidRequest);
     }
     let partitions = shard.image().topic(GROUP_OFFSETS_TOPIC).map_or_else(
-        // it will be made with so many when the first offset is committed
+        // The topic will be created with this many partitions at the first offset commit.
         || shard.settings.group_offsets_topic.partitions,
         |topic| topic.partition_count(),
     );

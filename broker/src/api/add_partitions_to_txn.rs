@@ -1,7 +1,8 @@
-//! `AddPartitionsToTxn` (24), versions 0-5: the producer says where its transaction will write. Shell.
+//! `AddPartitionsToTxn` (24), versions 0-5: adds the partitions that a producer will write to its transaction.
+//! Shell.
 //!
-//! Clients send one transaction, up to version 3; brokers send many, from version 4 on, also only
-//! to have partitions looked up. If a partition may not be added none is.
+//! Clients send one transaction, in versions up to 3. Brokers send many, from version 4 on, and may only verify the
+//! partitions. If one partition cannot be added, none is.
 
 use std::collections::HashSet;
 use std::rc::Rc;
@@ -25,7 +26,7 @@ use crate::txn::transaction::{ProducerIdentity, Topics, TransactionVersion};
 
 pub(super) const BATCHED_FROM_VERSION: i16 = 4;
 
-pub(crate) async fn answer(mut call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(mut call: Call) -> Result<Outcome, CloseReason> {
     let request: AddPartitionsToTxnRequest = call.request()?;
 
     let version = call.header.api_version;
@@ -66,7 +67,7 @@ async fn add(
         if let Err(error) = rights.transaction(Write, &transaction.transactional_id) {
             return results(topics, |_, _| error);
         }
-        // clients write into no internal topic
+        // Clients may not write to internal topics.
         denied.extend(
             topics
                 .iter()
@@ -108,14 +109,14 @@ async fn add(
     results
 }
 
-/// Kafka lists topics of which no partition is named only where the coordinator was asked to add.
+/// Kafka lists topics without partitions only when the coordinator was asked to add partitions.
 fn leave_out_empty(results: &mut Vec<AddPartitionsToTxnTopicResult>, version: i16) {
     if version >= BATCHED_FROM_VERSION {
         results.retain(|topic| !topic.results_by_partition.is_empty());
     }
 }
 
-/// The partitions that were looked up and are not in the transaction.
+/// Adds or verifies the partitions. Returns those that verification did not find in the transaction.
 async fn add_existing(
     shard: &Rc<Shard>,
     transaction: &AddPartitionsToTxnTransaction,
@@ -146,7 +147,7 @@ async fn add_existing(
     added.map(|()| Topics::new())
 }
 
-/// Why a partition may not be added.
+/// The error for a partition that cannot be added.
 fn refusal(
     image: &ClusterImage,
     denied: &HashSet<&str>,

@@ -1,8 +1,8 @@
-//! Requests that change the cluster's metadata, and `DescribeQuorum`, which only the controller knows. Shell.
+//! Forwards requests that change the cluster's metadata, and `DescribeQuorum`, to the controller. Shell.
 //!
-//! Each goes to the controller as it is and comes back with the controller's response, once that
-//! is committed and this shard has the new image. Without a controller the connection is closed,
-//! which clients take as a broker that went away.
+//! The request is forwarded unchanged. The controller's response is returned once the change is committed and this
+//! shard has the new image. If no controller is available the connection is closed, which clients treat as a lost
+//! broker.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub(crate) async fn forward<R: AskedOfController>(call: Call) -> Result<Outcome,
     Ok(call.respond(&ask(&call, request, call.header.api_version).await?))
 }
 
-/// Asks the controller in the name of a request's client, who rests for as long as the controller's quota says.
+/// Forwards the request as its principal, and mutes the connection for the returned throttle time.
 pub(super) async fn ask<R: AskedOfController>(
     call: &Call,
     request: R,
@@ -27,13 +27,16 @@ pub(super) async fn ask<R: AskedOfController>(
         caller: (*call.caller).clone(),
         client_id: call.header.client_id.clone(),
     };
-    let (shard, forwarded) = (&call.connection.shard, call.connection.is_of_controller());
+    let (shard, forwarded) = (
+        &call.connection.shard,
+        call.connection.is_controller_listener(),
+    );
     let listener = &shard.settings.listeners[call.connection.listener]
         .endpoint
         .name;
     let controller_listener = forwarded.then_some(listener.as_str());
     let answer = shard
-        .ask_controller_for(requester, controller_listener, request, version)
+        .send_to_controller_as(requester, controller_listener, request, version)
         .await;
     let mut response = answer.ok_or(CloseReason::NoController)?;
     if !forwarded && let Some(throttle @ 1..) = response.throttle_time_ms().copied() {
@@ -42,7 +45,7 @@ pub(super) async fn ask<R: AskedOfController>(
     Ok(response)
 }
 
-/// Takes the entries out of a request that its client may not ask for; the answers for them.
+/// Removes the unauthorized entries from a request, and returns their error results.
 pub(super) fn take_denied<T, U>(
     entries: &mut Vec<T>,
     mut denial: impl FnMut(&T) -> Option<U>,

@@ -1,4 +1,4 @@
-//! `AlterConfigs` (33): the resources that the client has the right for go to the controller. Shell.
+//! `AlterConfigs` (33): forwards the resources for which the client is authorized to the controller. Shell.
 
 use protocol::messages::alter_configs_request::AlterConfigsRequest;
 use protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
@@ -7,18 +7,22 @@ use super::admin::{ask, take_denied};
 use super::{Call, CloseReason, Outcome};
 use crate::metadata::acls::Operation::AlterConfigs;
 
-pub(super) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: AlterConfigsRequest = call.request()?;
-    let denied = take_denied(&mut request.resources, |it| {
+    let denied = take_denied(&mut request.resources, |resource| {
         let error = call
             .rights()
-            .configs(AlterConfigs, it.resource_type, &it.resource_name)
+            .configs(
+                AlterConfigs,
+                resource.resource_type,
+                &resource.resource_name,
+            )
             .err()?;
         Some(AlterConfigsResourceResponse {
             error_code: error.code(),
             error_message: Some(error.message().to_owned()),
-            resource_type: it.resource_type,
-            resource_name: it.resource_name.clone(),
+            resource_type: resource.resource_type,
+            resource_name: resource.resource_name.clone(),
         })
     });
     let mut response = ask(&call, request, call.header.api_version).await?;

@@ -1,7 +1,7 @@
-//! `ApiVersions` (18), versions 0-4: what this listener serves, and the features of the cluster. Shell.
+//! `ApiVersions` (18), versions 0-4: the APIs of this listener and the features of the cluster. Shell.
 //!
-//! The one API whose unknown versions are answered: in the form of version 0, with the error and
-//! the range (KIP-511), so that any client can find a common version.
+//! This is the only API that responds to an unsupported version. The response uses version 0 and carries the error
+//! and the supported range (KIP-511), so that any client can find a common version.
 
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
@@ -15,12 +15,12 @@ use crate::client_metrics::software::names_its_software;
 use crate::metadata::image::ClusterImage;
 use crate::net::response::Response;
 
-/// A connection remembers no longer names of its client's software.
+/// A longer client software name or version is not stored.
 const SOFTWARE_BYTES_MAX: usize = 128;
-/// Older clients take a feature whose lowest level is 0 for a malformed one.
+/// Older clients reject a feature whose minimum level is 0 as malformed.
 const FEATURES_FROM_ZERO_FROM_VERSION: i16 = 4;
 
-pub(crate) fn answer(call: &Call) -> Result<Outcome, CloseReason> {
+pub(crate) fn handle(call: &Call) -> Result<Outcome, CloseReason> {
     let version = call.header.api_version;
     if !ApiKey::ApiVersions.versions().contains(version) {
         return Ok(unsupported(call));
@@ -33,23 +33,23 @@ pub(crate) fn answer(call: &Call) -> Result<Outcome, CloseReason> {
             ..Default::default()
         }));
     }
-    let told = [
+    let software = [
         request.client_software_name,
         request.client_software_version,
     ];
-    if told.iter().all(|text| text.len() <= SOFTWARE_BYTES_MAX) {
-        let [name, version] = told;
+    if software.iter().all(|text| text.len() <= SOFTWARE_BYTES_MAX) {
+        let [name, version] = software;
         *call.connection.client_software.borrow_mut() = (name, version);
     }
     let shard = &call.connection.shard;
     let image = shard.image();
-    let takes_metrics = !shard.telemetry.subscriptions(&image).is_empty();
-    // Kafka tells of these if it has a use for them; clients that know of them ask at once
-    let of_metrics = [ApiKey::GetTelemetrySubscriptions, ApiKey::PushTelemetry];
-    let is_told = |key: &&ApiKey| takes_metrics || !of_metrics.contains(key);
-    let told = call.served().iter().filter(is_told);
+    let has_subscriptions = !shard.telemetry.subscriptions(&image).is_empty();
+    // Like Kafka, advertise these only if a subscription exists: clients that support them call them immediately.
+    let telemetry_apis = [ApiKey::GetTelemetrySubscriptions, ApiKey::PushTelemetry];
+    let is_advertised = |key: &&ApiKey| has_subscriptions || !telemetry_apis.contains(key);
+    let advertised = call.served().iter().filter(is_advertised);
     Ok(call.respond(&ApiVersionsResponse {
-        api_keys: told.map(|key| api_version(*key)).collect(),
+        api_keys: advertised.map(|key| api_version(*key)).collect(),
         supported_features: supported(&image, shard.settings.node_id, version),
         finalized_features_epoch: image.applied.offset,
         finalized_features: finalized(&image),

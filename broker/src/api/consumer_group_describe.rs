@@ -10,14 +10,14 @@ use protocol::messages::consumer_group_describe_response::{
 
 use crate::api::consumer_group_heartbeat::is_offered;
 use crate::api::describe_groups::ENTRIES_PER_GROUP;
-use crate::api::group_turns::check_shown;
+use crate::api::group_turns::authorize_group_topic;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator;
 use crate::group::Groups;
 use crate::metadata::acls::Operation::Describe;
 use crate::shard::Shard;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: ConsumerGroupDescribeRequest = call.request()?;
     let shard = &call.connection.shard;
     let mut response = ConsumerGroupDescribeResponse::default();
@@ -58,10 +58,10 @@ async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, Error
     let assignments = described
         .members
         .iter()
-        .flat_map(|it| [&it.assignment, &it.target_assignment]);
+        .flat_map(|member| [&member.assignment, &member.target_assignment]);
     let right = assignments
-        .flat_map(|it| &it.topic_partitions)
-        .try_for_each(|it| check_shown(call, &it.topic_name));
+        .flat_map(|assignment| &assignment.topic_partitions)
+        .try_for_each(|topic| authorize_group_topic(call, &topic.topic_name));
     Ok(match right {
         Ok(()) => described,
         Err(refusal) => DescribedGroup {

@@ -1,8 +1,8 @@
 //! `ConsumerGroupHeartbeat` (68), versions 0-1. Shell: the rules are in `group::consumer`.
 //!
-//! One hop to the group's coordinator. Patterns that a member brings are matched there with all
-//! topics when the member has its answer. That, and any step in a group that subscribes to very many
-//! topics, is long work of the core.
+//! One hop to the group's coordinator. A member's regular expressions are matched there against all topics after
+//! the member has its response. That matching, and any step in a group that subscribes to very many topics, runs as
+//! long work.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -28,10 +28,10 @@ use crate::security::principal::Caller;
 use crate::shard::Shard;
 use crate::shard::long_work::Pieces;
 
-/// Topics that patterns match before the group takes them up: one pattern at least.
+/// The number of matches after which they are applied to the group. A batch has at least one whole pattern.
 const MATCHES_AT_ONCE: usize = 20_000;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: ConsumerGroupHeartbeatRequest = call.request()?;
     let shard = &call.connection.shard;
     if !is_offered(shard) {
@@ -45,7 +45,7 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
         fresh_id: random_uuid(shard),
         ..group_turns::sender(&call)
     };
-    let response = match ask(&call, request, sender).await {
+    let response = match send_to_coordinator(&call, request, sender).await {
         Ok(Ok(response)) => response,
         Ok(Err(refusal)) => refused(refusal.error, Some(refusal.message)),
         Err(error) => refused(error, None),
@@ -66,7 +66,7 @@ fn refused(error: ErrorCode, message: Option<String>) -> ConsumerGroupHeartbeatR
     }
 }
 
-async fn ask(
+async fn send_to_coordinator(
     call: &Call,
     request: ConsumerGroupHeartbeatRequest,
     sender: Sender,
@@ -77,7 +77,7 @@ async fn ask(
         (*call.caller).clone(),
     );
     let place = coordinator::place_of::<Groups>(shard, &request.group_id)?;
-    let hear = move |shard: Rc<Shard>| async move {
+    let heartbeat = move |shard: Rc<Shard>| async move {
         let groups = coordinator::active::<Groups>(&shard, place.index).await?;
         let topics = groups.look(|groups| groups.subscribed_count(&request.group_id));
         shard.long_work.pieces().spend(topics).await;
@@ -91,17 +91,18 @@ async fn ask(
             decision
         });
         let heard = heard.await;
-        // also after a timeout: the group has noted the resolution, and does not ask for it again
+        // Do this after a timeout too: the group has recorded that the resolution is pending, and does not request
+        // it again.
         if !patterns.is_empty() {
             let resolution = resolve_patterns(shard, groups, request.group_id, patterns, caller);
             runtime::tasks::spawn(resolution).detach();
         }
         Ok(heard?.map(|Heard { response, .. }| response))
     };
-    shard.ask(place.owner, hear).await
+    shard.send_to_coordinator(place.owner, heartbeat).await
 }
 
-/// Matches the patterns of a group, and has the group take up what they match.
+/// Matches a group's regular expressions against the topics, and applies the result to the group.
 async fn resolve_patterns(
     shard: Rc<Shard>,
     groups: Rc<Running<Groups>>,
@@ -118,7 +119,7 @@ async fn resolve_patterns(
     let mut pieces = shard.long_work.pieces();
     let (mut topics, mut matches) = (BTreeMap::new(), 0);
     for text in patterns {
-        // it was valid when its member brought it
+        // The pattern was validated when the member sent it.
         let Ok(pattern) = Pattern::compile(&text) else {
             continue;
         };
@@ -154,11 +155,11 @@ async fn apply_resolution(
     let resolved = groups.write(shard, |groups, now| {
         groups.patterns_resolved(group_id, topics, (now, image))
     });
-    // what could not be written is resolved again with a later heartbeat
+    // If the write fails, a later heartbeat resolves the patterns again.
     let (Ok(()) | Err(_)) = resolved.await;
 }
 
-/// The names that a pattern matches and the member may describe, in order.
+/// The sorted names of the topics that match the pattern and that the member may describe.
 async fn matching(
     rights: Rights<'_>,
     pattern: &Pattern,
@@ -168,7 +169,7 @@ async fn matching(
     let mut found = Vec::new();
     for topic in image.topics.iter() {
         pieces.spend(1).await;
-        if pattern.matches(&topic.name) && rights.sees_topic(&topic.name) {
+        if pattern.matches(&topic.name) && rights.may_describe_topic(&topic.name) {
             found.push(topic.name.as_ref().to_owned());
         }
     }

@@ -1,5 +1,5 @@
 //! `CreateDelegationToken` (38), `RenewDelegationToken` (39), `ExpireDelegationToken` (40),
-//! `DescribeDelegationToken` (41): who may ask for them; the controller has the rules. Shell.
+//! `DescribeDelegationToken` (41): authorizes the requests; the controller implements the token rules. Shell.
 
 use std::collections::HashSet;
 
@@ -28,8 +28,8 @@ use crate::security::principal::{USER, kind_and_name};
 const NOT_ALLOWED: ErrorCode = ErrorCode::DelegationTokenRequestNotAllowed;
 const NEVER: i64 = -1;
 
-/// Only who has proved who it is, and not by a token.
-fn may_ask(call: &Call) -> bool {
+/// Token requests require an authenticated principal that did not authenticate with a token.
+fn allows_token_requests(call: &Call) -> bool {
     let principal = &call.caller.principal;
     !principal.is_anonymous() && !principal.has_token
 }
@@ -38,7 +38,7 @@ pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
     let request: CreateDelegationTokenRequest = call.request()?;
     let requester = &call.caller.principal;
     let owner = owner(&request, requester);
-    let error = if !may_ask(&call) {
+    let error = if !allows_token_requests(&call) {
         NOT_ALLOWED
     } else if owner != *requester
         && let Err(denied) = call
@@ -46,7 +46,11 @@ pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
             .need(CreateTokens, Resource::User, owner.text())
     {
         denied
-    } else if request.renewers.iter().any(|it| it.principal_type != USER) {
+    } else if request
+        .renewers
+        .iter()
+        .any(|renewer| renewer.principal_type != USER)
+    {
         ErrorCode::InvalidPrincipalType
     } else {
         return Ok(call.respond(&ask(&call, request, call.header.api_version).await?));
@@ -61,7 +65,7 @@ pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
 
 pub(crate) async fn renew(call: Call) -> Result<Outcome, CloseReason> {
     let request: RenewDelegationTokenRequest = call.request()?;
-    Ok(call.respond(&match may_ask(&call) {
+    Ok(call.respond(&match allows_token_requests(&call) {
         true => ask(&call, request, call.header.api_version).await?,
         false => RenewDelegationTokenResponse {
             error_code: NOT_ALLOWED.code(),
@@ -73,7 +77,7 @@ pub(crate) async fn renew(call: Call) -> Result<Outcome, CloseReason> {
 
 pub(crate) async fn expire(call: Call) -> Result<Outcome, CloseReason> {
     let request: ExpireDelegationTokenRequest = call.request()?;
-    Ok(call.respond(&match may_ask(&call) {
+    Ok(call.respond(&match allows_token_requests(&call) {
         true => ask(&call, request, call.header.api_version).await?,
         false => ExpireDelegationTokenResponse {
             error_code: NOT_ALLOWED.code(),
@@ -89,20 +93,19 @@ pub(crate) fn describe(call: &Call) -> Result<Outcome, CloseReason> {
     let owners: Option<HashSet<_>> = request.owners.as_ref().map(|owners| {
         owners
             .iter()
-            .map(|it| (&*it.principal_type, &*it.principal_name))
+            .map(|owner| (&*owner.principal_type, &*owner.principal_name))
             .collect()
     });
     let is_shown = |token: &&DelegationTokenRecord| {
-        owners
-            .as_ref()
-            .is_none_or(|owners| keepers(token).any(|it| owners.contains(&kind_and_name(it))))
-            && (is_keeper(token, &call.caller.principal)
-                || rights.has(Describe, Resource::DelegationToken, &token.token_id)
-                || rights.has(DescribeTokens, Resource::User, &token.owner))
+        owners.as_ref().is_none_or(|owners| {
+            keepers(token).any(|keeper| owners.contains(&kind_and_name(keeper)))
+        }) && (is_keeper(token, &call.caller.principal)
+            || rights.has(Describe, Resource::DelegationToken, &token.token_id)
+            || rights.has(DescribeTokens, Resource::User, &token.owner))
     };
     let mut response = DescribeDelegationTokenResponse::default();
     match &shard.settings.access.tokens {
-        _ if !may_ask(call) => response.error_code = NOT_ALLOWED.code(),
+        _ if !allows_token_requests(call) => response.error_code = NOT_ALLOWED.code(),
         None => response.error_code = ErrorCode::DelegationTokenAuthDisabled.code(),
         Some(settings) => {
             let image = shard.image();

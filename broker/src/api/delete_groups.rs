@@ -1,5 +1,5 @@
-//! `DeleteGroups` (42), versions 0-2: one hop for each group, many together: each deletion is
-//! durable before it is answered. Shell.
+//! `DeleteGroups` (42), versions 0-2: one hop for each group, many concurrently. Each deletion is durable before
+//! the response is sent. Shell.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -19,10 +19,10 @@ use crate::group::share::ShareGroup;
 use crate::metadata::acls::Operation::Delete;
 use crate::shard::Shard;
 
-/// Groups of one request that are deleted together.
+/// The number of groups of one request that are deleted concurrently.
 const AT_ONCE: usize = 50;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: DeleteGroupsRequest = call.request()?;
     let denied = take_denied(&mut request.groups_names, |id| {
         Some(DeletableGroupResult {
@@ -65,12 +65,12 @@ async fn delete(shard: &Rc<Shard>, group_id: String) -> Result<ErrorCode, ErrorC
         let has_states = &|groups: &Groups| {
             groups
                 .find::<ShareGroup>(group_id)
-                .is_ok_and(|it| !it.has_no_states(&shard.image()))
+                .is_ok_and(|group| !group.has_no_states(&shard.image()))
         };
         if groups.look(has_states) {
             Box::pin(delete_states(&shard, group_id, |_| true))
                 .await
-                .map_err(|it| it.error)?;
+                .map_err(|refusal| refusal.error)?;
         }
         let mut request = LongRequest::new(&groups, &shard);
         while more.take() {

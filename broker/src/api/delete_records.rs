@@ -1,6 +1,6 @@
 //! `DeleteRecords` (21), versions 0-2: moves the log start offset forward, durably. Shell.
 //!
-//! One hop to each owning shard. Refused for topics that are only compacted and for internal ones.
+//! One hop to each owning shard. The request is rejected for compact-only topics and for internal topics.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -22,15 +22,15 @@ use crate::shard::owners::{by_owner, in_order, on_owners};
 
 /// Stands for the high watermark.
 const ALL: i64 = -1;
-/// Partitions whose new start offsets are written together: each waits for the disk.
+/// The number of partitions whose new log start offsets are written concurrently. Each waits for the disk.
 const DELETED_AT_ONCE: usize = 64;
-/// The low watermark of a partition that was refused.
+/// The low watermark of a partition that has an error.
 const NONE: i64 = -1;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: DeleteRecordsRequest = call.request()?;
     let shard = &call.connection.shard;
-    // of a partition named more than once the last offset counts
+    // If a partition is listed more than once, its last offset applies.
     let mut wanted: BTreeMap<String, BTreeMap<i32, i64>> = BTreeMap::new();
     let with_partitions = request
         .topics
@@ -39,35 +39,35 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     for topic in with_partitions {
         let of_topic = wanted.entry(topic.name).or_default();
         let partitions = topic.partitions.into_iter();
-        of_topic.extend(partitions.map(|asked| (asked.partition_index, asked.offset)));
+        of_topic.extend(partitions.map(|requested| (requested.partition_index, requested.offset)));
     }
     let mut response = DeleteRecordsResponse::default();
-    let (mut places, mut questions) = (Vec::new(), Vec::new());
+    let (mut positions, mut deletions) = (Vec::new(), Vec::new());
     for (name, of_topic) in wanted {
         let mut partitions = Vec::with_capacity(of_topic.len());
-        let right = call.rights().topic(Delete, &name);
+        let authorized = call.rights().topic(Delete, &name);
         for (index, offset) in of_topic {
-            match right.and_then(|()| check(shard, &name, index)) {
+            match authorized.and_then(|()| check(shard, &name, index)) {
                 Ok(id) => {
-                    places.push((response.topics.len(), partitions.len()));
-                    questions.push((id, offset));
-                    // replaced when the owner has answered
-                    partitions.push(answered(index, Err(ErrorCode::UnknownServerError)));
+                    positions.push((response.topics.len(), partitions.len()));
+                    deletions.push((id, offset));
+                    // A placeholder until the owning shard returns the result.
+                    partitions.push(partition_result(index, Err(ErrorCode::UnknownServerError)));
                 }
-                Err(code) => partitions.push(answered(index, Err(code))),
+                Err(code) => partitions.push(partition_result(index, Err(code))),
             }
         }
         response
             .topics
             .push(DeleteRecordsTopicResult { name, partitions });
     }
-    let questions = by_owner(shard, questions.into_iter().enumerate(), |(_, (id, _))| *id);
+    let deletions = by_owner(shard, deletions.into_iter().enumerate(), |(_, (id, _))| *id);
     let time = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let delete_all = move |shard, questions| delete_all(shard, questions, time);
-    let deleted = in_order(on_owners(shard, questions, delete_all).await);
-    for ((topic, partition), deleted) in places.into_iter().zip(deleted) {
+    let delete_all = move |shard, deletions| delete_all(shard, deletions, time);
+    let deleted = in_order(on_owners(shard, deletions, delete_all).await);
+    for ((topic, partition), deleted) in positions.into_iter().zip(deleted) {
         let answer = &mut response.topics[topic].partitions[partition];
-        *answer = answered(answer.partition_index, deleted);
+        *answer = partition_result(answer.partition_index, deleted);
     }
     Ok(call.respond(&response))
 }
@@ -93,18 +93,19 @@ fn check(shard: &Shard, name: &str, index: i32) -> Result<PartitionId, ErrorCode
 /// Runs on the owner.
 async fn delete_all(
     shard: Rc<Shard>,
-    questions: Vec<(usize, (PartitionId, i64))>,
+    deletions: Vec<(usize, (PartitionId, i64))>,
     time: Duration,
 ) -> Vec<(usize, Result<i64, ErrorCode>)> {
     let deadline = clock::monotonic() + time;
-    let delete = move |(place, (id, offset))| {
+    let delete = move |(position, (id, offset))| {
         let deleted = delete(Rc::clone(&shard), id, offset, deadline);
-        async move { (place, deleted.await) }
+        async move { (position, deleted.await) }
     };
-    for_each(questions, DELETED_AT_ONCE, delete).await
+    for_each(deletions, DELETED_AT_ONCE, delete).await
 }
 
-/// The low watermark: the log start offset as it is now, also that of the other replicas, one of which may lead next.
+/// Deletes the records and returns the low watermark. Waits until the other live replicas have advanced their log
+/// start offsets too, because one of them may become the leader.
 async fn delete(
     shard: Rc<Shard>,
     id: PartitionId,
@@ -126,7 +127,7 @@ async fn delete(
     Ok(start_offset)
 }
 
-fn answered(index: i32, deleted: Result<i64, ErrorCode>) -> DeleteRecordsPartitionResult {
+fn partition_result(index: i32, deleted: Result<i64, ErrorCode>) -> DeleteRecordsPartitionResult {
     DeleteRecordsPartitionResult {
         partition_index: index,
         low_watermark: deleted.unwrap_or(NONE),

@@ -1,4 +1,4 @@
-//! The answer to a request that is denied as a whole: the error stands where Kafka puts it. Pure.
+//! Error responses for requests that are denied as a whole, with the error code where Kafka puts it. Pure.
 
 use std::collections::BTreeSet;
 
@@ -49,8 +49,8 @@ pub(super) trait Deniable: Request {
     fn denied(self, error: ErrorCode) -> Self::Response;
 }
 
-/// For answers with one error for everything, some `with` a field for its text.
-macro_rules! on_top {
+/// Implements `Deniable` for responses with a top-level error code. `with` names the field for the error message.
+macro_rules! top_level_error {
     ($($module:ident::$request:ident $(with $message:ident)?,)*) => {$(
         impl Deniable for protocol::messages::$module::$request {
             fn denied(self, error: ErrorCode) -> Self::Response {
@@ -64,7 +64,7 @@ macro_rules! on_top {
     )*};
 }
 
-on_top! {
+top_level_error! {
     add_offsets_to_txn_request::AddOffsetsToTxnRequest,
     add_partitions_to_txn_request::AddPartitionsToTxnRequest,
     add_raft_voter_request::AddRaftVoterRequest with error_message,
@@ -103,8 +103,8 @@ fn text(error: ErrorCode) -> Option<String> {
     Some(error.message().to_owned())
 }
 
-fn each<T, U>(asked: impl IntoIterator<Item = T>, answer: impl FnMut(T) -> U) -> Vec<U> {
-    asked.into_iter().map(answer).collect()
+fn each<T, U>(requested: impl IntoIterator<Item = T>, answer: impl FnMut(T) -> U) -> Vec<U> {
+    requested.into_iter().map(answer).collect()
 }
 
 impl Deniable for JoinGroupRequest {
@@ -155,9 +155,11 @@ impl Deniable for OffsetCommitRequest {
         let topics = each(self.topics, |topic| OffsetCommitResponseTopic {
             name: topic.name,
             topic_id: topic.topic_id,
-            partitions: each(topic.partitions, |it| OffsetCommitResponsePartition {
-                partition_index: it.partition_index,
-                error_code: error.code(),
+            partitions: each(topic.partitions, |partition| {
+                OffsetCommitResponsePartition {
+                    partition_index: partition.partition_index,
+                    error_code: error.code(),
+                }
             }),
         });
         Self::Response {
@@ -171,9 +173,11 @@ impl Deniable for TxnOffsetCommitRequest {
     fn denied(self, error: ErrorCode) -> Self::Response {
         let topics = each(self.topics, |topic| TxnOffsetCommitResponseTopic {
             name: topic.name,
-            partitions: each(topic.partitions, |it| TxnOffsetCommitResponsePartition {
-                partition_index: it.partition_index,
-                error_code: error.code(),
+            partitions: each(topic.partitions, |partition| {
+                TxnOffsetCommitResponsePartition {
+                    partition_index: partition.partition_index,
+                    error_code: error.code(),
+                }
             }),
         });
         Self::Response {
@@ -242,10 +246,12 @@ impl Deniable for AlterPartitionReassignmentsRequest {
     fn denied(self, error: ErrorCode) -> Self::Response {
         let responses = each(self.topics, |topic| ReassignableTopicResponse {
             name: topic.name,
-            partitions: each(topic.partitions, |it| ReassignablePartitionResponse {
-                partition_index: it.partition_index,
-                error_code: error.code(),
-                error_message: text(error),
+            partitions: each(topic.partitions, |partition| {
+                ReassignablePartitionResponse {
+                    partition_index: partition.partition_index,
+                    error_code: error.code(),
+                    error_message: text(error),
+                }
             }),
         });
         Self::Response {
@@ -284,9 +290,9 @@ impl Deniable for AlterClientQuotasRequest {
         let entries = each(self.entries, |entry| EntryData {
             error_code: error.code(),
             error_message: text(error),
-            entity: each(entry.entity, |it| EntityData {
-                entity_type: it.entity_type,
-                entity_name: it.entity_name,
+            entity: each(entry.entity, |component| EntityData {
+                entity_type: component.entity_type,
+                entity_name: component.entity_name,
             }),
         });
         Self::Response {
@@ -316,9 +322,9 @@ impl Deniable for DescribeUserScramCredentialsRequest {
 
 impl Deniable for AlterUserScramCredentialsRequest {
     fn denied(self, error: ErrorCode) -> Self::Response {
-        let deleted = self.deletions.into_iter().map(|it| it.name);
+        let deleted = self.deletions.into_iter().map(|deletion| deletion.name);
         let users: BTreeSet<_> = deleted
-            .chain(self.upsertions.into_iter().map(|it| it.name))
+            .chain(self.upsertions.into_iter().map(|upsertion| upsertion.name))
             .collect();
         let results = each(users, |user| AlterUserScramCredentialsResult {
             user,

@@ -1,6 +1,6 @@
-//! What is answered from this shard's image alone: `DescribeConfigs` (32), `DescribeClientQuotas`
-//! (48), `DescribeUserScramCredentials` (50), `DescribeCluster` (60) and `DescribeTopicPartitions`
-//! (75). The rules are pure and stand in `metadata`.
+//! Requests served from this shard's metadata image: `DescribeConfigs` (32), `DescribeClientQuotas` (48),
+//! `DescribeUserScramCredentials` (50), `DescribeCluster` (60) and `DescribeTopicPartitions` (75). The rules are
+//! pure and are in `metadata`.
 
 use crate::api::admin::take_denied;
 use crate::metadata::acls::Operation::{Describe, DescribeConfigs};
@@ -30,23 +30,27 @@ use crate::shard::{LOGGERS_OWNER, Shard};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-/// Each has some 40 settings, and each of these a few synonyms.
+/// A resource has about 40 configs, each with a few synonyms.
 const RESOURCES_IN_A_PIECE: usize = 32;
 
-/// Loggers are the one kind of resource that is not in the image: one shard owns them.
+/// Handles `DescribeConfigs`. Loggers are the only resource type that is not in the image: one shard owns them.
 pub(crate) async fn configs(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: DescribeConfigsRequest = call.request()?;
     let count = request.resources.len();
-    let results = take_denied(&mut request.resources, |it| {
+    let results = take_denied(&mut request.resources, |resource| {
         let error = call
             .rights()
-            .configs(DescribeConfigs, it.resource_type, &it.resource_name)
+            .configs(
+                DescribeConfigs,
+                resource.resource_type,
+                &resource.resource_name,
+            )
             .err()?;
         Some(DescribeConfigsResult {
             error_code: error.code(),
             error_message: Some(error.message().to_owned()),
-            resource_type: it.resource_type,
-            resource_name: it.resource_name.clone(),
+            resource_type: resource.resource_type,
+            resource_name: resource.resource_name.clone(),
             configs: Vec::new(),
         })
     });
@@ -96,7 +100,7 @@ fn with_operations(
     call.respond(&described)
 }
 
-/// The same on a listener for the nodes of the cluster: who controls it.
+/// `DescribeCluster` on a controller listener, which describes the controllers.
 pub(crate) fn controllers(call: &Call) -> Result<Outcome, CloseReason> {
     let request: DescribeClusterRequest = call.request()?;
     let shard = &call.connection.shard;
@@ -135,13 +139,13 @@ pub(crate) fn topic_partitions(call: &Call) -> Result<Outcome, CloseReason> {
     let partitions_max = i32::try_from(partitions_max).unwrap_or(i32::MAX);
     let context = call.describe_context();
     let rights = call.rights();
-    let is_seen = |name: &str| rights.sees_topic(name);
+    let is_seen = |name: &str| rights.may_describe_topic(name);
     let mut response =
         describe_topic_partitions(&shard.image(), &request, partitions_max, context, is_seen);
     if response
         .topics
         .iter()
-        .any(|it| it.error_code == ErrorCode::InvalidRequest.code())
+        .any(|topic| topic.error_code == ErrorCode::InvalidRequest.code())
     {
         return Ok(call.respond(&response));
     }
@@ -149,8 +153,11 @@ pub(crate) fn topic_partitions(call: &Call) -> Result<Outcome, CloseReason> {
         topic.topic_authorized_operations =
             rights.topic_operations(topic.name.as_deref().unwrap_or_default());
     }
-    let first = request.cursor.map(|it| it.topic_name).unwrap_or_default();
-    let named: BTreeSet<_> = request.topics.into_iter().map(|it| it.name).collect();
+    let first = request
+        .cursor
+        .map(|cursor| cursor.topic_name)
+        .unwrap_or_default();
+    let named: BTreeSet<_> = request.topics.into_iter().map(|topic| topic.name).collect();
     response
         .topics
         .extend(named.range(first..).filter_map(|name| {

@@ -12,10 +12,10 @@ use crate::group::Groups;
 use crate::metadata::acls::Operation::Describe;
 use crate::shard::Shard;
 
-/// What it costs to describe a group, in entries of a request.
+/// The cost of describing one group, in entries of long work.
 pub(crate) const ENTRIES_PER_GROUP: usize = 10;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeGroupsRequest = call.request()?;
     let shard = &call.connection.shard;
     let mut response = DescribeGroupsResponse::default();

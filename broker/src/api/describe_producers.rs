@@ -1,5 +1,5 @@
-//! `DescribeProducers` (61), version 0: which producers a partition remembers, and which of them
-//! have a transaction open. How a hanging transaction is found. Shell.
+//! `DescribeProducers` (61), version 0: the producer state of a partition, including open transactions. Operators
+//! use it to find hanging transactions. Shell.
 
 use std::rc::Rc;
 
@@ -18,34 +18,34 @@ use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::owners::ask_owners;
 
-/// What Kafka says of a transaction that is not there.
+/// The transaction start offset of a producer without an open transaction, as in Kafka.
 const NO_OFFSET: i64 = -1;
 
-/// Kafka's words, which it has for a topic but not for a partition.
+/// Kafka returns this message for an unknown topic, but not for an unknown partition.
 const UNKNOWN_TOPIC: &str = "This server does not host this topic-partition.";
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn result(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeProducersRequest = call.request()?;
     let shard = &call.connection.shard;
     let image = shard.image();
     let mut response = DescribeProducersResponse::default();
-    let (mut places, mut questions) = (Vec::new(), Vec::new());
-    for asked in request.topics {
-        let denial = call.rights().topic(Read, &asked.name).err();
-        let topic = image.topic(&asked.name).filter(|_| denial.is_none());
-        let missing = topic_names::validate(&asked.name)
+    let (mut positions, mut queries) = (Vec::new(), Vec::new());
+    for requested in request.topics {
+        let denial = call.rights().topic(Read, &requested.name).err();
+        let topic = image.topic(&requested.name).filter(|_| denial.is_none());
+        let missing = topic_names::validate(&requested.name)
             .err()
             .or_else(|| denial.map(|error| Refusal::new(error, error.message())))
             .unwrap_or_else(|| Refusal::new(ErrorCode::UnknownTopicOrPartition, UNKNOWN_TOPIC));
-        let mut partitions = Vec::with_capacity(asked.partition_indexes.len());
-        for index in asked.partition_indexes {
+        let mut partitions = Vec::with_capacity(requested.partition_indexes.len());
+        for index in requested.partition_indexes {
             let found = topic.filter(|topic| topic.partition(index).is_some());
             if let Some(topic) = found {
-                places.push((response.topics.len(), partitions.len()));
-                questions.push(((topic.id, index), ()));
+                positions.push((response.topics.len(), partitions.len()));
+                queries.push(((topic.id, index), ()));
             }
-            // replaced when the owner has answered
-            let mut unknown = refused(index, ErrorCode::UnknownTopicOrPartition);
+            // A placeholder until the owning shard returns the result.
+            let mut unknown = error_result(index, ErrorCode::UnknownTopicOrPartition);
             if topic.is_none() {
                 unknown.error_code = missing.code.into();
                 unknown.error_message.clone_from(&missing.message);
@@ -53,27 +53,27 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
             partitions.push(unknown);
         }
         response.topics.push(TopicResponse {
-            name: asked.name,
+            name: requested.name,
             partitions,
         });
     }
-    let found = ask_owners(shard, questions, look).await;
-    for ((topic, partition), found) in places.into_iter().zip(found) {
-        let answer = &mut response.topics[topic].partitions[partition];
-        *answer = match found {
+    let found = ask_owners(shard, queries, read_producers).await;
+    for ((topic, partition), found) in positions.into_iter().zip(found) {
+        let result = &mut response.topics[topic].partitions[partition];
+        *result = match found {
             Ok(producers) => PartitionResponse {
-                partition_index: answer.partition_index,
+                partition_index: result.partition_index,
                 active_producers: producers.iter().map(described).collect(),
                 ..Default::default()
             },
-            Err(error) => refused(answer.partition_index, error),
+            Err(error) => error_result(result.partition_index, error),
         };
     }
     Ok(call.respond(&response))
 }
 
-/// Runs on the owner.
-async fn look(
+/// Reads the producer state. Runs on the owning shard.
+async fn read_producers(
     shard: Rc<Shard>,
     id: PartitionId,
     (): (),
@@ -82,7 +82,7 @@ async fn look(
     Ok(partition.log().producers())
 }
 
-fn refused(partition_index: i32, error: ErrorCode) -> PartitionResponse {
+fn error_result(partition_index: i32, error: ErrorCode) -> PartitionResponse {
     PartitionResponse {
         partition_index,
         error_code: error.into(),

@@ -1,4 +1,4 @@
-//! `DescribeTransactions` (65), version 0: what the coordinator knows of transactional ids. Shell.
+//! `DescribeTransactions` (65), version 0: the coordinator's state of the given transactional ids. Shell.
 
 use std::rc::Rc;
 
@@ -14,7 +14,7 @@ use crate::metadata::acls::Operation::Describe;
 use crate::shard::Shard;
 use crate::txn::transactions::Transactions;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeTransactionsRequest = call.request()?;
 
     let mut response = DescribeTransactionsResponse::default();
@@ -46,6 +46,8 @@ async fn describe(call: &Call, transactional_id: &str) -> Result<TransactionStat
         described.await
     };
     let mut described = shard.ask(place.owner, look).await?;
-    described.topics.retain(|it| rights.sees_topic(&it.topic));
+    described
+        .topics
+        .retain(|topic_data| rights.may_describe_topic(&topic_data.topic));
     Ok(described)
 }

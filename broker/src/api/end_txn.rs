@@ -1,7 +1,7 @@
-//! `EndTxn` (26), versions 0-5: commits or aborts the transaction. Answered when the decision is
-//! durable; the markers follow. Shell.
+//! `EndTxn` (26), versions 0-5: commits or aborts the transaction. The response is sent when the decision is
+//! durable, and the markers are written afterwards. Shell.
 //!
-//! From version 5 on each transaction ends with a new epoch, which the answer brings (KIP-890).
+//! From version 5 on, every transaction ends with an epoch bump, and the response carries the new epoch (KIP-890).
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::end_txn_request::EndTxnRequest;
@@ -14,7 +14,7 @@ use crate::txn::transaction::{ProducerIdentity, TransactionVersion};
 
 const BUMPS_EPOCH_FROM_VERSION: i16 = 5;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: EndTxnRequest = call.request()?;
     let version = call.header.api_version;
     let ended = if request.transactional_id.is_empty() {

@@ -1,8 +1,7 @@
-//! `FindCoordinator` (10), versions 0-6: the leader of the internal topic's partition that the key
-//! falls into. Shell.
+//! `FindCoordinator` (10), versions 0-6: returns the leader of the internal topic's partition to which the key
+//! maps. Shell.
 //!
-//! The internal topic is made here, when the first key is asked for. Version 4 asks for many keys
-//! at once.
+//! The internal topic is created here, on the first request. From version 4 on, a request may have many keys.
 
 use std::rc::Rc;
 
@@ -23,7 +22,7 @@ const KEY_TYPE_SHARE: i8 = 2;
 const SHARE_FROM_VERSION: i16 = 6;
 const BATCHED_FROM_VERSION: i16 = 4;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: FindCoordinatorRequest = call.request()?;
     let mut response = FindCoordinatorResponse::default();
     if call.header.api_version >= BATCHED_FROM_VERSION {
@@ -45,15 +44,15 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
 async fn find(call: &Call, key_type: i8, key: &str) -> Coordinator {
     let shard = &call.connection.shard;
     let settings = &shard.settings;
-    let right = match key_type {
+    let authorized = match key_type {
         KEY_TYPE_GROUP => call.rights().group(Describe, key),
         KEY_TYPE_TRANSACTION => call.rights().transaction(Describe, key),
         KEY_TYPE_SHARE => call.rights().cluster(ClusterAction),
         _ => Ok(()),
     };
-    if let Err(error) = right {
+    if let Err(error) = authorized {
         let has_text = call.header.api_version < BATCHED_FROM_VERSION || key_type == KEY_TYPE_SHARE;
-        return refused(
+        return error_result(
             key,
             error,
             if has_text { error.message() } else { "" }.to_owned(),
@@ -68,11 +67,11 @@ async fn find(call: &Call, key_type: i8, key: &str) -> Coordinator {
             &settings.share_state_topic
         }
         KEY_TYPE_SHARE if call.header.api_version >= BATCHED_FROM_VERSION => {
-            return refused(key, ErrorCode::InvalidRequest, String::new());
+            return error_result(key, ErrorCode::InvalidRequest, String::new());
         }
         _ => {
             let text = format!("no coordinator for key type {key_type}");
-            return refused(key, ErrorCode::InvalidRequest, text);
+            return error_result(key, ErrorCode::InvalidRequest, text);
         }
     };
     let partition = match internal_topic::ensure(shard, topic).await {
@@ -98,7 +97,7 @@ async fn find(call: &Call, key_type: i8, key: &str) -> Coordinator {
             } else {
                 ""
             };
-            refused(key, ErrorCode::CoordinatorNotAvailable, text.to_owned())
+            error_result(key, ErrorCode::CoordinatorNotAvailable, text.to_owned())
         }
     }
 }
@@ -109,7 +108,7 @@ fn endpoint_of(shard: &Rc<Shard>, broker: i32, listener: &str) -> Option<BrokerE
     endpoint.cloned()
 }
 
-fn refused(key: &str, error: ErrorCode, text: String) -> Coordinator {
+fn error_result(key: &str, error: ErrorCode, text: String) -> Coordinator {
     Coordinator {
         key: key.to_owned(),
         node_id: -1,
@@ -120,7 +119,7 @@ fn refused(key: &str, error: ErrorCode, text: String) -> Coordinator {
     }
 }
 
-/// What Kafka writes when nothing is wrong.
+/// The error message that Kafka returns on success.
 fn no_error(version: i16) -> &'static str {
     if version < BATCHED_FROM_VERSION {
         "NONE"

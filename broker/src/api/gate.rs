@@ -1,7 +1,7 @@
-//! The right that a request needs as a whole, before its API sees it. Shell.
+//! Authorization of a request as a whole, before its handler runs. Shell.
 //!
-//! Every API is named here; one that is not is closed to all. Rights on the single topics and groups of a request are checked
-//! by its API, which answers for each.
+//! Every API is listed here, and one that is not is denied to everyone. The ACLs of the individual topics and
+//! groups in a request are checked by its handler, which returns an error code for each.
 
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
@@ -59,11 +59,11 @@ use crate::metadata::acls::Operation::{
     self, Alter, AlterConfigs, ClusterAction, Delete, Describe, DescribeConfigs, Read, Write,
 };
 
-/// The answer to a request that may not pass.
+/// The error response for an unauthorized request, or `None` if it is authorized.
 type Denial = Result<Option<Outcome>, CloseReason>;
 
-/// Open to whoever may connect.
-const FREE: [ApiKey; 6] = [
+/// APIs that need no ACL.
+const UNRESTRICTED: [ApiKey; 6] = [
     ApiKey::ApiVersions,
     ApiKey::SaslHandshake,
     ApiKey::SaslAuthenticate,
@@ -72,8 +72,8 @@ const FREE: [ApiKey; 6] = [
     ApiKey::PushTelemetry,
 ];
 
-/// Checked by their APIs alone.
-const BY_ENTRY: &[ApiKey] = &[
+/// APIs that only their handlers authorize.
+const AUTHORIZED_BY_HANDLER: &[ApiKey] = &[
     ApiKey::Produce,
     ApiKey::Fetch,
     ApiKey::ListOffsets,
@@ -119,44 +119,44 @@ const BY_ENTRY: &[ApiKey] = &[
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "what is not named is closed"
+    reason = "an API that is not listed is denied"
 )]
 pub(super) fn denial(call: &Call) -> Denial {
     let rights = call.rights();
     match call.key {
-        _ if !rights.are_checked() => Ok(None),
-        ApiKey::OffsetCommit => need(call, |it: &OffsetCommitRequest| {
-            rights.group(Read, &it.group_id)
+        _ if !rights.is_enforced() => Ok(None),
+        ApiKey::OffsetCommit => need(call, |request: &OffsetCommitRequest| {
+            rights.group(Read, &request.group_id)
         }),
-        ApiKey::JoinGroup => need(call, |it: &JoinGroupRequest| {
-            rights.group(Read, &it.group_id)
+        ApiKey::JoinGroup => need(call, |request: &JoinGroupRequest| {
+            rights.group(Read, &request.group_id)
         }),
-        ApiKey::Heartbeat => need(call, |it: &HeartbeatRequest| {
-            rights.group(Read, &it.group_id)
+        ApiKey::Heartbeat => need(call, |request: &HeartbeatRequest| {
+            rights.group(Read, &request.group_id)
         }),
-        ApiKey::LeaveGroup => need(call, |it: &LeaveGroupRequest| {
-            rights.group(Read, &it.group_id)
+        ApiKey::LeaveGroup => need(call, |request: &LeaveGroupRequest| {
+            rights.group(Read, &request.group_id)
         }),
-        ApiKey::SyncGroup => need(call, |it: &SyncGroupRequest| {
-            rights.group(Read, &it.group_id)
+        ApiKey::SyncGroup => need(call, |request: &SyncGroupRequest| {
+            rights.group(Read, &request.group_id)
         }),
-        ApiKey::ConsumerGroupHeartbeat => need(call, |it: &ConsumerGroupHeartbeatRequest| {
-            rights.group(Read, &it.group_id)
+        ApiKey::ConsumerGroupHeartbeat => need(call, |request: &ConsumerGroupHeartbeatRequest| {
+            rights.group(Read, &request.group_id)
         }),
-        ApiKey::OffsetDelete => need(call, |it: &OffsetDeleteRequest| {
-            rights.group(Delete, &it.group_id)
+        ApiKey::OffsetDelete => need(call, |request: &OffsetDeleteRequest| {
+            rights.group(Delete, &request.group_id)
         }),
-        ApiKey::EndTxn => need(call, |it: &EndTxnRequest| {
-            rights.transaction(Write, &it.transactional_id)
+        ApiKey::EndTxn => need(call, |request: &EndTxnRequest| {
+            rights.transaction(Write, &request.transactional_id)
         }),
-        ApiKey::AddOffsetsToTxn => need(call, |it: &AddOffsetsToTxnRequest| {
-            offsets_in_transaction(rights, &it.transactional_id, &it.group_id)
+        ApiKey::AddOffsetsToTxn => need(call, |request: &AddOffsetsToTxnRequest| {
+            offsets_in_transaction(rights, &request.transactional_id, &request.group_id)
         }),
-        ApiKey::TxnOffsetCommit => need(call, |it: &TxnOffsetCommitRequest| {
-            offsets_in_transaction(rights, &it.transactional_id, &it.group_id)
+        ApiKey::TxnOffsetCommit => need(call, |request: &TxnOffsetCommitRequest| {
+            offsets_in_transaction(rights, &request.transactional_id, &request.group_id)
         }),
-        ApiKey::InitProducerId => need(call, |it: &InitProducerIdRequest| {
-            producer_id(rights, it.transactional_id.as_deref())
+        ApiKey::InitProducerId => need(call, |request: &InitProducerIdRequest| {
+            producer_id(rights, request.transactional_id.as_deref())
         }),
 
         _ => denial_on_cluster(call),
@@ -165,10 +165,13 @@ pub(super) fn denial(call: &Call) -> Denial {
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "what is not named is closed"
+    reason = "an API that is not listed is denied"
 )]
 fn denial_on_cluster(call: &Call) -> Denial {
-    let (is_of_controller, version) = (call.connection.is_of_controller(), call.header.api_version);
+    let (is_controller_listener, version) = (
+        call.connection.is_controller_listener(),
+        call.header.api_version,
+    );
     match call.key {
         ApiKey::DescribeAcls => cluster::<DescribeAclsRequest>(call, Describe),
         ApiKey::DescribeLogDirs => cluster::<DescribeLogDirsRequest>(call, Describe),
@@ -212,21 +215,21 @@ fn denial_on_cluster(call: &Call) -> Denial {
         }
         ApiKey::AssignReplicasToDirs => cluster::<AssignReplicasToDirsRequest>(call, ClusterAction),
         ApiKey::UpdateRaftVoter => cluster::<UpdateRaftVoterRequest>(call, ClusterAction),
-        ApiKey::Fetch if is_of_controller => cluster::<FetchRequest>(call, ClusterAction),
+        ApiKey::Fetch if is_controller_listener => cluster::<FetchRequest>(call, ClusterAction),
         ApiKey::AddPartitionsToTxn if version >= BATCHED_FROM_VERSION => {
             cluster::<AddPartitionsToTxnRequest>(call, ClusterAction)
         }
-        // of nodes, and of administrators
+        // Both nodes (`ClusterAction`) and administrators (`Alter`) send these.
         ApiKey::WriteTxnMarkers | ApiKey::DescribeCluster
             if call.rights().has_on_cluster(ClusterAction) =>
         {
             Ok(None)
         }
         ApiKey::WriteTxnMarkers => cluster::<WriteTxnMarkersRequest>(call, Alter),
-        ApiKey::DescribeCluster if is_of_controller => {
+        ApiKey::DescribeCluster if is_controller_listener => {
             cluster::<DescribeClusterRequest>(call, Alter)
         }
-        key if BY_ENTRY.contains(&key) || FREE.contains(&key) => Ok(None),
+        key if AUTHORIZED_BY_HANDLER.contains(&key) || UNRESTRICTED.contains(&key) => Ok(None),
         key => Err(CloseReason::NotServed {
             key: key.code(),
             version,

@@ -1,4 +1,4 @@
-//! The way of requests to a share or streams group. Shell.
+//! Routes requests to the coordinator of a share or streams group. Shell.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -26,14 +26,14 @@ use crate::shard::Shard;
 use crate::share::persister;
 use crate::share::state::ShareKey;
 
-/// Of one group, on its shard.
+/// Access to one group, on its coordinator's shard.
 pub(super) struct Coordinator {
     shard: Rc<Shard>,
     groups: Rc<Running<Groups>>,
     group_id: Arc<str>,
 }
 
-/// What has become of each partition of a change.
+/// The result of a share state change for each partition.
 pub(super) type Changed = BTreeMap<PartitionId, Result<(), ErrorCode>>;
 
 pub(super) async fn ask<R, Fut>(
@@ -54,7 +54,7 @@ where
     );
     let on_owner = move |shard: Rc<Shard>| async move {
         let groups = coordinator::active::<Groups>(&shard, place.index).await?;
-        // a change of states is brought to its end even if the client goes
+        // Detached, so that a share state change completes even if the client disconnects.
         Detached::run(act(Coordinator {
             shard,
             groups,
@@ -65,7 +65,7 @@ where
     shard.ask(place.owner, on_owner).await
 }
 
-/// Looks at what is durable.
+/// Reads the group's durable state.
 pub(super) async fn read<G: ByTurns + 'static, R: Send + 'static>(
     shard: &Rc<Shard>,
     group_id: &str,
@@ -81,8 +81,8 @@ pub(super) async fn read<G: ByTurns + 'static, R: Send + 'static>(
     .await
 }
 
-/// A group with a topic that the client may not describe is not shown at all.
-pub(super) fn check_shown(call: &Call, topic: &str) -> Result<(), Refusal> {
+/// A group is not described at all if the client may not describe one of its topics.
+pub(super) fn authorize_group_topic(call: &Call, topic: &str) -> Result<(), Refusal> {
     call.rights().topic(Describe, topic).map_err(|error| {
         Refusal::new(
             error,
@@ -116,7 +116,7 @@ impl Coordinator {
             .await?
     }
 
-    /// Has the states' coordinators make the change that `begin` decides on.
+    /// Sends the change that `begin` returns to the share coordinators, and records the results in the group.
     pub(super) async fn change_states(
         &self,
         if_missing: IfMissing,
@@ -134,7 +134,7 @@ impl Coordinator {
                 group.cancel_change();
                 Ok(())
             });
-            // the first poll decides; the rest would only wait for the late replicas again
+            // The first poll applies the cancellation. Polling further would only wait for the slow replicas again.
             drop(future::poll_once(cancelled).await);
         }
         let change = begun?;

@@ -11,16 +11,16 @@ use crate::coordinator;
 use crate::group::Groups;
 use crate::shard::Shard;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: HeartbeatRequest = call.request()?;
-    let heard = if request.group_id.is_empty() {
+    let result = if request.group_id.is_empty() {
         Err(ErrorCode::InvalidGroupId)
     } else {
-        ask(&call.connection.shard, request).await
+        send_to_coordinator(&call.connection.shard, request).await
     };
-    let error = match heard {
+    let error = match result {
         Ok(error) => error,
-        // no session ends while the groups are loaded
+        // No session expires while the coordinator is loading.
         Err(ErrorCode::CoordinatorLoadInProgress) => ErrorCode::None,
         Err(error) => error,
     };
@@ -30,15 +30,18 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     }))
 }
 
-async fn ask(shard: &Rc<Shard>, request: HeartbeatRequest) -> Result<ErrorCode, ErrorCode> {
+async fn send_to_coordinator(
+    shard: &Rc<Shard>,
+    request: HeartbeatRequest,
+) -> Result<ErrorCode, ErrorCode> {
     let place = coordinator::place_of::<Groups>(shard, &request.group_id)?;
-    let hear = move |shard: Rc<Shard>| async move {
+    let on_owner = move |shard: Rc<Shard>| async move {
         let groups = coordinator::active::<Groups>(&shard, place.index).await?;
         let image = shard.image();
-        let heard = groups.write(&shard, |groups, now| {
+        let result = groups.write(&shard, |groups, now| {
             groups.heartbeat(&request, (now, &image))
         });
-        heard.await
+        result.await
     };
-    shard.ask(place.owner, hear).await
+    shard.send_to_coordinator(place.owner, on_owner).await
 }

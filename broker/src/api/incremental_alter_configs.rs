@@ -1,5 +1,5 @@
-//! `IncrementalAlterConfigs` (44), versions 0-1: settings of broker loggers change here and now;
-//! all others are metadata and go to the controller. Shell.
+//! `IncrementalAlterConfigs` (44), versions 0-1: broker logger levels are changed locally and immediately. All
+//! other configs are metadata and are forwarded to the controller. Shell.
 
 use std::collections::HashSet;
 use std::rc::Rc;
@@ -23,24 +23,31 @@ use crate::metadata::refusal::Refusal;
 use crate::security;
 use crate::shard::{LOGGERS_OWNER, Shard};
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: IncrementalAlterConfigsRequest = call.request()?;
-    let denied = take_denied(&mut request.resources, |it| {
+    let denied = take_denied(&mut request.resources, |resource| {
         let error = call
             .rights()
-            .configs(AlterConfigs, it.resource_type, &it.resource_name)
+            .configs(
+                AlterConfigs,
+                resource.resource_type,
+                &resource.resource_name,
+            )
             .err()?;
-        Some(answered(it, Refusal::new(error, error.message())))
+        Some(resource_response(
+            resource,
+            Refusal::new(error, error.message()),
+        ))
     });
-    let mut response = match call.connection.is_of_controller() {
+    let mut response = match call.connection.is_controller_listener() {
         true => ask(&call, request, call.header.api_version).await?,
-        false => answer_as_broker(&call, request).await?,
+        false => handle_on_broker(&call, request).await?,
     };
     response.responses.extend(denied);
     Ok(call.respond(&response))
 }
 
-async fn answer_as_broker(
+async fn handle_on_broker(
     call: &Call,
     mut request: IncrementalAlterConfigsRequest,
 ) -> Result<IncrementalAlterConfigsResponse, CloseReason> {
@@ -55,7 +62,9 @@ async fn answer_as_broker(
     for resource in others {
         match check_listeners(shard, &resource).await {
             Ok(()) => request.resources.push(resource),
-            Err(refusal) => response.responses.push(answered(&resource, refusal)),
+            Err(refusal) => response
+                .responses
+                .push(resource_response(&resource, refusal)),
         }
     }
     if !request.resources.is_empty() {
@@ -87,12 +96,15 @@ fn alter(
         };
         let refusal = altered.err();
         let refusal = refusal.unwrap_or_else(|| Refusal::silent(ErrorCode::None));
-        responses.push(answered(&resource, refusal));
+        responses.push(resource_response(&resource, refusal));
     }
     responses
 }
 
-fn answered(resource: &AlterConfigsResource, refusal: Refusal) -> AlterConfigsResourceResponse {
+fn resource_response(
+    resource: &AlterConfigsResource,
+    refusal: Refusal,
+) -> AlterConfigsResourceResponse {
     AlterConfigsResourceResponse {
         error_code: refusal.code.code(),
         error_message: refusal.message,
@@ -101,7 +113,7 @@ fn answered(resource: &AlterConfigsResource, refusal: Refusal) -> AlterConfigsRe
     }
 }
 
-/// Whether the listeners of this broker could be served with these settings: only it can read their files.
+/// Validates changes to this broker's listener configs. Only this broker can read the files that they name.
 async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Result<(), Refusal> {
     let is_own = resource.resource_type == ResourceType::Broker.code()
         && resource.resource_name.parse() == Ok(shard.settings.node_id);
@@ -113,14 +125,14 @@ async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Resu
         return Ok(());
     }
     let image = shard.image();
-    let dynamic = |resource| image.configs.of(&resource).map(|it| (**it).clone());
+    let dynamic = |resource| image.configs.of(&resource).map(|values| (**values).clone());
     let cluster = dynamic(ConfigResource::default_broker()).unwrap_or_default();
     let own = ConfigResource::broker(shard.settings.node_id);
     let mut own = dynamic(own).unwrap_or_default();
     for change in &changes {
         match (&change.value, change.config_operation) {
             (Some(value), SET) => own.insert(change.name.clone(), value.clone()),
-            // each rule is valid or not by itself, so the appended ones are checked alone
+            // Rules are valid independently of each other, so only the appended ones are checked.
             (Some(rules), APPEND) if change.name.ends_with(security::kerberos::RULES) => {
                 own.insert(change.name.clone(), rules.clone())
             }
@@ -135,7 +147,7 @@ async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Resu
     })?;
     let before = shard.clients.security.load_full();
     let fixed = Arc::clone(&shard.settings);
-    let changed: Vec<_> = changes.iter().map(|it| it.name.clone()).collect();
+    let changed: Vec<_> = changes.iter().map(|change| change.name.clone()).collect();
     let load = move || {
         let mut listeners = fixed.listeners.iter().zip(&before.listeners);
         listeners.try_for_each(|(listener, before)| {
@@ -154,7 +166,7 @@ async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Resu
     loaded.map_err(|error| refused(format!("{error:#}")))
 }
 
-/// All changes of a resource are made, or none.
+/// Applies all changes of the resource, or none.
 fn alter_loggers(
     shard: &Shard,
     resource: &AlterConfigsResource,
@@ -176,7 +188,7 @@ fn alter_loggers(
                     format!("{operation} operation is not allowed for the BROKER_LOGGER resource");
                 return Err(Refusal::new(ErrorCode::InvalidRequest, text));
             }
-            // Kafka's answer to an operation without a name is no more telling
+            // Kafka returns the same generic error for an unknown operation.
             _ => return Err(Refusal::silent(ErrorCode::UnknownServerError)),
         }
     }

@@ -1,7 +1,7 @@
 //! `InitProducerId` (22), versions 0-5: ids for idempotent and transactional producers. Shell.
 //!
-//! The controller hands out blocks of ids; each shard keeps one block and asks for the next when
-//! it is used up. A transactional id keeps its producer id; its coordinator decides.
+//! The controller allocates blocks of ids. Each shard holds one block and requests the next when it is used up. A
+//! transactional id keeps its producer id, which its coordinator manages.
 
 use std::rc::Rc;
 
@@ -15,11 +15,11 @@ use crate::txn::coordinator;
 use crate::txn::init::InitRequest;
 use crate::txn::transaction::ProducerIdentity;
 
-/// For a producer id that is not there.
+/// The value for "no producer id".
 const NONE: i64 = -1;
 const FENCED_FROM_VERSION: i16 = 4;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: InitProducerIdRequest = call.request()?;
     let response = match init(&call.connection.shard, request).await {
         Ok(producer) => InitProducerIdResponse {
@@ -45,7 +45,7 @@ async fn init(
         id: request.producer_id,
         epoch: request.producer_epoch,
     };
-    // an id and its epoch belong together
+    // The id and the epoch must be both set or both unset.
     if (named.id == NONE) != (named.epoch == -1) {
         return Err(ErrorCode::InvalidRequest);
     }
@@ -68,7 +68,7 @@ async fn init(
     coordinator::init(shard, request).await
 }
 
-/// Clients before KIP-588 know a fenced producer by another name.
+/// Clients before KIP-588 expect `INVALID_PRODUCER_EPOCH` instead of `PRODUCER_FENCED`.
 fn fencing_error(error: ErrorCode, version: i16) -> ErrorCode {
     if error == ErrorCode::ProducerFenced && version < FENCED_FROM_VERSION {
         ErrorCode::InvalidProducerEpoch

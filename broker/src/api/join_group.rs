@@ -1,7 +1,7 @@
 //! `JoinGroup` (11), versions 0-9. Shell: the rules are in `group::classic`.
 //!
-//! One hop to the group's coordinator, which answers when the rebalance has its members; meanwhile
-//! the connection's next requests are read, and nothing of the request is held here.
+//! One hop to the group's coordinator, which responds when the members have joined the rebalance. Meanwhile the
+//! connection reads further requests, and this request holds no memory.
 
 use std::rc::Rc;
 
@@ -25,7 +25,7 @@ const REBALANCE_TIMEOUT_FROM_VERSION: i16 = 1;
 const KNOWN_ID_FROM_VERSION: i16 = 4;
 const SKIP_ASSIGNMENT_FROM_VERSION: i16 = 9;
 
-pub(crate) async fn answer(mut call: Call) -> Result<api::Answer, CloseReason> {
+pub(crate) async fn handle(mut call: Call) -> Result<api::Answer, CloseReason> {
     let request: JoinGroupRequest = call.request()?;
     let shard = Rc::clone(&call.connection.shard);
     let checked = check_join(
@@ -34,15 +34,15 @@ pub(crate) async fn answer(mut call: Call) -> Result<api::Answer, CloseReason> {
         &shard.settings.groups,
     );
     if let Err(error) = checked {
-        return Ok(refused(&call, &request.member_id, error));
+        return Ok(error_response(&call, &request.member_id, error));
     }
     let parked = Parked::open(&shard);
     let group_id = request.group_id.clone();
     let member_id = request.member_id.clone();
     let joining = joining(&call, &shard, request, &parked);
-    call.let_go_of_body();
-    if let Err(error) = ask(&shard, group_id, joining).await {
-        return Ok(refused(&call, "", error));
+    call.release_body();
+    if let Err(error) = send_to_coordinator(&shard, group_id, joining).await {
+        return Ok(error_response(&call, "", error));
     }
     let outcome = async move {
         let joined = match parked.answered(call.connection.ended()).await {
@@ -57,7 +57,11 @@ pub(crate) async fn answer(mut call: Call) -> Result<api::Answer, CloseReason> {
     })
 }
 
-async fn ask(shard: &Rc<Shard>, group_id: String, joining: Joining) -> Result<(), ErrorCode> {
+async fn send_to_coordinator(
+    shard: &Rc<Shard>,
+    group_id: String,
+    joining: Joining,
+) -> Result<(), ErrorCode> {
     let place = coordinator::place_of::<Groups>(shard, &group_id)?;
     let join = move |shard: Rc<Shard>| async move {
         let groups = coordinator::active::<Groups>(&shard, place.index).await?;
@@ -75,7 +79,7 @@ async fn ask(shard: &Rc<Shard>, group_id: String, joining: Joining) -> Result<()
         }
         joined
     };
-    shard.ask(place.owner, join).await
+    shard.send_to_coordinator(place.owner, join).await
 }
 
 fn joining(call: &Call, shard: &Shard, request: JoinGroupRequest, parked: &Parked) -> Joining {
@@ -83,7 +87,7 @@ fn joining(call: &Call, shard: &Shard, request: JoinGroupRequest, parked: &Parke
     let client_id = call.header.client_id.clone().unwrap_or_default();
     let name = request.group_instance_id.as_ref().unwrap_or(&client_id);
     let fresh_id = format!("{name}-{}", random_uuid(shard));
-    // copies: slices would keep the whole request in memory
+    // Copy the metadata, because a slice would keep the whole request in memory.
     let protocols = request.protocols.into_iter().map(|protocol| Protocol {
         name: protocol.name,
         metadata: Bytes::copy_from_slice(&protocol.metadata),
@@ -108,6 +112,6 @@ fn joining(call: &Call, shard: &Shard, request: JoinGroupRequest, parked: &Parke
     }
 }
 
-fn refused(call: &Call, member_id: &str, error: ErrorCode) -> api::Answer {
+fn error_response(call: &Call, member_id: &str, error: ErrorCode) -> api::Answer {
     api::Answer::Ready(call.respond(&join_refused(member_id, error)))
 }

@@ -1,6 +1,7 @@
 //! `LeaveGroup` (13), versions 0-5: one hop to the group's coordinator. Shell.
 //!
-//! Before version 3 one member leaves; from then on many may, and administrators name static ones.
+//! Before version 3 a request removes one member. Later versions may remove many, and administrators use them to
+//! remove static members.
 
 use std::rc::Rc;
 
@@ -16,7 +17,7 @@ use crate::shard::Shard;
 
 const MANY_FROM_VERSION: i16 = 3;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: LeaveGroupRequest = call.request()?;
     let is_one = call.header.api_version < MANY_FROM_VERSION;
     let leaving = if is_one {
@@ -34,7 +35,7 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let left = if request.group_id.is_empty() {
         Err(ErrorCode::InvalidGroupId)
     } else {
-        ask(&call.connection.shard, request.group_id, leaving).await
+        send_to_coordinator(&call.connection.shard, request.group_id, leaving).await
     };
     let mut response = LeaveGroupResponse::default();
     match left {
@@ -47,7 +48,7 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     Ok(call.respond(&response))
 }
 
-async fn ask(
+async fn send_to_coordinator(
     shard: &Rc<Shard>,
     group_id: String,
     leaving: Vec<Leaving>,
@@ -61,5 +62,5 @@ async fn ask(
         });
         left.await
     };
-    shard.ask(place.owner, leave).await
+    shard.send_to_coordinator(place.owner, leave).await
 }

@@ -1,5 +1,5 @@
-//! `ListConfigResources` (74), versions 0-1: whose settings can be described. Version 0 knows
-//! client-metrics subscriptions only. Pure.
+//! `ListConfigResources` (74), versions 0-1: lists the resources whose configs can be described. Version 0 lists
+//! only client metrics subscriptions. Pure.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::list_config_resources_request::ListConfigResourcesRequest;
@@ -18,7 +18,7 @@ const ALL: [ResourceType; 5] = [
     ResourceType::Topic,
 ];
 
-pub(crate) fn answer(call: &Call) -> Result<Outcome, CloseReason> {
+pub(crate) fn handle(call: &Call) -> Result<Outcome, CloseReason> {
     let request: ListConfigResourcesRequest = call.request()?;
     let wanted = if call.header.api_version == 0 {
         &[ResourceType::ClientMetrics.code()]
@@ -58,7 +58,7 @@ fn list(image: &ClusterImage, wanted: &[i8]) -> ListConfigResourcesResponse {
     }
 }
 
-/// Topics and brokers are listed whether anything is set for them or not.
+/// Topics and brokers are listed even if they have no dynamic configs.
 fn names(image: &ClusterImage, kind: ResourceType) -> Vec<String> {
     match kind {
         ResourceType::Topic => (image.topics.sorted().into_iter())

@@ -14,7 +14,7 @@ use crate::metadata::acls::Operation::Describe;
 use crate::metadata::acls::Resource;
 use crate::shard::Shard;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: ListGroupsRequest = call.request()?;
     let shard = &call.connection.shard;
     let filter = ListFilter {
@@ -34,12 +34,12 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     if !rights.has_on_cluster(Describe) {
         response
             .groups
-            .retain(|it| rights.has(Describe, Resource::Group, &it.group_id));
+            .retain(|group| rights.has(Describe, Resource::Group, &group.group_id));
     }
     Ok(call.respond(&response))
 }
 
-/// The groups of some partitions of this shard.
+/// Lists the groups in the given partitions of `__consumer_offsets`, which this shard owns.
 async fn list(
     shard: Rc<Shard>,
     indexes: Vec<i32>,
@@ -53,7 +53,7 @@ async fn list(
                 pieces.spend(groups.look(Groups::len)).await;
                 listed.extend(groups.read(&shard, |groups| groups.list(&filter)).await?);
             }
-            // its groups are on no broker now
+            // This broker does not coordinate the partition at present.
             Err(ErrorCode::NotCoordinator) => {}
             Err(error) => return Err(error),
         }

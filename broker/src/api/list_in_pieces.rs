@@ -1,7 +1,7 @@
-//! An answer that is one long list, encoded a piece at a time: neither the whole list nor its encoding
-//! takes the core in one go, and only the encoded pieces are held. Shell.
+//! Encodes a response that is one long list in pieces. Neither building nor encoding the list blocks the shard for
+//! long, and only the encoded pieces are kept in memory. Shell.
 //!
-//! For answers of a throttle time, the list, and nothing else (but tags in flexible versions).
+//! It supports responses that consist of a throttle time and the list (and tagged fields in flexible versions).
 
 use bytes::Bytes;
 use protocol::api_key::ApiKey;
@@ -10,7 +10,7 @@ use protocol::frame::RequestHeader;
 
 use crate::net::response::{Part, Response};
 
-/// See the module.
+/// A partly encoded response.
 pub(super) struct ListInPieces {
     version: i16,
     flexible: bool,
@@ -19,7 +19,7 @@ pub(super) struct ListInPieces {
 }
 
 impl ListInPieces {
-    /// Begins the answer to a request, with so many entries.
+    /// Starts a response whose list will have `entries` entries.
     pub(super) fn begin(
         key: ApiKey,
         request: &RequestHeader,
@@ -38,12 +38,12 @@ impl ListInPieces {
         }
     }
 
-    /// Adds the entries of an answer that has only these.
-    pub(super) fn add<M: Message>(&mut self, answer: &M, entries: usize) {
+    /// Appends the entries of `partial`, a response that contains only those entries.
+    pub(super) fn add<M: Message>(&mut self, partial: &M, entries: usize) {
         let mut front = Writer::new();
         write_front(&mut front, self.flexible, entries, 0);
         let mut whole = Writer::new();
-        answer.encode(&mut whole, self.version);
+        partial.encode(&mut whole, self.version);
         let end = whole.len() - usize::from(self.flexible);
         self.pieces.push(whole.freeze().slice(front.len()..end));
     }
@@ -86,7 +86,7 @@ mod tests {
             resource_name: format!("topic-{number}"),
             ..Default::default()
         });
-        let answer = |results: &[DescribeConfigsResult]| DescribeConfigsResponse {
+        let partial = |results: &[DescribeConfigsResult]| DescribeConfigsResponse {
             results: results.to_vec(),
             ..Default::default()
         };
@@ -101,7 +101,7 @@ mod tests {
             };
             let mut pieces = ListInPieces::begin(key, &header, results.len(), 0);
             for some in results.chunks(128) {
-                pieces.add(&answer(some), some.len());
+                pieces.add(&partial(some), some.len());
             }
             let bytes = |response: Response| -> Vec<u8> {
                 let parts = response.parts.into_iter().map(|part| match part {
@@ -110,7 +110,7 @@ mod tests {
                 });
                 parts.flatten().collect()
             };
-            let whole = Response::of(key, &header, &answer(&results));
+            let whole = Response::of(key, &header, &partial(&results));
             assert_eq!(
                 bytes(pieces.finish()),
                 bytes(whole),

@@ -1,7 +1,7 @@
 //! `ListOffsets` (2), versions 1-11: earliest, latest, by timestamp, and the special ones. Shell.
 //!
-//! One hop to each owning shard. A lookup by timestamp goes through the index and the batch. What needs the
-//! remote tier is asked again, in a way that may take long.
+//! One hop to each owning shard. A lookup by timestamp searches the index and then the batch. Lookups that need
+//! remote storage are repeated in a second pass, which may be slow.
 
 use std::collections::BTreeMap;
 use std::collections::HashSet;
@@ -40,10 +40,10 @@ const NONE: TimestampOffset = TimestampOffset {
     timestamp: -1,
     leader_epoch: -1,
 };
-/// What an owner answers at first; no client sees it.
+/// Marks a lookup for the second pass. It is never sent to a client.
 const NEEDS_TIER: ErrorCode = ErrorCode::OffsetMovedToTieredStorage;
-const TIER_LOOKS_AT_ONCE: usize = 8;
-/// From this version each special timestamp is known; before, it is refused.
+const REMOTE_LOOKUPS_AT_ONCE: usize = 8;
+/// The first version that supports each special timestamp. Earlier versions get `UNSUPPORTED_VERSION`.
 const SPECIAL_FROM_VERSION: [(i64, i16); 4] = [
     (MAX_TIMESTAMP, 7),
     (EARLIEST_LOCAL, 8),
@@ -51,7 +51,7 @@ const SPECIAL_FROM_VERSION: [(i64, i16); 4] = [
     (EARLIEST_PENDING_UPLOAD, 11),
 ];
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn result(call: Call) -> Result<Outcome, CloseReason> {
     let request: ListOffsetsRequest = call.request()?;
     let shard = &call.connection.shard;
     let version = call.header.api_version;
@@ -64,29 +64,29 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
         Err(error) => return Ok(call.respond(&refused(request, error))),
     };
     let mut response = ListOffsetsResponse::default();
-    let (mut places, mut questions) = (Vec::new(), Vec::new());
+    let (mut positions, mut queries) = (Vec::new(), Vec::new());
     for topic in request.topics {
         if topic.partitions.is_empty() {
             continue;
         }
-        let right = call.rights().topic(Describe, &topic.name);
+        let authorized = call.rights().topic(Describe, &topic.name);
         let id = shard.image().topic(&topic.name).map(|topic| topic.id);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         let (repeated, mut refused) = (repeated(&topic.partitions), HashSet::new());
-        for asked in topic.partitions {
-            let index = asked.partition_index;
+        for requested in topic.partitions {
+            let index = requested.partition_index;
             let is_repeated = repeated.contains(&index);
             if is_repeated && !refused.insert(index) {
-                continue; // once is enough
+                continue; // report a duplicate only once
             }
-            match right.and_then(|()| check(id, &asked, is_repeated, version)) {
-                Err(error) => partitions.push(answered(index, Err(error))),
+            match authorized.and_then(|()| check(id, &requested, is_repeated, version)) {
+                Err(error) => partitions.push(partition_response(index, Err(error))),
                 Ok(id) => {
-                    places.push((response.topics.len(), partitions.len()));
-                    questions.push((id, (asked, isolation)));
-                    // replaced when the owner has answered
+                    positions.push((response.topics.len(), partitions.len()));
+                    queries.push((id, (requested, isolation)));
+                    // A placeholder until the owning shard returns the result.
                     let none = Err(ErrorCode::UnknownServerError);
-                    partitions.push(answered(index, none));
+                    partitions.push(partition_response(index, none));
                 }
             }
         }
@@ -95,15 +95,15 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
             partitions,
         });
     }
-    let found = look_at_all(shard, questions, request.timeout_ms).await;
-    for ((topic, partition), found) in places.into_iter().zip(found) {
-        let answer = &mut response.topics[topic].partitions[partition];
-        *answer = answered(answer.partition_index, found);
+    let found = lookup_all(shard, queries, request.timeout_ms).await;
+    for ((topic, partition), found) in positions.into_iter().zip(found) {
+        let result = &mut response.topics[topic].partitions[partition];
+        *result = partition_response(result.partition_index, found);
     }
     Ok(call.respond(&response))
 }
 
-/// The answer to a request that asks for a level of isolation that does not exist.
+/// The response to a request with an unknown isolation level.
 fn refused(request: ListOffsetsRequest, error: ErrorCode) -> ListOffsetsResponse {
     let topics = request
         .topics
@@ -113,7 +113,7 @@ fn refused(request: ListOffsetsRequest, error: ErrorCode) -> ListOffsetsResponse
             partitions: topic
                 .partitions
                 .iter()
-                .map(|asked| answered(asked.partition_index, Err(error)))
+                .map(|requested| partition_response(requested.partition_index, Err(error)))
                 .collect(),
         });
     ListOffsetsResponse {
@@ -123,19 +123,19 @@ fn refused(request: ListOffsetsRequest, error: ErrorCode) -> ListOffsetsResponse
 }
 
 /// Partitions that one topic of a request names more than once.
-fn repeated(asked: &[ListOffsetsPartition]) -> HashSet<i32> {
+fn repeated(requested: &[ListOffsetsPartition]) -> HashSet<i32> {
     let mut seen = HashSet::new();
-    asked
+    requested
         .iter()
-        .map(|asked| asked.partition_index)
+        .map(|requested| requested.partition_index)
         .filter(|index| !seen.insert(*index))
         .collect()
 }
 
-/// The partition to look at, of a question that can be answered.
+/// Validates one partition of the request and returns its id.
 fn check(
     topic: Option<Uuid>,
-    asked: &ListOffsetsPartition,
+    requested: &ListOffsetsPartition,
     is_repeated: bool,
     version: i16,
 ) -> Result<PartitionId, ErrorCode> {
@@ -144,19 +144,20 @@ fn check(
     }
     let special = SPECIAL_FROM_VERSION
         .iter()
-        .find(|(special, _)| *special == asked.timestamp);
+        .find(|(special, _)| *special == requested.timestamp);
     let is_known = match special {
         Some((_, from_version)) => version >= *from_version,
-        None => matches!(asked.timestamp, LATEST | EARLIEST) || asked.timestamp >= 0,
+        None => matches!(requested.timestamp, LATEST | EARLIEST) || requested.timestamp >= 0,
     };
     if !is_known {
         return Err(ErrorCode::UnsupportedVersion);
     }
     let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    Ok((topic, asked.partition_index))
+    Ok((topic, requested.partition_index))
 }
 
-/// The high watermarks of partitions, whoever leads them; those whose leader does not tell are left out.
+/// Gets the high watermarks of partitions from their leaders, local or remote. Partitions whose leader returns none
+/// are omitted.
 pub(crate) async fn high_watermarks(
     shard: &Rc<Shard>,
     ids: impl Iterator<Item = PartitionId>,
@@ -164,7 +165,10 @@ pub(crate) async fn high_watermarks(
     let (image, mut ends) = (shard.image(), BTreeMap::new());
     let mut by_leader: BTreeMap<i32, Vec<PartitionId>> = BTreeMap::new();
     for id in ids {
-        if let Some(partition) = image.topic_by_id(id.0).and_then(|it| it.partition(id.1)) {
+        if let Some(partition) = image
+            .topic_by_id(id.0)
+            .and_then(|topic| topic.partition(id.1))
+        {
             by_leader.entry(partition.leader).or_default().push(id);
         }
     }
@@ -181,7 +185,7 @@ pub(crate) async fn high_watermarks(
         own.iter()
             .map(|id| (*id, (latest(id), Isolation::ReadUncommitted)))
             .collect(),
-        look,
+        lookup_local,
     )
     .await;
     ends.extend(
@@ -190,12 +194,12 @@ pub(crate) async fn high_watermarks(
             .filter_map(|(id, found)| Some((id, found.ok()?.offset))),
     );
     for (leader, ids) in by_leader.range(0..) {
-        let asked = ids
+        let requested = ids
             .iter()
             .filter_map(|id| Some((&image.topic_by_id(id.0)?.name, latest(id))));
         let request = ListOffsetsRequest {
             replica_id: -1,
-            topics: by_key(asked, |name, partitions| ListOffsetsTopic {
+            topics: by_key(requested, |name, partitions| ListOffsetsTopic {
                 name: name.to_string(),
                 partitions,
             }),
@@ -204,13 +208,16 @@ pub(crate) async fn high_watermarks(
         for topic in peers::ask(shard, *leader, &request)
             .await
             .into_iter()
-            .flat_map(|it| it.topics)
+            .flat_map(|response| response.topics)
         {
-            let told = topic.partitions.iter().filter(|it| it.error_code == 0);
-            ends.extend(told.filter_map(|it| {
+            let succeeded = topic
+                .partitions
+                .iter()
+                .filter(|partition| partition.error_code == 0);
+            ends.extend(succeeded.filter_map(|partition| {
                 Some((
-                    (image.topic(&topic.name)?.id, it.partition_index),
-                    it.offset,
+                    (image.topic(&topic.name)?.id, partition.partition_index),
+                    partition.offset,
                 ))
             }));
         }
@@ -218,44 +225,44 @@ pub(crate) async fn high_watermarks(
     ends
 }
 
-async fn look_at_all(
+async fn lookup_all(
     shard: &Rc<Shard>,
-    questions: Vec<(PartitionId, (ListOffsetsPartition, Isolation))>,
+    queries: Vec<(PartitionId, (ListOffsetsPartition, Isolation))>,
     timeout_ms: i32,
 ) -> Vec<Result<TimestampOffset, ErrorCode>> {
-    let mut all = ask_owners(shard, questions.clone(), look).await;
+    let mut all = ask_owners(shard, queries.clone(), lookup_local).await;
     let deadline = clock::monotonic()
         + match timeout_ms {
             1.. => Duration::from_millis(timeout_ms.unsigned_abs().into()),
             _ => shard.settings_now.borrow().tiering.search_timeout,
         };
-    let again = questions
+    let again = queries
         .into_iter()
         .enumerate()
-        .filter(|(place, _)| all[*place] == Err(NEEDS_TIER));
+        .filter(|(position, _)| all[*position] == Err(NEEDS_TIER));
     let shard = Rc::clone(shard);
-    let ask = move |(place, (id, (asked, isolation))): (
+    let ask = move |(position, (id, (requested, isolation))): (
         usize,
         (PartitionId, (ListOffsetsPartition, Isolation)),
     )| {
         let (shard, there) = (Rc::clone(&shard), move |owner| {
             tasks::until(
                 deadline,
-                Box::pin(look_at_tier(owner, id, asked.timestamp, isolation)),
+                Box::pin(lookup_remote(owner, id, requested.timestamp, isolation)),
             )
         });
-        async move { (place, shard.ask(shard.owner_of(id), there).await.ok()) }
+        async move { (position, shard.ask(shard.owner_of(id), there).await.ok()) }
     };
     if all.contains(&Err(NEEDS_TIER)) {
-        for (place, found) in tasks::for_each(again, TIER_LOOKS_AT_ONCE, ask).await {
-            all[place] = found.unwrap_or(Err(ErrorCode::RequestTimedOut));
+        for (position, found) in tasks::for_each(again, REMOTE_LOOKUPS_AT_ONCE, ask).await {
+            all[position] = found.unwrap_or(Err(ErrorCode::RequestTimedOut));
         }
     }
     all
 }
 
-/// Runs on the owner.
-async fn look_at_tier(
+/// The second pass, which may read remote storage. Runs on the owning shard.
+async fn lookup_remote(
     shard: Rc<Shard>,
     id: PartitionId,
     timestamp: i64,
@@ -291,28 +298,28 @@ async fn look_at_tier(
     })
 }
 
-/// Runs on the owner.
-async fn look(
+/// The first pass, which reads only the local log. Runs on the owning shard.
+async fn lookup_local(
     shard: Rc<Shard>,
     id: PartitionId,
-    (asked, isolation): (ListOffsetsPartition, Isolation),
+    (requested, isolation): (ListOffsetsPartition, Isolation),
 ) -> Result<TimestampOffset, ErrorCode> {
     let partition = shard.partition(id).await?;
-    partition.check_leader_epoch(asked.current_leader_epoch)?;
+    partition.check_leader_epoch(requested.current_leader_epoch)?;
     let (image, log) = (shard.image(), partition.log());
     let is_tiered = || {
         log.is_remote(log.earliest_offset())
             || image
                 .topic_by_id(id.0)
-                .is_some_and(|it| shard.topic_config(&image, it).tier.is_on())
+                .is_some_and(|topic| shard.topic_config(&image, topic).tier.is_on())
     };
-    if asked.timestamp != EARLIEST && isolation != Isolation::LogEnd && !partition.knows_end() {
+    if requested.timestamp != EARLIEST && isolation != Isolation::LogEnd && !partition.knows_end() {
         return Err(ErrorCode::OffsetNotAvailable);
     }
-    if !matches!(asked.timestamp, LATEST | EARLIEST | MAX_TIMESTAMP) && is_tiered() {
+    if !matches!(requested.timestamp, LATEST | EARLIEST | MAX_TIMESTAMP) && is_tiered() {
         return Err(NEEDS_TIER);
     }
-    find(&partition, asked.timestamp, isolation).await
+    find(&partition, requested.timestamp, isolation).await
 }
 
 async fn find(
@@ -342,7 +349,7 @@ async fn find(
     Ok(found)
 }
 
-fn answered(
+fn partition_response(
     partition_index: i32,
     found: Result<TimestampOffset, ErrorCode>,
 ) -> ListOffsetsPartitionResponse {

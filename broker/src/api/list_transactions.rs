@@ -18,7 +18,7 @@ use crate::txn::describe::Filter;
 use crate::txn::transaction;
 use crate::txn::transactions::Transactions;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: ListTransactionsRequest = call.request()?;
     let mut response = ListTransactionsResponse::default();
     let pattern = request.transactional_id_pattern.as_deref();
@@ -43,9 +43,9 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
         Ok(listed) => response.transaction_states = listed,
         Err(error) => response.error_code = error.into(),
     }
-    response.transaction_states.retain(|it| {
+    response.transaction_states.retain(|state| {
         call.rights()
-            .has(Describe, Resource::TransactionalId, &it.transactional_id)
+            .has(Describe, Resource::TransactionalId, &state.transactional_id)
     });
     Ok(call.respond(&response))
 }
@@ -60,7 +60,7 @@ async fn list(shard: &Rc<Shard>, filter: &Filter) -> Result<Vec<TransactionState
     Ok(listed)
 }
 
-/// Runs on the owner.
+/// Lists the transactions in the given partitions of the state topic. Runs on the owning shard.
 async fn list_here(
     owner: Rc<Shard>,
     indexes: Vec<i32>,

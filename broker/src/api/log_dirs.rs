@@ -1,7 +1,7 @@
-//! `DescribeLogDirs` (35), versions 1-5: the data directories, with the size of every partition.
-//! `AlterReplicaLogDirs` (34), versions 1-2: begins moves between them. Shell.
+//! `DescribeLogDirs` (35), versions 1-5: the log directories, with the size of every partition.
+//! `AlterReplicaLogDirs` (34), versions 1-2: starts moving replicas between them. Shell.
 //!
-//! Sizes come from the owners, one hop to each: a log knows bytes that are not in its files yet.
+//! The sizes come from the owning shards, one hop to each, because a log has bytes that are not in its files yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -30,11 +30,11 @@ pub(crate) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeLogDirsRequest = call.request()?;
     let shard = &call.connection.shard;
     let image = shard.image();
-    let asked = asked(&image, &request);
-    let questions = asked.iter().map(|(_, _, id)| (*id, ())).collect();
-    let sizes = ask_owners(shard, questions, size).await;
+    let requested = requested(&image, &request);
+    let queries = requested.iter().map(|(_, _, id)| (*id, ())).collect();
+    let sizes = ask_owners(shard, queries, size).await;
     let mut by_dir = vec![BTreeMap::<&str, Vec<_>>::new(); shard.disks.all.len()];
-    for ((topic, ..), logs) in asked.into_iter().zip(sizes) {
+    for ((topic, ..), logs) in requested.into_iter().zip(sizes) {
         for (at, log) in logs {
             by_dir[at].entry(topic).or_default().push(log);
         }
@@ -51,8 +51,8 @@ pub(crate) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     }))
 }
 
-/// The partitions asked for that exist, each once; null asks for all.
-fn asked<'a>(
+/// The requested partitions that exist, without duplicates. A null list requests all.
+fn requested<'a>(
     image: &'a ClusterImage,
     request: &DescribeLogDirsRequest,
 ) -> Vec<(&'a str, i32, PartitionId)> {
@@ -74,18 +74,19 @@ fn asked<'a>(
             wanted
         }
     };
-    let mut asked = Vec::new();
+    let mut requested = Vec::new();
     for (name, partitions) in wanted {
         let Some(topic) = image.topic(name) else {
             continue;
         };
         let exist = (partitions.into_iter()).filter(|index| topic.partition(*index).is_some());
-        asked.extend(exist.map(|index| (&*topic.name, index, (topic.id, index))));
+        requested.extend(exist.map(|index| (&*topic.name, index, (topic.id, index))));
     }
-    asked
+    requested
 }
 
-/// Runs on the owner: the log and the copy of a move, each with its directory. One that cannot be opened is nowhere.
+/// Describes the replica and, during a move, its future replica, each with the index of its directory. A replica
+/// that cannot be opened is omitted. Runs on the owning shard.
 async fn size(shard: Rc<Shard>, id: PartitionId, (): ()) -> Vec<(usize, DescribeLogDirsPartition)> {
     let Ok(partition) = shard.replica(id).await else {
         return Vec::new();
@@ -103,7 +104,7 @@ async fn size(shard: Rc<Shard>, id: PartitionId, (): ()) -> Vec<(usize, Describe
         .moves
         .borrow()
         .get(&id)
-        .filter(|it| it.target.get() != logs[0].0)
+        .filter(|moving| moving.target.get() != logs[0].0)
     {
         let until = moving.copied_until.get();
         logs.push((
@@ -158,7 +159,7 @@ pub(crate) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
             .disks
             .all
             .iter()
-            .position(|it| it.dir.path == Path::new(&dir.path));
+            .position(|disk| disk.dir.path == Path::new(&dir.path));
         for topic in &dir.topics {
             wanted.extend(
                 topic
@@ -172,8 +173,8 @@ pub(crate) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
     for ((name, index), target) in wanted {
         let id = image
             .topic(name)
-            .filter(|it| it.partition(index).is_some())
-            .map(|it| (it.id, index));
+            .filter(|topic| topic.partition(index).is_some())
+            .map(|topic| (topic.id, index));
         let code = match (target, id) {
             (None, _) => ErrorCode::LogDirNotFound,
             (_, None) => ErrorCode::UnknownTopicOrPartition,
@@ -204,7 +205,7 @@ pub(crate) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
     }))
 }
 
-/// Runs on the owner.
+/// Starts moving the replica to the directory `target`. Runs on the owning shard.
 async fn move_to(shard: Rc<Shard>, id: PartitionId, target: usize) -> ErrorCode {
     let dir = &shard.disks.all[target].dir;
     match shard.replica(id).await {

@@ -1,4 +1,4 @@
-//! What Kafka's brokers say of a group's member, in the forms that Java gives it. Pure but for the shard's random numbers.
+//! Formats member ids and client hosts as Kafka's Java code does. Pure but for the shard's random numbers.
 
 use std::net::IpAddr;
 

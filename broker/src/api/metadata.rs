@@ -1,7 +1,7 @@
-//! `Metadata` (3), versions 0-13: the brokers and topics, and the creation of topics on first use. Shell.
+//! `Metadata` (3), versions 0-13: describes the brokers and topics, and auto-creates topics. Shell.
 //!
-//! A topic that is missing and may be created is created before the answer, so the first answer
-//! already names its leader and a client need not ask again.
+//! A missing topic is created before the response is built, so the first response already has its leader and the
+//! client need not retry.
 
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use protocol::messages::metadata_request::MetadataRequest;
@@ -18,12 +18,13 @@ use crate::metadata::acls::Operation::Describe;
 use crate::metadata::acls::{Operation, Resource};
 use crate::metadata::describe_topics::{describe_topics, missing_topics};
 
-/// Topics that one request may create; what is beyond is answered as unknown, and asked again.
+/// The maximum number of topics that one request may auto-create. The others are reported as unknown, and the
+/// client retries.
 const TOPICS_CREATED_MAX: usize = 100;
 /// Stands for the controller's default.
 const DEFAULT: i8 = -1;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: MetadataRequest = call.request()?;
     let shard = &call.connection.shard;
     if shard.settings.topics.auto_create {
@@ -37,7 +38,7 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     let version = call.header.api_version;
     let mut response = describe_topics(&shard.image(), &request, version, call.describe_context());
     if response.error_code == 0 {
-        apply_rights(&call, &request, &mut response);
+        apply_acls(&call, &request, &mut response);
         if response.brokers.is_empty() {
             response.brokers.push(this_broker(&call));
         }
@@ -45,7 +46,8 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     Ok(call.respond(&response))
 }
 
-/// Listed when all brokers are fenced, as while the last one shuts down: a client that is told of no broker forgets the cluster.
+/// Listed when all brokers are fenced, as while the last one shuts down: a client that gets an empty broker list
+/// forgets the cluster.
 fn this_broker(call: &Call) -> MetadataResponseBroker {
     let settings = &call.connection.shard.settings;
     let listener = &settings.listeners[call.connection.listener];
@@ -57,23 +59,24 @@ fn this_broker(call: &Call) -> MetadataResponseBroker {
     }
 }
 
-/// Of a topic that the client may not describe it hears only what it has said itself.
-fn apply_rights(call: &Call, request: &MetadataRequest, response: &mut MetadataResponse) {
+/// Applies the ACLs to the response. For a topic that the client may not describe, it gets back only the name or id
+/// that it sent.
+fn apply_acls(call: &Call, request: &MetadataRequest, response: &mut MetadataResponse) {
     let rights = call.rights();
-    let asked = request.topics.as_deref().unwrap_or_default();
-    let by_id = asked.iter().any(|topic| !topic.topic_id.is_zero());
+    let requested = request.topics.as_deref().unwrap_or_default();
+    let by_id = requested.iter().any(|topic| !topic.topic_id.is_zero());
     let creates = request.allow_auto_topic_creation && rights.shard.settings.topics.auto_create;
     response.topics.retain_mut(|topic| {
         let Some(name) = &topic.name else { return true };
-        let right = match asked {
-            [] if rights.sees_topic(name) => Ok(()),
+        let authorized = match requested {
+            [] if rights.may_describe_topic(name) => Ok(()),
             [] => return false,
             _ if creates && topic.topic_id.is_zero() => rights
                 .topic(Describe, name)
                 .and_then(|()| may_create(rights, name)),
             _ => rights.topic(Describe, name),
         };
-        if let Err(error) = right {
+        if let Err(error) = authorized {
             let (name, topic_id) = if by_id {
                 (None, topic.topic_id)
             } else {
@@ -99,7 +102,7 @@ async fn create_missing(call: &Call, request: &MetadataRequest) {
     let (image, rights) = (call.connection.shard.image(), call.rights());
     let mut missing = missing_topics(&image, request);
     missing.retain(|name| {
-        rights.sees_topic(name)
+        rights.may_describe_topic(name)
             && (rights.has_on_cluster(Operation::Create)
                 || rights.has(Operation::Create, Resource::Topic, name))
     });
@@ -127,7 +130,8 @@ async fn create_missing(call: &Call, request: &MetadataRequest) {
         topics: topics.collect(),
         ..Default::default()
     };
-    // they count for the quota of mutations, and are never refused for it
+    // Use an older version, so that the topics count against the controller mutation quota but are never rejected
+    // by it.
     let Ok(response) = ask(call, create, CREATION_REFUSED_FROM_VERSION - 1).await else {
         return;
     };
@@ -135,7 +139,7 @@ async fn create_missing(call: &Call, request: &MetadataRequest) {
         let (name, reason) = (&topic.name, topic.error_message.as_deref());
         match topic.error_code {
             0 => tracing::info!(topic = %name, "created on first use, with the broker's defaults"),
-            // clients ask again and again; a default that cannot work was told at the start
+            // DEBUG, because clients retry constantly. An unusable default was logged at startup.
             _ => tracing::debug!(topic = %name, reason, "not created on first use"),
         }
     }

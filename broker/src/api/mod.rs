@@ -1,8 +1,8 @@
-//! The APIs this broker serves: the table, and the step from a frame to its answer. Shell.
+//! Request dispatch: decodes the header of a frame and calls the handler of its API. Shell.
 //!
-//! Second step of both walks. One file an API; admin requests that change the cluster's metadata
-//! share one, because all they do is go to the controller. A request whose header or body cannot
-//! be read closes the connection, as Kafka does; an unknown `ApiVersions` version is answered.
+//! This is the second step of the produce and fetch paths. Most APIs have a file of their own; admin requests that
+//! only go to the controller share `admin::forward`. As in Kafka, a malformed header or body closes the connection,
+//! but an unsupported `ApiVersions` version gets a response.
 
 pub(crate) mod acls;
 pub(crate) mod add_offsets_to_txn;
@@ -84,20 +84,20 @@ use crate::security::principal::Caller;
 use crate::shard::budget::Permit;
 use crate::shard::request_memory::{Charge, DECODED_BYTES_MAX};
 
-/// A larger `Fetch` names half a million partitions or more, and each takes many times its bytes.
+/// A larger `Fetch` lists half a million partitions or more, and each needs many times its encoded size in memory.
 const FETCH_BYTES_MAX: usize = 16 << 20;
 
-/// What an entry of a long request takes, about.
+/// The approximate encoded size of one entry of a large request.
 const ENTRY_BYTES: usize = 32;
 
-/// The answer to a request: there, or still to come while later requests are read.
+/// The result of a handler: either ready, or completed later while the connection reads further requests.
 pub(crate) enum Answer {
     Ready(Outcome),
-    /// Of a `Produce`: its records are appended, and become durable while later ones are appended.
+    /// A `Produce` whose records are appended. They become durable while later requests are appended.
     Appended(Pin<Box<dyn Future<Output = Outcome>>>),
     Pending {
         outcome: Pin<Box<dyn Future<Output = Outcome>>>,
-        /// What it holds beside the request memory that it was charged for.
+        /// The memory that it holds in addition to the request memory that it was charged for.
         held_bytes: usize,
     },
 }
@@ -107,17 +107,17 @@ impl Answer {
     pub(crate) fn held_bytes(&self) -> usize {
         match self {
             Self::Ready(Outcome::Respond(response)) => response.held_bytes(),
-            Self::Ready(Outcome::Silence | Outcome::Close(_)) | Self::Appended(_) => 0,
+            Self::Ready(Outcome::NoResponse | Outcome::Close(_)) | Self::Appended(_) => 0,
             Self::Pending { held_bytes, .. } => *held_bytes,
         }
     }
 
-    /// Whether records wait for it to become durable.
+    /// Whether this is a `Produce` that still waits for its acknowledgement.
     pub(crate) fn is_produce(&self) -> bool {
         matches!(self, Self::Appended(_))
     }
 
-    /// The outcome if it is ready. Otherwise gives the answer back; the task is woken when it is.
+    /// Returns the outcome if it is ready. Otherwise returns `self`, and wakes the task when it is ready.
     pub(crate) fn poll_outcome(mut self, context: &mut Context<'_>) -> Result<Outcome, Self> {
         if let Self::Appended(outcome) | Self::Pending { outcome, .. } = &mut self
             && let Poll::Ready(outcome) = outcome.as_mut().poll(context)
@@ -131,16 +131,16 @@ impl Answer {
     }
 }
 
-/// What happens on the wire.
+/// What the connection does when a request completes.
 pub(crate) enum Outcome {
     Respond(Response),
-    /// A produce with `acks=0` is never answered.
-    Silence,
-    /// Also the answer to a failed `acks=0`.
+    /// No response is sent, as for a produce with `acks=0`.
+    NoResponse,
+    /// The connection is closed. This is also how a failed produce with `acks=0` is reported.
     Close(CloseReason),
 }
 
-/// Why the broker closes a connection instead of answering.
+/// Why the broker closes a connection instead of sending a response.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CloseReason {
     #[error("api key {key} version {version} is not served here")]
@@ -154,23 +154,23 @@ pub(crate) enum CloseReason {
     UnknownKind { what: &'static str },
     #[error("a Fetch of {0} bytes names too many partitions")]
     FetchTooLarge(usize),
-    #[error("the controller cannot be asked")]
+    #[error("the controller is not available")]
     NoController,
     #[error("a produce with acks=0 failed")]
-    UnansweredProduceFailed,
+    AcksZeroProduceFailed,
 }
 
-/// A request on its way through the broker.
+/// A request that is being handled, with its connection and principal.
 pub(crate) struct Call {
     pub(crate) connection: Rc<Connection>,
-    /// The connection's client, or the one for whom a broker hands the request on.
+    /// The connection's client, or the original client of a request that a broker has forwarded.
     pub(crate) caller: Rc<Caller>,
     pub(crate) key: ApiKey,
     pub(crate) header: RequestHeader,
     pub(crate) body: Bytes,
-    /// The request memory; given back when the answer is made.
+    /// The request memory, released when the response is built.
     memory: Option<Charge>,
-    /// What the decoded request may take beyond its bytes.
+    /// The memory reserved for the decoded request, in addition to its encoded bytes.
     decoded: Option<Permit>,
     rates: Option<Rc<Rates>>,
     /// For how long this request has muted its connection.
@@ -178,7 +178,7 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// A request that came within this one.
+    /// Builds the call for a request that is embedded in this one (an `Envelope`).
     fn within(&self, caller: Caller, key: ApiKey, header: RequestHeader, body: Bytes) -> Self {
         Self {
             connection: Rc::clone(&self.connection),
@@ -193,7 +193,7 @@ impl Call {
         }
     }
 
-    /// The APIs that this connection has: those for clients, or those for the nodes of the cluster.
+    /// The APIs enabled on this connection's listener: the broker's or the controller's.
     pub(crate) fn served(&self) -> &'static [ApiKey] {
         served_to(&self.connection)
     }
@@ -206,7 +206,7 @@ impl Call {
         }
     }
 
-    /// The body as a generated message.
+    /// Decodes the body as a generated message.
     pub(crate) fn request<R: Request>(&self) -> Result<R, CloseReason> {
         let mut reader = Reader::with_memory(self.body.clone(), DECODED_BYTES_MAX);
         R::decode(&mut reader, self.header.api_version).map_err(|error| self.malformed(error))
@@ -217,17 +217,17 @@ impl Call {
         self.request::<R>().map(drop)
     }
 
-    /// Gives up the body and the memory that it was charged for; a request that waits long does.
-    pub(crate) fn let_go_of_body(&mut self) {
+    /// Drops the body and releases its request memory. Handlers call this before a long wait.
+    pub(crate) fn release_body(&mut self) {
         self.body = Bytes::new();
         self.memory = None;
         self.decoded = None;
     }
 
-    /// The same; what the request holds as it is decoded, with so many bytes for each of its body.
-    fn let_go_for(&mut self, factor: usize) -> usize {
+    /// Releases the body, and estimates the size of the decoded request as `factor` times that of the body.
+    fn release_body_and_estimate(&mut self, factor: usize) -> usize {
         let held = self.body.len() * factor;
-        self.let_go_of_body();
+        self.release_body();
         held
     }
 
@@ -238,7 +238,7 @@ impl Call {
         }
     }
 
-    /// What the descriptions of cluster, topics and settings depend on beside the image.
+    /// The inputs, other than the metadata image, for describing the cluster, topics and configs.
     pub(crate) fn describe_context(&self) -> DescribeContext<'_> {
         let shard = &self.connection.shard;
         DescribeContext {
@@ -250,46 +250,46 @@ impl Call {
         }
     }
 
-    /// The answer with this body, and with the throttle time if there is one.
+    /// Builds the response from `body`, and sets its throttle time if the client is throttled.
     pub(crate) fn respond<M: protocol::codec::Message>(&self, body: &M) -> Outcome {
         let mut body = Cow::Borrowed(body);
         if let throttle @ 1.. = self.throttle_time_ms()
-            && let Some(told) = body.to_mut().throttle_time_ms()
+            && let Some(throttle_field) = body.to_mut().throttle_time_ms()
         {
-            *told = throttle;
+            *throttle_field = throttle;
         }
         Outcome::Respond(Response::of(self.key, &self.header, &*body))
     }
 }
 
-/// Whether a request may begin while the records of produce requests before it are not durable yet. The others
-/// must see those records, as on Kafka, which serves the requests of a connection one at a time. A `Fetch` reads only
-/// after everything before it has its outcome: the connection's writer polls the answers in order.
+/// Whether a request may start while the records of earlier produce requests are not durable yet. Other requests
+/// must see those records, as on Kafka, which handles the requests of a connection one at a time. A `Fetch` reads
+/// only after all earlier requests have completed, because the connection's writer polls the responses in order.
 pub(crate) fn overlaps_produces(frame: &Frame) -> bool {
     let key = frame.bytes.first_chunk().copied().map(i16::from_be_bytes);
     key == Some(ApiKey::Produce.code()) || key == Some(ApiKey::Fetch.code())
 }
 
-/// Answers one request. Returns as soon as the connection's next request may be taken up: for
-/// `Produce` when the records are appended, for `Fetch`, `JoinGroup` and `SyncGroup` at once, for
-/// all others when answered.
+/// Handles one request. Returns as soon as the connection's next request may be processed: for `Produce` when the
+/// records are appended, for `Fetch`, `JoinGroup` and `SyncGroup` immediately, and for the others when the response
+/// is ready.
 ///
 /// # Errors
 /// The connection must be closed.
-pub(crate) async fn answer(
+pub(crate) async fn handle(
     connection: &Rc<Connection>,
     frame: Frame,
 ) -> Result<Answer, CloseReason> {
     let frame_bytes = frame.bytes.len();
     let mut reader = Reader::new(frame.bytes);
-    let header = RequestHeader::decode(&mut reader).map_err(not_a_header)?;
+    let header = RequestHeader::decode(&mut reader).map_err(malformed_header)?;
     let key = served(&header, connection)?;
     connection.takes(key, &header);
     let body = reader.rest();
     if key == ApiKey::Fetch && body.len() > FETCH_BYTES_MAX {
         return Err(CloseReason::FetchTooLarge(body.len()));
     }
-    // Produce and Fetch decode into little, and Fetch must not hold memory while it waits
+    // Produce and Fetch need little memory when decoded, and Fetch must not hold memory while it waits.
     let decoded = if matches!(key, ApiKey::Produce | ApiKey::Fetch) {
         None
     } else {
@@ -311,21 +311,21 @@ pub(crate) async fn answer(
         rates: None,
         throttle: Cell::default(),
     };
-    if connection.is_of_controller() {
-        return controller::answer(call).await;
+    if connection.is_controller_listener() {
+        return controller::handle(call).await;
     }
     call.count_request(frame_bytes);
-    table::answer(call).await
+    table::handle(call).await
 }
 
 fn served_to(connection: &Connection) -> &'static [ApiKey] {
-    match connection.is_of_controller() {
+    match connection.is_controller_listener() {
         true => controller::SERVED,
         false => table::SERVED,
     }
 }
 
-fn not_a_header(error: DecodeError) -> CloseReason {
+fn malformed_header(error: DecodeError) -> CloseReason {
     CloseReason::Malformed {
         what: "request header",
         error,

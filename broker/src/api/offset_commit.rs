@@ -1,7 +1,7 @@
 //! `OffsetCommit` (8), versions 2-10. Shell: the rules are in `group::offset_commit`.
 //!
-//! Partitions that do not exist are refused here; the rest makes one hop to the group's coordinator
-//! and is answered when it is durable. Version 10 names topics by id.
+//! Unknown partitions are rejected here. The others go to the group's coordinator in one hop, and the response is
+//! sent when the commit is durable. Version 10 identifies topics by id.
 
 use std::rc::Rc;
 
@@ -22,7 +22,7 @@ use crate::group::{GroupDecision, Groups};
 use crate::metadata::image::ClusterImage;
 use crate::shard::Shard;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: OffsetCommitRequest = call.request()?;
     let shard = &call.connection.shard;
     let version = call.header.api_version;
@@ -57,8 +57,8 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     Ok(call.respond(&response))
 }
 
-/// Collects the offsets of partitions that exist; their places in the answer are filled in later.
-/// An existing topic without partitions in the request is left out of the response.
+/// Collects the offsets of existing partitions, whose error codes in the response are filled in later. An existing
+/// topic without partitions in the request is left out of the response.
 fn collect_offsets(
     rights: Rights<'_>,
     image: &ClusterImage,
@@ -127,7 +127,7 @@ async fn commit(
     shard.ask(place.owner, commit).await
 }
 
-/// Has the coordinator decide on some offsets after the other; what becomes of each.
+/// Commits the offsets in parts of `PART`, and returns an error code for each offset.
 pub(crate) async fn commit_in_parts(
     (groups, shard): (&Rc<Running<Groups>>, &Rc<Shard>),
     offsets: Vec<OffsetToCommit>,
@@ -149,7 +149,7 @@ pub(crate) async fn commit_in_parts(
     Ok(outcomes)
 }
 
-/// Puts the coordinator's outcomes where no error stands yet.
+/// Fills the coordinator's results into the partitions that have no error yet.
 fn fill_in(response: &mut OffsetCommitResponse, outcomes: &[ErrorCode]) {
     let partitions = response.topics.iter_mut();
     let open = partitions

@@ -1,6 +1,6 @@
 //! `OffsetDelete` (47), version 0. Shell: the rules are in `group::delete`.
 //!
-//! Partitions that do not exist are refused here; the rest makes one hop to the group's coordinator.
+//! Unknown partitions are rejected here. The others go to the group's coordinator in one hop.
 
 use std::rc::Rc;
 
@@ -19,7 +19,7 @@ use crate::group::delete::OffsetsToDelete;
 use crate::metadata::image::ClusterImage;
 use crate::shard::Shard;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: OffsetDeleteRequest = call.request()?;
     let shard = &call.connection.shard;
     let mut response = OffsetDeleteResponse::default();
@@ -93,7 +93,7 @@ async fn delete(
         let groups = coordinator::active::<Groups>(&shard, place.index).await?;
         let group_id = &group_id;
         let mut request = LongRequest::new(&groups, &shard);
-        // one part at least, as the group is checked with it
+        // There is always at least one part, because the group is validated with it.
         for part in parts(wanted, |(_, partitions)| 1 + partitions.len()) {
             let entries = part.iter().map(|(_, partitions)| partitions.len()).sum();
             let delete = move |groups: &mut Groups, _| groups.delete_offsets(group_id, &part);

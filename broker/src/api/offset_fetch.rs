@@ -1,6 +1,6 @@
 //! `OffsetFetch` (9), versions 1-10. Shell: the rules are in `group::offset_fetch`.
 //!
-//! One hop for each group; version 8 asks about many. Version 10 names topics by id.
+//! One hop for each group. From version 8 on, a request may have many groups. Version 10 identifies topics by id.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -27,31 +27,35 @@ use crate::metadata::image::ClusterImage;
 use crate::shard::Shard;
 
 const GROUPS_FROM_VERSION: i16 = 8;
-/// What it costs to find a group, in entries of a request.
+/// The cost of looking up one group, in entries of long work.
 const ENTRIES_PER_GROUP: usize = 3;
-/// Before, an error of the whole group is told at every partition.
+/// Earlier versions report a group-level error on every partition.
 const GROUP_ERROR_FROM_VERSION: i16 = 2;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: OffsetFetchRequest = call.request()?;
     let shard = &call.connection.shard;
     let version = call.header.api_version;
     if version < GROUPS_FROM_VERSION {
-        let response = answer_one(&call, request, version).await;
+        let response = fetch_single_group(&call, request, version).await;
         return Ok(call.respond(&response));
     }
     let mut response = OffsetFetchResponse::default();
     let mut pieces = shard.long_work.pieces();
     for group in request.groups {
         pieces.spend(ENTRIES_PER_GROUP).await;
-        let answered = answer_group(&call, group, request.require_stable, version).await;
-        response.groups.push(answered);
+        let group_response = fetch_group(&call, group, request.require_stable, version).await;
+        response.groups.push(group_response);
     }
     Ok(call.respond(&response))
 }
 
-/// The form with one group.
-async fn answer_one(call: &Call, request: OffsetFetchRequest, version: i16) -> OffsetFetchResponse {
+/// Handles the versions that have a single group.
+async fn fetch_single_group(
+    call: &Call,
+    request: OffsetFetchRequest,
+    version: i16,
+) -> OffsetFetchResponse {
     let group = OffsetFetchRequestGroup {
         group_id: request.group_id,
         topics: request
@@ -59,10 +63,10 @@ async fn answer_one(call: &Call, request: OffsetFetchRequest, version: i16) -> O
             .map(|topics| topics.into_iter().map(batched).collect()),
         ..Default::default()
     };
-    let answered = answer_group(call, group, request.require_stable, version).await;
-    let error_code = answered.error_code;
+    let group_response = fetch_group(call, group, request.require_stable, version).await;
+    let error_code = group_response.error_code;
     let mut response = OffsetFetchResponse {
-        topics: answered.topics.into_iter().map(single).collect(),
+        topics: group_response.topics.into_iter().map(single).collect(),
         error_code,
         ..Default::default()
     };
@@ -75,7 +79,7 @@ async fn answer_one(call: &Call, request: OffsetFetchRequest, version: i16) -> O
     response
 }
 
-async fn answer_group(
+async fn fetch_group(
     call: &Call,
     group: OffsetFetchRequestGroup,
     require_stable: bool,
@@ -95,8 +99,8 @@ async fn answer_group(
         member_epoch: group.member_epoch,
         require_stable,
     };
-    let asked = group.topics;
-    let mut answered = OffsetFetchResponseGroup {
+    let requested = group.topics;
+    let mut group_response = OffsetFetchResponseGroup {
         group_id: group.group_id,
         ..Default::default()
     };
@@ -106,27 +110,29 @@ async fn answer_group(
     };
     match found {
         Ok(mut found) => {
-            if asked.is_none() {
-                found.retain(|topic| rights.sees_topic(&topic.name));
+            if requested.is_none() {
+                found.retain(|topic| rights.may_describe_topic(&topic.name));
             }
             let count = found.iter().map(|topic| topic.offsets.len()).sum();
             shard.long_work.pieces().spend(count).await;
             let found = found.into_iter().map(|found| topic_found(found, version));
-            answered.topics = found.chain(unknown).collect();
+            group_response.topics = found.chain(unknown).collect();
         }
         Err(error) => {
-            answered.error_code = error.into();
-            // only the oldest version has nowhere else to say it
+            group_response.error_code = error.into();
+            // The oldest version has no top-level error code.
             if version < GROUP_ERROR_FROM_VERSION {
-                let asked = asked.into_iter().flatten();
-                answered.topics = asked.map(|topic| without_offsets(&topic, error)).collect();
+                let requested = requested.into_iter().flatten();
+                group_response.topics = requested
+                    .map(|topic| without_offsets(&topic, error))
+                    .collect();
             }
         }
     }
-    answered
+    group_response
 }
 
-/// What the coordinator knows of some topics, or of all with `None`.
+/// Gets the committed offsets of the given topics from the coordinator, or of all topics for `None`.
 async fn fetch(
     shard: &Rc<Shard>,
     fetcher: Fetcher,
@@ -149,7 +155,7 @@ async fn fetch(
         };
         let mut found = Vec::with_capacity(wanted.len());
         let mut pieces = shard.long_work.pieces();
-        // one part at least, as the client is checked with it
+        // There is always at least one part, because the member is validated with it.
         for part in parts(wanted, entries) {
             pieces.spend(part.iter().map(entries).sum()).await;
             let fetched = groups.read(&shard, |groups| groups.fetch(&fetcher, part, &image));
@@ -170,7 +176,8 @@ fn entries(topic: &TopicWanted) -> usize {
     1 + topic.partitions.len()
 }
 
-/// The topic as the coordinator looks for it; one whose id is not known, or that is denied, is answered at once.
+/// Resolves and authorizes a topic for the coordinator. An unknown id or a denied topic is added to `unknown` with
+/// its error.
 fn named(
     rights: Rights<'_>,
     image: &ClusterImage,

@@ -18,29 +18,29 @@ use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::owners::ask_owners;
 
-/// The largest epoch not above the one asked for, and its end offset; `None` when there is none.
+/// The largest epoch not above the requested one, and its end offset; `None` if there is none.
 type EpochEnd = Option<(i32, i64)>;
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn result(call: Call) -> Result<Outcome, CloseReason> {
     let request: OffsetForLeaderEpochRequest = call.request()?;
     let shard = &call.connection.shard;
     let mut response = OffsetForLeaderEpochResponse::default();
-    let (mut places, mut questions) = (Vec::new(), Vec::new());
+    let (mut positions, mut queries) = (Vec::new(), Vec::new());
     let is_node = call.rights().has_on_cluster(ClusterAction);
     for topic in request.topics {
-        let right = if is_node {
+        let authorized = if is_node {
             Ok(())
         } else {
             call.rights().topic(Describe, &topic.topic)
         };
         let id = shard.image().topic(&topic.topic).map(|topic| topic.id);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
-        for asked in topic.partitions {
-            let unknown = right.and(Err(ErrorCode::UnknownTopicOrPartition));
-            partitions.push(answered(asked.partition, unknown));
-            if let (Ok(()), Some(id)) = (right, id) {
-                places.push((response.topics.len(), partitions.len() - 1));
-                questions.push(((id, asked.partition), asked));
+        for requested in topic.partitions {
+            let unknown = authorized.and(Err(ErrorCode::UnknownTopicOrPartition));
+            partitions.push(partition_result(requested.partition, unknown));
+            if let (Ok(()), Some(id)) = (authorized, id) {
+                positions.push((response.topics.len(), partitions.len() - 1));
+                queries.push(((id, requested.partition), requested));
             }
         }
         response.topics.push(OffsetForLeaderTopicResult {
@@ -48,26 +48,26 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
             partitions,
         });
     }
-    let found = ask_owners(shard, questions, look).await;
-    for ((topic, partition), found) in places.into_iter().zip(found) {
-        let answer = &mut response.topics[topic].partitions[partition];
-        *answer = answered(answer.partition, found);
+    let found = ask_owners(shard, queries, lookup).await;
+    for ((topic, partition), found) in positions.into_iter().zip(found) {
+        let result = &mut response.topics[topic].partitions[partition];
+        *result = partition_result(result.partition, found);
     }
     Ok(call.respond(&response))
 }
 
-/// Runs on the owner.
-async fn look(
+/// Looks up the end offset of the epoch. Runs on the owning shard.
+async fn lookup(
     shard: Rc<Shard>,
     id: PartitionId,
-    asked: OffsetForLeaderPartition,
+    requested: OffsetForLeaderPartition,
 ) -> Result<EpochEnd, ErrorCode> {
     let partition = shard.partition(id).await?;
-    partition.check_leader_epoch(asked.current_leader_epoch)?;
-    Ok(partition.end_offset_for_epoch(asked.leader_epoch))
+    partition.check_leader_epoch(requested.current_leader_epoch)?;
+    Ok(partition.end_offset_for_epoch(requested.leader_epoch))
 }
 
-fn answered(partition: i32, found: Result<EpochEnd, ErrorCode>) -> EpochEndOffset {
+fn partition_result(partition: i32, found: Result<EpochEnd, ErrorCode>) -> EpochEndOffset {
     let mut response = EpochEndOffset {
         partition,
         ..Default::default()

@@ -1,10 +1,10 @@
 //! `Produce` (0), versions 3-13 (advertised from 0, KAFKA-18659): append record batches. Shell.
 //!
-//! Third step of the produce walk. The batches are checked where the connection lives, then sent
-//! to their owners, one hop for each owning shard, and appended there in the order in which the
-//! connection's requests came. Only then is the next request read; the acknowledgement follows
-//! when all of it is durable here and, with `acks=all`, below the high watermark. `acks=0` is never
-//! answered: a failure closes.
+//! This is the third step of the produce path. Batches are validated on the connection's shard and sent to the
+//! shards that own their partitions, one hop for each. They are appended there in the order of the connection's
+//! requests, and only then is the next request read. With `acks=1` the response is sent when the records are
+//! durable on this broker; `acks=all` also waits until the high watermark has passed them. `acks=0` gets no
+//! response, and a failure closes the connection.
 
 use std::future::Future;
 use std::iter;
@@ -38,18 +38,18 @@ use crate::txn::transaction::ProducerIdentity;
 const ACKS_NONE: i16 = 0;
 const ACKS_LEADER: i16 = 1;
 const ACKS_ALL: i16 = -1;
-/// The one client that may write to internal topics: Kafka's own tools.
+/// The only client id that may write to internal topics. Kafka's own tools use it.
 const ADMIN_CLIENT_ID: &str = "__admin_client";
-/// Single records that one answer blames; each batch's message still says what is wrong with it. A
-/// batch of a few bytes can claim a thousand bad records, and a request has room for many batches.
-const FAULTS_MAX: usize = 2048;
+/// The maximum number of record errors in one response; each batch still has its error message. A batch of a few
+/// bytes can claim a thousand invalid records, and a request can hold many batches.
+const RECORD_ERRORS_MAX: usize = 2048;
 
-/// Batches of one request that are appended without a pause.
+/// The number of batches of one request that are appended without yielding.
 const APPENDED_AT_ONCE: usize = 256;
 
-/// One checked batch on its way to its owner.
+/// A validated batch to be appended by the shard that owns its partition.
 struct Append {
-    /// Place of the partition in the request.
+    /// The index of the partition in the request.
     place: usize,
     id: PartitionId,
     records: Bytes,
@@ -57,26 +57,26 @@ struct Append {
     admission: Admission,
 }
 
-/// What will become of the batches of one owner.
+/// The pending results of the appends on one shard.
 type Appends = Pin<Box<dyn Future<Output = ByPlace<Appended>>>>;
 
-/// Appends what the request brings; the answer to come is its acknowledgement.
-pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
+/// Appends the batches of the request. The returned future yields the acknowledgement.
+pub(crate) async fn handle(mut call: Call) -> Result<Answer, CloseReason> {
     let version = call.header.api_version;
     let request = ProduceRequest::parse(std::mem::take(&mut call.body), version);
     let mut request = request.map_err(|error| call.malformed(error))?;
-    if let Err(error) = may_write_transaction(&call, &request) {
+    if let Err(error) = authorize_transaction(&call, &request) {
         let denied = vec![ProduceOutcome::failed(error, None); request.partitions.len()];
         return Ok(Answer::Ready(finish(&call, &request, &denied)));
     }
     let shard = Rc::clone(&call.connection.shard);
     let mut outcomes: SmallVec<[_; 1]> = SmallVec::with_capacity(request.partitions.len());
-    let mut faults_left = FAULTS_MAX;
+    let mut record_errors_left = RECORD_ERRORS_MAX;
     let mut appends = Vec::with_capacity(request.partitions.len());
     let mut pieces = shard.long_work.pieces();
     for (place, partition) in request.partitions.iter().enumerate() {
         pieces.spend(1).await;
-        // replaced when the owner has answered
+        // A placeholder until the owning shard returns the result.
         outcomes.push(ProduceOutcome::failed(ErrorCode::UnknownServerError, None));
         match check(&call, &request, partition, place).await {
             Ok(append) => match shard.ensure_open(append.id).await {
@@ -85,16 +85,16 @@ pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
             },
             Err(refused) => {
                 let mut outcome = refused.outcome();
-                if outcome.record_errors.len() > faults_left {
+                if outcome.record_errors.len() > record_errors_left {
                     outcome.record_errors = Vec::new();
                 }
-                faults_left -= outcome.record_errors.len();
+                record_errors_left -= outcome.record_errors.len();
                 outcomes[place] = outcome;
             }
         }
     }
     let mut appends = admit_transactions(&call, &request, appends, &mut outcomes).await;
-    // stable: those of one partition stay in the order of the request
+    // The sort is stable, so the batches of a partition keep their order in the request.
     appends.sort_by_key(|append| shard.owner_of(append.id));
     let until = until(&request);
     let mut pending: SmallVec<[Appends; 1]> = SmallVec::new();
@@ -111,7 +111,8 @@ pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
             pending.push(Box::pin(shard.mailbox.send(owner, call).await));
         }
     }
-    // the logs have the records: the next request comes into the same memory, which is still in the cache
+    // The logs have the records now. Release the buffer, so that the next request reuses it while it is in the CPU
+    // cache.
     request.let_go_of_records();
     let acknowledged = async move {
         for appends in pending {
@@ -124,14 +125,16 @@ pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
     Ok(Answer::Appended(Box::pin(acknowledged)))
 }
 
-/// The batches say whether there is a transaction, not the request (CVE-2018-17196).
-fn may_write_transaction(call: &Call, request: &ProduceRequest) -> Result<(), ErrorCode> {
+/// Authorizes the transactional id. The batch headers, not the request's field, decide whether the produce is
+/// transactional (CVE-2018-17196).
+fn authorize_transaction(call: &Call, request: &ProduceRequest) -> Result<(), ErrorCode> {
     let mut batches = request
         .partitions
         .iter()
-        .filter_map(|it| request.records_slice(it));
-    let is_transactional = |batch| BatchHeader::parse(batch).is_ok_and(|it| it.is_transactional());
-    if !call.rights().are_checked() || !batches.any(is_transactional) {
+        .filter_map(|partition| request.records_slice(partition));
+    let is_transactional =
+        |batch| BatchHeader::parse(batch).is_ok_and(|header| header.is_transactional());
+    if !call.rights().is_enforced() || !batches.any(is_transactional) {
         return Ok(());
     }
     let id = request.transactional_id.as_deref();
@@ -141,7 +144,7 @@ fn may_write_transaction(call: &Call, request: &ProduceRequest) -> Result<(), Er
     )
 }
 
-/// A partition of the request, resolved and with its batch checked.
+/// Resolves and authorizes one partition of the request, and validates its batch.
 async fn check(
     call: &Call,
     request: &ProduceRequest,
@@ -162,17 +165,17 @@ async fn check(
         return Err(ErrorCode::InvalidTopicException.into());
     }
     let config = shard.topic_config(&image, topic);
-    let Some(placed) = topic.partition(partition.index) else {
+    let Some(partition_state) = topic.partition(partition.index) else {
         return Err(ErrorCode::UnknownTopicOrPartition.into());
     };
-    if !disks::has_space_for(shard, placed, records.len()) {
+    if !disks::has_space_for(shard, partition_state, records.len()) {
         return Err(ErrorCode::KafkaStorageError.into());
     }
     if !matches!(request.acks, ACKS_NONE | ACKS_LEADER | ACKS_ALL) {
         return Err(ErrorCode::InvalidRequiredAcks.into());
     }
-    let in_sync_min = config.min_insync_replicas as usize;
-    if request.acks == ACKS_ALL && !has_enough_in_sync(placed, in_sync_min) {
+    let min_isr = config.min_insync_replicas as usize;
+    if request.acks == ACKS_ALL && !has_enough_in_sync(partition_state, min_isr) {
         return Err(ErrorCode::NotEnoughReplicas.into());
     }
     let rules = ProduceRules {
@@ -194,8 +197,8 @@ async fn check(
     })
 }
 
-/// Lets the batches of a transaction into their partitions; those that may not enter get their
-/// outcome. Batches of no transaction pass.
+/// Verifies that transactional batches may be appended to their partitions, and sets the error of those that may
+/// not. Non-transactional batches pass unchanged.
 async fn admit_transactions(
     call: &Call,
     request: &ProduceRequest,
@@ -204,7 +207,7 @@ async fn admit_transactions(
 ) -> Vec<Append> {
     let is_transactional = |append: &Append| append.batch.header.is_transactional();
     if !appends.iter().any(is_transactional) {
-        return appends; // nearly every request: nothing is moved
+        return appends; // the common case, which moves nothing
     }
     let (transactional, mut admitted): (Vec<_>, Vec<_>) =
         appends.into_iter().partition(is_transactional);
@@ -246,7 +249,7 @@ fn topic_name(call: &Call, (topic_id, _): PartitionId) -> Rc<str> {
     topic.map_or_else(|| "".into(), |topic| topic.name.as_ref().into())
 }
 
-/// What the producer wants to know; records are durable here before anybody is told of them.
+/// What the response waits for. Whatever `acks` is, the records must be durable on this broker first.
 fn until(request: &ProduceRequest) -> Until {
     match request.acks {
         ACKS_ALL => {
@@ -257,8 +260,8 @@ fn until(request: &ProduceRequest) -> Until {
     }
 }
 
-/// Runs on the owner. Appends in the order in which this is called, at once unless the journal is
-/// full; the future is done when everything that was appended is as safe as the producer wants it.
+/// Runs on the owning shard. Appends in call order, immediately unless the journal is full. The future completes
+/// when all appended batches have reached `until`.
 fn append_all(shard: &Rc<Shard>, appends: Vec<Append>, until: Until) -> Appends {
     let room_of = |append: &Append| append_bytes(append.records.len() as u64);
     append_order::enter(shard, appends.iter().map(room_of).sum(), move |shard| {
@@ -272,7 +275,7 @@ fn append_all(shard: &Rc<Shard>, appends: Vec<Append>, until: Until) -> Appends 
 
 impl Append {
     fn run(self, shard: &Shard, now_ms: i64) -> Result<InLog, ErrorCode> {
-        // it was found open; if it is gone, its topic was deleted since
+        // The partition was open earlier, so if it is missing, its topic has been deleted since.
         let partition = shard
             .partitions
             .get(self.id)
@@ -282,7 +285,7 @@ impl Append {
         let is_added = matches!(self.admission, Admission::Added);
         let is_first = is_added && partition.log().producer(producer.id).is_none();
         if is_first && self.batch.header.base_sequence != 0 {
-            // older clients may have been forgotten; of these nothing was ever written
+            // The state of an older client may have expired, but this producer has never written here.
             return Err(ErrorCode::OutOfOrderSequenceNumber);
         }
         let appended = partition.append(&self.records, &self.batch, now_ms)?;
@@ -302,7 +305,7 @@ impl Append {
     }
 }
 
-/// Why a batch was not even sent to its owner.
+/// Why a batch was rejected before it was sent to the owning shard.
 #[derive(Debug)]
 pub(super) enum BatchRefused {
     Code(ErrorCode),
@@ -348,12 +351,12 @@ fn finish(call: &Call, request: &ProduceRequest, outcomes: &[ProduceOutcome]) ->
         .partitions
         .iter()
         .zip(outcomes)
-        .filter(|it| it.1.error_code != ErrorCode::None)
+        .filter(|(_, outcome)| outcome.error_code != ErrorCode::None)
     {
         let topic = shard
             .image()
             .resolve(request.topic_of(partition))
-            .map(|it| it.id);
+            .map(|topic| topic.id);
         shard
             .meters
             .borrow_mut()
@@ -364,9 +367,9 @@ fn finish(call: &Call, request: &ProduceRequest, outcomes: &[ProduceOutcome]) ->
             .iter()
             .any(|outcome| outcome.error_code != ErrorCode::None);
         return if failed {
-            Outcome::Close(CloseReason::UnansweredProduceFailed)
+            Outcome::Close(CloseReason::AcksZeroProduceFailed)
         } else {
-            Outcome::Silence
+            Outcome::NoResponse
         };
     }
     let version = call.header.api_version;

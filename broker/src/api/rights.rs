@@ -1,4 +1,5 @@
-//! What the client of a request may do. Shell: it writes the audit log; the rules are in `security::authorizer`.
+//! Authorizes the principal of a request against the ACLs. Shell: it writes the audit log; the rules are in
+//! `security::authorizer`.
 
 use std::cell::{Cell, RefCell};
 
@@ -19,12 +20,13 @@ use crate::security::authorizer::Action;
 use crate::security::principal::Caller;
 use crate::shard::Shard;
 
-/// Topics that a connection remembers.
+/// The maximum number of cached authorizations of a connection.
 const GRANTED_MAX: usize = 1024;
 
-/// The topics that a connection was let into by one image: produce and fetch then cost one look-up.
+/// A connection's cache of authorized topics, valid for one metadata image. Produce and fetch then need a single
+/// lookup.
 #[derive(Debug, Default)]
-pub(crate) struct Granted {
+pub(crate) struct AuthorizedTopics {
     by_offset: Cell<i64>,
     topics: RefCell<HashSet<(Uuid, Operation)>>,
 }
@@ -37,12 +39,13 @@ pub(crate) struct Rights<'a> {
 }
 
 impl Rights<'_> {
-    /// Without an authorizer everybody may do everything.
-    pub(crate) fn are_checked(self) -> bool {
+    /// Whether an authorizer is configured. Without one, every operation is allowed.
+    pub(crate) fn is_enforced(self) -> bool {
         self.shard.settings.access.authorizer.is_some()
     }
 
-    /// For what only filters an answer, or has a second way: nothing is logged.
+    /// Checks a permission without an audit log entry. Use it to filter a response, or when another permission is
+    /// an alternative.
     pub(crate) fn has(self, operation: Operation, resource: Resource, name: &str) -> bool {
         self.shard
             .settings
@@ -68,11 +71,12 @@ impl Rights<'_> {
         self.has(operation, Resource::Cluster, CLUSTER_NAME)
     }
 
-    pub(crate) fn sees_topic(self, name: &str) -> bool {
+    pub(crate) fn may_describe_topic(self, name: &str) -> bool {
         self.has(Describe, Resource::Topic, name)
     }
 
-    /// For what a request asks for. The error is that of the kind of resource.
+    /// Authorizes an operation that the request asks for, and writes the audit log. The error code depends on the
+    /// resource type.
     pub(crate) fn need(
         self,
         operation: Operation,
@@ -119,7 +123,7 @@ impl Rights<'_> {
         self.need(operation, Resource::TransactionalId, id)
     }
 
-    /// On the owner of settings, by the code that requests about settings have for its kind.
+    /// Authorizes an operation on a config resource. `kind` is the resource type code of the config APIs.
     pub(crate) fn configs(
         self,
         operation: Operation,
@@ -132,19 +136,23 @@ impl Rights<'_> {
             Some(
                 ResourceType::Broker | ResourceType::BrokerLogger | ResourceType::ClientMetrics,
             ) => self.cluster(operation),
-            None => Ok(()), // refused as invalid
+            None => Ok(()), // rejected later as invalid
         }
     }
 
-    /// What a producer without a transactional id needs for its producer id.
+    /// Authorizes `InitProducerId` for a producer without a transactional id.
     pub(crate) fn idempotent_write(self) -> Result<(), ErrorCode> {
         match &self.shard.settings.access.authorizer {
-            Some(it) if it.may_write_somewhere(&self.shard.image().acls, self.caller) => Ok(()),
+            Some(authorizer)
+                if authorizer.may_write_somewhere(&self.shard.image().acls, self.caller) =>
+            {
+                Ok(())
+            }
             _ => self.cluster(IdempotentWrite),
         }
     }
 
-    /// The topic of this name, for who may read it: offsets are committed and deleted by that right.
+    /// Returns the topic if the principal may `Read` it, which is the ACL for committing and deleting offsets.
     pub(crate) fn readable<'i>(
         self,
         image: &'i ClusterImage,
@@ -156,17 +164,17 @@ impl Rights<'_> {
             .ok_or(ErrorCode::UnknownTopicOrPartition)?)
     }
 
-    /// The topic that a produce or a fetch names. Without the right a name that exists and one that does not look alike;
-    /// ids are no secret.
+    /// Resolves and authorizes the topic of a produce or fetch. An unauthorized client gets the same error whether
+    /// or not a name exists. Topic ids are not secret.
     pub(crate) fn resolve<'i>(
         self,
-        granted: &Granted,
+        granted: &AuthorizedTopics,
         image: &'i ClusterImage,
         named: &TopicRef,
         operation: Operation,
     ) -> Result<&'i TopicImage, ErrorCode> {
         let topic = match (image.resolve(named), named) {
-            (Ok(topic), _) if !self.are_checked() => return Ok(topic),
+            (Ok(topic), _) if !self.is_enforced() => return Ok(topic),
             (Ok(topic), _) => topic,
             (Err(unknown), TopicRef::Name(name)) => {
                 return self.topic(operation, name).and(Err(unknown));
@@ -200,11 +208,11 @@ impl Rights<'_> {
         })
     }
 
-    /// "Authorized operations": a bit for each that is allowed, of those that all resources have and this kind's own.
+    /// The "authorized operations" bit set, over the operations of all resource types and this type's `own`.
     fn operations(self, resource: Resource, name: &str, own: &[Operation]) -> i32 {
         let all = own.iter().chain(&[Describe, DescribeConfigs, AlterConfigs]);
-        all.filter(|it| self.has(**it, resource, name))
-            .map(|it| 1 << *it as i8)
+        all.filter(|operation| self.has(**operation, resource, name))
+            .map(|operation| 1 << *operation as i8)
             .sum()
     }
 }

@@ -1,4 +1,5 @@
-//! `SaslHandshake` (17) and `SaslAuthenticate` (36) where no login is under way: Kafka's answers. Pure.
+//! `SaslHandshake` (17) and `SaslAuthenticate` (36) outside a SASL exchange: returns the same errors as Kafka.
+//! Pure.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::sasl_authenticate_request::SaslAuthenticateRequest;

@@ -16,7 +16,7 @@ use crate::group::share::{ShareGroup, heartbeat};
 use crate::group::turn::IfMissing;
 use crate::metadata::acls::Operation::{Describe, Read};
 
-/// A UUID as text.
+/// The length of a UUID as text.
 pub(super) const MEMBER_ID_MAX: usize = 36;
 
 pub(super) fn check_offered(call: &Call) -> Result<(), ErrorCode> {
@@ -26,15 +26,15 @@ pub(super) fn check_offered(call: &Call) -> Result<(), ErrorCode> {
 }
 
 pub(super) async fn heartbeat(call: Call) -> Result<Outcome, CloseReason> {
-    let heard = hear(&call, call.request()?).await;
-    Ok(call.respond(&heard.unwrap_or_else(|it| Heard {
-        error_code: it.error.code(),
-        error_message: it.detail(),
+    let result = process_heartbeat(&call, call.request()?).await;
+    Ok(call.respond(&result.unwrap_or_else(|refusal| Heard {
+        error_code: refusal.error.code(),
+        error_message: refusal.detail(),
         ..Default::default()
     })))
 }
 
-async fn hear(call: &Call, request: Heartbeat) -> Result<Heard, Refusal> {
+async fn process_heartbeat(call: &Call, request: Heartbeat) -> Result<Heard, Refusal> {
     check_offered(call)?;
     call.rights().group(Read, &request.group_id)?;
     if !(1..=MEMBER_ID_MAX).contains(&request.member_id.len()) {
@@ -49,7 +49,7 @@ async fn hear(call: &Call, request: Heartbeat) -> Result<Heard, Refusal> {
     let (group_id, sender) = (request.group_id.clone(), group_turns::sender(call));
     group_turns::ask(&call.connection.shard, &group_id, move |at| async move {
         at.change_states(IfMissing::for_epoch(request.member_epoch), |group, turn| {
-            group.hear(turn, &request, &sender)
+            group.process_heartbeat(turn, &request, &sender)
         })
         .await?;
         at.turn(IfMissing::Refuse, |group: &mut ShareGroup, turn| {
@@ -77,10 +77,10 @@ pub(super) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
                     ..group
                 },
                 Ok(group) => DescribedGroup { group_id, ..group },
-                Err(it) => DescribedGroup {
+                Err(refusal) => DescribedGroup {
                     group_id,
-                    error_code: it.error.code(),
-                    error_message: it.detail(),
+                    error_code: refusal.error.code(),
+                    error_message: refusal.detail(),
                     ..Default::default()
                 },
             });
@@ -95,7 +95,7 @@ async fn describe_one(call: &Call, group_id: &str) -> Result<DescribedGroup, Ref
     group
         .members
         .iter()
-        .flat_map(|it| &it.assignment.topic_partitions)
-        .try_for_each(|it| group_turns::check_shown(call, &it.topic_name))?;
+        .flat_map(|member| &member.assignment.topic_partitions)
+        .try_for_each(|topic| group_turns::authorize_group_topic(call, &topic.topic_name))?;
     Ok(group)
 }

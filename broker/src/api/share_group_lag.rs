@@ -1,4 +1,4 @@
-//! `DescribeShareGroupOffsets` (90): where a share group stands in each partition, and how much is left. Shell.
+//! `DescribeShareGroupOffsets` (90): a share group's start offset and lag in each partition. Shell.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -28,29 +28,29 @@ use crate::shard::Shard;
 use crate::share::persister;
 use crate::share::state::{NO_OFFSET, Operation, ShareKey};
 
-pub(super) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeShareGroupOffsetsRequest = call.request()?;
     let (mut response, mut pieces) = (
         DescribeShareGroupOffsetsResponse::default(),
         call.connection.shard.long_work.pieces(),
     );
-    for asked in request.groups {
+    for requested in request.groups {
         pieces.spend(ENTRIES_PER_GROUP).await;
-        response
-            .groups
-            .push(match describe(&call, &asked.group_id, asked.topics).await {
+        response.groups.push(
+            match describe(&call, &requested.group_id, requested.topics).await {
                 Ok(topics) => Group {
-                    group_id: asked.group_id,
+                    group_id: requested.group_id,
                     topics,
                     ..Default::default()
                 },
-                Err(it) => Group {
-                    group_id: asked.group_id,
+                Err(refusal) => Group {
+                    group_id: requested.group_id,
                     topics: Vec::new(),
-                    error_code: it.error.code(),
-                    error_message: Some(it.message),
+                    error_code: refusal.error.code(),
+                    error_message: Some(refusal.message),
                 },
-            });
+            },
+        );
     }
     Ok(call.respond(&response))
 }
@@ -58,19 +58,21 @@ pub(super) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
 async fn describe(
     call: &Call,
     group_id: &str,
-    asked: Option<Vec<AskedTopic>>,
+    requested: Option<Vec<AskedTopic>>,
 ) -> Result<Vec<Topic>, Refusal> {
     check_offered(call)?;
     let (shard, rights) = (&call.connection.shard, call.rights());
     rights.group(Describe, group_id)?;
     let initialized = match group_turns::read(shard, group_id, ShareGroup::initialized).await {
-        Err(it) if [ErrorCode::GroupIdNotFound, ErrorCode::InvalidGroupId].contains(&it.error) => {
+        Err(refusal)
+            if [ErrorCode::GroupIdNotFound, ErrorCode::InvalidGroupId].contains(&refusal.error) =>
+        {
             BTreeSet::new()
         }
         read => read?,
     };
     let image = shard.image();
-    let asked = asked.unwrap_or_else(|| {
+    let requested = requested.unwrap_or_else(|| {
         let all = by_key(initialized.iter().copied(), |id, partitions| {
             Some(AskedTopic {
                 topic_name: image.topic_by_id(id)?.name.to_string(),
@@ -79,22 +81,23 @@ async fn describe(
         });
         all.into_iter()
             .flatten()
-            .filter(|it| rights.sees_topic(&it.topic_name))
+            .filter(|topic| rights.may_describe_topic(&topic.topic_name))
             .collect()
     });
-    let asked: Vec<_> = asked
+    let requested: Vec<_> = requested
         .into_iter()
-        .map(|it| {
+        .map(|topic| {
             (
                 rights
-                    .topic(Describe, &it.topic_name)
-                    .map(|()| image.topic(&it.topic_name)),
-                it,
+                    .topic(Describe, &topic.topic_name)
+                    .map(|()| image.topic(&topic.topic_name)),
+                topic,
             )
         })
         .collect();
-    let ids = asked.iter().flat_map(|(topic, it)| {
-        it.partitions
+    let ids = requested.iter().flat_map(|(topic, requested_topic)| {
+        requested_topic
+            .partitions
             .iter()
             .filter_map(|index| Some((topic.ok()??.id, *index)))
     });
@@ -104,17 +107,17 @@ async fn describe(
         ids.filter(|id| initialized.contains(id)).collect(),
     )
     .await;
-    let topics = asked.into_iter().map(|(topic, asked)| {
-        let partitions = asked.partitions.iter().map(|&index| match topic {
+    let topics = requested.into_iter().map(|(topic, requested)| {
+        let partitions = requested.partitions.iter().map(|&index| match topic {
             Ok(topic) => topic
-                .and_then(|it| found.get(&(it.id, index)).cloned())
+                .and_then(|topic| found.get(&(topic.id, index)).cloned())
                 .unwrap_or_else(|| without_position(index, None)),
             Err(error) => without_position(index, Some(error)),
         });
         Topic {
             partitions: partitions.collect(),
-            topic_id: topic.ok().flatten().map_or(Uuid::ZERO, |it| it.id),
-            topic_name: asked.topic_name,
+            topic_id: topic.ok().flatten().map_or(Uuid::ZERO, |topic| topic.id),
+            topic_name: requested.topic_name,
         }
     });
     Ok(topics.collect())
@@ -168,11 +171,11 @@ fn without_position(partition_index: i32, error: Option<ErrorCode>) -> Partition
         leader_epoch: 0,
         lag: -1,
         error_code: error.map_or(0, ErrorCode::code),
-        error_message: error.map(|it| it.message().to_owned()),
+        error_message: error.map(|code| code.message().to_owned()),
     }
 }
 
-/// Those that are known, for the metrics.
+/// The known lags of a group, for the metrics.
 pub(crate) async fn lags(shard: &Rc<Shard>, group_id: &str) -> Vec<(PartitionId, i64)> {
     let ids = group_turns::read(shard, group_id, ShareGroup::initialized)
         .await
@@ -180,7 +183,7 @@ pub(crate) async fn lags(shard: &Rc<Shard>, group_id: &str) -> Vec<(PartitionId,
     positions(shard, group_id, ids)
         .await
         .into_iter()
-        .map(|(id, it)| (id, it.lag))
-        .filter(|it| it.1 >= 0)
+        .map(|(id, partition)| (id, partition.lag))
+        .filter(|(_, lag)| *lag >= 0)
         .collect()
 }

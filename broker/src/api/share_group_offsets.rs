@@ -1,4 +1,4 @@
-//! `AlterShareGroupOffsets` (91) and `DeleteShareGroupOffsets` (92), of groups without members. Shell.
+//! `AlterShareGroupOffsets` (91) and `DeleteShareGroupOffsets` (92), for groups without members. Shell.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -31,9 +31,9 @@ pub(super) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
             responses,
             ..Default::default()
         },
-        Err(it) => AlterShareGroupOffsetsResponse {
-            error_code: it.error.code(),
-            error_message: Some(it.message),
+        Err(refusal) => AlterShareGroupOffsetsResponse {
+            error_code: refusal.error.code(),
+            error_message: Some(refusal.message),
             ..Default::default()
         },
     };
@@ -51,20 +51,25 @@ async fn reset(
     let topics: Vec<_> = request
         .topics
         .into_iter()
-        .map(|it| (call.rights().readable(&image, &it.topic_name), it))
+        .map(|requested| {
+            (
+                call.rights().readable(&image, &requested.topic_name),
+                requested,
+            )
+        })
         .collect();
-    for (topic, asked) in topics
+    for (topic, requested) in topics
         .iter()
-        .filter_map(|(topic, asked)| Some((topic.ok()?, asked)))
+        .filter_map(|(topic, requested)| Some((topic.ok()?, requested)))
     {
-        let known = asked
+        let known = requested
             .partitions
             .iter()
-            .filter(|it| topic.partition(it.partition_index).is_some());
-        starts.extend(known.map(|it| {
+            .filter(|partition| topic.partition(partition.partition_index).is_some());
+        starts.extend(known.map(|partition| {
             (
-                (topic.id, it.partition_index),
-                it.start_offset.max(NO_OFFSET),
+                (topic.id, partition.partition_index),
+                partition.start_offset.max(NO_OFFSET),
             )
         }));
     }
@@ -75,28 +80,28 @@ async fn reset(
         .await
     })
     .await?;
-    let answers = topics.into_iter().map(|(topic, asked)| {
-        let partitions = asked.partitions.iter().map(|it| {
+    let results = topics.into_iter().map(|(topic, requested)| {
+        let partitions = requested.partitions.iter().map(|partition| {
             let error = topic
                 .and_then(|topic| {
                     *changed
-                        .get(&(topic.id, it.partition_index))
+                        .get(&(topic.id, partition.partition_index))
                         .ok_or(ErrorCode::UnknownTopicOrPartition)?
                 })
                 .err();
             AlteredPartition {
-                partition_index: it.partition_index,
+                partition_index: partition.partition_index,
                 error_code: error.map_or(0, ErrorCode::code),
-                error_message: error.map(|it| it.message().to_owned()),
+                error_message: error.map(|code| code.message().to_owned()),
             }
         });
         AlteredTopic {
             partitions: partitions.collect(),
-            topic_id: topic.map_or(Uuid::ZERO, |it| it.id),
-            topic_name: asked.topic_name,
+            topic_id: topic.map_or(Uuid::ZERO, |topic| topic.id),
+            topic_name: requested.topic_name,
         }
     });
-    Ok(answers.collect())
+    Ok(results.collect())
 }
 
 pub(super) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
@@ -105,9 +110,9 @@ pub(super) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
             responses,
             ..Default::default()
         },
-        Err(it) => DeleteShareGroupOffsetsResponse {
-            error_code: it.error.code(),
-            error_message: Some(it.message),
+        Err(refusal) => DeleteShareGroupOffsetsResponse {
+            error_code: refusal.error.code(),
+            error_message: Some(refusal.message),
             ..Default::default()
         },
     };
@@ -124,25 +129,25 @@ async fn delete_topics(
     let topics: Vec<_> = request
         .topics
         .into_iter()
-        .map(|it| {
+        .map(|requested| {
             (
                 call.rights()
-                    .readable(&image, &it.topic_name)
-                    .map(|it| it.id),
-                it.topic_name,
+                    .readable(&image, &requested.topic_name)
+                    .map(|topic| topic.id),
+                requested.topic_name,
             )
         })
         .collect();
-    let meant: BTreeSet<Uuid> = topics.iter().filter_map(|(id, _)| id.ok()).collect();
+    let selected: BTreeSet<Uuid> = topics.iter().filter_map(|(id, _)| id.ok()).collect();
     let changed = delete_states(&call.connection.shard, &request.group_id, move |id| {
-        meant.contains(id)
+        selected.contains(id)
     })
     .await?;
     let outcome = |id: Result<Uuid, ErrorCode>| -> Result<Uuid, Refusal> {
         let id = id?;
         let outcome = changed
             .range((id, 0)..=(id, i32::MAX))
-            .map(|(_, it)| *it)
+            .map(|(_, result)| *result)
             .reduce(Result::and);
         outcome.ok_or_else(|| {
             Refusal::new(
@@ -152,7 +157,7 @@ async fn delete_topics(
         })??;
         Ok(id)
     };
-    let answers = topics
+    let results = topics
         .into_iter()
         .map(|(id, topic_name)| match outcome(id) {
             Ok(topic_id) => DeletedTopic {
@@ -161,24 +166,24 @@ async fn delete_topics(
                 error_code: 0,
                 error_message: None,
             },
-            Err(it) => DeletedTopic {
+            Err(refusal) => DeletedTopic {
                 topic_name,
                 topic_id: Uuid::ZERO,
-                error_code: it.error.code(),
-                error_message: Some(it.message),
+                error_code: refusal.error.code(),
+                error_message: Some(refusal.message),
             },
         });
-    Ok(answers.collect())
+    Ok(results.collect())
 }
 
 pub(super) async fn delete_states(
     shard: &Rc<Shard>,
     group_id: &str,
-    is_meant: impl Fn(&Uuid) -> bool + Send + 'static,
+    is_selected: impl Fn(&Uuid) -> bool + Send + 'static,
 ) -> Result<Changed, Refusal> {
     group_turns::ask(shard, group_id, move |at| async move {
         at.change_states(IfMissing::Refuse, |group, turn| {
-            group.begin_deletion(turn, is_meant)
+            group.begin_deletion(turn, is_selected)
         })
         .await
     })

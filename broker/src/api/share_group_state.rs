@@ -1,5 +1,6 @@
-//! `InitializeShareGroupState` (83), `ReadShareGroupState` (84), `WriteShareGroupState` (85), `DeleteShareGroupState` (86),
-//! `ReadShareGroupStateSummary` (87): what other brokers ask of this one's share coordinators. Shell.
+//! `InitializeShareGroupState` (83), `ReadShareGroupState` (84), `WriteShareGroupState` (85),
+//! `DeleteShareGroupState` (86), `ReadShareGroupStateSummary` (87): requests from other brokers to this broker's
+//! share coordinators. Shell.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -25,33 +26,34 @@ use crate::share::state::{Operation, ShareKey, State, StateBatch, converted};
 
 const AT_ONCE: usize = 64;
 
-/// The five have one shape. Each says what it asks for a partition, and which fields of the state it tells.
+/// Generates a handler. The five APIs differ only in the operation for each partition and in the state fields that
+/// they return.
 macro_rules! serve {
     (
         $request:ident => $api:ident::{$response:ident, $topic:ident},
-        |$asked:pat_param| $operation:expr,
+        |$requested:pat_param| $operation:expr,
         |$state:pat_param| { $($field:ident: $value:expr,)* }
     ) => {
         pub(super) async fn $api(mut call: Call) -> Result<Outcome, CloseReason> {
             let request: $request = call.request()?;
             let of_topics = request.topics.iter().map(|topic| {
                 let partitions = topic.partitions.iter();
-                partitions.map(|it @ $asked| ((topic.topic_id, it.partition), $operation)).collect()
+                partitions.map(|entry @ $requested| ((topic.topic_id, entry.partition), $operation)).collect()
             });
             let mut response = $api::$response::default();
-            if let Some(mut answers) = carry_out(&mut call, &request.group_id, of_topics.collect()).await {
+            if let Some(mut answers) = execute(&mut call, &request.group_id, of_topics.collect()).await {
                 for topic in &request.topics {
-                    let partitions = topic.partitions.iter().zip(&mut answers).map(|(it, answer)| {
-                        let mut told = $api::PartitionResult::default();
-                        told.partition = it.partition;
+                    let partitions = topic.partitions.iter().zip(&mut answers).map(|(entry, answer)| {
+                        let mut result = $api::PartitionResult::default();
+                        result.partition = entry.partition;
                         match answer {
-                            Ok($state) => { $(told.$field = $value;)* }
+                            Ok($state) => { $(result.$field = $value;)* }
                             Err(error) => {
-                                told.error_code = error.code();
-                                told.error_message = Some(error.message().to_owned());
+                                result.error_code = error.code();
+                                result.error_message = Some(error.message().to_owned());
                             }
                         }
-                        told
+                        result
                     });
                     let (topic_id, partitions) = (topic.topic_id, partitions.collect());
                     response.results.push($api::$topic { topic_id, partitions });
@@ -64,13 +66,13 @@ macro_rules! serve {
 
 serve! {
     InitializeShareGroupStateRequest => initialize::{InitializeShareGroupStateResponse, InitializeStateResult},
-    |asked| Operation::Initialize { state_epoch: asked.state_epoch, start_offset: asked.start_offset },
+    |requested| Operation::Initialize { state_epoch: requested.state_epoch, start_offset: requested.start_offset },
     |_| {}
 }
 
 serve! {
     ReadShareGroupStateRequest => read::{ReadShareGroupStateResponse, ReadStateResult},
-    |asked| Operation::Read { leader_epoch: asked.leader_epoch },
+    |requested| Operation::Read { leader_epoch: requested.leader_epoch },
     |state| {
         state_epoch: state.state_epoch,
         start_offset: state.start_offset,
@@ -80,25 +82,25 @@ serve! {
 
 serve! {
     WriteShareGroupStateRequest => write::{WriteShareGroupStateResponse, WriteStateResult},
-    |asked| Operation::Write(State {
-        state_epoch: asked.state_epoch,
-        leader_epoch: asked.leader_epoch,
-        start_offset: asked.start_offset,
-        finished: asked.delivery_complete_count,
-        batches: converted!(asked.state_batches, StateBatch),
+    |requested| Operation::Write(State {
+        state_epoch: requested.state_epoch,
+        leader_epoch: requested.leader_epoch,
+        start_offset: requested.start_offset,
+        finished: requested.delivery_complete_count,
+        batches: converted!(requested.state_batches, StateBatch),
     }),
     |_| {}
 }
 
 serve! {
     DeleteShareGroupStateRequest => delete::{DeleteShareGroupStateResponse, DeleteStateResult},
-    |_asked| Operation::Delete,
+    |_requested| Operation::Delete,
     |_| {}
 }
 
 serve! {
     ReadShareGroupStateSummaryRequest => summarize::{ReadShareGroupStateSummaryResponse, ReadStateSummaryResult},
-    |_asked| Operation::Summarize,
+    |_requested| Operation::Summarize,
     |state| {
         state_epoch: state.state_epoch,
         leader_epoch: state.leader_epoch,
@@ -107,8 +109,9 @@ serve! {
     }
 }
 
-/// The answers in the order asked. As in Kafka there is none to a request without a group, or with a topic without partitions.
-async fn carry_out(
+/// Returns the results in request order. As in Kafka, there are none if the group id is empty or a topic has no
+/// partitions.
+async fn execute(
     call: &mut Call,
     group: &str,
     of_topics: Vec<Vec<(PartitionId, Operation)>>,

@@ -1,8 +1,8 @@
-//! A produced batch in the form in which its topic stores it: checked, and recompressed where the topic
-//! has a codec of its own. Shell.
+//! Converts a produced batch to the form in which its topic stores it: validated, and recompressed if the topic
+//! sets its own codec. Shell.
 //!
-//! What unpacks to much is looked at by a thread, so that no other request waits for it. How much that is
-//! shows only when it unpacks: a batch of a few kilobytes can hold hundreds of megabytes.
+//! A batch with a large decompressed size is processed on a separate thread, so that it delays no other request.
+//! That size is known only during decompression: a batch of a few kilobytes can hold hundreds of megabytes.
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
@@ -16,36 +16,36 @@ use crate::config::topic::TopicConfig;
 use crate::partition::config::stored_codec;
 use crate::shard::Shard;
 
-/// How much a batch may unpack to where it is looked at.
+/// The maximum decompressed size of a batch for validation and for recompression.
 #[derive(Clone, Copy)]
-struct Unpacked {
+struct DecompressionLimits {
     checked_max: usize,
     recompressed_max: usize,
 }
 
-/// Both take the core for a few milliseconds.
-const UNPACKED_AT_ONCE: Unpacked = Unpacked {
+/// Work of either size takes a few milliseconds on the shard.
+const INLINE_LIMITS: DecompressionLimits = DecompressionLimits {
     checked_max: 4 << 20,
     recompressed_max: 128 << 10,
 };
-const UNPACKED_BY_THREAD: Unpacked = Unpacked {
+const THREAD_LIMITS: DecompressionLimits = DecompressionLimits {
     checked_max: usize::MAX,
     recompressed_max: usize::MAX,
 };
 
-/// The batch that is appended for what a producer sent for one partition.
+/// Returns the batch to append for the records that a producer sent to one partition.
 ///
 /// # Errors
-/// The batch breaks a rule, or there is no thread to look at it.
+/// The batch is invalid, or no thread can be spawned to process it.
 pub(super) async fn of(
     shard: &Shard,
     records: Bytes,
     rules: ProduceRules,
     config: &TopicConfig,
 ) -> Result<(Bytes, ValidBatch), BatchRefused> {
-    match as_stored(&records, &rules, config, UNPACKED_AT_ONCE) {
+    match as_stored(&records, &rules, config, INLINE_LIMITS) {
         Err(error) if is_long_work(&error, &rules) => {
-            // in a box: the requests that need none are small
+            // Boxed to keep the futures of the other requests small.
             Box::pin(by_thread(shard, records, rules, config.clone())).await
         }
         stored => {
@@ -55,16 +55,16 @@ pub(super) async fn of(
     }
 }
 
-/// Checks a batch that unpacks to at most so many bytes, and brings it into the codec that its topic
-/// wants; `None` for the batch is the one that it came in, as nearly always.
+/// Validates a batch within `limits`, and recompresses it with the topic's codec. The records are `None` if the
+/// batch is stored as it arrived, which is the common case.
 fn as_stored(
     records: &[u8],
     rules: &ProduceRules,
     config: &TopicConfig,
-    unpacked: Unpacked,
+    limits: DecompressionLimits,
 ) -> Result<(Option<Vec<u8>>, ValidBatch), BatchError> {
     let checked = ProduceRules {
-        decompressed_bytes_max: rules.decompressed_bytes_max.min(unpacked.checked_max),
+        decompressed_bytes_max: rules.decompressed_bytes_max.min(limits.checked_max),
         ..rules.clone()
     };
     let batch = validate_produced(records, &checked)?;
@@ -79,14 +79,14 @@ fn as_stored(
         level: config.compression_level,
         bytes_max: rules.max_message_bytes,
     };
-    let bytes_max = rules.decompressed_bytes_max.min(unpacked.recompressed_max);
+    let bytes_max = rules.decompressed_bytes_max.min(limits.recompressed_max);
     let records = recompress(records, &batch.header, bytes_max, form)?;
     let header = BatchHeader::parse(&records)?;
     let rewrite = batch.rewrite;
     Ok((Some(records), ValidBatch { header, rewrite }))
 }
 
-/// Whether a batch was refused only for what unpacks at once.
+/// Whether the batch failed only because it exceeds the inline limits.
 fn is_long_work(error: &BatchError, rules: &ProduceRules) -> bool {
     let BatchError::Compression(CompressionError::TooLarge { bytes_max }) = error else {
         return false;
@@ -101,14 +101,14 @@ async fn by_thread(
     config: TopicConfig,
 ) -> Result<(Bytes, ValidBatch), BatchRefused> {
     let work = move || {
-        let (recompressed, batch) = as_stored(&records, &rules, &config, UNPACKED_BY_THREAD)?;
+        let (recompressed, batch) = as_stored(&records, &rules, &config, THREAD_LIMITS)?;
         Ok((recompressed.map_or(records, Bytes::from), batch))
     };
     match shard.computing.run(work).await {
         Ok(stored) => stored.map_err(BatchRefused::Batch),
         Err(error) => {
-            tracing::error!("no thread for a batch that unpacks to much: {error}");
-            Err(ErrorCode::KafkaStorageError.into()) // the client sends it again
+            tracing::error!("cannot spawn a thread to decompress a large batch: {error}");
+            Err(ErrorCode::KafkaStorageError.into()) // retriable
         }
     }
 }
@@ -147,10 +147,10 @@ mod tests {
             (8 << 20, "producer", true),
         ] {
             let (batch, config) = (batch(value_bytes), config(compression));
-            let at_once = as_stored(&batch, &rules, &config, UNPACKED_AT_ONCE);
+            let at_once = as_stored(&batch, &rules, &config, INLINE_LIMITS);
             let left = at_once.is_err_and(|error| is_long_work(&error, &rules));
             assert_eq!(left, is_long, "{value_bytes} bytes, {compression}");
-            let (recompressed, _) = as_stored(&batch, &rules, &config, UNPACKED_BY_THREAD).unwrap();
+            let (recompressed, _) = as_stored(&batch, &rules, &config, THREAD_LIMITS).unwrap();
             assert_eq!(recompressed.is_some(), compression == "gzip");
         }
     }
@@ -161,7 +161,7 @@ mod tests {
             decompressed_bytes_max: 1 << 20,
             ..ProduceRules::default()
         };
-        let refused = as_stored(&batch(8 << 20), &rules, &config("gzip"), UNPACKED_AT_ONCE);
+        let refused = as_stored(&batch(8 << 20), &rules, &config("gzip"), INLINE_LIMITS);
         assert!(refused.is_err_and(|error| !is_long_work(&error, &rules)));
     }
 }

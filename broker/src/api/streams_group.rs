@@ -21,7 +21,7 @@ use crate::group::turn::WAITING_INTERVAL_MS;
 use crate::metadata::acls::Operation::{Describe, Read};
 
 const CREATE_TOPICS_VERSION: i16 = 7;
-/// A heartbeat waits no longer for the controller; the next one asks again.
+/// How long a heartbeat waits for the controller to create topics. The next heartbeat retries.
 const CREATION_TIMEOUT_MS: i32 = 3_000;
 
 fn check_offered(call: &Call) -> Result<(), ErrorCode> {
@@ -32,15 +32,15 @@ fn check_offered(call: &Call) -> Result<(), ErrorCode> {
 }
 
 pub(super) async fn heartbeat(call: Call) -> Result<Outcome, CloseReason> {
-    let heard = hear(&call, call.request()?).await;
-    Ok(call.respond(&heard.unwrap_or_else(|it| Heard {
-        error_code: it.error.code(),
-        error_message: it.detail(),
+    let heard = process_heartbeat(&call, call.request()?).await;
+    Ok(call.respond(&heard.unwrap_or_else(|refusal| Heard {
+        error_code: refusal.error.code(),
+        error_message: refusal.detail(),
         ..Default::default()
     })))
 }
 
-async fn hear(call: &Call, request: Heartbeat) -> Result<Heard, Refusal> {
+async fn process_heartbeat(call: &Call, request: Heartbeat) -> Result<Heard, Refusal> {
     check_offered(call)?;
     call.rights().group(Read, &request.group_id)?;
     request::validate(&request)?;
@@ -59,7 +59,7 @@ async fn hear(call: &Call, request: Heartbeat) -> Result<Heard, Refusal> {
         .status
         .iter_mut()
         .flatten()
-        .find(|it| it.status_code == MISSING_INTERNAL_TOPICS)
+        .find(|status| status.status_code == MISSING_INTERNAL_TOPICS)
     {
         match create(call, missing).await {
             Ok(()) => {
@@ -71,11 +71,11 @@ async fn hear(call: &Call, request: Heartbeat) -> Result<Heard, Refusal> {
     Ok(heard)
 }
 
-/// In the member's name and by its rights.
+/// Creates the internal topics as the member's principal, subject to its ACLs.
 async fn create(call: &Call, topics: Vec<CreatableTopic>) -> Result<(), String> {
     if let Some(topic) = topics
         .iter()
-        .find(|it| topics::may_create(call.rights(), &it.name).is_err())
+        .find(|topic| topics::may_create(call.rights(), &topic.name).is_err())
     {
         return Err(format!("Unauthorized to CREATE on topics {}.", topic.name));
     }
@@ -97,12 +97,12 @@ async fn create(call: &Call, topics: Vec<CreatableTopic>) -> Result<(), String> 
     match created
         .topics
         .into_iter()
-        .find(|it| ![0, ErrorCode::TopicAlreadyExists.code()].contains(&it.error_code))
+        .find(|topic| ![0, ErrorCode::TopicAlreadyExists.code()].contains(&topic.error_code))
     {
-        Some(it) => Err(format!(
+        Some(topic) => Err(format!(
             "Creation failed: {} ({:.500}).",
-            it.name,
-            it.error_message.unwrap_or_default()
+            topic.name,
+            topic.error_message.unwrap_or_default()
         )),
         None => Ok(()),
     }
@@ -125,10 +125,10 @@ pub(super) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
                     ..group
                 },
                 Ok(group) => DescribedGroup { group_id, ..group },
-                Err(it) => DescribedGroup {
+                Err(refusal) => DescribedGroup {
                     group_id,
-                    error_code: it.error.code(),
-                    error_message: it.detail(),
+                    error_code: refusal.error.code(),
+                    error_message: refusal.detail(),
                     ..Default::default()
                 },
             });
@@ -140,22 +140,23 @@ async fn describe_one(call: &Call, group_id: &str) -> Result<DescribedGroup, Ref
     check_offered(call)?;
     call.rights().group(Describe, group_id)?;
     let group = group_turns::read(&call.connection.shard, group_id, StreamsGroup::describe).await?;
-    for it in group
+    for subtopology in group
         .topology
         .iter()
-        .filter_map(|it| it.subtopologies.as_ref())
+        .filter_map(|topology| topology.subtopologies.as_ref())
         .flatten()
     {
-        let internal = it
+        let internal = subtopology
             .state_changelog_topics
             .iter()
-            .chain(&it.repartition_source_topics)
-            .map(|it| &it.name);
-        it.source_topics
+            .chain(&subtopology.repartition_source_topics)
+            .map(|topic| &topic.name);
+        subtopology
+            .source_topics
             .iter()
-            .chain(&it.repartition_sink_topics)
+            .chain(&subtopology.repartition_sink_topics)
             .chain(internal)
-            .try_for_each(|name| group_turns::check_shown(call, name))?;
+            .try_for_each(|name| group_turns::authorize_group_topic(call, name))?;
     }
     Ok(group)
 }

@@ -1,7 +1,7 @@
 //! `SyncGroup` (14), versions 0-5. Shell: the rules are in `group::classic`.
 //!
-//! One hop to the group's coordinator, which answers when the leader has assigned and that is
-//! durable; meanwhile the connection's next requests are read.
+//! One hop to the group's coordinator, which responds when the leader's assignment is durable. Meanwhile the
+//! connection reads further requests.
 
 use std::rc::Rc;
 
@@ -17,24 +17,24 @@ use crate::group::classic::{Syncing, sync_refused};
 use crate::group::parked::Parked;
 use crate::shard::Shard;
 
-/// From this version on the client must say which protocol it takes part in.
+/// From this version on, the request must have the protocol type and name.
 const PROTOCOL_FROM_VERSION: i16 = 5;
 
-pub(crate) async fn answer(mut call: Call) -> Result<api::Answer, CloseReason> {
+pub(crate) async fn handle(mut call: Call) -> Result<api::Answer, CloseReason> {
     let request: SyncGroupRequest = call.request()?;
     let names_protocol = request.protocol_type.is_some() && request.protocol_name.is_some();
     if call.header.api_version >= PROTOCOL_FROM_VERSION && !names_protocol {
-        return Ok(refused(&call, ErrorCode::InconsistentGroupProtocol));
+        return Ok(error_response(&call, ErrorCode::InconsistentGroupProtocol));
     }
     if request.group_id.is_empty() {
-        return Ok(refused(&call, ErrorCode::InvalidGroupId));
+        return Ok(error_response(&call, ErrorCode::InvalidGroupId));
     }
     let shard = Rc::clone(&call.connection.shard);
     let parked = Parked::open(&shard);
-    let asked = ask(&shard, request, parked.token()).await;
-    call.let_go_of_body();
-    if let Err(error) = asked {
-        return Ok(refused(&call, error));
+    let sent = send_to_coordinator(&shard, request, parked.token()).await;
+    call.release_body();
+    if let Err(error) = sent {
+        return Ok(error_response(&call, error));
     }
     let outcome = async move {
         let synced = match parked.answered(call.connection.ended()).await {
@@ -49,7 +49,11 @@ pub(crate) async fn answer(mut call: Call) -> Result<api::Answer, CloseReason> {
     })
 }
 
-async fn ask(shard: &Rc<Shard>, request: SyncGroupRequest, token: Token) -> Result<(), ErrorCode> {
+async fn send_to_coordinator(
+    shard: &Rc<Shard>,
+    request: SyncGroupRequest,
+    token: Token,
+) -> Result<(), ErrorCode> {
     let group_id = request.group_id;
     let assignments = request.assignments.into_iter();
     let syncing = Syncing {
@@ -72,9 +76,9 @@ async fn ask(shard: &Rc<Shard>, request: SyncGroupRequest, token: Token) -> Resu
         });
         synced.await
     };
-    shard.ask(place.owner, sync).await
+    shard.send_to_coordinator(place.owner, sync).await
 }
 
-fn refused(call: &Call, error: ErrorCode) -> api::Answer {
+fn error_response(call: &Call, error: ErrorCode) -> api::Answer {
     api::Answer::Ready(call.respond(&sync_refused(error)))
 }

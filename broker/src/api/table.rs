@@ -1,4 +1,4 @@
-//! The table of the APIs for clients: what is served, and the function that answers it. Shell.
+//! The table of the client APIs and their handlers. Shell.
 
 use protocol::api_key::ApiKey;
 use protocol::messages::add_raft_voter_request::AddRaftVoterRequest;
@@ -25,32 +25,32 @@ use super::{
 use crate::api::admin::forward;
 use crate::api::{Answer, Call, CloseReason};
 
-/// How a function answers: `at_once`, without waiting for anything; `answered`, before the connection's next request is
-/// taken up; `overlapping`, with an answer that may still come while later requests are read.
-macro_rules! answer_with {
-    (at_once, $call:ident, $answer:expr) => {
-        $answer(&$call).map(Answer::Ready)
+/// How a handler is called. `immediate`: it is synchronous. `sequential`: it completes before the connection's next
+/// request is processed. `overlapping`: its response may complete while later requests are read.
+macro_rules! call_handler {
+    (immediate, $call:ident, $handler:expr) => {
+        $handler(&$call).map(Answer::Ready)
     };
-    (answered, $call:ident, $answer:expr) => {
-        // in a box: produce and fetch do not pay for the size of the largest
-        Box::pin($answer($call)).await.map(Answer::Ready)
+    (sequential, $call:ident, $handler:expr) => {
+        // Boxed, so that Produce and Fetch do not pay for the size of the largest handler's future.
+        Box::pin($handler($call)).await.map(Answer::Ready)
     };
-    (overlapping, $call:ident, $answer:expr) => {
-        $answer($call).await
+    (overlapping, $call:ident, $handler:expr) => {
+        $handler($call).await
     };
 }
 
 macro_rules! apis {
-    ($($key:ident => $how:ident $answer:expr;)*) => {
-        /// Every API served here, in key order: what `ApiVersions` says.
+    ($($key:ident => $how:ident $handler:expr;)*) => {
+        /// The supported APIs in key order, as `ApiVersions` advertises them.
         pub(crate) const SERVED: &[ApiKey] = &[$(ApiKey::$key),*];
 
-        pub(super) async fn answer(call: Call) -> Result<Answer, CloseReason> {
+        pub(super) async fn handle(call: Call) -> Result<Answer, CloseReason> {
             if let Some(denial) = $crate::api::gate::denial(&call)? {
                 return Ok(Answer::Ready(denial));
             }
             match call.key {
-                $(ApiKey::$key => answer_with!($how, call, $answer),)*
+                $(ApiKey::$key => call_handler!($how, call, $handler),)*
                 _ => {
                     let (key, version) = (call.header.api_key, call.header.api_version);
                     Err(CloseReason::NotServed { key, version })
@@ -60,84 +60,84 @@ macro_rules! apis {
     };
 }
 
-pub(super) use {answer_with, apis};
+pub(super) use {apis, call_handler};
 
 apis! {
-    Produce => overlapping produce::answer;
-    Fetch => overlapping fetch::answer;
-    ListOffsets => answered list_offsets::answer;
-    Metadata => answered metadata::answer;
-    OffsetCommit => answered offset_commit::answer;
-    OffsetFetch => answered offset_fetch::answer;
-    FindCoordinator => answered find_coordinator::answer;
-    JoinGroup => overlapping join_group::answer;
-    Heartbeat => answered heartbeat::answer;
-    LeaveGroup => answered leave_group::answer;
-    SyncGroup => overlapping sync_group::answer;
-    DescribeGroups => answered describe_groups::answer;
-    ListGroups => answered list_groups::answer;
-    SaslHandshake => at_once sasl::handshake;
-    ApiVersions => at_once api_versions::answer;
-    CreateTopics => answered topics::create;
-    DeleteTopics => answered topics::delete;
-    DeleteRecords => answered delete_records::answer;
-    InitProducerId => answered init_producer_id::answer;
-    OffsetForLeaderEpoch => answered offset_for_leader_epoch::answer;
-    AddPartitionsToTxn => answered add_partitions_to_txn::answer;
-    AddOffsetsToTxn => answered add_offsets_to_txn::answer;
-    EndTxn => answered end_txn::answer;
-    WriteTxnMarkers => answered write_txn_markers::answer;
-    TxnOffsetCommit => answered txn_offset_commit::answer;
-    DescribeAcls => answered acls::describe;
-    CreateAcls => answered acls::create;
-    DeleteAcls => answered acls::delete;
-    DescribeConfigs => answered describe::configs;
-    AlterConfigs => answered alter_configs::answer;
-    AlterReplicaLogDirs => answered log_dirs::alter;
-    DescribeLogDirs => answered log_dirs::describe;
-    SaslAuthenticate => at_once sasl::authenticate;
-    CreatePartitions => answered topics::grow;
-    CreateDelegationToken => answered delegation_tokens::create;
-    RenewDelegationToken => answered delegation_tokens::renew;
-    ExpireDelegationToken => answered delegation_tokens::expire;
-    DescribeDelegationToken => at_once delegation_tokens::describe;
-    DeleteGroups => answered delete_groups::answer;
-    ElectLeaders => answered forward::<ElectLeadersRequest>;
-    IncrementalAlterConfigs => answered incremental_alter_configs::answer;
-    AlterPartitionReassignments => answered forward::<AlterPartitionReassignmentsRequest>;
-    ListPartitionReassignments => answered forward::<ListPartitionReassignmentsRequest>;
-    OffsetDelete => answered offset_delete::answer;
-    DescribeClientQuotas => answered describe::client_quotas;
-    AlterClientQuotas => answered forward::<AlterClientQuotasRequest>;
-    DescribeUserScramCredentials => at_once describe::user_scram_credentials;
-    AlterUserScramCredentials => answered forward::<AlterUserScramCredentialsRequest>;
-    DescribeQuorum => answered forward::<DescribeQuorumRequest>;
-    UpdateFeatures => answered forward::<UpdateFeaturesRequest>;
-    DescribeCluster => at_once describe::cluster;
-    DescribeProducers => answered describe_producers::answer;
-    UnregisterBroker => answered forward::<UnregisterBrokerRequest>;
-    DescribeTransactions => answered describe_transactions::answer;
-    ListTransactions => answered list_transactions::answer;
-    ConsumerGroupHeartbeat => answered consumer_group_heartbeat::answer;
-    ConsumerGroupDescribe => answered consumer_group_describe::answer;
-    GetTelemetrySubscriptions => at_once telemetry::subscriptions;
-    PushTelemetry => at_once telemetry::push;
-    ListConfigResources => at_once list_config_resources::answer;
-    DescribeTopicPartitions => at_once describe::topic_partitions;
-    ShareGroupHeartbeat => answered share_group::heartbeat;
-    ShareGroupDescribe => answered share_group::describe;
+    Produce => overlapping produce::handle;
+    Fetch => overlapping fetch::handle;
+    ListOffsets => sequential list_offsets::handle;
+    Metadata => sequential metadata::handle;
+    OffsetCommit => sequential offset_commit::handle;
+    OffsetFetch => sequential offset_fetch::handle;
+    FindCoordinator => sequential find_coordinator::handle;
+    JoinGroup => overlapping join_group::handle;
+    Heartbeat => sequential heartbeat::handle;
+    LeaveGroup => sequential leave_group::handle;
+    SyncGroup => overlapping sync_group::handle;
+    DescribeGroups => sequential describe_groups::handle;
+    ListGroups => sequential list_groups::handle;
+    SaslHandshake => immediate sasl::handshake;
+    ApiVersions => immediate api_versions::handle;
+    CreateTopics => sequential topics::create;
+    DeleteTopics => sequential topics::delete;
+    DeleteRecords => sequential delete_records::handle;
+    InitProducerId => sequential init_producer_id::handle;
+    OffsetForLeaderEpoch => sequential offset_for_leader_epoch::handle;
+    AddPartitionsToTxn => sequential add_partitions_to_txn::handle;
+    AddOffsetsToTxn => sequential add_offsets_to_txn::handle;
+    EndTxn => sequential end_txn::handle;
+    WriteTxnMarkers => sequential write_txn_markers::handle;
+    TxnOffsetCommit => sequential txn_offset_commit::handle;
+    DescribeAcls => sequential acls::describe;
+    CreateAcls => sequential acls::create;
+    DeleteAcls => sequential acls::delete;
+    DescribeConfigs => sequential describe::configs;
+    AlterConfigs => sequential alter_configs::handle;
+    AlterReplicaLogDirs => sequential log_dirs::alter;
+    DescribeLogDirs => sequential log_dirs::describe;
+    SaslAuthenticate => immediate sasl::authenticate;
+    CreatePartitions => sequential topics::grow;
+    CreateDelegationToken => sequential delegation_tokens::create;
+    RenewDelegationToken => sequential delegation_tokens::renew;
+    ExpireDelegationToken => sequential delegation_tokens::expire;
+    DescribeDelegationToken => immediate delegation_tokens::describe;
+    DeleteGroups => sequential delete_groups::handle;
+    ElectLeaders => sequential forward::<ElectLeadersRequest>;
+    IncrementalAlterConfigs => sequential incremental_alter_configs::handle;
+    AlterPartitionReassignments => sequential forward::<AlterPartitionReassignmentsRequest>;
+    ListPartitionReassignments => sequential forward::<ListPartitionReassignmentsRequest>;
+    OffsetDelete => sequential offset_delete::handle;
+    DescribeClientQuotas => sequential describe::client_quotas;
+    AlterClientQuotas => sequential forward::<AlterClientQuotasRequest>;
+    DescribeUserScramCredentials => immediate describe::user_scram_credentials;
+    AlterUserScramCredentials => sequential forward::<AlterUserScramCredentialsRequest>;
+    DescribeQuorum => sequential forward::<DescribeQuorumRequest>;
+    UpdateFeatures => sequential forward::<UpdateFeaturesRequest>;
+    DescribeCluster => immediate describe::cluster;
+    DescribeProducers => sequential describe_producers::handle;
+    UnregisterBroker => sequential forward::<UnregisterBrokerRequest>;
+    DescribeTransactions => sequential describe_transactions::handle;
+    ListTransactions => sequential list_transactions::handle;
+    ConsumerGroupHeartbeat => sequential consumer_group_heartbeat::handle;
+    ConsumerGroupDescribe => sequential consumer_group_describe::handle;
+    GetTelemetrySubscriptions => immediate telemetry::subscriptions;
+    PushTelemetry => immediate telemetry::push;
+    ListConfigResources => immediate list_config_resources::handle;
+    DescribeTopicPartitions => immediate describe::topic_partitions;
+    ShareGroupHeartbeat => sequential share_group::heartbeat;
+    ShareGroupDescribe => sequential share_group::describe;
     ShareFetch => overlapping share_fetch::fetch;
     ShareAcknowledge => overlapping share_fetch::acknowledge;
-    AddRaftVoter => answered forward::<AddRaftVoterRequest>;
-    RemoveRaftVoter => answered forward::<RemoveRaftVoterRequest>;
-    InitializeShareGroupState => answered share_group_state::initialize;
-    ReadShareGroupState => answered share_group_state::read;
-    WriteShareGroupState => answered share_group_state::write;
-    DeleteShareGroupState => answered share_group_state::delete;
-    ReadShareGroupStateSummary => answered share_group_state::summarize;
-    StreamsGroupHeartbeat => answered streams_group::heartbeat;
-    StreamsGroupDescribe => answered streams_group::describe;
-    DescribeShareGroupOffsets => answered share_group_lag::answer;
-    AlterShareGroupOffsets => answered share_group_offsets::alter;
-    DeleteShareGroupOffsets => answered share_group_offsets::delete;
+    AddRaftVoter => sequential forward::<AddRaftVoterRequest>;
+    RemoveRaftVoter => sequential forward::<RemoveRaftVoterRequest>;
+    InitializeShareGroupState => sequential share_group_state::initialize;
+    ReadShareGroupState => sequential share_group_state::read;
+    WriteShareGroupState => sequential share_group_state::write;
+    DeleteShareGroupState => sequential share_group_state::delete;
+    ReadShareGroupStateSummary => sequential share_group_state::summarize;
+    StreamsGroupHeartbeat => sequential streams_group::heartbeat;
+    StreamsGroupDescribe => sequential streams_group::describe;
+    DescribeShareGroupOffsets => sequential share_group_lag::handle;
+    AlterShareGroupOffsets => sequential share_group_offsets::alter;
+    DeleteShareGroupOffsets => sequential share_group_offsets::delete;
 }

@@ -1,5 +1,5 @@
-//! `GetTelemetrySubscriptions` (71) and `PushTelemetry` (72): what a client is to measure (KIP-714),
-//! and the measurements, which go to the metrics. Shell.
+//! `GetTelemetrySubscriptions` (71) and `PushTelemetry` (72): tells a client which metrics to push (KIP-714), and
+//! exports the pushed ones with the broker's metrics. Shell.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::get_telemetry_subscriptions_request::GetTelemetrySubscriptionsRequest;
@@ -15,14 +15,14 @@ use crate::client_metrics::instances::Push;
 use crate::client_metrics::subscriptions::{ClientAttributes, Wanted};
 use crate::metrics::pushed;
 
-/// The codecs that clients may use, the one that is liked best first, as Kafka has them.
+/// The accepted codecs, in Kafka's order of preference.
 const CODECS: [Compression; 4] = [
     Compression::Zstd,
     Compression::Lz4,
     Compression::Gzip,
     Compression::Snappy,
 ];
-/// What comes out of compressed metrics, as a multiple of `telemetry.max.bytes`.
+/// The limit on the size of decompressed metrics, as a multiple of `telemetry.max.bytes`.
 const DECOMPRESSED_FACTOR: usize = 16;
 
 pub(crate) fn subscriptions(call: &Call) -> Result<Outcome, CloseReason> {
@@ -33,7 +33,7 @@ pub(crate) fn subscriptions(call: &Call) -> Result<Outcome, CloseReason> {
         Uuid::ZERO => instances.new_id(),
         given => given,
     };
-    let wanted = wanted_of(call, id);
+    let wanted = subscription_for(call, id);
     if let Err(code) = instances.ask(id, wanted.interval_ms, clock::now_ms()) {
         return Ok(call.respond(&GetTelemetrySubscriptionsResponse {
             error_code: code.code(),
@@ -63,7 +63,7 @@ pub(crate) fn push(call: &Call) -> Result<Outcome, CloseReason> {
         compression_type: request.compression_type,
         bytes: request.metrics.len(),
     };
-    let wanted = wanted_of(call, push.id);
+    let wanted = subscription_for(call, push.id);
     let bytes_max = shard.settings.limits.telemetry_bytes_max as usize;
     let mut instances = shard.telemetry.instances.borrow_mut();
     let sent = instances
@@ -75,7 +75,7 @@ pub(crate) fn push(call: &Call) -> Result<Outcome, CloseReason> {
     }))
 }
 
-/// What is compressed must come out again, within bounds.
+/// Decompresses the payload, up to a limit, and exports it.
 fn export(call: &Call, request: &PushTelemetryRequest, bytes_max: usize) -> Result<(), ErrorCode> {
     let codec = Compression::from_id(request.compression_type.into());
     if request.metrics.is_empty() {
@@ -106,7 +106,7 @@ fn codec_ids() -> Vec<i8> {
     ids.filter_map(|id| i8::try_from(id).ok()).collect()
 }
 
-fn wanted_of(call: &Call, id: Uuid) -> Wanted {
+fn subscription_for(call: &Call, id: Uuid) -> Wanted {
     let connection = &call.connection;
     let (software, version) = connection.client_software.borrow().clone();
     let client = ClientAttributes([
@@ -119,5 +119,5 @@ fn wanted_of(call: &Call, id: Uuid) -> Wanted {
     ]);
     let shard = &connection.shard;
     let subscriptions = shard.telemetry.subscriptions(&shard.image());
-    subscriptions.wanted_of(id, &client)
+    subscriptions.subscription_for(id, &client)
 }

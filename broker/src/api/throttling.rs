@@ -1,4 +1,4 @@
-//! What a request takes of its client's quotas, and how long its connection rests for it. Shell.
+//! Charges a request to its client's quotas, and throttles its connection. Shell.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::metrics::meters::OfClient;
 use crate::quota::rate::{Rate, throttle_time_ms};
 
 impl Call {
-    /// Finds the quotas of a request that has come. The bytes of a produce count, whatever becomes of it.
+    /// Looks up the quotas of a new request. The bytes of a produce are charged whether or not it succeeds.
     pub(super) fn count_request(&mut self, bytes: usize) {
         let (connection, client_id) = (&self.connection, self.header.client_id.as_deref());
         self.rates = connection.quotas.of_request(
@@ -21,13 +21,16 @@ impl Call {
             &connection.shard.meters,
         );
         if self.key == ApiKey::Produce
-            && let Some(rate) = self.rates.as_ref().and_then(|it| it.produced.as_ref())
+            && let Some(rate) = self
+                .rates
+                .as_ref()
+                .and_then(|rates| rates.produced.as_ref())
         {
             self.take(OfClient::Produce, rate, bytes);
         }
     }
 
-    /// What nodes ask of each other is never throttled.
+    /// Exempts the request from quotas. Requests between nodes are never throttled.
     pub(super) fn exempt(&mut self) {
         self.rates = None;
         self.connection.quotas.exempt();
@@ -37,7 +40,8 @@ impl Call {
         self.rates.as_ref()?.fetched.as_ref()
     }
 
-    /// What a fetch may bring: a window's worth. Nothing while there is a debt, which a new connection has not rested for.
+    /// The maximum size of a fetch response: one quota window's worth. `None` while the client is over its quota,
+    /// as it can be on a new connection that has not been throttled yet.
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -60,10 +64,10 @@ impl Call {
     }
 
     fn take(&self, kind: OfClient, rate: &Rate, bytes: usize) {
-        let rest = rate.take(bytes as f64, clock::monotonic());
-        self.mute(rest);
+        let throttle_time = rate.take(bytes as f64, clock::monotonic());
+        self.mute(throttle_time);
         if let Some(rates) = &self.rates {
-            rates.usage.add(kind, bytes as f64, rest);
+            rates.usage.add(kind, bytes as f64, throttle_time);
         }
     }
 
@@ -72,7 +76,7 @@ impl Call {
         self.connection.quotas.mute(time);
     }
 
-    /// For the answer: the longest rest that any quota asks for, that of request time among them.
+    /// The throttle time for the response: the longest that any quota requires, including the request time quota.
     pub(super) fn throttle_time_ms(&self) -> i32 {
         if let Some(rates) = &self.rates {
             self.mute(rates.time_debt());

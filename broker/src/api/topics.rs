@@ -1,5 +1,5 @@
-//! `CreateTopics` (19), `DeleteTopics` (20), `CreatePartitions` (37): the topics that the client has the right for go to the
-//! controller. Shell.
+//! `CreateTopics` (19), `DeleteTopics` (20), `CreatePartitions` (37): forwards the topics for which the client is
+//! authorized to the controller. Shell.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_partitions_request::CreatePartitionsRequest;
@@ -83,26 +83,32 @@ pub(super) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
     Ok(call.respond(&response))
 }
 
-/// Who may not describe a topic learns neither whether its name exists nor the name of its id. An id that is not known
-/// here goes no further: the controller may know it already.
-fn deletion_denied(rights: Rights<'_>, asked: &DeleteTopicState) -> Option<DeletableTopicResult> {
+/// A client that may not describe a topic learns neither whether the name exists nor the name for an id. An id that
+/// is unknown here is not forwarded, because the controller may already know it and it cannot be authorized.
+fn deletion_denied(
+    rights: Rights<'_>,
+    requested: &DeleteTopicState,
+) -> Option<DeletableTopicResult> {
     let denied = |name: Option<&str>, error: ErrorCode| {
         Some(DeletableTopicResult {
             name: name.map(str::to_owned),
-            topic_id: asked.topic_id,
+            topic_id: requested.topic_id,
             error_code: error.code(),
             error_message: Some(error.message().to_owned()),
         })
     };
     let image = rights.shard.image();
-    let name = match (asked.name.as_deref(), image.topic_by_id(asked.topic_id)) {
+    let name = match (
+        requested.name.as_deref(),
+        image.topic_by_id(requested.topic_id),
+    ) {
         (Some(name), _) => name,
         (None, Some(topic)) => &topic.name,
-        (None, None) if asked.topic_id.is_zero() => return None, // refused as invalid
+        (None, None) if requested.topic_id.is_zero() => return None, // the controller rejects it as invalid
         (None, None) => return denied(None, ErrorCode::UnknownTopicId),
     };
     if let Err(error) = rights.topic(Describe, name) {
-        return denied(asked.name.as_deref(), error);
+        return denied(requested.name.as_deref(), error);
     }
     let error = rights.topic(Delete, name).err()?;
     denied(

@@ -1,9 +1,9 @@
-//! `TxnOffsetCommit` (28), versions 0-5: offsets of a group that count if the transaction commits.
-//! Shell: the rules are in `group::offset_commit`.
+//! `TxnOffsetCommit` (28), versions 0-5: commits group offsets that take effect if the transaction commits. Shell:
+//! the rules are in `group::offset_commit`.
 //!
-//! The records go into the group's partition of `__consumer_offsets` as a part of the transaction,
-//! which must have that partition: added by `AddOffsetsToTxn`, or by this very request from
-//! version 5 on (KIP-890).
+//! The records are written to the group's partition of `__consumer_offsets` as part of the transaction. The
+//! transaction must include that partition, which `AddOffsetsToTxn` adds, or from version 5 on this request itself
+//! (KIP-890).
 
 use std::rc::Rc;
 
@@ -29,13 +29,13 @@ use crate::txn::admission::{Client, Entrance, admit};
 use crate::txn::transaction::ProducerIdentity;
 
 /// The transaction that the offsets belong to.
-struct Within {
+struct TransactionContext {
     transactional_id: String,
     producer: ProducerIdentity,
     client: Client,
 }
 
-pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: TxnOffsetCommitRequest = call.request()?;
     let shard = &call.connection.shard;
     let version = call.header.api_version;
@@ -46,7 +46,7 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
         generation_or_epoch: request.generation_id,
         version,
     };
-    let within = Within {
+    let txn_context = TransactionContext {
         transactional_id: request.transactional_id,
         producer: ProducerIdentity {
             id: request.producer_id,
@@ -65,7 +65,7 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     if !offsets.is_empty() {
         let count = offsets.len();
         let known_since = image.applied.offset;
-        let committed = commit(shard, committer, within, (offsets, known_since)).await;
+        let committed = commit(shard, committer, txn_context, (offsets, known_since)).await;
         let outcomes = committed.unwrap_or_else(|error| vec![error; count]);
         shard.long_work.pieces().spend(count).await;
         fill_in(&mut response, &outcomes);
@@ -73,8 +73,8 @@ pub(crate) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     Ok(call.respond(&response))
 }
 
-/// Collects the offsets of partitions that exist; their places in the answer are filled in later.
-/// A topic that exists is not told of if no partition of it was named.
+/// Collects the offsets of existing partitions, whose error codes in the response are filled in later. An existing
+/// topic without partitions in the request is left out of the response.
 fn collect_offsets(
     rights: Rights<'_>,
     image: &ClusterImage,
@@ -119,18 +119,18 @@ fn collect_offsets(
 async fn commit(
     shard: &Rc<Shard>,
     committer: Committer,
-    within: Within,
+    txn_context: TransactionContext,
     (offsets, known_since): (Vec<OffsetToCommit>, i64),
 ) -> Result<Vec<ErrorCode>, ErrorCode> {
     if committer.group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
     let place = place_of::<Groups>(shard, &committer.group_id)?;
-    let admission = admit_offsets(shard, place, &within).await;
-    let admission = admission.map_err(in_a_commit)?;
+    let admission = admit_offsets(shard, place, &txn_context).await;
+    let admission = admission.map_err(to_commit_error)?;
     let transaction = Transaction {
-        producer_id: within.producer.id,
-        producer_epoch: within.producer.epoch,
+        producer_id: txn_context.producer.id,
+        producer_epoch: txn_context.producer.epoch,
     };
     let topic = shard
         .image()
@@ -156,11 +156,11 @@ async fn commit(
     shard.ask(place.owner, commit).await
 }
 
-/// Lets the transaction into the group's partition of the internal topic.
+/// Verifies that the transaction includes the group's partition of the offsets topic, or adds it.
 async fn admit_offsets(
     shard: &Rc<Shard>,
     place: Place,
-    within: &Within,
+    txn_context: &TransactionContext,
 ) -> Result<Admission, ErrorCode> {
     let image = shard.image();
     let topic = image
@@ -169,9 +169,9 @@ async fn admit_offsets(
     let entrance = Entrance {
         id: (topic.id, place.index),
         topic: GROUP_OFFSETS_TOPIC.into(),
-        producer: within.producer,
+        producer: txn_context.producer,
     };
-    let (id, client) = (&within.transactional_id, within.client);
+    let (id, client) = (&txn_context.transactional_id, txn_context.client);
     let admitted = admit(shard, id, vec![entrance], client).await;
     admitted
         .into_iter()
@@ -179,8 +179,8 @@ async fn admit_offsets(
         .unwrap_or(Err(ErrorCode::UnknownServerError))
 }
 
-/// What a producer may retry is called by another name here.
-fn in_a_commit(error: ErrorCode) -> ErrorCode {
+/// An offset commit reports this retriable error as `COORDINATOR_NOT_AVAILABLE`.
+fn to_commit_error(error: ErrorCode) -> ErrorCode {
     if error == ErrorCode::NotEnoughReplicas {
         ErrorCode::CoordinatorNotAvailable
     } else {
@@ -188,7 +188,7 @@ fn in_a_commit(error: ErrorCode) -> ErrorCode {
     }
 }
 
-/// Puts the coordinator's outcomes where no error stands yet.
+/// Fills the coordinator's results into the partitions that have no error yet.
 fn fill_in(response: &mut TxnOffsetCommitResponse, outcomes: &[ErrorCode]) {
     let partitions = response.topics.iter_mut();
     let open = partitions

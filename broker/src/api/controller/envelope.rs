@@ -1,7 +1,8 @@
-//! `Envelope` (58), version 0: a client's request that a broker hands on, with the client's name and address. Shell.
+//! `Envelope` (58), version 0: a client's request that a broker forwards with the client's principal and address.
+//! Shell.
 //!
-//! What is wrong with the request inside is said inside. Outside stands what the broker has to act on: a version that is
-//! not known here, a controller that is not active.
+//! Errors of the embedded request go into the embedded response. The envelope's error code is for what the broker
+//! must act on: an unsupported version, or a controller that is not active.
 
 use std::net::IpAddr;
 
@@ -17,16 +18,16 @@ use protocol::messages::envelope_response::EnvelopeResponse;
 use crate::api::{Answer, Call, CloseReason, Outcome};
 use crate::security::principal::{Caller, Principal};
 
-pub(super) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: EnvelopeRequest = call.request()?;
-    let response = match answer_inner(&call, request).await {
+    let response = match handle_embedded(&call, request).await {
         Ok(response) => EnvelopeResponse {
             response_data: Some(response),
             error_code: ErrorCode::None.code(),
         },
         Err(code) => {
             let (peer, name) = (call.connection.peer, code.name());
-            tracing::warn!(%peer, "a request that a broker hands on is refused: {name}");
+            tracing::warn!(%peer, "rejected a request forwarded by a broker: {name}");
             EnvelopeResponse {
                 response_data: None,
                 error_code: code.code(),
@@ -36,7 +37,7 @@ pub(super) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     Ok(call.respond(&response))
 }
 
-async fn answer_inner(call: &Call, request: EnvelopeRequest) -> Result<Bytes, ErrorCode> {
+async fn handle_embedded(call: &Call, request: EnvelopeRequest) -> Result<Bytes, ErrorCode> {
     let caller = caller(&request)?;
     let mut reader = Reader::new(request.request_data);
     let header = RequestHeader::decode(&mut reader).map_err(|_| ErrorCode::InvalidRequest)?;
@@ -47,7 +48,7 @@ async fn answer_inner(call: &Call, request: EnvelopeRequest) -> Result<Bytes, Er
         return Err(ErrorCode::UnsupportedVersion);
     }
     let inner = call.within(caller, key, header, reader.rest());
-    match Box::pin(super::answer(inner)).await {
+    match Box::pin(super::handle(inner)).await {
         Ok(Answer::Ready(Outcome::Respond(response))) => Ok(response.unframed()),
         Err(CloseReason::NoController) => Err(ErrorCode::NotController),
         Ok(_) | Err(_) => Err(ErrorCode::InvalidRequest),
@@ -65,8 +66,8 @@ fn caller(request: &EnvelopeRequest) -> Result<Caller, ErrorCode> {
         .i16()
         .and_then(|version| DefaultPrincipalData::decode(&mut reader, version));
     match principal {
-        Ok(it) => Ok(Caller::new(
-            Principal::new(&it.r#type, &it.name, it.token_authenticated),
+        Ok(data) => Ok(Caller::new(
+            Principal::new(&data.r#type, &data.name, data.token_authenticated),
             address,
         )),
         Err(_) => Err(ErrorCode::PrincipalDeserializationFailure),

@@ -1,7 +1,8 @@
-//! `BrokerHeartbeat` (63): brokers tell that they live, and learn whether they serve. Shell.
+//! `BrokerHeartbeat` (63): a broker reports that it is alive, and learns whether it is fenced. Shell.
 //!
-//! The end of a connection that carried them says more than silence does: if nobody listens at the broker's address
-//! either, its process is dead, and its partitions need not wait for the end of its session.
+//! A closed heartbeat connection is stronger evidence than missed heartbeats. If the broker's address does not
+//! accept connections either, its process is dead, and its partitions can fail over without waiting for the session
+//! timeout.
 
 use std::rc::Rc;
 
@@ -13,7 +14,7 @@ use crate::api::{Call, CloseReason, Outcome};
 use crate::quorum::dead_broker::{self, HeardBroker};
 use crate::shard::Shard;
 
-/// Whether a connection is open by which this broker sends heartbeats.
+/// Whether this broker has an open connection on which it sends heartbeats.
 pub(super) async fn is_connected(shard: &Rc<Shard>, heard: HeardBroker) -> bool {
     for index in 0..shard.mailbox.lanes().shards() {
         let is_here = move |shard: Rc<Shard>| async move {
@@ -30,7 +31,7 @@ pub(super) async fn is_connected(shard: &Rc<Shard>, heard: HeardBroker) -> bool 
     false
 }
 
-pub(super) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: BrokerHeartbeatRequest = call.request()?;
     let broker = HeardBroker {
         id: request.broker_id,
@@ -43,7 +44,7 @@ pub(super) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     Ok(call.respond(&response))
 }
 
-/// The connection by which this broker sent heartbeats has ended.
+/// Starts the check for a dead broker after its heartbeat connection has closed.
 pub(crate) fn look_for(shard: &Shard, heard: HeardBroker) {
     let image = shard.image();
     let broker = image.brokers.get(&heard.id);

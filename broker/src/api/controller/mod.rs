@@ -1,5 +1,5 @@
-//! What the other nodes of the cluster ask of the controller, on the listeners of `controller.listener.names`: the table.
-//! Shell. Brokers follow the metadata log here, register, tell that they live, and hand on what clients ask of them.
+//! The table of the APIs on the listeners of `controller.listener.names`. Shell. Brokers use them to fetch the
+//! metadata log, register, send heartbeats and forward client requests.
 
 mod envelope;
 mod heartbeat;
@@ -34,49 +34,49 @@ use super::{
     sasl, topics,
 };
 use crate::api::admin::forward;
-use crate::api::table::{answer_with, apis};
+use crate::api::table::{apis, call_handler};
 use crate::api::{Answer, Call, CloseReason};
 
 apis! {
-    Fetch => answered forward::<FetchRequest>;
-    SaslHandshake => at_once sasl::handshake;
-    ApiVersions => at_once api_versions::answer;
-    CreateTopics => answered topics::create;
-    DeleteTopics => answered topics::delete;
-    DescribeAcls => answered acls::describe;
-    CreateAcls => answered acls::create;
-    DeleteAcls => answered acls::delete;
-    DescribeConfigs => answered describe::configs;
-    AlterConfigs => answered alter_configs::answer;
-    SaslAuthenticate => at_once sasl::authenticate;
-    CreatePartitions => answered topics::grow;
-    CreateDelegationToken => answered delegation_tokens::create;
-    RenewDelegationToken => answered delegation_tokens::renew;
-    ExpireDelegationToken => answered delegation_tokens::expire;
-    DescribeDelegationToken => at_once delegation_tokens::describe;
-    ElectLeaders => answered forward::<ElectLeadersRequest>;
-    IncrementalAlterConfigs => answered incremental_alter_configs::answer;
-    AlterPartitionReassignments => answered forward::<AlterPartitionReassignmentsRequest>;
-    ListPartitionReassignments => answered forward::<ListPartitionReassignmentsRequest>;
-    AlterClientQuotas => answered forward::<AlterClientQuotasRequest>;
-    DescribeUserScramCredentials => at_once describe::user_scram_credentials;
-    AlterUserScramCredentials => answered forward::<AlterUserScramCredentialsRequest>;
-    Vote => answered forward::<VoteRequest>;
-    BeginQuorumEpoch => answered forward::<BeginQuorumEpochRequest>;
-    EndQuorumEpoch => answered forward::<EndQuorumEpochRequest>;
-    DescribeQuorum => answered forward::<DescribeQuorumRequest>;
-    AlterPartition => answered forward::<AlterPartitionRequest>;
-    UpdateFeatures => answered forward::<UpdateFeaturesRequest>;
-    Envelope => answered envelope::answer;
-    FetchSnapshot => answered forward::<FetchSnapshotRequest>;
-    DescribeCluster => at_once describe::controllers;
-    BrokerRegistration => answered registration::answer;
-    BrokerHeartbeat => answered heartbeat::answer;
-    UnregisterBroker => answered forward::<UnregisterBrokerRequest>;
-    AllocateProducerIds => answered forward::<AllocateProducerIdsRequest>;
-    ControllerRegistration => answered forward::<ControllerRegistrationRequest>;
-    AssignReplicasToDirs => answered forward::<AssignReplicasToDirsRequest>;
-    AddRaftVoter => answered forward::<AddRaftVoterRequest>;
-    RemoveRaftVoter => answered forward::<RemoveRaftVoterRequest>;
-    UpdateRaftVoter => answered forward::<UpdateRaftVoterRequest>;
+    Fetch => sequential forward::<FetchRequest>;
+    SaslHandshake => immediate sasl::handshake;
+    ApiVersions => immediate api_versions::handle;
+    CreateTopics => sequential topics::create;
+    DeleteTopics => sequential topics::delete;
+    DescribeAcls => sequential acls::describe;
+    CreateAcls => sequential acls::create;
+    DeleteAcls => sequential acls::delete;
+    DescribeConfigs => sequential describe::configs;
+    AlterConfigs => sequential alter_configs::handle;
+    SaslAuthenticate => immediate sasl::authenticate;
+    CreatePartitions => sequential topics::grow;
+    CreateDelegationToken => sequential delegation_tokens::create;
+    RenewDelegationToken => sequential delegation_tokens::renew;
+    ExpireDelegationToken => sequential delegation_tokens::expire;
+    DescribeDelegationToken => immediate delegation_tokens::describe;
+    ElectLeaders => sequential forward::<ElectLeadersRequest>;
+    IncrementalAlterConfigs => sequential incremental_alter_configs::handle;
+    AlterPartitionReassignments => sequential forward::<AlterPartitionReassignmentsRequest>;
+    ListPartitionReassignments => sequential forward::<ListPartitionReassignmentsRequest>;
+    AlterClientQuotas => sequential forward::<AlterClientQuotasRequest>;
+    DescribeUserScramCredentials => immediate describe::user_scram_credentials;
+    AlterUserScramCredentials => sequential forward::<AlterUserScramCredentialsRequest>;
+    Vote => sequential forward::<VoteRequest>;
+    BeginQuorumEpoch => sequential forward::<BeginQuorumEpochRequest>;
+    EndQuorumEpoch => sequential forward::<EndQuorumEpochRequest>;
+    DescribeQuorum => sequential forward::<DescribeQuorumRequest>;
+    AlterPartition => sequential forward::<AlterPartitionRequest>;
+    UpdateFeatures => sequential forward::<UpdateFeaturesRequest>;
+    Envelope => sequential envelope::handle;
+    FetchSnapshot => sequential forward::<FetchSnapshotRequest>;
+    DescribeCluster => immediate describe::controllers;
+    BrokerRegistration => sequential registration::handle;
+    BrokerHeartbeat => sequential heartbeat::handle;
+    UnregisterBroker => sequential forward::<UnregisterBrokerRequest>;
+    AllocateProducerIds => sequential forward::<AllocateProducerIdsRequest>;
+    ControllerRegistration => sequential forward::<ControllerRegistrationRequest>;
+    AssignReplicasToDirs => sequential forward::<AssignReplicasToDirsRequest>;
+    AddRaftVoter => sequential forward::<AddRaftVoterRequest>;
+    RemoveRaftVoter => sequential forward::<RemoveRaftVoterRequest>;
+    UpdateRaftVoter => sequential forward::<UpdateRaftVoterRequest>;
 }

@@ -1,7 +1,8 @@
-//! `BrokerRegistration` (62): a broker that starts. Shell.
+//! `BrokerRegistration` (62): a broker registers at startup. Shell.
 //!
-//! One that was killed comes back before its session is over. As its directory has one owner at a time and its former
-//! connection has ended, the former process is dead: others take over its partitions, and it need not wait to come in.
+//! A killed broker may restart before its session expires. A log directory has one owner at a time, so if the
+//! previous connection has closed too, the previous process is dead. Its partitions then fail over, and the new
+//! process can register without waiting.
 
 use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
 
@@ -11,15 +12,15 @@ use crate::api::{Call, CloseReason, Outcome};
 use crate::metadata::image::BrokerImage;
 use crate::quorum::dead_broker::{HeardBroker, last_heartbeat};
 
-pub(super) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
+pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: BrokerRegistrationRequest = call.request()?;
     let shard = &call.connection.shard;
     let image = shard.image();
-    let former = image.brokers.get(&request.broker_id);
-    if let Some(former) = former.filter(|former| has_its_directories(&request, former)) {
+    let previous = image.brokers.get(&request.broker_id);
+    if let Some(previous) = previous.filter(|previous| has_same_directories(&request, previous)) {
         let heard = HeardBroker {
-            id: former.id,
-            epoch: former.epoch,
+            id: previous.id,
+            epoch: previous.epoch,
         };
         if !is_connected(shard, heard).await {
             let last = last_heartbeat(heard);
@@ -29,9 +30,9 @@ pub(super) async fn answer(call: Call) -> Result<Outcome, CloseReason> {
     forward::<BrokerRegistrationRequest>(call).await
 }
 
-fn has_its_directories(request: &BrokerRegistrationRequest, former: &BrokerImage) -> bool {
-    let is_asked = |id| request.log_dirs.contains(id);
-    request.incarnation_id != former.incarnation_id
-        && !former.log_dirs.is_empty()
-        && former.log_dirs.iter().all(is_asked)
+fn has_same_directories(request: &BrokerRegistrationRequest, previous: &BrokerImage) -> bool {
+    let is_in_request = |id| request.log_dirs.contains(id);
+    request.incarnation_id != previous.incarnation_id
+        && !previous.log_dirs.is_empty()
+        && previous.log_dirs.iter().all(is_in_request)
 }

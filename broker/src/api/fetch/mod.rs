@@ -1,8 +1,8 @@
-//! `Fetch` (1), versions 4-18: batches from the offsets asked for, for consumers and for followers. Shell.
+//! `Fetch` (1), versions 4-18: returns batches from the requested offsets to consumers and followers. Shell.
 //!
-//! Third step of the fetch walk. One hop for each owning shard reads what is there; when that is
-//! less than `min_bytes`, the fetch waits for a high watermark to rise or its time to pass, and
-//! reads again. What comes back are slices of memory and ranges of files; nothing is copied here.
+//! This is the third step of the fetch path. One hop to each owning shard reads the available data. If that is less
+//! than `min_bytes`, the fetch waits until a high watermark advances or `max_wait_ms` passes, and reads again. The
+//! result consists of memory slices and file ranges; nothing is copied here.
 
 mod read;
 
@@ -30,35 +30,37 @@ use crate::partition::watches::{self, Awaited};
 use crate::partition::{Bounds, Isolation};
 use crate::replication::leader::{self, Follower};
 use crate::shard::Shard;
-use crate::shard::fetch_sessions::{Answered, PartitionKey, SessionFetch, SessionRequest, Wanted};
+use crate::shard::fetch_sessions::{
+    PartitionKey, ReportedState, SessionFetch, SessionRequest, Wanted,
+};
 use crate::shard::owners::{by_owner, on_owners};
 
 const TOPIC_IDS_FROM_VERSION: i16 = 13;
-/// From this version on a consumer may read from a replica that follows (KIP-392).
+/// From this version on a consumer may fetch from a follower (KIP-392).
 const FOLLOWERS_FROM_VERSION: i16 = 11;
-/// What a response has of a partition beside its records, about.
-const ANSWERED_BYTES: usize = 40;
-/// What a fetch that waits holds for each partition.
+/// The approximate size of a partition in a response, without its records.
+const PARTITION_RESPONSE_BYTES: usize = 40;
+/// The memory that a waiting fetch holds for each partition.
 const PARTITION_BYTES: usize = 192;
-/// A fetch of more partitions does not wait longer than this, whatever it asks for, so that the
-/// memory of those that wait is bounded.
+/// A fetch of more partitions waits at most `WAIT_FOR_MANY_MAX`, whatever its `max_wait_ms`. This bounds the memory
+/// of waiting fetches.
 const PARTITIONS_MANY: usize = 4096;
 const WAIT_FOR_MANY_MAX: Duration = Duration::from_millis(500);
 
-/// A fetch while it is served.
+/// A fetch in progress.
 struct Fetch {
     reader: Reader,
     bytes_min: usize,
     bytes_max: usize,
     deadline: Duration,
     session: SessionFetch,
-    /// The partitions that can be read, by owner; the others are in `unreadable`.
+    /// The readable partitions, grouped by owning shard. The others are in `unreadable`.
     reads: Vec<(usize, Arc<[Read]>)>,
     unreadable: Vec<(usize, ErrorCode)>,
 }
 
-/// Begins the fetch; the answer comes when there is enough, or the time is up.
-pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
+/// Starts the fetch. The response completes when `min_bytes` are available or `max_wait_ms` has passed.
+pub(crate) async fn handle(mut call: Call) -> Result<Answer, CloseReason> {
     let version = call.header.api_version;
     let request = FetchRequest::parse(call.body.clone(), version);
     let request = request.map_err(|error| call.malformed(error))?;
@@ -70,14 +72,14 @@ pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
     } else {
         call.connection.classifier.note_client();
     }
-    call.connection.taken.update(|it| Taken {
+    call.connection.taken.update(|taken| Taken {
         is_of_follower: is_follower,
         wait_ms: request.max_wait_ms.unsigned_abs(),
-        ..it
+        ..taken
     });
     let allowance = call.fetch_allowance();
     if allowance.is_none() && request.session_epoch <= 0 {
-        return Ok(Answer::Ready(refused(&call, ErrorCode::None))); // it begins its session after the rest
+        return Ok(Answer::Ready(error_response(&call, ErrorCode::None))); // the client creates its session after the throttle
     }
     let begun = shard.fetches.sessions.borrow_mut().begin(
         session_request(&call, &request, is_follower),
@@ -85,7 +87,7 @@ pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
     );
     let session = match begun {
         Ok(session) => session,
-        Err(error) => return Ok(Answer::Ready(refused(&call, error))),
+        Err(error) => return Ok(Answer::Ready(error_response(&call, error))),
     };
     let Some(allowance) = allowance else {
         let empty = FetchResponse::new(ErrorCode::None, session.session_id);
@@ -98,14 +100,14 @@ pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
     if let Some(error) = refusal
         && !fetch.reads.is_empty()
     {
-        return Ok(Answer::Ready(refuse_all(&call, &request, error)));
+        return Ok(Answer::Ready(fail_all_partitions(&call, &request, error)));
     }
     let partitions = fetch.session.partitions.len();
     if partitions > PARTITIONS_MANY {
         fetch.deadline = fetch.deadline.min(clock::monotonic() + WAIT_FOR_MANY_MAX);
     }
     drop(request);
-    call.let_go_of_body();
+    call.release_body();
     let outcome = async move {
         let found = fetch.read_enough(&shard, &call.connection).await;
         fetch.respond(&shard, &call, found)
@@ -116,7 +118,7 @@ pub(crate) async fn answer(mut call: Call) -> Result<Answer, CloseReason> {
     })
 }
 
-/// Who fetches, and why he may not.
+/// Classifies the fetch as a consumer's or a follower's. Also returns an error for an unknown isolation level.
 fn reader_of(shard: &Shard, request: &FetchRequest, version: i16) -> (Reader, Option<ErrorCode>) {
     let follower = (request.replica_id >= 0).then_some(Follower {
         id: request.replica_id,
@@ -130,14 +132,14 @@ fn reader_of(shard: &Shard, request: &FetchRequest, version: i16) -> (Reader, Op
         isolation: isolation.unwrap_or(Isolation::ReadUncommitted),
         follower,
         reads_followers: follower.is_none() && version >= FOLLOWERS_FROM_VERSION,
-        beside: broker_beside(shard, &request.rack_id),
-        is_first_look: true,
+        beside: broker_in_rack(shard, &request.rack_id),
+        is_first_read: true,
     };
     (reader, isolation.err())
 }
 
-/// A broker in the rack of a consumer that is to read there.
-fn broker_beside(shard: &Shard, rack: &str) -> Option<i32> {
+/// Returns a broker in the consumer's rack, if rack-aware replica selection is enabled.
+fn broker_in_rack(shard: &Shard, rack: &str) -> Option<i32> {
     if rack.is_empty() || !shard.settings.replication.finds_replica_in_rack {
         return None;
     }
@@ -147,30 +149,31 @@ fn broker_beside(shard: &Shard, rack: &str) -> Option<i32> {
     beside.map(|broker| broker.id)
 }
 
-fn refused(call: &Call, error: ErrorCode) -> Outcome {
+fn error_response(call: &Call, error: ErrorCode) -> Outcome {
     send(call, FetchResponse::new(error, 0), Vec::new())
 }
 
-/// Old versions have no error of the whole response; newer ones have nothing else then.
-fn refuse_all(call: &Call, request: &FetchRequest, error: ErrorCode) -> Outcome {
+/// Fails the whole fetch. Old versions have no top-level error, so each partition carries it. Newer versions return
+/// only the top-level error.
+fn fail_all_partitions(call: &Call, request: &FetchRequest, error: ErrorCode) -> Outcome {
     if call.header.api_version >= TOPIC_IDS_FROM_VERSION {
-        return refused(call, error);
+        return error_response(call, error);
     }
     let mut response = FetchResponse::new(error, 0);
     for span in &request.topics {
         response.begin_topic(span.topic.clone());
         for partition in &request.partitions[span.partitions()] {
-            response.push(not_asked(partition.partition, error));
+            response.push(rejected_partition(partition.partition, error));
         }
     }
     let slices = request.partitions.iter().map(|_| LogSlice::default());
     send(call, response, slices.collect())
 }
 
-/// The answer for a partition that is refused without a look at its log.
-fn not_asked(partition: i32, error: ErrorCode) -> FetchOutcome {
+/// The response for a partition that is rejected without reading its log.
+fn rejected_partition(partition: i32, error: ErrorCode) -> FetchOutcome {
     FetchOutcome {
-        // as Kafka has it then
+        // Kafka returns an empty list, not null, in this case.
         aborted_transactions: Some(Vec::new()),
         ..FetchOutcome::failed(partition, error)
     }
@@ -211,7 +214,8 @@ fn session_request(call: &Call, request: &FetchRequest, is_follower: bool) -> Se
 }
 
 impl Fetch {
-    /// `is_follower`: it says so, and has the right to. Rights are checked with every fetch, as a session may last for days.
+    /// `is_follower`: the request has a replica id and is authorized for `ClusterAction`. ACLs are checked on every
+    /// fetch, because a session may last for days.
     fn new(
         call: &Call,
         request: &FetchRequest,
@@ -245,13 +249,13 @@ impl Fetch {
                         .resolve(&call.connection.granted, &image, named, Operation::Read)
                 }
             };
-            for (asked, place) in of_topic.iter().zip(&mut places) {
-                match topic.and_then(|topic| id_in(topic, asked.key.partition)) {
+            for (requested, place) in of_topic.iter().zip(&mut places) {
+                match topic.and_then(|topic| id_in(topic, requested.key.partition)) {
                     Ok(id) => reads.push(Read {
                         place,
                         id,
-                        wanted: asked.wanted,
-                        told: asked.told,
+                        wanted: requested.wanted,
+                        told: requested.told,
                     }),
                     Err(error) => fetch.unreadable.push((place, error)),
                 }
@@ -262,12 +266,13 @@ impl Fetch {
         fetch
     }
 
-    /// Reads until there is enough, something failed, the time is up, or nobody waits any more.
+    /// Reads until there is enough data, a partition fails, the deadline passes, or the connection or the broker
+    /// stops.
     async fn read_enough(&self, shard: &Rc<Shard>, connection: &Connection) -> Vec<Found> {
         let mut reader = self.reader;
         loop {
             let found = self.limited(self.read_all(shard, reader).await);
-            reader.is_first_look = false;
+            reader.is_first_read = false;
             let now = clock::monotonic();
             let over = connection.has_ended() || shard.stop.is_requested();
             if over || self.is_enough(&found) || now >= self.deadline {
@@ -278,26 +283,26 @@ impl Fetch {
         }
     }
 
-    /// Reads every partition at its owner. One that the client has read to its end does not come back, unless
-    /// there is news of it: most do not, for a consumer that keeps up.
+    /// Reads every partition on its owning shard. A partition that the client has read to its end is omitted unless
+    /// it has changed. For a consumer that keeps up, that is most of them.
     async fn read_all(&self, shard: &Rc<Shard>, reader: Reader) -> Vec<Found> {
         let bytes_max = self.bytes_max;
         let read_here = move |owner, reads| read_here(owner, reads, bytes_max, reader);
         on_owners(shard, self.reads.iter().cloned(), read_here).await
     }
 
-    /// What may bring more than was found, by owner.
+    /// The offsets to watch for new data, grouped by owning shard.
     fn awaited(&self, found: &[Found]) -> Vec<(usize, Vec<Awaited>)> {
         let awaited = |read: &Read| {
             let place = found.binary_search_by_key(&read.place, |found| found.read.place);
             Awaited {
                 id: read.id,
                 offset: match place {
-                    Ok(place) if matches!(found[place].result, Ok(Records::OnTheirWay)) => {
+                    Ok(place) if matches!(found[place].result, Ok(Records::RemotePending)) => {
                         read.wanted.fetch_offset
                     }
                     Ok(place) => found[place].bounds.readable_end(self.reader.isolation),
-                    Err(_) => read.wanted.fetch_offset, // it has been read to its end before
+                    Err(_) => read.wanted.fetch_offset, // the client is already at the end
                 },
                 isolation: self.reader.isolation,
             }
@@ -308,20 +313,21 @@ impl Fetch {
             .collect()
     }
 
-    /// An error or a divergence is told at once, as in Kafka.
+    /// Whether to respond now. An error or a diverging epoch is returned immediately, as in Kafka.
     fn is_enough(&self, found: &[Found]) -> bool {
         let mut bytes = 0;
         for found in found {
             match &found.result {
                 Ok(Records::Slice(slice) | Records::Committed(slice, _)) => bytes += slice.bytes,
-                Ok(Records::OnTheirWay) => {}
-                Ok(Records::Diverging(_) | Records::Nearer(_)) | Err(_) => return true,
+                Ok(Records::RemotePending) => {}
+                Ok(Records::Diverging(_) | Records::PreferredReplica(_)) | Err(_) => return true,
             }
         }
         bytes >= self.bytes_min || !self.unreadable.is_empty() || self.reads.is_empty()
     }
 
-    /// `max_bytes` over all partitions, in their order: the first records always go out (KIP-74).
+    /// Applies `max_bytes` across the partitions in order. The first records are returned even if they exceed it
+    /// (KIP-74).
     fn limited(&self, mut all: Vec<Found>) -> Vec<Found> {
         all.sort_unstable_by_key(|found| found.read.place);
         let mut taken = 0;
@@ -341,7 +347,7 @@ impl Fetch {
 
     fn respond(&self, shard: &Shard, call: &Call, found: Vec<Found>) -> Outcome {
         let mut outcomes: Vec<(usize, FetchOutcome, LogSlice)> = Vec::new();
-        // the limits may have taken what was news
+        // Filter again: the size limits may have removed the only change of a partition.
         for mut found in found.into_iter().filter(Found::has_changed) {
             let place = found.read.place;
             self.tell(shard, place, found.answered());
@@ -364,10 +370,10 @@ impl Fetch {
             outcomes.push((place, outcome, slice));
         }
         for &(place, error) in &self.unreadable {
-            self.tell(shard, place, Answered::FAILED);
+            self.tell(shard, place, ReportedState::FAILED);
             shard.meters.borrow_mut().failed(call.key, None, error);
             let partition = self.session.partitions[place].key.partition;
-            let outcome = not_asked(partition, error);
+            let outcome = rejected_partition(partition, error);
             outcomes.push((place, outcome, LogSlice::default()));
         }
         outcomes.sort_unstable_by_key(|(place, ..)| *place);
@@ -386,7 +392,7 @@ impl Fetch {
         send(call, response, slices)
     }
 
-    fn tell(&self, shard: &Shard, place: usize, answered: Answered) {
+    fn tell(&self, shard: &Shard, place: usize, answered: ReportedState) {
         let (id, key) = (self.session.session_id, &self.session.partitions[place].key);
         shard.fetches.sessions.borrow_mut().tell(id, key, answered);
     }
@@ -414,16 +420,16 @@ impl Fetch {
             Ok(Records::Committed(slice, aborted)) => {
                 outcome.records_bytes = slice.bytes;
                 if !slice.is_empty() {
-                    outcome.aborted_transactions = Some(on_the_wire(&aborted));
+                    outcome.aborted_transactions = Some(to_wire_format(&aborted));
                 }
                 (outcome, slice)
             }
-            Ok(Records::OnTheirWay) => (outcome, LogSlice::default()),
+            Ok(Records::RemotePending) => (outcome, LogSlice::default()),
             Ok(Records::Diverging(end)) => {
                 outcome.diverging_epoch = Some(end);
                 (outcome, LogSlice::default())
             }
-            Ok(Records::Nearer(replica)) => {
+            Ok(Records::PreferredReplica(replica)) => {
                 outcome.preferred_read_replica = replica;
                 (outcome, LogSlice::default())
             }
@@ -436,18 +442,18 @@ impl Fetch {
     }
 }
 
-/// A partition that has a leader.
+/// Returns the id of the partition, or an error if it does not exist or has no leader.
 fn id_in(topic: &TopicImage, partition: i32) -> Result<PartitionId, ErrorCode> {
-    let placed = topic
+    let partition_state = topic
         .partition(partition)
         .ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    if placed.leader < 0 {
+    if partition_state.leader < 0 {
         return Err(ErrorCode::NotLeaderOrFollower);
     }
     Ok((topic.id, partition))
 }
 
-fn on_the_wire(aborted: &[AbortedTransaction]) -> Vec<protocol::fetch::AbortedTransaction> {
+fn to_wire_format(aborted: &[AbortedTransaction]) -> Vec<protocol::fetch::AbortedTransaction> {
     let wire = |aborted: &AbortedTransaction| protocol::fetch::AbortedTransaction {
         producer_id: aborted.producer_id,
         first_offset: aborted.first_offset,
@@ -455,9 +461,11 @@ fn on_the_wire(aborted: &[AbortedTransaction]) -> Vec<protocol::fetch::AbortedTr
     aborted.iter().map(wire).collect()
 }
 
-/// The response, with each partition's records between the pieces that surround them.
+/// Builds the response by interleaving each partition's records with the encoded fields around them.
 fn send(call: &Call, mut response: FetchResponse, slices: Vec<LogSlice>) -> Outcome {
-    call.count_fetched(|| response.records_bytes() + response.partitions().len() * ANSWERED_BYTES);
+    call.count_fetched(|| {
+        response.records_bytes() + response.partitions().len() * PARTITION_RESPONSE_BYTES
+    });
     response.throttle_time_ms = call.throttle_time_ms();
     let frame = response.to_frame(call.header.correlation_id, call.header.api_version);
     let mut slices: Vec<_> = slices.into_iter().map(Some).collect();

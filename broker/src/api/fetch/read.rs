@@ -1,4 +1,4 @@
-//! What the owners of a fetch's partitions find there, for consumers and for followers. Shell.
+//! Reads the partitions of a consumer's or follower's fetch on the shards that own them. Shell.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -16,16 +16,16 @@ use crate::partition::{Bounds, Isolation, Partition};
 use crate::replication::leader::{self, Follower};
 use crate::replication::throttle::Reservation;
 use crate::shard::Shard;
-use crate::shard::fetch_sessions::{Answered, SentBounds, Wanted};
+use crate::shard::fetch_sessions::{ReportedState, SentBounds, Wanted};
 use crate::tiering::fetches;
 
-/// Partitions read in a row before other tasks of the core have their turn.
+/// The number of partitions read before yielding to the shard's other tasks.
 const READS_IN_A_ROW: usize = 128;
-/// Partitions of a fetch that are read from the disk together. One after the other, a consumer that fell behind would
-/// never catch up with producers that keep the disk busy.
+/// The number of partitions of a fetch that are read from disk concurrently. With serial reads, a lagging consumer
+/// would never catch up with producers that keep the disk busy.
 const DISK_READS_AT_ONCE: usize = 8;
 
-/// What is told beside an error.
+/// The offsets that are returned with an error.
 const NO_BOUNDS: Bounds = Bounds {
     high_watermark: -1,
     last_stable_offset: -1,
@@ -33,51 +33,53 @@ const NO_BOUNDS: Bounds = Bounds {
     log_end_offset: -1,
 };
 
-/// Who fetches, which decides how far he may read and from whom.
+/// The kind of fetcher, which determines how far it may read and from which replica.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Reader {
     pub(super) isolation: Isolation,
-    /// None: a consumer.
+    /// `None` for a consumer.
     pub(super) follower: Option<Follower>,
-    /// Also from a replica that does not lead.
+    /// Whether it may fetch from a follower.
     pub(super) reads_followers: bool,
-    /// A consumer that is to read in its own rack, where this broker is too.
+    /// A broker in the consumer's rack, if the consumer should read from that rack.
     pub(super) beside: Option<i32>,
-    /// A fetch that waits looks several times; only the first look tells how far a follower is.
-    pub(super) is_first_look: bool,
+    /// A delayed fetch reads several times. Only the first read updates the follower's position.
+    pub(super) is_first_read: bool,
 }
 
-/// One partition to read, for its owner.
+/// One partition for its owning shard to read.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Read {
-    /// Place in the fetch.
+    /// The index of the partition in the fetch.
     pub(super) place: usize,
     pub(super) id: PartitionId,
     pub(super) wanted: Wanted,
-    /// What the client knows already.
+    /// The offsets that the session last sent to the client.
     pub(super) told: SentBounds,
 }
 
-/// What the owner found.
+/// The result of reading one partition.
 #[derive(Debug)]
 pub(super) struct Found {
     pub(super) read: Read,
     pub(super) bounds: Bounds,
     pub(super) result: Result<Records, ErrorCode>,
-    /// Of the leader's replication throttle.
+    /// The bytes reserved from the leader's replication throttle.
     pub(super) reservation: Option<Reservation>,
 }
 
 impl Found {
-    /// What a response would say of it.
-    pub(super) fn answered(&self) -> Answered {
+    /// The state that a response would report for this partition.
+    pub(super) fn answered(&self) -> ReportedState {
         match &self.result {
             Ok(Records::Slice(slice) | Records::Committed(slice, _)) => {
-                Answered::new(self.bounds, !slice.is_empty())
+                ReportedState::new(self.bounds, !slice.is_empty())
             }
-            Ok(Records::OnTheirWay) => Answered::new(self.bounds, false),
-            // told whatever the session knows
-            Ok(Records::Diverging(_) | Records::Nearer(_)) | Err(_) => Answered::FAILED,
+            Ok(Records::RemotePending) => ReportedState::new(self.bounds, false),
+            // These are always sent, whatever the session has cached.
+            Ok(Records::Diverging(_) | Records::PreferredReplica(_)) | Err(_) => {
+                ReportedState::FAILED
+            }
         }
     }
 
@@ -85,8 +87,8 @@ impl Found {
         self.answered().has_changed(self.read.told)
     }
 
-    /// Nothing, when the client has read the partition to its end and there is no news of it.
-    fn worth_telling(self, isolation: Isolation) -> Option<Self> {
+    /// Returns `None` if the client has read the partition to its end and nothing has changed.
+    fn if_needed_in_response(self, isolation: Isolation) -> Option<Self> {
         let at_end = self.read.wanted.fetch_offset == self.bounds.readable_end(isolation);
         (!at_end || self.has_changed()).then_some(self)
     }
@@ -94,7 +96,8 @@ impl Found {
     pub(super) fn bytes(&self) -> usize {
         match &self.result {
             Ok(Records::Slice(slice) | Records::Committed(slice, _)) => slice.bytes,
-            Ok(Records::Diverging(_) | Records::Nearer(_) | Records::OnTheirWay) | Err(_) => 0,
+            Ok(Records::Diverging(_) | Records::PreferredReplica(_) | Records::RemotePending)
+            | Err(_) => 0,
         }
     }
 }
@@ -106,22 +109,22 @@ pub(super) enum Records {
     Committed(LogSlice, Vec<AbortedTransaction>),
     /// The client's log is not a prefix of ours (KIP-595): it must truncate.
     Diverging(EpochEndOffset),
-    /// This replica is nearer to the consumer (KIP-392).
-    Nearer(i32),
-    /// They are being read from the remote tier.
-    OnTheirWay,
+    /// The preferred read replica for the consumer (KIP-392).
+    PreferredReplica(i32),
+    /// The records are still being read from remote storage.
+    RemotePending,
 }
 
-/// What one partition may still add to a fetch.
+/// How much one partition may still add to a fetch.
 #[derive(Debug, Clone, Copy)]
 struct Limit {
     room: usize,
-    /// Nothing was read before: a batch comes whatever its size (KIP-74).
+    /// No records have been read yet, so one batch is returned whatever its size (KIP-74).
     first: bool,
 }
 
 impl Limit {
-    /// The most that a partition adds.
+    /// The maximum number of bytes for this partition.
     fn bytes(self, wanted: Wanted) -> usize {
         usize::try_from(wanted.bytes_max)
             .unwrap_or(0)
@@ -129,7 +132,7 @@ impl Limit {
     }
 }
 
-/// Runs on the owner.
+/// Reads the partitions of one shard. Runs on that shard.
 pub(super) async fn read_here(
     shard: Rc<Shard>,
     reads: Arc<[Read]>,
@@ -150,7 +153,7 @@ pub(super) async fn read_here(
         };
         let found = find(Rc::clone(&shard), *read, limit, reader);
         if taken > 0 && is_on_disk(&shard, read) {
-            taken += limit.bytes(read.wanted); // as much may come
+            taken += limit.bytes(read.wanted); // assume that the read reaches its limit
             from_disk.push_back(tasks::spawn(found));
             if from_disk.len() < DISK_READS_AT_ONCE {
                 continue;
@@ -158,16 +161,16 @@ pub(super) async fn read_here(
         } else {
             let found = found.await;
             taken += found.bytes();
-            all.extend(found.worth_telling(isolation));
+            all.extend(found.if_needed_in_response(isolation));
         }
         if from_disk.len() == DISK_READS_AT_ONCE
             && let Some(oldest) = from_disk.pop_front()
         {
-            all.extend(oldest.await.worth_telling(isolation));
+            all.extend(oldest.await.if_needed_in_response(isolation));
         }
     }
     for found in from_disk {
-        all.extend(found.await.worth_telling(isolation));
+        all.extend(found.await.if_needed_in_response(isolation));
     }
     all
 }
@@ -191,10 +194,10 @@ async fn find(shard: Rc<Shard>, read: Read, limit: Limit, reader: Reader) -> Fou
         }
         Err(error) => Err(error),
     };
-    // with this one a follower learns where the log starts
+    // Errors carry no offsets, except this one: the follower needs the log start offset.
     if result
         .as_ref()
-        .is_err_and(|it| *it != ErrorCode::OffsetMovedToTieredStorage)
+        .is_err_and(|error| *error != ErrorCode::OffsetMovedToTieredStorage)
     {
         bounds = NO_BOUNDS;
     }
@@ -222,7 +225,7 @@ async fn read_for(
         if let Some(beside) = reader.beside
             && let Some(nearer) = leader::replica_in_rack(shard, partition, beside, offset)
         {
-            return Ok(Records::Nearer(nearer));
+            return Ok(Records::PreferredReplica(nearer));
         }
         return read_partition(shard, partition, read.wanted, limit, reader.isolation).await;
     };
@@ -255,7 +258,7 @@ async fn read_for(
     {
         return Ok(Records::Diverging(start));
     }
-    if reader.is_first_look {
+    if reader.is_first_read {
         let offsets = (read.wanted.log_start_offset, offset);
         leader::fetched(shard, read.id, partition, follower, offsets);
     }
@@ -274,10 +277,10 @@ async fn read_partition(
         return Ok(Records::Diverging(end));
     }
     if wanted.fetch_offset == partition.readable_end(isolation).get() {
-        return Ok(Records::Slice(LogSlice::default())); // so it is with most partitions of a fetch
+        return Ok(Records::Slice(LogSlice::default())); // the case for most partitions of a fetch
     }
     let found = read_local(partition, wanted, limit, isolation).await;
-    // asked afterwards: the segment may have left the disk meanwhile
+    // Checked after the read, because the local segment may have been deleted meanwhile.
     if !partition.log().is_remote(wanted.fetch_offset) {
         return found;
     }
@@ -292,7 +295,7 @@ async fn read_partition(
         bytes_max,
         isolation,
     ) else {
-        return Ok(Records::OnTheirWay);
+        return Ok(Records::RemotePending);
     };
     let (batches, aborted) = piece?;
     let slice = fetches::slice(&batches, limit.bytes(wanted), limit.first);

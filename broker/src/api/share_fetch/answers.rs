@@ -1,4 +1,5 @@
-//! The answers to `ShareFetch` and `ShareAcknowledge`: partitions by topic, and where those are led that are not led here. Pure.
+//! Builds `ShareFetch` and `ShareAcknowledge` responses: groups partitions by topic, and adds leader hints for
+//! those led by other brokers. Pure.
 
 use std::collections::BTreeMap;
 
@@ -31,8 +32,9 @@ fn leader_hint(
     is_reachable.then_some((partition.leader, partition.leader_epoch))
 }
 
-/// Both answers have the same fields around their partitions, which come in the order of their ids, each with its errors.
-macro_rules! answer {
+/// Builds either response; both have the same fields around their partitions. `$partitions` must be sorted by id,
+/// each with its errors.
+macro_rules! build_response {
     ($api:ident::{$response:ident, $topic:ident}, $call:expr, $rules:expr, $partitions:expr) => {{
         let image = $call.connection.shard.image();
         let listener = $call.describe_context().listener;
@@ -91,7 +93,7 @@ pub(super) fn of_acknowledge(
             },
         )
     });
-    answer!(acknowledge::{ShareAcknowledgeResponse, ShareAcknowledgeTopicResponse}, call, rules, partitions)
+    build_response!(acknowledge::{ShareAcknowledgeResponse, ShareAcknowledgeTopicResponse}, call, rules, partitions)
 }
 
 pub(super) fn of_fetch(
@@ -127,7 +129,7 @@ pub(super) fn of_fetch(
         };
         (id, [error, acknowledged], partition)
     });
-    answer!(fetch::{ShareFetchResponse, ShareFetchableTopicResponse}, call, rules, partitions)
+    build_response!(fetch::{ShareFetchResponse, ShareFetchableTopicResponse}, call, rules, partitions)
 }
 
 fn text(error: ErrorCode) -> Option<String> {

@@ -1,7 +1,8 @@
-//! `ShareFetch` (78) and `ShareAcknowledge` (79), versions 1-2: a member acknowledges records, and the first gives it more.
-//! Shell.
+//! `ShareFetch` (78) and `ShareAcknowledge` (79), versions 1-2: a member acknowledges records and, with
+//! `ShareFetch`, acquires more. Shell.
 //!
-//! Acknowledgements count before the fetch looks, and are written while it does; the answer waits for both.
+//! Acknowledgements take effect before the fetch reads, and are persisted while it does. The response waits for
+//! both.
 
 mod answers;
 
@@ -28,77 +29,88 @@ use crate::share::window::{Appetite, Holder};
 
 const BATCH_OPTIMIZED: i8 = 0;
 const RECORD_LIMIT: i8 = 1;
-/// Partitions that do not exist here, or not yet, and that a session remembers.
+/// The maximum number of unknown partitions that a session keeps. They may not exist on this broker yet.
 const UNKNOWN_MAX: usize = 1_000;
-/// What a request that waits holds for each of its bytes, at most.
+/// An upper bound on the memory of a waiting request, as a multiple of its encoded size.
 const HELD_FACTOR: usize = 24;
 
-/// What a request says of each partition for which it acknowledges something.
-type Said = BTreeMap<PartitionId, Result<Acknowledgements, ErrorCode>>;
+/// The acknowledgements of a request, by partition.
+type AcksByPartition = BTreeMap<PartitionId, Result<Acknowledgements, ErrorCode>>;
 
-/// Both requests have them in the same fields.
-macro_rules! said {
+/// Extracts the acknowledgements. Both requests have them in the same fields.
+macro_rules! acks {
     ($request:expr) => {{
-        let mut said = Said::new();
+        let mut acks = AcksByPartition::new();
         for topic in &$request.topics {
             for partition in &topic.partitions {
                 let batches = partition.acknowledgement_batches.iter();
-                let batches =
-                    batches.map(|it| (it.first_offset, it.last_offset, &*it.acknowledge_types));
+                let batches = batches.map(|batch| {
+                    (
+                        batch.first_offset,
+                        batch.last_offset,
+                        &*batch.acknowledge_types,
+                    )
+                });
                 let read = acknowledgement::read(batches, $request.is_renew_ack);
-                said.insert((topic.topic_id, partition.partition_index), read);
+                acks.insert((topic.topic_id, partition.partition_index), read);
             }
         }
-        said
+        acks
     }};
 }
 
-/// A request that its session has taken.
-struct Entered {
+/// A request that its share session has accepted.
+struct SessionRequest {
     group: Arc<str>,
     holder: Holder,
     rules: DeliveryRules,
-    /// Whose session ends with this request.
+    /// The key of the session, if this request closes it.
     closed: Option<Whose>,
 }
 
 pub(super) async fn acknowledge(mut call: Call) -> Result<Answer, CloseReason> {
     let request: ShareAcknowledgeRequest = call.request()?;
-    let entered = whose(
+    let entered = session_key(
         &call,
         request.group_id.as_deref(),
         request.member_id.as_deref(),
     )
-    .and_then(|whose| match request.share_session_epoch {
+    .and_then(|session_key| match request.share_session_epoch {
         FIRST_EPOCH => Err(ErrorCode::InvalidShareSessionEpoch),
-        epoch => enter(&call, &whose, epoch, |_| ()),
+        epoch => enter(&call, &session_key, epoch, |_| ()),
     });
-    let (entered, said) = match entered {
-        Ok(entered) => (entered, said!(request)),
+    let (entered, acks) = match entered {
+        Ok(entered) => (entered, acks!(request)),
         Err(error) => return Ok(Answer::Ready(call.respond(&request.denied(error)))),
     };
-    Ok(pending(call.let_go_for(HELD_FACTOR), async move {
-        let (acknowledged, _) = entered.serve(&call, said, None).await;
-        call.respond(&answers::of_acknowledge(
-            &call,
-            &entered.rules,
-            &acknowledged,
-        ))
-    }))
+    Ok(pending(
+        call.release_body_and_estimate(HELD_FACTOR),
+        async move {
+            let (acknowledged, _) = entered.serve(&call, acks, None).await;
+            call.respond(&answers::of_acknowledge(
+                &call,
+                &entered.rules,
+                &acknowledged,
+            ))
+        },
+    ))
 }
 
 pub(super) async fn fetch(mut call: Call) -> Result<Answer, CloseReason> {
     let request: ShareFetchRequest = call.request()?;
-    let held_bytes = call.let_go_for(HELD_FACTOR);
+    let held_bytes = call.release_body_and_estimate(HELD_FACTOR);
     let deadline = clock::monotonic()
         + Duration::from_millis(request.max_wait_ms.max(0).unsigned_abs().into());
-    let mut said = said!(request);
-    said.retain(|_, said| !said.as_ref().is_ok_and(Vec::is_empty));
-    let (mut partitions, mut told) = (Vec::new(), Deliveries::new());
-    let entered = check(&call, &request, &said).and_then(|whose| {
-        enter(&call, &whose, request.share_session_epoch, |session| {
-            (partitions, told) = update(&call, session, &request)
-        })
+    let mut acks = acks!(request);
+    acks.retain(|_, acks| !acks.as_ref().is_ok_and(Vec::is_empty));
+    let (mut partitions, mut reported) = (Vec::new(), Deliveries::new());
+    let entered = check(&call, &request, &acks).and_then(|session_key| {
+        enter(
+            &call,
+            &session_key,
+            request.share_session_epoch,
+            |session| (partitions, reported) = update(&call, session, &request),
+        )
     });
     Ok(pending(held_bytes, async move {
         let entered = match entered {
@@ -111,7 +123,7 @@ pub(super) async fn fetch(mut call: Call) -> Result<Answer, CloseReason> {
             Ok(_) => return call.respond(&request.denied(ErrorCode::UnknownServerError)),
             Err(error) => {
                 if error == ErrorCode::ShareSessionLimitReached {
-                    // so that the client does not ask again at once
+                    // Delay the response, so that the client does not retry immediately.
                     let (Ok(()) | Err(_)) = tasks::until(deadline, call.connection.ended()).await;
                 }
                 return call.respond(&request.denied(error));
@@ -138,26 +150,27 @@ pub(super) async fn fetch(mut call: Call) -> Result<Answer, CloseReason> {
                     batch_size: request.batch_size.into(),
                 },
             });
-        let (acknowledged, deliveries) = entered.serve(&call, said, fetch).await;
+        let (acknowledged, deliveries) = entered.serve(&call, acks, fetch).await;
         call.count_fetched(|| {
             deliveries
                 .values()
                 .flatten()
-                .flat_map(|it| &it.batches)
-                .map(|it| it.len())
+                .flat_map(|delivery| &delivery.batches)
+                .map(|batch| batch.len())
                 .sum()
         });
-        told.extend(deliveries);
+        reported.extend(deliveries);
         call.respond(&answers::of_fetch(
             &call,
             &entered.rules,
             &acknowledged,
-            told,
+            reported,
         ))
     }))
 }
 
-/// The connection's writer takes such answers up one after the other, so a session's requests are served in their order.
+/// The connection's writer polls pending responses one after another, so the requests of a session are processed in
+/// order.
 fn pending(held_bytes: usize, outcome: impl Future<Output = Outcome> + 'static) -> Answer {
     Answer::Pending {
         outcome: Box::pin(outcome),
@@ -165,7 +178,7 @@ fn pending(held_bytes: usize, outcome: impl Future<Output = Outcome> + 'static) 
     }
 }
 
-fn whose(call: &Call, group: Option<&str>, member: Option<&str>) -> Result<Whose, ErrorCode> {
+fn session_key(call: &Call, group: Option<&str>, member: Option<&str>) -> Result<Whose, ErrorCode> {
     check_offered(call)?;
     let group = group.ok_or(ErrorCode::InvalidRequest)?;
     call.rights().group(Read, group)?;
@@ -176,8 +189,12 @@ fn whose(call: &Call, group: Option<&str>, member: Option<&str>) -> Result<Whose
     ))
 }
 
-fn check(call: &Call, request: &ShareFetchRequest, said: &Said) -> Result<Whose, ErrorCode> {
-    let whose = whose(
+fn check(
+    call: &Call,
+    request: &ShareFetchRequest,
+    acks: &AcksByPartition,
+) -> Result<Whose, ErrorCode> {
+    let session_key = session_key(
         call,
         request.group_id.as_deref(),
         request.member_id.as_deref(),
@@ -189,50 +206,51 @@ fn check(call: &Call, request: &ShareFetchRequest, said: &Said) -> Result<Whose,
         request.max_wait_ms,
     ] != [0; 4];
     match (request.is_renew_ack && fetches)
-        || (request.share_session_epoch == FIRST_EPOCH && !said.is_empty())
+        || (request.share_session_epoch == FIRST_EPOCH && !acks.is_empty())
     {
         true => Err(ErrorCode::InvalidRequest),
-        false => Ok(whose),
+        false => Ok(session_key),
     }
 }
 
 fn enter(
     call: &Call,
-    whose: &Whose,
+    session_key: &Whose,
     epoch: i32,
     update: impl FnOnce(&mut Session),
-) -> Result<Entered, ErrorCode> {
+) -> Result<SessionRequest, ErrorCode> {
     let (shard, mut sessions) = (
         &call.connection.shard,
         call.connection.share_sessions.borrow_mut(),
     );
     let settings = &shard.settings.groups.share;
-    let session = sessions.enter(whose, epoch, settings.sessions_max)?;
+    let session = sessions.enter(session_key, epoch, settings.sessions_max)?;
     if epoch != LAST_EPOCH {
         update(session);
     }
-    Ok(Entered {
+    Ok(SessionRequest {
         group: Arc::clone(&session.group),
         holder: session.holder.clone(),
-        rules: settings.delivery(&whose.0, &shard.image()),
-        closed: (epoch == LAST_EPOCH).then(|| whose.clone()),
+        rules: settings.delivery(&session_key.0, &shard.image()),
+        closed: (epoch == LAST_EPOCH).then(|| session_key.clone()),
     })
 }
 
-/// The partitions to fetch from, each time another first; and what is told in any case: the new ones, and the refused.
+/// Updates the session. Returns the partitions to fetch, rotated on each request, and those that the response must
+/// include in any case: the new ones and those with errors.
 fn update(
     call: &Call,
     session: &mut Session,
     request: &ShareFetchRequest,
 ) -> (Vec<PartitionId>, Deliveries) {
-    let (mut partitions, mut told, mut unknown) = (Vec::new(), Deliveries::new(), 0);
+    let (mut partitions, mut reported, mut unknown) = (Vec::new(), Deliveries::new(), 0);
     let named = request.topics.iter().flat_map(|topic| {
         topic
             .partitions
             .iter()
-            .map(|it| (topic.topic_id, it.partition_index))
+            .map(|partition| (topic.topic_id, partition.partition_index))
     });
-    told.extend(
+    reported.extend(
         named
             .filter(|id| session.fetched.insert(*id))
             .map(|id| (id, Ok(Delivery::default()))),
@@ -247,14 +265,14 @@ fn update(
             partitions.push(*id);
             return true;
         };
-        told.insert(*id, Err(error));
+        reported.insert(*id, Err(error));
         unknown += 1;
         unknown <= UNKNOWN_MAX
     });
     session.visited.extend(&partitions);
     let turn = (request.share_session_epoch.unsigned_abs() as usize).checked_rem(partitions.len());
     partitions.rotate_left(turn.unwrap_or(0));
-    (partitions, told)
+    (partitions, reported)
 }
 
 fn may_read(call: &Call, (topic, index): PartitionId) -> Result<(), ErrorCode> {
@@ -268,28 +286,28 @@ fn may_read(call: &Call, (topic, index): PartitionId) -> Result<(), ErrorCode> {
         .ok_or(ErrorCode::UnknownTopicOrPartition)
 }
 
-impl Entered {
+impl SessionRequest {
     async fn serve(
         &self,
         call: &Call,
-        said: Said,
+        acks: AcksByPartition,
         fetch: Option<Fetch>,
     ) -> (BTreeMap<PartitionId, ErrorCode>, Deliveries) {
         let shard = &call.connection.shard;
-        let (mut sound, mut refused) = (Vec::new(), Vec::new());
-        for (id, said) in said {
-            match may_read(call, id).and(said) {
-                Ok(acknowledgements) => sound.push((id, acknowledgements)),
+        let (mut valid, mut refused) = (Vec::new(), Vec::new());
+        for (id, acks) in acks {
+            match may_read(call, id).and(acks) {
+                Ok(acknowledgements) => valid.push((id, acknowledgements)),
                 Err(error) => refused.push((id, error)),
             }
         }
         let unwritten =
-            leader::acknowledge(shard, &self.group, &self.holder.member, self.rules, sound).await;
-        let closed = self.closed.as_ref().and_then(|whose| {
+            leader::acknowledge(shard, &self.group, &self.holder.member, self.rules, valid).await;
+        let closed = self.closed.as_ref().and_then(|session_key| {
             call.connection
                 .share_sessions
                 .borrow_mut()
-                .remove_closed(whose)
+                .remove_closed(session_key)
         });
         if let Some(session) = closed {
             leader::leave(shard, &session, true).await;
