@@ -1,4 +1,4 @@
-//! What a shard knows of all its client connections, and what their requests may hold. Shell.
+//! The state shared by a shard's client connections, including the request memory pools. Shell.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -17,9 +17,9 @@ use crate::shard::budget::Budget;
 use crate::shard::connection_counts::{ConnectionCounts, ConnectionLimits};
 use crate::shard::request_memory::RequestMemory;
 
-const LOGIN_MEMORY_BYTES: usize = 16 << 20;
+const AUTHENTICATION_MEMORY_BYTES: usize = 16 << 20;
 /// Less than `RequestMemory` has for partly received requests, so that none of them waits for a stalled one.
-const PARTIAL_AUTHENTICATIONS_BYTES: usize = LOGIN_MEMORY_BYTES / 4 * 3;
+const PARTIAL_AUTHENTICATIONS_BYTES: usize = AUTHENTICATION_MEMORY_BYTES / 4 * 3;
 /// Of each request class that only nodes send. Limits, not allocations: these requests are few and small.
 const RESERVED_MEMORY_BYTES: usize = 8 << 20;
 
@@ -30,16 +30,17 @@ pub(crate) struct Clients {
     inter_broker_memory: RequestMemory,
     controller_memory: RequestMemory,
     replication_memory: RequestMemory,
-    /// Of connections that have not logged in: they take nothing from those that have.
-    pub(crate) login_memory: RequestMemory,
+    /// The pool for unauthenticated connections, so that they cannot starve authenticated ones.
+    pub(crate) authentication_memory: RequestMemory,
     pub(super) partial_authentications: PartialAuthentications,
     pub(crate) rates: ConnectionRates,
     pub(crate) sealed_buffers: SealedBuffers,
 
     pub(crate) security: SharedSecurity,
-    /// Settings of listeners may have changed.
+    /// Signalled when listener configs may have changed.
     pub(crate) security_changed: Event,
-    /// One step of a handshake or a login in a turn: they take long, and others are served meanwhile.
+    /// Allows one TLS handshake or SASL step in each turn of the event loop. These steps are slow, and other
+    /// connections must be served in between.
     pub(crate) handshake_turn: Budget,
 }
 
@@ -56,7 +57,7 @@ impl Clients {
             inter_broker_memory: RequestMemory::new(RESERVED_MEMORY_BYTES),
             controller_memory: RequestMemory::new(RESERVED_MEMORY_BYTES),
             replication_memory: RequestMemory::new(RESERVED_MEMORY_BYTES),
-            login_memory: RequestMemory::new(LOGIN_MEMORY_BYTES),
+            authentication_memory: RequestMemory::new(AUTHENTICATION_MEMORY_BYTES),
             partial_authentications: PartialAuthentications::new(PARTIAL_AUTHENTICATIONS_BYTES),
             rates: ConnectionRates::new(settings),
             sealed_buffers: SealedBuffers::default(),

@@ -1,5 +1,5 @@
-//! Log lines about connections that the broker closed: a few a second, and how many more there
-//! were. A client that sends garbage as fast as it can must not fill the disk with its closes. Shell.
+//! Rate-limited logging of the connections that the broker closes: a few lines a second, then a count of the
+//! suppressed ones. A client that floods the broker with garbage must not fill the disk with log lines. Shell.
 
 use std::fmt::Display;
 use std::net::SocketAddr;
@@ -9,12 +9,12 @@ use runtime::clock;
 use crate::logging::line_limit::LineLimit;
 use crate::security::audit::one_line;
 
-/// Lines in one second; the rest is counted.
+/// The maximum number of lines a second. Further closes are only counted.
 const LINES_A_SECOND_MAX: u64 = 10;
 
 static CLOSES: LineLimit = LineLimit::new(LINES_A_SECOND_MAX);
 
-/// Says that a connection was closed by us, and why; or counts it for [`sum_up`].
+/// Logs that the broker closed a connection and why, or counts it for [`sum_up`].
 pub(crate) fn closed(peer: SocketAddr, reason: &dyn Display) {
     if CLOSES.takes_line(clock::monotonic().as_secs()) {
         sum_up();
@@ -22,10 +22,10 @@ pub(crate) fn closed(peer: SocketAddr, reason: &dyn Display) {
     }
 }
 
-/// Tells how many closes had no line of their own.
+/// Logs the number of closes whose lines were suppressed.
 pub(crate) fn sum_up() {
     let count = CLOSES.take_untold();
     if count > 0 {
-        tracing::warn!("{count} more connections closed, for reasons such as those told");
+        tracing::warn!("{count} more connections closed (their log lines were suppressed)");
     }
 }

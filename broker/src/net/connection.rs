@@ -1,8 +1,8 @@
-//! One client connection: reads requests, has them answered, sends the answers in order. Shell.
+//! One client connection: reads requests, dispatches them, and sends the responses in order. Shell.
 //!
-//! First step of both walks. Two tasks of the shard that accepted it: the reader takes a frame off
-//! the socket and asks `api::answer`, which returns as soon as the next request may be read; the
-//! writer awaits the answers in request order. Bad bytes close this connection and no other.
+//! This is the first step of the produce and fetch paths. Two tasks run on the connection's shard. The reader takes
+//! a frame off the socket and calls `api::handle`, which returns as soon as the next request may be read. The
+//! writer awaits the responses in request order. Malformed input closes only this connection.
 
 use std::cell::{Cell, RefCell};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -20,7 +20,7 @@ use runtime::tasks;
 use tls::RecordError;
 
 use crate::api::controller::look_for;
-use crate::api::rights::Granted;
+use crate::api::rights::AuthorizedTopics;
 use crate::api::{self, Outcome};
 use crate::metrics::meters;
 use crate::metrics::timing::{Taken, Timing};
@@ -44,55 +44,55 @@ use crate::shard::Shard;
 use crate::share::leader;
 use crate::share::session::Sessions;
 
-/// While others wait for the memory that a request holds, what is awaited of it must come within this time, plus its
-/// time at the slowest rate.
-const REQUEST_TIME: Duration = Duration::from_secs(30);
+/// While other requests wait for the memory that a request holds, its next part must arrive within this time, plus
+/// its transfer time at the minimum rate.
+const RECEIVE_TIMEOUT: Duration = Duration::from_secs(30);
 const REQUEST_BYTES_PER_SECOND_MIN: u64 = 64 * 1024;
 
-/// The next look at the connections after this time closes one that has not logged in.
-const LOGIN_TIME: Duration = Duration::from_secs(25);
-/// How often a muted connection looks whether it is to end.
-const MUTED_STEP: Duration = Duration::from_millis(500);
-/// Who is muted for longer counts as idle: it may be gone long before it is read again.
+/// A connection that has not authenticated within this time is closed by the next periodic check.
+const AUTHENTICATION_TIMEOUT: Duration = Duration::from_secs(25);
+/// How often a muted connection checks whether it must close.
+const MUTED_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// A connection that is muted for longer counts as idle: its client may be gone long before it is read again.
 const MUTED_ACTIVE_MAX: Duration = Duration::from_secs(600);
 
-/// A client connection and what the broker knows of it.
+/// A client connection and its state.
 pub(crate) struct Connection {
     pub(crate) shard: Rc<Shard>,
     pub(crate) peer: SocketAddr,
-    /// Index of the listener it came in on: clients are told that listener's address.
+    /// The index of the listener that accepted it. Responses advertise that listener's addresses.
     pub(crate) listener: usize,
-    /// Name and version of the client's software, once it has told them.
+    /// The name and version of the client's software, once the client has sent them.
     pub(crate) client_software: RefCell<(String, String)>,
-    /// Its last request, and the beginning of the client id in it.
+    /// The latest request, and a prefix of its client id.
     pub(crate) taken: Cell<Taken>,
     pub(crate) client_id: RefCell<String>,
-    /// The broker whose heartbeats come on it.
+    /// The broker that sends its heartbeats on this connection.
     pub(crate) heard_broker: Cell<Option<HeardBroker>>,
-    /// Anonymous until a certificate or a login says who it is.
+    /// Anonymous until a client certificate or SASL authenticates the connection.
     caller: RefCell<Rc<Caller>>,
-    /// When the login that is under way must be complete.
-    login_due: Cell<Option<Duration>>,
+    /// The deadline of the authentication in progress.
+    authentication_deadline: Cell<Option<Duration>>,
     pub(crate) classifier: Classifier,
-    pub(crate) granted: Granted,
+    pub(crate) granted: AuthorizedTopics,
     pub(crate) quotas: Quotas,
     pub(crate) share_sessions: RefCell<Sessions>,
-    /// What was wrong with the records that the client has sent.
+    /// The error in the TLS records that the client has sent, if any.
     fault: Cell<Option<RecordError>>,
     socket: Socket,
-    /// When bytes last moved, as far as known: the kernel is asked when that is long ago.
+    /// The last known activity. It is refreshed from the kernel when it is older than the idle timeout.
     active_at: Cell<Duration>,
-    /// When the part of a request that is awaited must be there.
-    request_due: Cell<Option<Duration>>,
-    /// No further request is read: what waits for more than it has is answered now.
+    /// The deadline for the next part of a partly received request.
+    request_deadline: Cell<Option<Duration>>,
+    /// Set when no further request will be read. Delayed requests then complete with what they have.
     has_ended: Cell<bool>,
-    /// The writer, while it waits for an answer that the end would bring about.
+    /// Wakes the writer if it waits for a response that completes when the connection ends.
     awaits_end: RefCell<Option<Waker>>,
 }
 
 impl Connection {
-    /// Whether it came in on a listener for the nodes of the cluster.
-    pub(crate) fn is_of_controller(&self) -> bool {
+    /// Whether it was accepted on a controller listener.
+    pub(crate) fn is_controller_listener(&self) -> bool {
         self.shard.settings.listeners[self.listener].controller
     }
 
@@ -106,20 +106,20 @@ impl Connection {
         Rc::clone(&self.caller.borrow())
     }
 
-    pub(super) fn belongs_to(&self, principal: Principal) {
-        tracing::debug!(peer = %self.peer, "connection of {}", one_line(&principal));
+    pub(super) fn set_principal(&self, principal: Principal) {
+        tracing::debug!(peer = %self.peer, "connection authenticated as {}", one_line(&principal));
         self.caller
             .replace(Rc::new(Caller::new(principal, self.peer.ip())));
-        self.login_due.set(None);
+        self.authentication_deadline.set(None);
     }
 
-    pub(super) fn awaits_login(&self) {
-        self.login_due
-            .update(|due| due.or_else(|| Some(clock::monotonic() + LOGIN_TIME)));
+    pub(super) fn start_authentication_timer(&self) {
+        self.authentication_deadline
+            .update(|due| due.or_else(|| Some(clock::monotonic() + AUTHENTICATION_TIMEOUT)));
     }
 
-    /// Waits while a quota mutes it; false when it has ended meanwhile.
-    async fn rest(&self) -> bool {
+    /// Waits while the connection is throttled by a quota. Returns false if it ends meanwhile.
+    async fn wait_while_muted(&self) -> bool {
         let active_until = clock::monotonic() + MUTED_ACTIVE_MAX;
         while let Some(left) = self.quotas.muted_for() {
             if self.has_ended() || self.shard.stop.is_requested() {
@@ -127,15 +127,15 @@ impl Connection {
             }
             self.active_at
                 .set(active_until.min(clock::monotonic() + left));
-            tasks::sleep(left.min(MUTED_STEP)).await;
+            tasks::sleep(left.min(MUTED_POLL_INTERVAL)).await;
         }
         true
     }
 
-    /// Makes both tasks end; what is already queued may still be sent by the kernel.
+    /// Stops the reader and the writer. The kernel may still send data that is already queued.
     pub(crate) fn shut_down(&self) {
         self.end();
-        // an error means that the peer was faster
+        // An error means that the peer has already closed the socket.
         drop(self.socket.shut_down(Shutdown::Both));
     }
 
@@ -150,7 +150,7 @@ impl Connection {
         self.has_ended.get()
     }
 
-    /// Waits until no further request is read. For the answer that the writer awaits.
+    /// Waits until no further request will be read. Only for the response that the writer is awaiting.
     pub(crate) async fn ended(&self) {
         std::future::poll_fn(|context| {
             if self.has_ended.get() {
@@ -162,42 +162,49 @@ impl Connection {
         .await;
     }
 
-    /// The peer has to send this many bytes now; none while it is our turn.
+    /// Sets the deadline for the peer to send `bytes` more bytes. Zero clears it, while the broker is the one to
+    /// act.
     fn awaits(&self, bytes: usize) {
         let seconds = bytes as u64 / REQUEST_BYTES_PER_SECOND_MIN;
-        let allowed = REQUEST_TIME + Duration::from_secs(seconds);
+        let allowed = RECEIVE_TIMEOUT + Duration::from_secs(seconds);
         let due = (bytes > 0).then(|| clock::monotonic() + allowed);
-        self.request_due.set(due);
+        self.request_deadline.set(due);
     }
 
-    /// Stops reading; requests already read are still answered.
+    /// Stops reading. Requests that were already read still get their responses.
     pub(crate) fn stop_reading(&self) {
         drop(self.socket.shut_down(Shutdown::Read));
     }
 
-    /// Why this connection should be cut now, if it should. `memory_is_stuck`: others wait for what its request holds.
+    /// Returns the reason to close this connection now, if any. `memory_is_stuck`: other requests are waiting for
+    /// request memory.
     pub(crate) fn overdue(
         &self,
         now: Duration,
         idle_max: Option<Duration>,
         memory_is_stuck: bool,
     ) -> Option<&'static str> {
-        if memory_is_stuck && self.request_due.get().is_some_and(|due| now > due) {
-            return Some("its request makes no progress, and others wait for memory");
+        if memory_is_stuck && self.request_deadline.get().is_some_and(|due| now > due) {
+            return Some("timed out receiving a request while other requests wait for memory");
         }
-        if self.login_due.get().is_some_and(|due| now > due) {
-            return Some("its login takes too long");
+        if self
+            .authentication_deadline
+            .get()
+            .is_some_and(|due| now > due)
+        {
+            return Some("authentication timed out");
         }
-        let is_idle = idle_max.is_some_and(|idle_max| self.is_silent_for(idle_max, now));
-        is_idle.then_some("it was idle for connections.max.idle.ms")
+        let is_idle = idle_max.is_some_and(|idle_max| self.is_idle_for(idle_max, now));
+        is_idle.then_some("idle for longer than connections.max.idle.ms")
     }
 
-    fn is_silent_for(&self, time: Duration, now: Duration) -> bool {
+    fn is_idle_for(&self, time: Duration, now: Duration) -> bool {
         if now.saturating_sub(self.active_at.get()) <= time {
             return false;
         }
-        // without an answer of the kernel it counts as active: better one too many than one cut in its work
-        let silence = self.socket.stream().and_then(|it| silence(it).ok());
+        // If the kernel query fails, count the connection as active: keeping an idle one is better than closing a
+        // busy one.
+        let silence = self.socket.stream().and_then(|stream| silence(stream).ok());
         let silence = silence.unwrap_or_default();
         self.active_at.set(now.saturating_sub(silence));
         silence > time
@@ -213,7 +220,7 @@ enum ConnectionError {
     Close(#[from] api::CloseReason),
     #[error(transparent)]
     Handshake(#[from] HandshakeFailure),
-    #[error("ssl.principal.mapping.rules has no rule for the name in its certificate")]
+    #[error("ssl.principal.mapping.rules has no rule for the name in the client certificate")]
     NoUser,
     #[error(transparent)]
     Login(#[from] Failure),
@@ -241,15 +248,15 @@ pub(crate) fn open(shard: &Rc<Shard>, socket: Socket, peer: SocketAddr, listener
         client_id: RefCell::default(),
         heard_broker: Cell::new(None),
         caller: RefCell::new(Rc::new(Caller::new(Principal::anonymous(), peer.ip()))),
-        login_due: Cell::new(None),
+        authentication_deadline: Cell::new(None),
         classifier: Classifier::new(role_of(shard, listener)),
-        granted: Granted::default(),
+        granted: AuthorizedTopics::default(),
         quotas: Quotas::default(),
         share_sessions: RefCell::default(),
         fault: Cell::new(None),
         socket,
         active_at: Cell::new(clock::monotonic()),
-        request_due: Cell::new(None),
+        request_deadline: Cell::new(None),
         has_ended: Cell::new(false),
         awaits_end: RefCell::default(),
     });
@@ -284,11 +291,11 @@ async fn serve(connection: Rc<Connection>) {
     };
     count(0);
     if shard.stop.is_requested() {
-        connection.stop_reading(); // accepted before the stop, handed over after it
+        connection.stop_reading(); // accepted before the shutdown, handed over after it
     }
     let security = shard.clients.security.load().listeners[connection.listener].clone();
     if security.logins.is_some() {
-        connection.awaits_login();
+        connection.start_authentication_timer();
     }
     if let Some((inlet, outlet)) = secure(&connection, &security).await {
         serve_requests(&connection, inlet, outlet, security.logins.map(Login::new)).await;
@@ -305,7 +312,7 @@ async fn serve(connection: Rc<Connection>) {
     shard.release_connection(connection.peer.ip(), connection.listener);
 }
 
-/// The two halves of a connection, when it may send requests.
+/// Performs the TLS handshake if the listener has TLS, and returns the receiving and sending halves.
 async fn secure(
     connection: &Rc<Connection>,
     security: &ListenerSecurity,
@@ -315,7 +322,7 @@ async fn secure(
         let inlet = Inlet::clear(&shard.ring, socket);
         return Some((inlet, Outlet::Clear(socket.clone())));
     };
-    // in a box: the connections without TLS are small
+    // Boxed to keep the futures of plaintext connections small.
     let secured = match Box::pin(handshake::secure(shard, socket, server)).await {
         Ok(secured) => secured,
         Err(error) => {
@@ -328,13 +335,13 @@ async fn secure(
         outlet,
         certificate,
     } = secured;
-    // where there are logins a certificate names nobody
+    // On a SASL listener the principal comes from SASL, not from the certificate.
     if security.logins.is_none() {
         let Some(user) = server.user_of(certificate.as_deref()) else {
             log_end(connection, &ConnectionError::NoUser);
             return None;
         };
-        connection.belongs_to(user);
+        connection.set_principal(user);
     }
     Some((inlet, outlet))
 }
@@ -345,11 +352,11 @@ async fn serve_requests(
     outlet: Outlet,
     login: Option<Box<Login>>,
 ) {
-    let answers_max = connection.shard.settings.limits.connection_requests_max as usize;
-    let (reader_end, writer_end) = Outbox::pair(answers_max);
+    let responses_max = connection.shard.settings.limits.connection_requests_max as usize;
+    let (reader_end, writer_end) = Outbox::pair(responses_max);
     let of_writer = Rc::clone(connection);
     let writer = tasks::spawn_finisher(async move {
-        let writing = pin!(write_answers(&of_writer, writer_end, outlet));
+        let writing = pin!(write_responses(&of_writer, writer_end, outlet));
         of_writer.quotas.timed(writing).await;
     });
     let ended = connection
@@ -378,7 +385,7 @@ async fn read_requests(
     let bytes_max = shard.settings.limits.request_bytes_max as usize;
     let mut frames = FrameReader::new(shard, inlet, bytes_max);
     let is_muted = || connection.quotas.muted_for().is_some();
-    while outbox.has_room().await && (!is_muted() || connection.rest().await) {
+    while outbox.has_room().await && (!is_muted() || connection.wait_while_muted().await) {
         frames.login_bytes_max = login.as_ref().and_then(|login| login.bytes_max());
         let awaits = |bytes| connection.awaits(bytes);
         let frame = match (
@@ -401,8 +408,8 @@ async fn read_requests(
             }
             (Err(error), _) => return Err(error.into()),
         };
-        // the answer to a fetch may have muted it while this one was awaited
-        if is_muted() && !connection.rest().await {
+        // A fetch response may have muted the connection while this request was being read.
+        if is_muted() && !connection.wait_while_muted().await {
             break;
         }
         let [received, mut begun] = [clock::monotonic(); 2];
@@ -412,8 +419,8 @@ async fn read_requests(
             }
             begun = clock::monotonic();
         }
-        // in a box, which the next request of any connection gets again while it is still in the cache
-        let answer = Box::pin(api::answer(connection, frame)).await?;
+        // Boxed: the next request of any connection reuses the allocation while it is still in the CPU cache.
+        let answer = Box::pin(api::handle(connection, frame)).await?;
         let handled = clock::monotonic();
         let ready = matches!(answer, api::Answer::Ready(_)).then_some(handled);
         outbox.push(
@@ -430,13 +437,13 @@ async fn read_requests(
     Ok(())
 }
 
-async fn write_answers(connection: &Connection, outbox: Outbox, mut outlet: Outlet) {
+async fn write_responses(connection: &Connection, outbox: Outbox, mut outlet: Outlet) {
     let mut next = outbox.next().await;
     while let Some(outcome) = next {
         let mut sending = None;
         next = match outcome {
             Outcome::Respond(mut response) => {
-                let behind = append_ready_answers(&mut response, &outbox).await;
+                let behind = append_ready_responses(&mut response, &outbox).await;
                 sending = Some(clock::monotonic());
                 let sent = future::or(
                     response.send(&connection.shard, &mut outlet),
@@ -447,40 +454,40 @@ async fn write_answers(connection: &Connection, outbox: Outbox, mut outlet: Outl
                 }
                 behind
             }
-            Outcome::Silence => None,
+            Outcome::NoResponse => None,
             Outcome::Close(reason) => {
                 log_end(connection, &reason.into());
                 break;
             }
         };
         let now = clock::monotonic();
-        outbox.sent(|it| meters::answered(connection, &it, &(sending.unwrap_or(now)..now)));
+        outbox.sent(|timing| meters::answered(connection, &timing, &(sending.unwrap_or(now)..now)));
         if next.is_none() {
             next = outbox.next().await;
         }
     }
     outbox.close();
     outlet.end(&connection.shard, connection.fault.take()).await;
-    if connection.login_due.get().is_some() && connection.has_ended() {
+    if connection.authentication_deadline.get().is_some() && connection.has_ended() {
         Box::pin(handshake::linger(&connection.shard, &connection.socket)).await;
     }
     connection.shut_down();
 }
 
-/// Lets the answers that are ready leave together with the first: a send each would be a turn of the core
-/// each, for a client that has several requests under way. Returns what does not go with them.
-async fn append_ready_answers(first: &mut Response, outbox: &Outbox) -> Option<Outcome> {
+/// Appends the responses that are ready to `first`. Separate sends would cost a turn of the event loop each for a
+/// client with several requests in flight. Returns an outcome that cannot be sent with them.
+async fn append_ready_responses(first: &mut Response, outbox: &Outbox) -> Option<Outcome> {
     while first.has_room() {
         match outbox.try_next().await? {
             Outcome::Respond(response) => first.parts.extend(response.parts),
-            Outcome::Silence => {}
+            Outcome::NoResponse => {}
             close @ Outcome::Close(_) => return Some(close),
         }
     }
     None
 }
 
-/// Says once why a connection was closed by us; a peer that went away is its own business.
+/// Logs why the broker closed a connection. A disconnect by the peer is logged only at DEBUG.
 fn log_end(connection: &Connection, error: &ConnectionError) {
     let peer = connection.peer;
     match error {

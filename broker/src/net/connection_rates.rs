@@ -1,5 +1,5 @@
-//! How many new connections a second the broker, a listener and an address may have. Only those of the shard that accepts are
-//! used. Pure.
+//! Connection creation rate limits for the broker, each listener and each IP address. Only the instance on the
+//! accepting shard is used. Pure.
 
 use std::cell::RefCell;
 use std::net::IpAddr;
@@ -10,7 +10,7 @@ use crate::config::effective::{Listener, Settings};
 use crate::metadata::client_quotas::ClientQuotasImage;
 use crate::quota::{Buckets, limits};
 
-/// Connections a second, and whose they are: a listener's, or the broker's.
+/// Connections a second, and the listener to which the limit applies (`None` for the whole broker).
 type Limit = (f64, Option<usize>);
 
 #[derive(Debug)]
@@ -43,7 +43,7 @@ impl ConnectionRates {
         self.by_listener.replace(limits.collect());
     }
 
-    /// Counts a connection; how long it waits, and those behind it.
+    /// Records a new connection. Returns how long it, and the connections queued behind it, must wait.
     pub(super) fn pause_of(&self, listener: usize, now: Duration) -> Duration {
         let mut pause = Duration::ZERO;
         for limit in &self.by_listener.borrow()[listener] {
@@ -57,10 +57,10 @@ impl ConnectionRates {
         pause.min(self.windows.one)
     }
 
-    /// Counts a connection of an address.
+    /// Records a new connection from `address`.
     ///
     /// # Errors
-    /// It is one too many, does not count, and is closed after this time.
+    /// The address is over its quota. The connection is not recorded, and must be closed after the returned delay.
     pub(super) fn admit(
         &self,
         quotas: &ClientQuotasImage,

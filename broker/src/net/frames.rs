@@ -1,8 +1,8 @@
-//! Requests off a socket: the length prefix, its bounds, and the body in one piece. Shell.
+//! Request framing: reads the length prefix, validates it, and reads the body into one buffer. Shell.
 //!
-//! A connection that sends a large body is switched to receiving straight into an extent, and back
-//! after a few small requests. The request memory is charged before it is filled, and the memory of a
-//! body that is not there yet grows with the bytes that have really come.
+//! A connection that sends a large body switches to receiving directly into an extent, and switches back after a
+//! few small requests. Request memory is charged before it is filled, and the buffer of an incomplete body grows
+//! with the bytes that have actually arrived.
 
 use std::rc::Rc;
 
@@ -16,22 +16,22 @@ use crate::net::request_class::{Classifier, HEAD_BYTES, RequestClass};
 use crate::shard::Shard;
 use crate::shard::request_memory::{Charge, RequestMemory};
 
-/// From this size on a body is received without the detour through provided buffers.
+/// A body of at least this size is received directly, bypassing the provided buffers.
 const LARGE_BYTES: usize = 32 * 1024;
-/// A body gets at most this many times the memory of what has come of it, so that nobody gets 100 MiB for a promise.
-const PROMISED_FACTOR: usize = 4;
-/// First memory of a large body whose connection has sent one before.
+/// A body's buffer is at most this many times the bytes received, so a length prefix alone cannot claim 100 MiB.
+const ALLOCATION_FACTOR: usize = 4;
+/// The initial buffer size for a large body, if the connection has sent one before.
 const FIRST_EXTENT_BYTES: usize = 2 << 20;
-/// A part of a large body that has a time limit of its own: a client that stops sending is noticed soon.
+/// Each part of this size of a large body has its own timeout, so that a stalled client is detected early.
 const AWAITED_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// Small requests in a row after which a connection goes back to receiving what comes.
+/// After this many consecutive small requests a connection returns to the provided buffers.
 const SMALL_IN_A_ROW: u32 = 8;
 
 /// One whole request, without its length prefix.
 #[derive(Debug)]
 pub(crate) struct Frame {
     pub(crate) bytes: Bytes,
-    /// What it was charged; held until the request is answered.
+    /// The request memory charged for it, held until the response is ready.
     pub(crate) memory: Charge,
     pub(crate) class: RequestClass,
 }
@@ -41,7 +41,7 @@ pub(crate) struct Frame {
 struct Head {
     /// The first bytes of the body.
     bytes: [u8; HEAD_BYTES],
-    /// Of the whole body.
+    /// The length of the whole body.
     length: usize,
     class: RequestClass,
 }
@@ -61,7 +61,7 @@ impl Head {
 pub(crate) enum FrameError {
     #[error(transparent)]
     Length(#[from] protocol::frame::FrameError),
-    #[error("the connection ended inside a request")]
+    #[error("the peer disconnected in the middle of a request")]
     Torn,
     #[error("its authentication request is incomplete, and newer ones need the memory")]
     Evicted,
@@ -74,10 +74,10 @@ pub(crate) struct FrameReader {
     shard: Rc<Shard>,
     inlet: Inlet,
     small_in_a_row: u32,
-    /// A large request came whole.
+    /// Whether a large request has been received completely.
     has_sent_large: bool,
     bytes_max: usize,
-    /// Until the client has logged in its frames have this limit, and memory of their own.
+    /// Set until the client has authenticated. Its frames then have this size limit and use a separate memory pool.
     pub(super) login_bytes_max: Option<usize>,
 }
 
@@ -93,8 +93,8 @@ impl FrameReader {
         }
     }
 
-    /// The next request; `None` when the peer closed between requests. `awaits` hears how many bytes
-    /// the peer has to send now, and 0 when it is our turn.
+    /// Reads the next request, or returns `None` if the peer closed between requests. Calls `awaits` with the
+    /// number of bytes expected from the peer, and with 0 when none are expected.
     pub(crate) async fn next(
         &mut self,
         classifier: &Classifier,
@@ -120,7 +120,7 @@ impl FrameReader {
             class: classifier.classify(bytes, length),
         };
         let missing = length - HEAD_BYTES;
-        // no memory is held for a body of which only the head has come
+        // Hold no memory for a body of which only the head has arrived.
         let is_expected = length >= LARGE_BYTES && self.has_sent_large;
         if self.available() == 0 && !is_expected && !self.inlet.more(missing).await? {
             return Err(FrameError::Torn);
@@ -138,7 +138,7 @@ impl FrameReader {
 
     fn memory<'a>(&self, shard: &'a Shard, head: Head) -> &'a RequestMemory {
         match self.login_bytes_max {
-            Some(_) => &shard.clients.login_memory,
+            Some(_) => &shard.clients.authentication_memory,
             None => shard.clients.request_memory(head.class),
         }
     }
@@ -147,12 +147,12 @@ impl FrameReader {
     async fn empty_message(&self) -> Frame {
         Frame {
             bytes: Bytes::new(),
-            memory: self.shard.clients.login_memory.small(0).await,
+            memory: self.shard.clients.authentication_memory.small(0).await,
             class: RequestClass::Client,
         }
     }
 
-    /// A small body that is there, as nearly all are.
+    /// Reads a small body that has fully arrived, which is the common case.
     async fn whole_body(&mut self, head: Head) -> Frame {
         let memory = self.memory(&self.shard, head).small(head.length).await;
         let mut body = Vec::with_capacity(head.length);
@@ -191,7 +191,7 @@ impl FrameReader {
         }
     }
 
-    /// A small body that comes in pieces.
+    /// Reads a small body that arrives in several parts.
     async fn small_body(
         &mut self,
         head: Head,
@@ -199,7 +199,7 @@ impl FrameReader {
     ) -> Result<Frame, FrameError> {
         let shard = Rc::clone(&self.shard);
         let length = head.length;
-        let mut held = length.min(PROMISED_FACTOR * (HEAD_BYTES + self.available()));
+        let mut held = length.min(ALLOCATION_FACTOR * (HEAD_BYTES + self.available()));
         let mut memory = self.memory(&shard, head).part(held).await;
         let mut body = Vec::with_capacity(held);
         body.extend_from_slice(&head.bytes);
@@ -211,9 +211,9 @@ impl FrameReader {
                 return Err(FrameError::Torn);
             }
             awaits(0);
-            let come = body.len() + self.available().min(missing);
-            if come > held {
-                let more = length.min(PROMISED_FACTOR * come) - held;
+            let received = body.len() + self.available().min(missing);
+            if received > held {
+                let more = length.min(ALLOCATION_FACTOR * received) - held;
                 self.memory(&shard, head).grow(&mut memory, more).await;
                 held += more;
                 body.reserve_exact(held - body.len());
@@ -242,7 +242,7 @@ impl FrameReader {
         let first_bytes = if self.has_sent_large {
             length.min(FIRST_EXTENT_BYTES)
         } else {
-            length.min(PAGE_BYTES.max(PROMISED_FACTOR * self.available()))
+            length.min(PAGE_BYTES.max(ALLOCATION_FACTOR * self.available()))
         };
         let mut memory = self.memory(&shard, head).part(first_bytes).await;
         let mut body = pool.allocate(first_bytes);
@@ -276,7 +276,8 @@ impl FrameReader {
         Ok(head.into_frame(body.freeze().into_bytes(), memory))
     }
 
-    /// Fills `into`; returns how much came before the peer closed. `read_ahead` more bytes may be received with it.
+    /// Fills `into`, and returns how many bytes arrived before the peer closed. Up to `read_ahead` more bytes may
+    /// be received with them.
     async fn fill(
         &mut self,
         mut into: impl BufMut,
@@ -293,12 +294,12 @@ impl FrameReader {
         Ok(wanted - into.remaining_mut())
     }
 
-    /// Received bytes that are not used yet.
+    /// The number of received bytes that have not been consumed.
     fn available(&self) -> usize {
         self.inlet.available().len()
     }
 
-    /// Has `put` copy what is there, at most `wanted` bytes.
+    /// Passes at most `wanted` available bytes to `put`, and consumes them.
     fn take(&mut self, wanted: usize, put: impl FnOnce(&[u8])) {
         let available = self.inlet.available();
         let count = wanted.min(available.len());
@@ -307,7 +308,7 @@ impl FrameReader {
     }
 }
 
-/// The same bytes in more memory.
+/// Copies `body` into a larger extent.
 fn copied(pool: &ExtentPool, body: &ExtentWriter, bytes: usize) -> ExtentWriter {
     let mut larger = pool.allocate(bytes);
     larger.append(body.as_slice());

@@ -17,44 +17,44 @@ use crate::net::tls_inlet::TlsInlet;
 use crate::security::tls::TlsServer;
 use crate::shard::Shard;
 
-/// A client that has not finished by then is closed.
-const TIME_LIMIT: Duration = Duration::from_secs(30);
-/// How long a client may take to hear why it is refused.
+/// The connection is closed if the handshake takes longer.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a rejected client has to read the reason before the socket is closed.
 const LINGER: Duration = Duration::from_secs(1);
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum HandshakeFailure {
-    #[error("its TLS handshake failed: {0}")]
+    #[error("TLS handshake failed: {0}")]
     Refused(#[from] HandshakeError),
-    #[error("its TLS handshake took more than {} s", TIME_LIMIT.as_secs())]
+    #[error("TLS handshake took more than {} s", HANDSHAKE_TIMEOUT.as_secs())]
     Late(#[from] Elapsed),
-    #[error("it ended within the TLS handshake")]
+    #[error("the peer disconnected during the TLS handshake")]
     Ended,
     #[error(transparent)]
     Io(#[from] io::Error),
 }
 
-/// A connection that may send its first request, and the user that its certificate names.
+/// A connection that has completed its handshake, with the client's certificates.
 pub(super) struct Secured {
     pub(super) inlet: Inlet,
     pub(super) outlet: Outlet,
     pub(super) certificate: Option<tls::PeerCertificates>,
 }
 
-/// Makes the handshake. A client that is refused hears why.
+/// Performs the handshake. A rejected client receives the TLS alert.
 pub(super) async fn secure(
     shard: &Rc<Shard>,
     socket: &Socket,
     server: &Arc<TlsServer>,
 ) -> Result<Secured, HandshakeFailure> {
-    let made = tasks::timeout(TIME_LIMIT, shake_hands(shard, socket, server)).await?;
+    let made = tasks::timeout(HANDSHAKE_TIMEOUT, run_handshake(shard, socket, server)).await?;
     if let Err(HandshakeFailure::Refused(_)) = &made {
         linger(shard, socket).await;
     }
     made
 }
 
-async fn shake_hands(
+async fn run_handshake(
     shard: &Rc<Shard>,
     socket: &Socket,
     server: &Arc<TlsServer>,
@@ -95,11 +95,12 @@ async fn shake_hands(
     })
 }
 
-/// Reads what still comes: a close with unread bytes would be a reset, which takes the reason away from the client.
+/// Drains the socket. Closing it with unread data would send a reset, and the client would lose the reason for its
+/// rejection.
 pub(super) async fn linger(shard: &Shard, socket: &Socket) {
     drop(socket.shut_down(Shutdown::Write));
     let mut receiver = shard.ring.receiver(socket);
     let reading = async { while let Ok(Some(_)) = receiver.chunk().await {} };
-    // in time or not, the socket is closed next
+    // The socket is closed next, whether or not this times out.
     let _late = tasks::timeout(LINGER, reading).await.is_err();
 }

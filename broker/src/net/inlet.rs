@@ -1,7 +1,7 @@
-//! What a connection receives, in the clear. Shell.
+//! The receiving side of a connection, which yields plaintext. Shell.
 //!
-//! Small pieces come through the shard's provided buffers (an idle connection holds no memory), large ones straight into an
-//! extent. What is encrypted goes through `tls_inlet` instead.
+//! Small reads use the shard's provided buffers, so an idle connection holds no memory. Large reads go directly
+//! into an extent. TLS connections use `tls_inlet` instead.
 
 use std::io;
 
@@ -11,7 +11,7 @@ use tls::RecordError;
 
 use crate::net::tls_inlet::TlsInlet;
 
-/// Why no more comes.
+/// Why receiving failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReceiveError {
     #[error(transparent)]
@@ -37,7 +37,7 @@ impl Inlet {
         })
     }
 
-    /// Received bytes that are not used yet.
+    /// The received bytes that have not been consumed.
     pub(crate) fn available(&self) -> &[u8] {
         match self {
             Self::Clear(inlet) => inlet.available(),
@@ -45,7 +45,7 @@ impl Inlet {
         }
     }
 
-    /// Takes bytes off the front of those that are available.
+    /// Consumes the first `bytes` of the available bytes.
     pub(crate) fn consume(&mut self, bytes: usize) {
         match self {
             Self::Clear(inlet) => inlet.consume(bytes),
@@ -53,7 +53,7 @@ impl Inlet {
         }
     }
 
-    /// Waits for more, when none are available; false when the peer has closed.
+    /// Waits for more bytes; call it only when none are available. Returns false if the peer has closed.
     pub(crate) async fn more(&mut self, wanted: usize) -> Result<bool, ReceiveError> {
         match self {
             Self::Clear(inlet) => Ok(inlet.more(wanted).await?),
@@ -61,14 +61,14 @@ impl Inlet {
         }
     }
 
-    /// From now on large pieces are received by their size, each with one operation.
+    /// Switches to sized receives: one operation for each large read.
     pub(crate) async fn receive_by_size(&mut self) {
         let (receiver, is_by_size) = self.mode();
         *is_by_size = true;
         receiver.pause().await;
     }
 
-    /// From now on small pieces are received as they come.
+    /// Switches back to receiving small chunks as they arrive.
     pub(crate) fn receive_as_it_comes(&mut self) {
         *self.mode().1 = false;
     }
@@ -80,7 +80,7 @@ impl Inlet {
         }
     }
 
-    /// Appends bytes that have come already, at most this many; false when there are none.
+    /// Appends at most `wanted` bytes that have already arrived. Returns false if there are none.
     pub(crate) fn take_received(
         &mut self,
         into: &mut ExtentWriter,
@@ -98,8 +98,9 @@ impl Inlet {
         Ok(count > 0)
     }
 
-    /// Appends bytes that are still to come: in the clear exactly this many, and fewer only when the peer closes; else
-    /// some of them, and none when it closes. Nothing may be available, and the mode has to be that for large pieces.
+    /// Receives into `into`. A plaintext connection appends exactly `wanted` bytes, or fewer if the peer closes. A
+    /// TLS connection appends some of them, or none if the peer closes. Requires the sized mode, and that no bytes
+    /// are available.
     pub(crate) async fn fill(
         &mut self,
         mut into: ExtentWriter,
@@ -120,7 +121,7 @@ impl Inlet {
     }
 }
 
-/// Of a connection without encryption.
+/// The receiving half of a plaintext connection.
 pub(crate) struct ClearInlet {
     ring: Ring,
     socket: Socket,
@@ -146,7 +147,8 @@ impl ClearInlet {
         }
     }
 
-    /// When pieces come by their size no more than is wanted now: what follows is to go straight into an extent.
+    /// In the sized mode this receives at most `wanted` bytes, because the following bytes must go directly into an
+    /// extent.
     async fn more(&mut self, wanted: usize) -> io::Result<bool> {
         let chunk = match self.is_by_size {
             false => self.receiver.chunk().await?,

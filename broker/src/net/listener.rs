@@ -1,8 +1,8 @@
-//! The listening sockets, and who serves what they accept. Shell; accepting runs on shard 0.
+//! The listening sockets, and the assignment of new connections to shards. Shell; the acceptor runs on shard 0.
 //!
-//! Our own sockets without `SO_REUSEPORT`: a second broker on the same port fails to bind instead
-//! of silently taking half of the connections. One acceptor hands each new connection to the
-//! shard with the fewest, so connections are spread evenly whatever the kernel would have done.
+//! The sockets do not set `SO_REUSEPORT`, so a second broker on the same port fails to bind instead of silently
+//! taking half of the connections. One acceptor hands each new connection to the shard with the fewest, which
+//! spreads them evenly without relying on the kernel.
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
@@ -21,34 +21,37 @@ use crate::net::{close_log, connection};
 use crate::shard::Shard;
 use crate::shard::connection_counts::LimitReached;
 
-/// How long a port without a process behind it is waited for.
+/// How long to wait for a port that is in use but belongs to no process.
 const DEAD_HOLDER_WAIT: Duration = Duration::from_secs(5);
 const DEAD_HOLDER_POLL: Duration = Duration::from_millis(5);
-/// More connections beyond the rates of their addresses are closed at once.
+/// The maximum number of connections held open for exceeding their IP's rate. Further ones are closed immediately.
 const HELD_MAX: usize = 256;
 const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
-/// A trouble with accepting that lasts is told again after this time.
-const TOLD_AGAIN_AFTER: Duration = Duration::from_secs(60);
+/// The warning about a persistent accept problem is repeated after this time.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Binds one listener. Without a host, or with 0.0.0.0 as in Kafka, it is for IPv4 and IPv6 on every interface.
-/// A host name gets a socket for each of its addresses that this machine has, one at least: clients differ in which they try.
+/// Binds one listener. An empty host, or 0.0.0.0 as in Kafka, binds IPv4 and IPv6 on all interfaces. A host name
+/// gets a socket for each of its addresses that is local (at least one must be), because clients differ in which
+/// they try.
 ///
 /// # Errors
-/// Names the address, and for a port in use the process that holds it.
+/// The error names the address and, for a port in use, the process that holds it.
 pub(crate) fn bind(
     host: &str,
     port: u16,
     settings: &SocketSettings,
 ) -> anyhow::Result<Vec<TcpListener>> {
     if host.is_empty() || host == "0.0.0.0" {
-        let both = bind_patiently((Ipv6Addr::UNSPECIFIED, port).into(), settings);
+        let both = bind_with_retry((Ipv6Addr::UNSPECIFIED, port).into(), settings);
         let bound = match both {
             Err(error) if !is_in_use(&error) => {
-                // a machine without IPv6
+                // The machine has no IPv6.
                 let address = (Ipv4Addr::UNSPECIFIED, port).into();
-                bind_patiently(address, settings).map_err(|error| explain(address, &error))
+                bind_with_retry(address, settings).map_err(|error| bind_error(address, &error))
             }
-            bound => bound.map_err(|error| explain((Ipv4Addr::UNSPECIFIED, port).into(), &error)),
+            bound => {
+                bound.map_err(|error| bind_error((Ipv4Addr::UNSPECIFIED, port).into(), &error))
+            }
         };
         return Ok(vec![bound?]);
     }
@@ -65,10 +68,10 @@ pub(crate) fn bind(
         if let Some(first) = sockets.first() {
             address.set_port(first.local_addr()?.port()); // `port` may be 0
         }
-        match bind_patiently(address, settings) {
+        match bind_with_retry(address, settings) {
             Ok(socket) => sockets.push(socket),
-            Err(error) if is_in_use(&error) => return Err(explain(address, &error)),
-            Err(error) => failure = explain(address, &error),
+            Err(error) if is_in_use(&error) => return Err(bind_error(address, &error)),
+            Err(error) => failure = bind_error(address, &error),
         }
     }
     if sockets.is_empty() {
@@ -77,12 +80,14 @@ pub(crate) fn bind(
     Ok(sockets)
 }
 
-/// Binds, if need be when the sockets of a killed broker are gone.
-fn bind_patiently(address: SocketAddr, settings: &SocketSettings) -> io::Result<TcpListener> {
+/// Binds, and retries while the sockets of a killed broker still hold the port.
+fn bind_with_retry(address: SocketAddr, settings: &SocketSettings) -> io::Result<TcpListener> {
     let deadline = clock::monotonic() + DEAD_HOLDER_WAIT;
     loop {
         match bind_address(address, settings) {
-            Err(error) if is_held_by_the_dead(&error, address) && clock::monotonic() < deadline => {
+            Err(error)
+                if is_held_by_dead_process(&error, address) && clock::monotonic() < deadline =>
+            {
                 #[expect(clippy::disallowed_methods, reason = "before there is any task")]
                 std::thread::sleep(DEAD_HOLDER_POLL);
             }
@@ -91,8 +96,8 @@ fn bind_patiently(address: SocketAddr, settings: &SocketSettings) -> io::Result<
     }
 }
 
-/// The sockets of a killed broker outlive it for the moment that the kernel needs for its rings.
-fn is_held_by_the_dead(error: &io::Error, address: SocketAddr) -> bool {
+/// The sockets of a killed broker outlive it briefly, while the kernel tears down its rings.
+fn is_held_by_dead_process(error: &io::Error, address: SocketAddr) -> bool {
     is_in_use(error)
         && host::ports::holder(address.port()).is_none_or(|holder| holder.process.is_none())
 }
@@ -111,7 +116,7 @@ fn bind_address(address: SocketAddr, settings: &SocketSettings) -> io::Result<Tc
     if address.ip() == Ipv6Addr::UNSPECIFIED {
         socket.set_only_v6(false)?;
     }
-    // accepted sockets take both over; the window scale is settled before anything is accepted
+    // Accepted sockets inherit both sizes. The TCP window scale is negotiated before `accept`.
     if let Some(bytes) = settings.receive_buffer_bytes {
         socket.set_recv_buffer_size(bytes as usize)?;
     }
@@ -123,7 +128,7 @@ fn bind_address(address: SocketAddr, settings: &SocketSettings) -> io::Result<Tc
     Ok(socket.into())
 }
 
-fn explain(address: SocketAddr, error: &io::Error) -> anyhow::Error {
+fn bind_error(address: SocketAddr, error: &io::Error) -> anyhow::Error {
     if !is_in_use(error) {
         return anyhow::anyhow!("cannot listen on {address}: {error}");
     }
@@ -134,29 +139,29 @@ fn explain(address: SocketAddr, error: &io::Error) -> anyhow::Error {
 pub(crate) async fn accept(shard: Rc<Shard>, listening: TcpListener, listener: usize) {
     let listening = Listener::from_std(listening);
     let mut stream = shard.ring.accept_multi(&listening);
-    let mut troubles = Troubles::default();
+    let mut throttling = Throttling::default();
     while !shard.stop.is_requested() {
         match stream.next().await {
             Ok(_) if shard.stop.is_requested() => break,
-            Ok(socket) => assign(&shard, &mut stream, socket, listener, &mut troubles).await,
-            // the stream itself waits before it tries again
-            Err(error) => troubles.tell(&format!(
-                "cannot accept connections now, those that come wait: {error}"
+            Ok(socket) => assign(&shard, &mut stream, socket, listener, &mut throttling).await,
+            // The stream backs off by itself before it retries.
+            Err(error) => throttling.warn_rate_limited(&format!(
+                "cannot accept connections now, new connections wait: {error}"
             )),
         }
     }
 }
 
-/// The connections that are not served at once.
+/// The acceptor's state for delayed and rejected connections.
 #[derive(Default)]
-struct Troubles {
-    told_at: Option<Duration>,
-    /// One more reference for each that is held.
+struct Throttling {
+    warned_at: Option<Duration>,
+    /// Each held connection has a clone, so the reference count tracks their number.
     held: Rc<()>,
 }
 
-impl Troubles {
-    /// Closes a connection after a time, so that its client does not come again at once.
+impl Throttling {
+    /// Closes a connection after a delay, so that its client does not reconnect immediately.
     fn hold(&self, socket: Socket, time: Duration) {
         if Rc::strong_count(&self.held) <= HELD_MAX {
             let held = (socket, Rc::clone(&self.held));
@@ -168,24 +173,24 @@ impl Troubles {
         }
     }
 
-    /// Says seldom that connections have to wait.
-    fn tell(&mut self, trouble: &str) {
+    /// Logs that connections have to wait, at most once in each `WARNING_INTERVAL`.
+    fn warn_rate_limited(&mut self, trouble: &str) {
         let now = clock::monotonic();
-        if self.told_at.is_none_or(|at| now > at + TOLD_AGAIN_AFTER) {
-            self.told_at = Some(now);
+        if self.warned_at.is_none_or(|at| now > at + WARNING_INTERVAL) {
+            self.warned_at = Some(now);
             tracing::warn!("{trouble}");
         }
     }
 }
 
-/// Gives a new connection to the shard with the fewest. When the broker has all that it may have it waits, and
-/// those behind it wait in the kernel's queue, as with Kafka.
+/// Assigns a new connection to the shard with the fewest. At the connection limit it waits, and later connections
+/// wait in the kernel's backlog, as in Kafka.
 async fn assign(
     shard: &Rc<Shard>,
     stream: &mut AcceptStream,
     socket: Socket,
     listener: usize,
-    troubles: &mut Troubles,
+    throttling: &mut Throttling,
 ) {
     let Some(Ok(peer)) = socket.stream().map(prepare) else {
         return;
@@ -198,11 +203,12 @@ async fn assign(
             peer,
             &"the connection_creation_rate of its address is reached",
         );
-        return troubles.hold(socket, time);
+        return throttling.hold(socket, time);
     }
     let pause = rates.pause_of(listener, now);
     if !pause.is_zero() {
-        troubles.tell("max.connection.creation.rate is reached: new connections wait");
+        throttling
+            .warn_rate_limited("max.connection.creation.rate is reached: new connections wait");
         stream.pause().await;
         runtime::tasks::sleep(pause).await;
     }
@@ -210,7 +216,8 @@ async fn assign(
         match shard.clients.counts.admit(peer.ip(), listener) {
             Ok(target) => break target,
             Err(limit @ LimitReached::Total) => {
-                troubles.tell(&format!("{limit}: new connections wait until others end"));
+                throttling
+                    .warn_rate_limited(&format!("{limit}: new connections wait until others end"));
                 stream.pause().await;
                 shard.clients.counts.room(listener).await;
             }
@@ -236,7 +243,7 @@ async fn assign(
     .detach();
 }
 
-/// Sets the socket's options; returns the client's address, an IPv4 one in that form.
+/// Sets the socket options and returns the client's address. An IPv4-mapped address is converted to IPv4.
 fn prepare(stream: &TcpStream) -> io::Result<SocketAddr> {
     let socket = SockRef::from(stream);
     socket.set_tcp_nodelay(true)?;

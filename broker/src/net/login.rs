@@ -1,4 +1,4 @@
-//! The login of a connection, before its first request and whenever it logs in again. Shell around `Session`.
+//! SASL authentication and re-authentication of a connection. Shell around `Session`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +30,7 @@ impl Login {
         })
     }
 
-    /// Of the next frame, while a login is under way.
+    /// The size limit of the next frame while authentication is in progress.
     pub(super) fn bytes_max(&self) -> Option<usize> {
         (!self.session.is_open()).then_some(self.logins.message_bytes_max)
     }
@@ -39,7 +39,7 @@ impl Login {
         self.session.passes(&frame.bytes, clock::monotonic)
     }
 
-    /// Answers a frame that belongs to a login; gives back one that is a request to serve.
+    /// Handles a frame of the SASL exchange. Returns the frame if it is an ordinary request to be dispatched.
     pub(super) async fn take(
         &mut self,
         connection: &Connection,
@@ -66,11 +66,11 @@ impl Login {
         match step {
             Ok(Step::Serve) => return Ok(Some(frame)),
             Ok(Step::Reply(reply)) => {
-                connection.awaits_login();
+                connection.start_authentication_timer();
                 send(outbox, reply);
             }
             Ok(Step::Welcome(reply, principal)) => {
-                connection.belongs_to(principal);
+                connection.set_principal(principal);
                 if let Some(reply) = reply {
                     send(outbox, reply);
                 }
@@ -84,7 +84,7 @@ impl Login {
         Ok(None)
     }
 
-    /// Lets the client wait, and tells it what it may know.
+    /// Fails the authentication: applies the failure delay, then sends the error response, if there is one.
     pub(super) async fn refuse(&self, mut failure: Failure, outbox: &Outbox) -> Failure {
         if failure.is_delayed {
             tasks::sleep(self.logins.failure_delay).await;

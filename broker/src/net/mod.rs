@@ -1,4 +1,5 @@
-//! Sockets: accepting, framing requests, sending answers. One connection lives on one shard. Shell.
+//! The network layer: accepts connections, frames requests and sends responses. Each connection stays on one shard.
+//! Shell.
 
 pub(crate) mod clients;
 pub(crate) mod close_log;

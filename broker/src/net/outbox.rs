@@ -1,8 +1,8 @@
-//! The answers of one connection on their way out, in request order. Pure but for its wakers and the clock.
+//! The response queue of one connection, in request order. Pure but for its wakers and the clock.
 //!
-//! A bounded queue between the connection's reader and its writer: when it is full the reader
-//! stops taking requests off the socket, so a client that pipelines without reading its answers
-//! is held back by its own TCP window. It is full by number, or by the memory that its answers hold.
+//! This bounded queue connects the connection's reader to its writer. When it is full the reader stops reading
+//! requests, so TCP backpressure slows a client that pipelines without reading its responses. Both the number of
+//! responses and the memory that they hold are bounded.
 
 use runtime::clock;
 
@@ -14,13 +14,13 @@ use std::task::{Context, Poll, Waker};
 use crate::api::{Answer, Outcome};
 use crate::metrics::timing::Timing;
 
-/// What the answers of one connection that wait may hold; one more may always come.
+/// The memory limit for the queued responses of one connection. The last response may exceed it.
 const BYTES_MAX: usize = 256 * 1024;
 
 /// One handle of the queue.
 pub(crate) struct Outbox {
     state: Rc<RefCell<State>>,
-    answers_max: usize,
+    responses_max: usize,
 }
 
 #[derive(Default)]
@@ -29,9 +29,9 @@ struct State {
     bytes: usize,
     /// Produce requests whose records are appended but not known to be durable.
     produces: usize,
-    /// The one that the writer waits for: it has left the queue.
+    /// The response that the writer is waiting for. It is no longer in the queue.
     awaited: Option<Answer>,
-    /// Of every answer until it is sent; those of a login have none.
+    /// The timing of each unsent response. SASL responses have none.
     timings: VecDeque<Option<Timing>>,
     /// How many of these the writer has taken.
     taken: usize,
@@ -64,16 +64,19 @@ impl State {
 }
 
 impl Outbox {
-    /// The two handles of one queue, the reader's and the writer's. `answers_max`: requests of one
-    /// connection that may be unanswered at a time.
-    pub(crate) fn pair(answers_max: usize) -> (Self, Self) {
+    /// Returns the reader's and the writer's handle of a new queue. `responses_max` limits the connection's in-flight
+    /// requests.
+    pub(crate) fn pair(responses_max: usize) -> (Self, Self) {
         let state = Rc::default();
         (
             Self {
                 state: Rc::clone(&state),
-                answers_max,
+                responses_max,
             },
-            Self { state, answers_max },
+            Self {
+                state,
+                responses_max,
+            },
         )
     }
 
@@ -84,7 +87,7 @@ impl Outbox {
             if state.closed {
                 return Poll::Ready(false);
             }
-            if state.answers.len() < self.answers_max && state.bytes < BYTES_MAX {
+            if state.answers.len() < self.responses_max && state.bytes < BYTES_MAX {
                 return Poll::Ready(true);
             }
             state.reader = Some(context.waker().clone());
@@ -107,8 +110,8 @@ impl Outbox {
         .await
     }
 
-    /// Queues the answer to the request just read. A writer that waits for it is woken when it is there: what it
-    /// waits for is begun here, while that is still in the cache.
+    /// Queues the response to the request just read. If the writer is idle, the response is first polled here with
+    /// the writer's waker, while its data is still in the CPU cache.
     pub(crate) fn push(&self, timing: Option<Timing>, mut answer: Answer) {
         self.state.borrow_mut().timings.push_back(timing);
         let writer = self.state.borrow_mut().writer.take();
@@ -134,12 +137,12 @@ impl Outbox {
         }
     }
 
-    /// What comes of the next request, or `None` once the queue is closed and empty.
+    /// Waits for the outcome of the next request. Returns `None` once the queue is closed and empty.
     pub(crate) async fn next(&self) -> Option<Outcome> {
         std::future::poll_fn(|context| self.poll_next(context)).await
     }
 
-    /// The same, when it is there already.
+    /// Returns the next outcome only if it is ready.
     pub(crate) async fn try_next(&self) -> Option<Outcome> {
         std::future::poll_fn(|context| match self.poll_next(context) {
             Poll::Ready(outcome) => Poll::Ready(outcome),
@@ -176,8 +179,9 @@ impl Outbox {
         Poll::Pending
     }
 
-    /// Polls the answer that the writer has begun, while the writer sends earlier ones; never returns. That answer may hold
-    /// a permit or a place in a queue, which must not depend on how fast the client reads.
+    /// Polls the pending response that the writer has started, while the writer sends earlier ones. Never returns.
+    /// That response may hold a permit or a position in a queue, which must not depend on how fast the client
+    /// reads.
     pub(crate) async fn keep_polling<T>(&self) -> T {
         std::future::poll_fn(|context| {
             let is_pending = |answer: &mut Answer| matches!(answer, Answer::Pending { .. });
@@ -205,7 +209,7 @@ impl Outbox {
         }
     }
 
-    /// All that the writer has taken has left.
+    /// Marks all responses that the writer has taken as sent, and passes their timings to `note`.
     pub(crate) fn sent(&self, note: impl FnMut(Timing)) {
         let state = &mut *self.state.borrow_mut();
         state
@@ -215,7 +219,7 @@ impl Outbox {
             .for_each(note);
     }
 
-    /// Ends the queue: what is in it is still taken, nothing more comes.
+    /// Closes the queue. Queued responses can still be taken, but no more are added.
     pub(crate) fn close(&self) {
         let mut state = self.state.borrow_mut();
         state.closed = true;

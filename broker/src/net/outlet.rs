@@ -1,4 +1,4 @@
-//! What a connection sends: memory as it lies, or records that are sealed from it. Shell.
+//! The sending side of a connection: sends buffers as they are, or encrypts them into TLS records. Shell.
 
 use std::cell::RefCell;
 use std::io;
@@ -12,9 +12,9 @@ use tls::{RecordError, Sealer};
 
 use crate::shard::Shard;
 
-/// What is sealed and sent at once. A peer that reads slowly holds as much of the broker's memory.
+/// The number of bytes encrypted and sent at once. A slow reader holds this much of the broker's memory.
 const SEALED_BYTES: usize = 128 * 1024;
-/// Buffers that are kept for the next records of any connection.
+/// The number of buffers kept for reuse by any connection.
 const KEPT_MAX: usize = 8;
 
 const END_TIME: Duration = Duration::from_secs(1);
@@ -25,13 +25,13 @@ pub(crate) enum Outlet {
     Tls(Box<TlsOutlet>),
 }
 
-/// Of a connection with TLS.
+/// The sending half of a TLS connection.
 pub(crate) struct TlsOutlet {
     socket: Socket,
     sealer: Sealer,
 }
 
-/// Memory for records that are on their way out, of one shard.
+/// A shard's pool of buffers for outgoing TLS records.
 #[derive(Debug, Default)]
 pub(crate) struct SealedBuffers(RefCell<Vec<Vec<u8>>>);
 
@@ -41,7 +41,7 @@ impl Outlet {
         Self::Tls(Box::new(TlsOutlet { socket, sealer }))
     }
 
-    /// The socket, when a file may go out on it without a look at its bytes.
+    /// Returns the socket of a plaintext connection, on which files can be sent with `sendfile`.
     pub(crate) fn clear_socket(&self) -> Option<&Socket> {
         match self {
             Self::Clear(socket) => Some(socket),
@@ -58,7 +58,7 @@ impl Outlet {
     ) -> io::Result<()> {
         match self {
             Self::Clear(socket) => shard.ring.send(socket, parts, more).await,
-            // in a box: the connections without TLS are small
+            // Boxed to keep the futures of plaintext connections small.
             Self::Tls(outlet) => {
                 let (ring, buffers) = (&shard.ring, &shard.clients.sealed_buffers);
                 Box::pin(outlet.send(ring, buffers, parts.collect(), more)).await
@@ -66,7 +66,7 @@ impl Outlet {
         }
     }
 
-    /// Tells the peer that there is no more, or what was wrong with what it has sent.
+    /// On a TLS connection, sends `close_notify`, or the alert for `fault`.
     pub(crate) async fn end(&mut self, shard: &Shard, fault: Option<RecordError>) {
         if let Self::Tls(outlet) = self {
             let mut last = Vec::new();
@@ -74,7 +74,7 @@ impl Outlet {
             let sending = shard
                 .ring
                 .send(&outlet.socket, [Bytes::from(last).into()], false);
-            // the peer may be gone already, or read nothing
+            // The peer may have disconnected or stopped reading.
             drop(Box::pin(tasks::timeout(END_TIME, sending)).await);
         }
     }
@@ -121,7 +121,7 @@ impl SealedBuffers {
         self.0.borrow_mut().pop().unwrap_or_default()
     }
 
-    /// Unless the kernel still has it.
+    /// Returns the buffer to the pool, unless the kernel still references it.
     fn give_back(&self, sealed: Bytes) {
         let mut kept = self.0.borrow_mut();
         if kept.len() < KEPT_MAX

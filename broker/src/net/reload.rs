@@ -50,7 +50,7 @@ async fn apply_changes(shard: &Shard) {
     }
 }
 
-/// Fails when the system has no thread to give.
+/// Fails if no thread can be spawned.
 async fn reload_if_changed(shard: &Shard) -> io::Result<()> {
     let before = shard.clients.security.load_full();
     let fixed = Arc::clone(&shard.settings);

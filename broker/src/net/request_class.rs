@@ -1,7 +1,8 @@
 //! Which pool of request memory a request is charged to. Pure.
 //!
-//! A request holds its memory until it is answered, and may wait for other nodes meanwhile. It waits only for requests of
-//! a later class, and each class has its own pool, so a full pool never blocks the requests that will empty it.
+//! A request holds its memory until its response is ready, and may wait for other nodes meanwhile. It waits only
+//! for requests of a later class, and each class has its own pool, so a full pool never blocks the requests that
+//! will empty it.
 
 use std::cell::Cell;
 

@@ -1,9 +1,9 @@
-//! One response on its way out: pieces of memory and ranges of sealed segments. Shell.
+//! An outgoing response, made of memory buffers and ranges of sealed segments. Shell.
 //!
-//! Nothing is copied: memory goes out by vectored sends, and so do old records, which are read
-//! past the page cache. Who asks for the same old records again gets them by `sendfile`, once they
-//! are in the page cache: a cold page would stop the whole core. With TLS both are sealed from memory. All goes in steps, because a send
-//! copies at once whatever has room in the socket.
+//! Nothing is copied. Buffers go out in vectored sends, as do old records, which are read bypassing the page cache.
+//! Old records that are requested again go out by `sendfile`, once they are in the page cache: a cold page would
+//! block the whole core. With TLS both are encrypted from memory. Sending proceeds in steps, because one send
+//! synchronously copies all that fits into the socket buffer.
 
 use std::io;
 
@@ -18,10 +18,10 @@ use storage::log::FileRange;
 use crate::net::outlet::Outlet;
 use crate::shard::Shard;
 
-/// What is sent at once, or read from a file, before other tasks of the core have their turn.
+/// The number of bytes sent, or read from a file, before yielding to the shard's other tasks.
 const STEP_BYTES_MAX: u32 = 256 * 1024;
-/// Enough for most answers, so that a writer does not grow field by field.
-const ANSWER_BYTES: usize = 256;
+/// The initial buffer size. It fits most responses, so the buffer does not grow field by field.
+const INITIAL_CAPACITY: usize = 256;
 
 /// A part of a response, in order.
 #[derive(Debug)]
@@ -57,7 +57,7 @@ pub(crate) struct Response {
 }
 
 impl Response {
-    /// The response with this body, in the form that the request asked for.
+    /// Encodes a response with this body in the version of the request.
     pub(crate) fn of<M: Message>(key: ApiKey, request: &RequestHeader, body: &M) -> Self {
         Self::written(key, request, |writer| {
             body.encode(writer, request.api_version)
@@ -78,7 +78,7 @@ impl Response {
 
     /// A writer that holds the length prefix (still zero) and the response header.
     pub(crate) fn begin(key: ApiKey, request: &RequestHeader) -> Writer {
-        let mut writer = Writer::with_capacity(ANSWER_BYTES);
+        let mut writer = Writer::with_capacity(INITIAL_CAPACITY);
         writer.i32(0);
         let header = ResponseHeader {
             correlation_id: request.correlation_id,
@@ -96,7 +96,8 @@ impl Response {
         }
     }
 
-    /// Header and body in one piece, for an answer that goes out within another one. It has no records of a log.
+    /// Returns the header and body without the length prefix, to embed in another response. The response must not
+    /// contain log records.
     pub(crate) fn unframed(self) -> Bytes {
         let bytes = |part: Part| match part {
             Part::Bytes(bytes) => Some(bytes),
@@ -110,7 +111,7 @@ impl Response {
         whole.slice(size_of::<i32>()..)
     }
 
-    /// The memory that this response alone holds: not the records, which are the log's.
+    /// The memory that only this response holds. Records belong to the log and are not counted.
     pub(crate) fn held_bytes(&self) -> usize {
         let held = self.parts.iter().map(|part| match part {
             Part::Bytes(bytes) => bytes.len(),
@@ -119,7 +120,7 @@ impl Response {
         held.sum()
     }
 
-    /// Whether the next one may leave with it, in the same step.
+    /// Whether the next response can be sent in the same step.
     pub(crate) fn has_room(&self) -> bool {
         let bytes: Option<usize> = self.parts.iter().map(Part::memory_bytes).sum();
         bytes.is_some_and(|bytes| bytes < STEP_BYTES_MAX as usize)
@@ -128,7 +129,7 @@ impl Response {
     /// Sends the whole response.
     ///
     /// # Errors
-    /// The peer is gone, or a segment cannot be read; the connection is then of no more use.
+    /// The peer has disconnected, or a segment cannot be read. The connection must then be closed.
     pub(crate) async fn send(self, shard: &Shard, outlet: &mut Outlet) -> io::Result<()> {
         let mut parts = self.parts.into_iter();
         while parts.len() > 0 {
@@ -138,7 +139,7 @@ impl Response {
                 let memory = parts.by_ref().take(step).filter_map(Part::into_memory);
                 outlet.send(shard, memory, more).await?;
             } else if let Some(Part::File(range)) = parts.next() {
-                // in a box: the connections that send none are small
+                // Boxed to keep the futures small for connections that send no files.
                 Box::pin(send_file(shard, outlet, range)).await?;
             }
         }
@@ -146,8 +147,8 @@ impl Response {
     }
 }
 
-/// How many of the first parts go out at once, the last of them perhaps beyond the step's size.
-/// None, when a file is first.
+/// Returns how many leading parts to send at once; the last may exceed the step size. Returns 0 if the first part
+/// is a file.
 fn step_of(parts: &[Part]) -> usize {
     let mut bytes = 0;
     let in_step = |part: &&Part| {

@@ -1,8 +1,8 @@
 #![expect(unsafe_code, reason = "TCP_INFO has no safe interface in std")]
-//! How long no bytes have moved on a connection. Shell.
+//! The idle time of a TCP connection. Shell.
 //!
-//! The kernel knows, so the request path keeps no time, and a client that reads one large answer
-//! slowly is seen to be active.
+//! The kernel tracks it, so the request path needs no timestamps, and a client that slowly reads one large response
+//! counts as active.
 
 use std::io;
 use std::mem::{MaybeUninit, size_of};
@@ -10,10 +10,10 @@ use std::net::TcpStream;
 use std::os::fd::AsRawFd;
 use std::time::Duration;
 
-/// The time since data came, or went out to a peer that still acknowledges what it gets.
+/// Returns the time since data was last received, or sent to a peer that still acknowledges it.
 ///
 /// # Errors
-/// The system does not tell.
+/// `getsockopt` failed.
 pub(crate) fn silence(stream: &TcpStream) -> io::Result<Duration> {
     let mut info = MaybeUninit::<libc::tcp_info>::zeroed();
     #[expect(clippy::cast_possible_truncation, reason = "a few hundred bytes")]
@@ -35,7 +35,7 @@ pub(crate) fn silence(stream: &TcpStream) -> io::Result<Duration> {
     let info = unsafe { info.assume_init() };
     let mut sent = info.tcpi_last_data_sent;
     if info.tcpi_retransmits > 0 {
-        // what is sent again to a peer that has vanished is no activity
+        // Retransmissions to a peer that has vanished do not count as activity.
         sent = sent.max(info.tcpi_last_ack_recv);
     }
     let millis = sent.min(info.tcpi_last_data_recv);

@@ -1,4 +1,4 @@
-//! What a connection with TLS receives: records are opened where they were received, and used from there. Shell.
+//! The receiving side of a TLS connection. Records are decrypted in place and read from the same buffer. Shell.
 
 use std::ops::Range;
 
@@ -8,14 +8,14 @@ use tls::{Content, Opener, record_bytes};
 
 use crate::net::inlet::ReceiveError;
 
-/// What is received with one operation while a large request comes.
+/// The maximum size of one receive while a large request arrives.
 const AT_ONCE_BYTES: usize = 256 * 1024;
-/// The least that a record has beside its data.
+/// The minimum overhead of a TLS record.
 const RECORD_BYTES: usize = 21;
-/// The most data that a record has.
+/// The maximum payload of a TLS record.
 const RECORD_DATA_MAX: usize = 16 * 1024;
 
-/// See the module.
+/// Receives and decrypts the TLS records of one connection.
 pub(crate) struct TlsInlet {
     ring: Ring,
     pool: ExtentPool,
@@ -23,15 +23,15 @@ pub(crate) struct TlsInlet {
     receiver: Receiver,
     is_by_size: bool,
     opener: Opener,
-    /// Records as they came, up to `next` opened; none when all are used.
+    /// The received records, decrypted up to `next`. `None` when all are consumed.
     records: Option<ExtentWriter>,
-    /// Of the last opened record what is not used yet.
+    /// The unconsumed plaintext of the last decrypted record.
     data: Range<usize>,
     next: usize,
 }
 
 impl TlsInlet {
-    /// `received`: what came behind the handshake.
+    /// `received` holds the bytes that arrived after the handshake.
     pub(crate) fn new(
         ring: &Ring,
         pool: &ExtentPool,
@@ -72,7 +72,7 @@ impl TlsInlet {
             && self
                 .records
                 .as_ref()
-                .is_some_and(|it| it.len() == self.next)
+                .is_some_and(|records| records.len() == self.next)
         {
             self.let_go();
         }
@@ -83,7 +83,8 @@ impl TlsInlet {
         (self.data, self.next) = (0..0, 0);
     }
 
-    /// Opens records until one has data, and receives more if need be. `wanted`: the data that the peer certainly sends.
+    /// Decrypts records until one has data, receiving more if necessary. `wanted` is the number of plaintext bytes
+    /// that the peer is known to send.
     pub(crate) async fn more(&mut self, wanted: usize) -> Result<bool, ReceiveError> {
         loop {
             match self.open_next()? {
@@ -99,7 +100,7 @@ impl TlsInlet {
         }
     }
 
-    /// Opens the next record, if it is there as a whole.
+    /// Decrypts the next record if it is complete.
     fn open_next(&mut self) -> Result<Option<Content>, ReceiveError> {
         let Some(records) = &mut self.records else {
             return Ok(None);
@@ -140,7 +141,7 @@ impl TlsInlet {
         Ok(is_whole)
     }
 
-    /// How much the peer has still to send before it has sent the wanted data.
+    /// The minimum number of bytes that must still arrive to carry `wanted` bytes of plaintext.
     fn certain_bytes(&self, wanted: usize) -> Result<usize, ReceiveError> {
         let all = |data: usize| data + data.div_ceil(RECORD_DATA_MAX) * RECORD_BYTES;
         let records = self.records.as_ref().map(ExtentWriter::as_slice);
@@ -160,13 +161,13 @@ impl TlsInlet {
         self.records = Some(records);
     }
 
-    /// Memory for this much more behind the record that is not whole; what is used is let go of.
+    /// Returns a buffer with room for `bytes` more after the incomplete record. A move drops the consumed records.
     fn with_room(&mut self, bytes: usize) -> ExtentWriter {
         match self.records.take() {
             Some(records) if records.remaining() >= bytes => records,
             Some(records) => {
                 let begun = &records.as_slice()[self.next..];
-                // the whole record, so that it is not moved again with each piece
+                // Allocate for the whole record, so that it is not moved again for each chunk.
                 let record = record_bytes(begun).ok().flatten().unwrap_or_default();
                 let mut moved = self.pool.allocate(record.max(begun.len() + bytes));
                 moved.append(begun);
