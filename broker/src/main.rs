@@ -1,5 +1,5 @@
-//! Millrace: a Kafka-compatible broker. The table of contents; `cli` reads the command line and
-//! calls `startup`, which brings the broker up and waits until it is told to stop.
+//! Millrace: a Kafka-compatible broker. `cli` parses the command line and calls `startup`, which starts the broker
+//! and runs it until shutdown.
 
 mod api;
 mod cli;
@@ -31,13 +31,13 @@ mod startup;
 mod tiering;
 mod txn;
 
-/// A request is many small allocations, and a hop frees on one core what another one allocated.
+/// A request makes many small allocations, and a hop frees on one core what another core allocated.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
     export_krb5_conf();
-    // before any other thread exists, when it costs nothing
+    // Registration is cheap only while no other thread exists.
     quorum::membarrier::register();
     cli::run(startup::run)
 }

@@ -1,9 +1,9 @@
-//! Numbers that nobody can guess. Shell: the key comes from the system.
+//! Unpredictable random numbers. Shell: the key comes from the operating system.
 
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
 
-/// Numbers no one can guess: a keyed hash, with the system's random key, of a counter.
+/// Returns a generator that hashes a counter with a random key from the operating system.
 pub(crate) fn random_source() -> impl FnMut() -> u64 + Send + Clone + 'static {
     let key = RandomState::new();
     let mut counter = 0_u64;

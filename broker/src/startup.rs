@@ -1,8 +1,8 @@
-//! From settings to a serving broker, and back down again. Shell; runs on the main thread.
+//! Broker startup and shutdown. Shell; runs on the main thread.
 //!
-//! Order of a start: limits, whose the directories are, their locks, listening sockets (a port in use is known before
-//! anything is touched), rings, metadata, recovery of the journals, shards, clients. Order of a stop:
-//! leadership handed over, connections drained, logs flushed, then the thread with the metadata.
+//! Startup order: resource limits, ownership of the directories, their locks, listening sockets (so that a port in
+//! use is detected before anything is modified), rings, metadata, journal recovery, shards, client connections.
+//! Shutdown order: move leadership away, drain connections, flush the logs, then stop the metadata thread.
 
 use std::net::TcpListener;
 use std::path::Path;
@@ -51,25 +51,25 @@ use crate::shard::run::{self, Assembly, ShardStart, StartReport};
 use crate::shard::{ACCEPTOR, Shard};
 use crate::{disks, tiering};
 
-/// Memory that recovery may keep pooled; it is given back before the shards start.
+/// The memory that recovery may keep pooled. It is freed before the shards start.
 const RECOVERY_POOL_BYTES: usize = 16 << 20;
 
-/// Of the time for a stop: others take over what this broker leads.
-const LEAVING_PART: f64 = 0.3;
+/// The fraction of the shutdown timeout in which other brokers take over this broker's leaderships.
+const CONTROLLED_SHUTDOWN_FRACTION: f64 = 0.3;
 
-/// Runs the broker until it is told to stop.
+/// Runs the broker until it is shut down.
 ///
 /// # Errors
-/// What kept it from starting or made it stop, with the cure where there is one.
+/// The cause of a failed startup or of a fatal error, with the remedy if there is one.
 pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
-    clock::monotonic(); // the start of its time
-    // `nohup` has it ignored, so that the broker outlives its terminal
+    clock::monotonic(); // the first call sets the clock's origin
+    // `nohup` ignores SIGHUP so that the broker outlives its terminal; keep it ignored.
     let stops = [SIGTERM, SIGINT, SIGHUP].into_iter();
     let stops = stops.filter(|signal| *signal != SIGHUP || !host::is_ignored(SIGHUP));
     let mut signals = Signals::new(stops).context("cannot wait for signals")?;
     let fatal = Fatal::new(signals.handle());
     raise_limits(&settings);
-    leave_closed(&mut settings);
+    drop_unusable_controller_listeners(&mut settings);
     let security = security::load(&settings.listeners, settings.layers())?;
     check_outbound(&settings, &security)?;
     let (dirs, locks, Ports { listeners, http }) = take_directories_and_ports(&mut settings)?;
@@ -84,16 +84,20 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     let monitor = shards.monitor(&settings, &security);
     let serve_http = |socket| http::start(&settings, socket, Arc::clone(&monitor));
     let http = http.map(serve_http).transpose()?;
-    if settings.listeners.iter().any(|it| it.controller) {
+    if settings
+        .listeners
+        .iter()
+        .any(|listener| listener.controller)
+    {
         storage::recovery::mark_in_cluster(&settings.data_dir)?;
     }
-    let mut is_to_stop = || fatal.is_raised() || signals.pending().next().is_some();
+    let mut should_stop = || fatal.is_raised() || signals.pending().next().is_some();
     let sockets = controller_sockets(&settings, &listeners)?;
     let options = observer_options(&settings, &security, &shards.dirs, &fatal);
-    let link = link_to_cluster(&settings, options, sockets, &shards, &mut is_to_stop)?;
+    let link = link_to_cluster(&settings, options, sockets, &shards, &mut should_stop)?;
     fatal.check()?;
     let Some(link) = link else {
-        tracing::info!("stopped before the start was over");
+        tracing::info!("stopped before startup completed");
         return Ok(());
     };
     if !data_dirs::is_same(&settings.data_dir, &settings.metadata_dir) {
@@ -105,7 +109,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     let background = Background::start(&settings, &locks[0], remote)?;
     let threads = shards.serve(&link, &security, &background, &recovered)?;
     drop(background); // the shards have it: its threads end with them
-    if link.serve(is_to_stop)? {
+    if link.serve(should_stop)? {
         lanes.tell(ACCEPTOR, move |shard| run::accept(shard, listeners));
         link.observer.hand_over();
         monitor.enter(Stage::Running);
@@ -125,7 +129,11 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     }
     monitor.enter(Stage::Stopping);
     if !fatal.is_raised() {
-        link.leave(settings.shutdown_timeout.mul_f64(LEAVING_PART));
+        link.leave(
+            settings
+                .shutdown_timeout
+                .mul_f64(CONTROLLED_SHUTDOWN_FRACTION),
+        );
     }
     let is_clean = stop(&lanes, threads);
     link.stop(is_clean);
@@ -133,19 +141,19 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     fatal.check()
 }
 
-/// Raises what may be raised. What is missing is told loudly only where it limits this broker; and
-/// whether it is fatal shows when a ring or a socket is made.
+/// Raises the resource limits as far as permitted. A shortfall is a warning only if it constrains this broker.
+/// Whether it is fatal shows when a ring or a socket is created.
 fn raise_limits(settings: &Settings) {
-    let descriptors_least = match settings.limits.connections_max {
-        // Kafka's default: not bounded
-        count if count == i32::MAX.unsigned_abs() => host::DESCRIPTORS_LEAST,
-        count => host::DESCRIPTORS_LEAST.max(u64::from(count) + host::DESCRIPTORS_OF_FILES),
+    let descriptors_min = match settings.limits.connections_max {
+        // Kafka's default, which means unlimited.
+        count if count == i32::MAX.unsigned_abs() => host::DESCRIPTORS_MIN,
+        count => host::DESCRIPTORS_MIN.max(u64::from(count) + host::DESCRIPTORS_OF_FILES),
     };
     let wanted = [
         (
             Resource::Descriptors,
-            host::DESCRIPTORS_WANTED.max(descriptors_least),
-            descriptors_least,
+            host::DESCRIPTORS_WANTED.max(descriptors_min),
+            descriptors_min,
         ),
         (
             Resource::LockedMemory,
@@ -167,34 +175,35 @@ fn raise_limits(settings: &Settings) {
     }
 }
 
-/// Leaves out listeners for controllers that nobody could use: there is no controller, or one that needs no other node and
-/// lacks what would secure them.
-fn leave_closed(settings: &mut Settings) {
+/// Removes controller listeners that cannot be used: this node has no controller, or its controller needs no other
+/// node and the listener's security cannot be loaded.
+fn drop_unusable_controller_listeners(settings: &mut Settings) {
     let (cluster, layers) = (settings.cluster.clone(), settings.layers().clone());
     let can_be_secured = |listener: &Listener| {
         let loaded = security::load_one(listener, &layers, None);
         loaded
-            .inspect_err(|error| tracing::warn!("{error:#}; it stays closed"))
+            .inspect_err(|error| tracing::warn!("{error:#}; the listener stays closed"))
             .is_ok()
     };
-    settings.listeners.retain(|it| {
-        !it.controller || (cluster.has_controller && (cluster.needs_others() || can_be_secured(it)))
+    settings.listeners.retain(|listener| {
+        !listener.controller
+            || (cluster.has_controller && (cluster.needs_others() || can_be_secured(listener)))
     });
 }
 
-/// A node that needs others has to be able to connect to them.
+/// Checks that a node that depends on other nodes has valid security settings for connecting to them.
 fn check_outbound(settings: &Settings, security: &SharedSecurity) -> anyhow::Result<()> {
     let (cluster, security) = (&settings.cluster, security.load());
     let to_brokers = security
         .to_brokers
         .as_ref()
         .ok()
-        .and_then(|it| it.credentials.as_ref());
+        .and_then(|outbound| outbound.credentials.as_ref());
     let name = crate::config::replication::listener(settings.layers());
     let mut own = settings.listeners.iter().zip(&security.listeners);
     let logins = own
-        .find(|(it, _)| it.endpoint.name == name)
-        .and_then(|(_, it)| it.logins.as_ref());
+        .find(|(listener, _)| listener.endpoint.name == name)
+        .and_then(|(_, security)| security.logins.as_ref());
     if let (Some(credentials), Some(logins)) = (to_brokers, logins)
         && !logins.has(credentials.mechanism().name())
     {
@@ -216,8 +225,9 @@ struct Ports {
     http: Option<TcpListener>,
 }
 
-/// A port in use leaves an unused directory untouched. A used one is locked first: its lock waits for a killed process,
-/// and names a running one.
+/// Locks the data directories and binds the ports. For a new directory the ports come first, so that a port in use
+/// leaves it untouched. A used directory is locked first, because its lock waits for a killed process and names a
+/// running one.
 fn take_directories_and_ports(
     settings: &mut Settings,
 ) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>, Ports)> {
@@ -267,7 +277,7 @@ fn bind(settings: &mut Settings) -> anyhow::Result<Ports> {
     })
 }
 
-/// The core of each shard, or `None` where they are not tied to cores.
+/// The core of each shard, or `None` if shards are not pinned.
 fn shard_cores(settings: &Settings) -> Option<Vec<usize>> {
     if !settings.pin_cores {
         return None;
@@ -291,7 +301,7 @@ fn small_ring(settings: &Settings) -> RingOptions {
     }
 }
 
-/// The threads that work for all shards; their rings are small, each does one thing at a time.
+/// The background threads shared by all shards. Each does one thing at a time, so their rings are small.
 struct Background {
     cleaner: Option<Cleaner>,
     scrubber: Option<Scrubber>,
@@ -321,7 +331,7 @@ impl Background {
 struct Shards {
     dirs: LogDirs,
     lanes: Arc<Lanes<Shard>>,
-    /// The I/O backend in words, for the banner.
+    /// A description of the I/O backend, for the banner.
     io: String,
     threads: Vec<JoinHandle<bool>>,
     assemblies: Vec<SyncSender<Assembly>>,
@@ -384,7 +394,7 @@ impl Shards {
     ) -> anyhow::Result<Vec<JoinHandle<bool>>> {
         let fenced: Arc<[PartitionId]> = recovered
             .iter()
-            .flat_map(|it| &it.fenced)
+            .flat_map(|report| &report.fenced)
             .copied()
             .collect();
         for assemble in &self.assemblies {
@@ -400,7 +410,7 @@ impl Shards {
                     .dirs
                     .iter()
                     .cloned()
-                    .zip(recovered.iter().map(|it| Arc::clone(&it.listed)))
+                    .zip(recovered.iter().map(|report| Arc::clone(&report.listed)))
                     .collect(),
                 remote: background.remote.clone(),
                 deleted_topics: link.metadata().deleted_topics().clone(),
@@ -408,13 +418,13 @@ impl Shards {
             };
             assemble
                 .send(assembly)
-                .context("a shard ended while it started")?;
+                .context("a shard exited during startup")?;
         }
         for _ in &self.threads {
             match self
                 .reports
                 .recv()
-                .context("a shard ended while it started")?
+                .context("a shard exited during startup")?
             {
                 StartReport::Serving => {}
                 StartReport::Failed(error) => return Err(error),
@@ -432,10 +442,10 @@ fn spawn(index: usize, core: Option<usize>, start: ShardStart) -> anyhow::Result
             if let Some(core) = core
                 && let Err(error) = host::pin_to_core(core)
             {
-                tracing::warn!("shard {index} is not tied to core {core}: {error}");
+                tracing::warn!("cannot pin shard {index} to core {core}: {error}");
             }
-            if let Err(error) = host::work_in_batches() {
-                tracing::warn!("shard {index} has no batch policy: {error}");
+            if let Err(error) = host::set_batch_scheduling() {
+                tracing::warn!("cannot set SCHED_BATCH for shard {index}: {error}");
             }
             run::run(start)
         });
@@ -464,7 +474,7 @@ fn rings(
     let mut notifiers = vec![None; shards];
     let mut io_text = String::new();
     for _ in 0..shards {
-        match reports.recv().context("a shard ended while it started")? {
+        match reports.recv().context("a shard exited during startup")? {
             StartReport::Ring {
                 index,
                 notifier,
@@ -480,13 +490,14 @@ fn rings(
     Ok((notifiers.into_iter().flatten().collect(), io_text))
 }
 
-/// Starts the controller, if this node has one, and joins the cluster; `None` when the broker is told to stop meanwhile.
+/// Starts the controller, if this node has one, and joins the cluster. Returns `None` if shutdown is requested
+/// meanwhile.
 fn link_to_cluster(
     settings: &Settings,
     options: ObserverOptions,
     controller_sockets: Vec<(usize, String, TcpListener)>,
     shards: &Shards,
-    is_to_stop: impl FnMut() -> bool,
+    should_stop: impl FnMut() -> bool,
 ) -> anyhow::Result<Option<ClusterLink>> {
     let lanes = Arc::clone(&shards.lanes);
     let publish = move |image: Arc<ClusterImage>, change: Arc<ImageChange>| {
@@ -499,7 +510,7 @@ fn link_to_cluster(
         true => {
             let (control, mut own) = Control::start(control_options(settings))?;
             own.sockets = controller_sockets;
-            let is_secured = |it: &Listener| it.protocol != SecurityProtocol::Plaintext;
+            let is_secured = |listener: &Listener| listener.protocol != SecurityProtocol::Plaintext;
             if settings.listeners.iter().any(is_secured)
                 && let Err(error) = data_dirs::keep_private(&settings.metadata_dir)
             {
@@ -511,7 +522,7 @@ fn link_to_cluster(
         }
         false => (None, None),
     };
-    let observer = Observer::start(options, own, Box::new(publish), is_to_stop)?;
+    let observer = Observer::start(options, own, Box::new(publish), should_stop)?;
     Ok(observer.map(|observer| ClusterLink { observer, control }))
 }
 
@@ -538,7 +549,7 @@ fn observer_options(
     }
 }
 
-/// Those of the listeners for other nodes, a second time.
+/// Duplicates the sockets of the controller listeners.
 fn controller_sockets(
     settings: &Settings,
     sockets: &[(usize, TcpListener)],
@@ -595,7 +606,7 @@ pub(crate) fn control_options(settings: &Settings) -> ControlOptions {
     }
 }
 
-/// A further directory that cannot be recovered is offline.
+/// Recovers all log directories. Any but the first goes offline if its recovery fails.
 fn recover_all(
     settings: &Settings,
     link: &ClusterLink,
@@ -614,7 +625,7 @@ fn recover_all(
     Ok(all)
 }
 
-/// Brings the segments up to what the journals hold, before any log is opened.
+/// Replays the journals into the segments, before any log is opened.
 fn recover(
     settings: &Settings,
     link: &ClusterLink,
@@ -655,7 +666,7 @@ fn wait(mut signals: Signals) {
     tracing::info!("{name}: stopping");
 }
 
-/// Whether everything that was acknowledged is on the disk.
+/// Stops the shards, and returns whether all acknowledged data is on disk.
 fn stop(lanes: &Arc<Lanes<Shard>>, threads: Vec<JoinHandle<bool>>) -> bool {
     for shard in 0..lanes.shards() {
         lanes.tell(shard, |shard| shard.stop.request());

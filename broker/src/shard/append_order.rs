@@ -1,8 +1,7 @@
-//! Appends of one shard while its journal is full: they wait, and enter in the order in which they
-//! came. Shell.
+//! Keeps the appends of a shard in arrival order while its journal is full. Shell.
 //!
-//! As long as there is room an append runs at once. When there is none it is parked as a task of
-//! its own, and so is everything that comes while others are parked, so nothing overtakes.
+//! While the journal has room an append runs immediately. Otherwise it is parked in its own task, and so is every
+//! append that arrives while others are parked, so that none overtakes another.
 
 use std::cell::Cell;
 use std::future::Future;
@@ -15,10 +14,10 @@ use storage::store::StoreFailed;
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
 
-/// See the module.
+/// The queue of appends that wait for room in the journal.
 #[derive(Debug)]
 pub(crate) struct AppendOrder {
-    /// Appends that have been parked and have not entered yet.
+    /// The number of parked appends that have not run yet.
     parked: Cell<usize>,
     /// One permit: the turn of the oldest parked append.
     turn: Budget,
@@ -33,10 +32,9 @@ impl Default for AppendOrder {
     }
 }
 
-/// Runs `append`, which takes `room` in the journal (the sum of the batches' `append_bytes`) and
-/// returns what is still to wait for: now, or when the journal has room and all that came before
-/// have entered. When the storage has failed it runs
-/// too, and is told so by the log.
+/// Runs `append` now, or once the journal has room and all earlier appends have run. `room` is the journal space
+/// that it needs (the sum of the batches' `append_bytes`), and `append` returns the future that remains to be
+/// awaited. It also runs if the storage has failed, and then gets the error from the log.
 pub(crate) fn enter<T, F, Fut>(
     shard: &Rc<Shard>,
     room: u64,
@@ -54,7 +52,7 @@ where
     let parked = Parked::new(shard);
     Box::pin(runtime::tasks::spawn(async move {
         let turn = parked.0.append_order.turn.acquire(1).await;
-        // a failure is for the log to tell
+        // Ignore a storage failure here: the log reports it to the append.
         for store in parked.0.disks.stores() {
             let (Ok(()) | Err(StoreFailed)) = store.admit_all(room).await;
         }
@@ -73,13 +71,13 @@ fn has_room_now(shard: &Shard, room: u64) -> bool {
         .all(|store| pin!(store.admit_all(room)).poll(context).is_ready())
 }
 
-/// All appends wait until this is dropped.
+/// Blocks all appends until the returned guard is dropped.
 pub(crate) async fn hold(shard: &Rc<Shard>) -> impl Sized + use<> {
     let parked = Parked::new(shard);
     (shard.append_order.turn.acquire(1).await, parked)
 }
 
-/// Counts one parked append until it has entered, or its connection is gone.
+/// Counts one parked append until it has run or its connection has closed.
 struct Parked(Rc<Shard>);
 
 impl Parked {

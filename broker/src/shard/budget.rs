@@ -1,14 +1,14 @@
-//! An amount that users take from and give back: bytes of memory, or turns. Shell.
+//! A fair asynchronous semaphore, for bytes of memory or for turns. Shell.
 //!
-//! Those who wait are served in order, so a large request is not starved by small ones. A request
-//! larger than the whole budget runs alone.
+//! Waiters are served in FIFO order, so small requests do not starve a large one. A request larger than the whole
+//! budget runs alone.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
-/// See the module.
+/// A handle to the semaphore. Clones share the same budget.
 #[derive(Debug, Clone)]
 pub(crate) struct Budget(Rc<State>);
 
@@ -16,7 +16,7 @@ pub(crate) struct Budget(Rc<State>);
 struct State {
     bytes_max: usize,
     bytes_free: Cell<usize>,
-    /// Tickets of those who wait, oldest first.
+    /// The tickets of the waiters, oldest first.
     waiters: RefCell<VecDeque<(u64, Waker)>>,
     ticket_next: Cell<u64>,
 }
@@ -31,7 +31,7 @@ impl Budget {
         }))
     }
 
-    /// Waits until `bytes` are free, in order of asking, and takes them.
+    /// Waits in FIFO order until `bytes` are free, and takes them.
     pub(crate) async fn acquire(&self, bytes: usize) -> Permit {
         let bytes = bytes.min(self.0.bytes_max);
         let mut turn = Turn {
@@ -48,7 +48,7 @@ impl Budget {
 }
 
 impl Budget {
-    /// The ticket of the one that has waited longest, if any does.
+    /// The ticket of the oldest waiter, if there is one.
     pub(crate) fn first_waiter(&self) -> Option<u64> {
         let waiters = self.0.waiters.borrow();
         waiters.front().map(|(ticket, _)| *ticket)
@@ -103,7 +103,7 @@ impl Drop for Turn<'_> {
     }
 }
 
-/// Bytes taken from a [`Budget`]; given back on drop.
+/// Bytes taken from a [`Budget`], released on drop.
 #[derive(Debug)]
 pub(crate) struct Permit {
     state: Rc<State>,
@@ -111,7 +111,7 @@ pub(crate) struct Permit {
 }
 
 impl Permit {
-    /// Holds what `more` held, too. Both are of one budget.
+    /// Merges `more` into this permit. Both must come from the same budget.
     pub(crate) fn join(&mut self, mut more: Self) {
         assert!(Rc::ptr_eq(&self.state, &more.state), "one budget");
         self.bytes += std::mem::take(&mut more.bytes);

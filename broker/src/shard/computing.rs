@@ -1,14 +1,14 @@
-//! Computing that takes long and cannot be cut into pieces: it runs on a thread, one piece of work at a
-//! time, so that the kernel shares the core between it and the shard. Shell.
+//! Runs CPU-heavy work that cannot be split on a separate thread, one job at a time, so that the kernel shares the
+//! core between the job and the shard. Shell.
 
 use std::io;
 
 use crate::shard::budget::Budget;
 
-/// See the module. The thread lives as long as its work, which takes far longer than to start one.
+/// Spawns a thread for each job. A job takes far longer than starting its thread.
 #[derive(Debug)]
 pub(crate) struct Computing {
-    /// One permit: the thread.
+    /// A single permit, which limits the shard to one thread.
     turn: Budget,
 }
 
@@ -21,17 +21,17 @@ impl Default for Computing {
 }
 
 impl Computing {
-    /// Runs `work` after what was asked for before it.
+    /// Runs `work` after the jobs submitted before it.
     ///
     /// # Errors
-    /// The system has no thread to give.
+    /// No thread can be spawned.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> io::Result<T> {
         let _turn = self.turn.acquire(1).await;
         let (done, result) = async_channel::bounded(1);
-        // it keeps to the core of the shard that starts it
+        // The thread inherits the CPU affinity of the shard.
         let thread = std::thread::Builder::new().name("computing".into());
         thread.spawn(move || drop(done.try_send(work())))?;
         result.recv().await.map_err(io::Error::other)

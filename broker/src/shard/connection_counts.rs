@@ -1,8 +1,7 @@
-//! How many connections each shard serves and each address holds, so that the acceptor spreads and
-//! bounds them.
+//! Connection counts by shard, listener and IP address, with which the acceptor balances and limits connections.
 //!
-//! Only those of shard 0, which accepts, are used: it adds, and a shard that a connection left
-//! tells it so. Pure but for the look-up of names and the wakers.
+//! Only the instance on shard 0, the acceptor, is used. It counts new connections, and the other shards notify it
+//! of closed ones. Pure but for the look-up of names and the wakers.
 
 use std::cell::RefCell;
 use std::net::{IpAddr, ToSocketAddrs};
@@ -12,7 +11,7 @@ use foldhash::{HashMap, HashMapExt};
 
 use crate::config::effective::{Listener, Settings};
 
-/// How many connections there may be.
+/// The configured connection limits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ConnectionLimits {
     total: usize,
@@ -24,12 +23,12 @@ pub(crate) struct ConnectionLimits {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct ListenerLimit {
     most: usize,
-    /// Its connections come in also when the broker has all that it may have.
+    /// Whether the listener is exempt from the broker-wide limit.
     is_for_nodes: bool,
 }
 
 impl ConnectionLimits {
-    /// Of the broker's settings. A name among the overrides stands for all its addresses.
+    /// Reads the limits from the broker's settings. An override for a host name applies to all of its addresses.
     pub(crate) fn new(settings: &Settings, open: &[Listener]) -> Self {
         let limits = &settings.limits;
         let of_listener = |listener| ListenerLimit {
@@ -45,7 +44,7 @@ impl ConnectionLimits {
                     .extend(found.map(|address| (address.ip().to_canonical(), *count as usize))),
                 Err(error) => {
                     tracing::warn!(
-                        "max.connections.per.ip.overrides: {host} is not found: {error}"
+                        "max.connections.per.ip.overrides: cannot resolve {host}: {error}"
                     );
                 }
             }
@@ -71,7 +70,7 @@ impl ConnectionLimits {
     }
 }
 
-/// The setting that keeps a connection from being served.
+/// The limit that a new connection has hit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum LimitReached {
     /// The connection waits until another one ends.
@@ -88,7 +87,7 @@ struct Counts {
     by_shard: Vec<usize>,
     by_listener: Vec<usize>,
     by_address: HashMap<IpAddr, usize>,
-    /// The listeners' acceptors that wait for room.
+    /// The acceptors that wait for a free connection slot.
     waiting: Vec<Waker>,
 }
 
@@ -127,14 +126,14 @@ impl ConnectionCounts {
         self.0.borrow().limits.clone()
     }
 
-    /// Other limits from now on; connections that there are already stay.
+    /// Replaces the limits. Existing connections stay open.
     pub(crate) fn set_limits(&self, limits: ConnectionLimits) {
         let counts = &mut *self.0.borrow_mut();
         counts.limits = limits;
         counts.wake_waiting();
     }
 
-    /// Waits until the broker and the listener have fewer connections than they may have.
+    /// Waits until both the broker and the listener are below their limits.
     pub(crate) async fn room(&self, listener: usize) {
         std::future::poll_fn(|context| {
             let counts = &mut *self.0.borrow_mut();
@@ -147,10 +146,10 @@ impl ConnectionCounts {
         .await;
     }
 
-    /// The shard that takes the next connection from this address, already counted.
+    /// Counts a new connection from `address`, and returns the shard that is to serve it.
     ///
     /// # Errors
-    /// The broker, or the address, has as many as it may.
+    /// The broker, the listener or the address is at its limit.
     pub(crate) fn admit(&self, address: IpAddr, listener: usize) -> Result<usize, LimitReached> {
         let address = address.to_canonical();
         let counts = &mut *self.0.borrow_mut();
@@ -173,7 +172,7 @@ impl ConnectionCounts {
         Ok(shard)
     }
 
-    /// A connection of this shard is gone.
+    /// Records that a connection of `shard` has closed.
     pub(crate) fn release(&self, shard: usize, address: IpAddr, listener: usize) {
         let address = address.to_canonical();
         let counts = &mut *self.0.borrow_mut();

@@ -1,27 +1,27 @@
-//! Whether produce requests are refused because the disk is nearly full. Pure: what is free and what
-//! is appended are parameters.
+//! Decides whether to reject produce requests because the disk is nearly full. Pure: the free space and the
+//! appended bytes are parameters.
 //!
-//! Refusing comes before any write can fail: a failed write is final, a refused request is not. The
-//! rest of the space is for what was accepted, for internal topics, metadata and deletion. Between
-//! two looks at the disk all shards together append at most half of what was above the reserve.
+//! Requests are rejected before any write can fail, because a failed write is final and a rejected request is not.
+//! The reserve is left for requests already accepted, internal topics, metadata and deletion. Between two checks of
+//! the disk, all shards together append at most half of the space above the reserve.
 
 use std::cell::Cell;
 
-/// Produce goes on when this part of the reserve is free on top of it, so that it does not flap.
-const HYSTERESIS_PART: u64 = 4;
-const SHARE_BETWEEN_LOOKS: u64 = 2;
+/// Produce resumes when the free space exceeds the reserve by this fraction of it, so that the state does not flap.
+const HYSTERESIS_DIVISOR: u64 = 4;
+const ALLOWANCE_DIVISOR: u64 = 2;
 
-/// See the module.
+/// One shard's view of a disk's free space.
 #[derive(Debug)]
 pub(crate) struct DiskSpace {
     reserve_bytes: u64,
     shards: u64,
     is_short: Cell<bool>,
-    /// What this shard's connections may still bring before somebody looks again.
+    /// The bytes that this shard's connections may still append before the next check.
     allowance: Cell<u64>,
 }
 
-/// What a look at the disk changed.
+/// The transition that a check of the disk caused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SpaceChange {
     Short,
@@ -42,14 +42,14 @@ impl DiskSpace {
         self.is_short.get()
     }
 
-    /// Takes up what is free.
+    /// Records the measured free space, and returns the transition if there is one.
     pub(crate) fn note_free(&self, free_bytes: u64) -> Option<SpaceChange> {
         let above = free_bytes.saturating_sub(self.reserve_bytes);
         self.allowance
-            .set(above / (SHARE_BETWEEN_LOOKS * self.shards));
+            .set(above / (ALLOWANCE_DIVISOR * self.shards));
         let was_short = self.is_short.get();
         let is_short = if was_short {
-            above < self.reserve_bytes / HYSTERESIS_PART
+            above < self.reserve_bytes / HYSTERESIS_DIVISOR
         } else {
             free_bytes < self.reserve_bytes
         };
@@ -61,7 +61,7 @@ impl DiskSpace {
         }
     }
 
-    /// Notes bytes that are to be appended; says whether to look at the disk before.
+    /// Accounts for bytes about to be appended. Returns whether the disk must be checked first.
     pub(crate) fn wants_look(&self, bytes: usize) -> bool {
         let bytes = bytes as u64;
         if self.reserve_bytes == 0 || self.is_short.get() {

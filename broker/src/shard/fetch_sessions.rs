@@ -1,8 +1,8 @@
-//! Fetch sessions (KIP-227): what a consumer asked for before, so that it need not say it again. Pure.
+//! Incremental fetch sessions (KIP-227): cache a client's partitions, so that its requests list only changes. Pure.
 //!
-//! One cache for each shard; a session lives where its connection lives. A client that reconnects
-//! to another shard is told `FETCH_SESSION_ID_NOT_FOUND` and begins a new session, as it does after
-//! an eviction. Ids of different shards never meet: an id modulo the shard count is its shard.
+//! Each shard has its own cache, and a session lives on the shard of its connection. A client that reconnects to
+//! another shard gets `FETCH_SESSION_ID_NOT_FOUND` and creates a new session, as it does after an eviction. Ids are
+//! unique across shards: an id modulo the shard count is its shard.
 //!
 //! As in Kafka, a follower's session evicts those of consumers when the cache is full.
 
@@ -16,11 +16,11 @@ use protocol::error_code::ErrorCode;
 
 use crate::partition::Bounds;
 
-/// A session unused for this long may make room for a new one (Kafka's value).
+/// A session that is unused for this long may be evicted for a new one (Kafka's value).
 const EVICTION_AGE: Duration = Duration::from_secs(120);
-/// What the sessions of one shard may hold; beyond it fetches are served without a session.
+/// The memory limit for the sessions of one shard. Beyond it, fetches are served without a session.
 const HELD_BYTES_MAX: usize = 64 << 20;
-/// A partition with its places in the map and in the order, and in the fetch that is made from them.
+/// The estimated size of a cached partition: its entries in both maps, and its copy in the fetch built from them.
 const PARTITION_BYTES: usize = 512;
 
 /// `session_epoch` of a request outside any session.
@@ -35,7 +35,7 @@ pub(crate) struct PartitionKey {
     pub(crate) partition: i32,
 }
 
-/// What is asked of one partition.
+/// The fetch parameters of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Wanted {
     pub(crate) fetch_offset: i64,
@@ -43,12 +43,12 @@ pub(crate) struct Wanted {
     pub(crate) current_leader_epoch: i32,
     /// `-1`: not known.
     pub(crate) last_fetched_epoch: i32,
-    /// Where a follower's log starts; `-1` of a consumer.
+    /// The follower's log start offset; `-1` for a consumer.
     pub(crate) log_start_offset: i64,
     pub(crate) bytes_max: i32,
 }
 
-/// The bounds of a partition as a client knows them.
+/// The offsets of a partition that were last sent to the client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SentBounds {
     high_watermark: i64,
@@ -62,16 +62,16 @@ impl SentBounds {
     };
 }
 
-/// What a response would say of one partition.
+/// The state of one partition as a response would report it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Answered {
+pub(crate) struct ReportedState {
     pub(crate) has_records: bool,
-    /// An error, or a divergence.
+    /// Set for an error or a diverging epoch.
     pub(crate) has_failed: bool,
     pub(crate) told: SentBounds,
 }
 
-/// A request, reduced to what sessions are about.
+/// The parts of a fetch request that the session cache needs.
 #[derive(Debug)]
 pub(crate) struct SessionRequest {
     pub(crate) user: Arc<str>,
@@ -83,41 +83,41 @@ pub(crate) struct SessionRequest {
     pub(crate) forgotten: Vec<PartitionKey>,
 }
 
-/// What to fetch, and in which session the answer goes out.
+/// The partitions to fetch, and the session id for the response.
 #[derive(Debug)]
 pub(crate) struct SessionFetch {
     /// `0`: no session.
     pub(crate) session_id: i32,
-    pub(crate) partitions: Vec<Asked>,
+    pub(crate) partitions: Vec<CachedPartition>,
 }
 
-/// One partition of a fetch, with what the client knows of it by its session.
+/// One partition of a fetch, with the offsets that its session last sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Asked {
+pub(crate) struct CachedPartition {
     pub(crate) key: PartitionKey,
     pub(crate) wanted: Wanted,
     pub(crate) told: SentBounds,
 }
 
 impl SessionFetch {
-    /// Whose response holds every partition.
+    /// A full fetch, whose response lists every partition.
     fn full(session_id: i32, wanted: Vec<(PartitionKey, Wanted)>) -> Self {
         Self {
             session_id,
-            partitions: wanted.into_iter().map(Asked::anew).collect(),
+            partitions: wanted.into_iter().map(CachedPartition::unsent).collect(),
         }
     }
 }
 
-impl Asked {
-    fn anew((key, wanted): (PartitionKey, Wanted)) -> Self {
+impl CachedPartition {
+    fn unsent((key, wanted): (PartitionKey, Wanted)) -> Self {
         let told = SentBounds::NOTHING;
         Self { key, wanted, told }
     }
 }
 
-impl Answered {
-    /// Without an error.
+impl ReportedState {
+    /// The state of a partition that was read without an error.
     pub(crate) fn new(bounds: Bounds, has_records: bool) -> Self {
         Self {
             has_records,
@@ -132,10 +132,10 @@ impl Answered {
     pub(crate) const FAILED: Self = Self {
         has_records: false,
         has_failed: true,
-        told: SentBounds::NOTHING, // so that the recovery from the error is said too
+        told: SentBounds::NOTHING, // so that the recovery from the error is reported too
     };
 
-    /// Whether the response must hold it for a client that knows so much.
+    /// Whether the response must include the partition, given the offsets last sent to the client.
     pub(crate) fn has_changed(&self, told: SentBounds) -> bool {
         self.has_records || self.has_failed || self.told != told
     }
@@ -143,18 +143,18 @@ impl Answered {
 
 #[derive(Debug)]
 struct Session {
-    /// Ids can be guessed: nobody else may learn its topics, or end it.
+    /// The owner. Session ids can be guessed, and another user must not learn the session's topics or close it.
     user: Arc<str>,
     is_follower: bool,
     epoch_next: i32,
     uses_topic_ids: bool,
     used_at: Duration,
-    /// The partitions in the order served: one that had records goes to the end, so that a small
-    /// `max_bytes` starves none.
-    partitions: BTreeMap<u64, Asked>,
-    /// The place of each in that order.
-    places: HashMap<PartitionKey, u64>,
-    place_next: u64,
+    /// The partitions in serving order. One that returned records moves to the end, so that a small `max_bytes`
+    /// starves none.
+    partitions: BTreeMap<u64, CachedPartition>,
+    /// The key of each partition in `partitions`.
+    positions: HashMap<PartitionKey, u64>,
+    position_next: u64,
     held_bytes: usize,
 }
 
@@ -167,52 +167,53 @@ impl Session {
             uses_topic_ids: request.uses_topic_ids,
             used_at: now,
             partitions: BTreeMap::new(),
-            places: HashMap::default(),
-            place_next: 0,
+            positions: HashMap::default(),
+            position_next: 0,
             held_bytes: 0,
         }
     }
 
-    fn want(&mut self, key: PartitionKey, wanted: Wanted) {
+    fn add_or_update(&mut self, key: PartitionKey, wanted: Wanted) {
         if let Some(cached) = self.cached(&key) {
             cached.wanted = wanted;
             return;
         }
         self.held_bytes += held_bytes(&key);
-        self.put_last(Asked::anew((key, wanted)));
+        self.put_last(CachedPartition::unsent((key, wanted)));
     }
 
-    fn cached(&mut self, key: &PartitionKey) -> Option<&mut Asked> {
-        self.partitions.get_mut(self.places.get(key)?)
+    fn cached(&mut self, key: &PartitionKey) -> Option<&mut CachedPartition> {
+        self.partitions.get_mut(self.positions.get(key)?)
     }
 
-    fn put_last(&mut self, cached: Asked) {
-        self.places.insert(cached.key.clone(), self.place_next);
-        self.partitions.insert(self.place_next, cached);
-        self.place_next += 1;
+    fn put_last(&mut self, cached: CachedPartition) {
+        self.positions
+            .insert(cached.key.clone(), self.position_next);
+        self.partitions.insert(self.position_next, cached);
+        self.position_next += 1;
     }
 
     fn forget(&mut self, key: &PartitionKey) {
-        if let Some(place) = self.places.remove(key) {
+        if let Some(position) = self.positions.remove(key) {
             self.held_bytes -= held_bytes(key);
-            self.partitions.remove(&place);
+            self.partitions.remove(&position);
         }
     }
 
     fn move_to_end(&mut self, key: &PartitionKey) {
-        let place = self.places.get(key);
-        if let Some(cached) = place.and_then(|place| self.partitions.remove(place)) {
+        let position = self.positions.get(key);
+        if let Some(cached) = position.and_then(|position| self.partitions.remove(position)) {
             self.put_last(cached);
         }
     }
 
-    fn in_order(&self) -> Vec<Asked> {
+    fn in_order(&self) -> Vec<CachedPartition> {
         self.partitions.values().cloned().collect()
     }
 }
 
-/// What a session holds for one partition. A name is counted for each, although they share it:
-/// nobody need know who else has it.
+/// The memory charged for one partition. The topic name is counted for each although they share it, which avoids
+/// tracking the sharing.
 fn held_bytes(key: &PartitionKey) -> usize {
     let name = match &key.topic {
         TopicRef::Name(name) => name.len(),
@@ -248,7 +249,7 @@ impl FetchSessions {
         }
     }
 
-    /// Takes a request into its session.
+    /// Creates, continues or closes the request's session, and returns the partitions to fetch.
     ///
     /// # Errors
     /// `FETCH_SESSION_ID_NOT_FOUND`, `INVALID_FETCH_SESSION_EPOCH`, `FETCH_SESSION_TOPIC_ID_ERROR`:
@@ -261,7 +262,7 @@ impl FetchSessions {
         if self
             .sessions
             .get(&request.session_id)
-            .is_some_and(|it| it.user != request.user)
+            .is_some_and(|session| session.user != request.user)
         {
             request.session_id = 0;
         }
@@ -285,7 +286,7 @@ impl FetchSessions {
         }
         let mut session = Session::new(request, now);
         for (key, wanted) in &request.wanted {
-            session.want(key.clone(), *wanted);
+            session.add_or_update(key.clone(), *wanted);
         }
         if !self.make_room(session.held_bytes, request.is_follower, now) {
             return 0;
@@ -329,7 +330,7 @@ impl FetchSessions {
         true
     }
 
-    /// How many there are, and how many were evicted.
+    /// The number of cached sessions, and the total number of evictions.
     pub(crate) fn counts(&self) -> (usize, u64) {
         (self.sessions.len(), self.evictions)
     }
@@ -369,7 +370,7 @@ impl FetchSessions {
         session.used_at = now;
         let held_before = session.held_bytes;
         for (key, wanted) in request.wanted {
-            session.want(key, wanted);
+            session.add_or_update(key, wanted);
         }
         for key in &request.forgotten {
             session.forget(key);
@@ -392,8 +393,8 @@ impl FetchSessions {
         })
     }
 
-    /// Notes what the client is told of a partition.
-    pub(crate) fn tell(&mut self, session_id: i32, key: &PartitionKey, answered: Answered) {
+    /// Records what the response reports for a partition.
+    pub(crate) fn tell(&mut self, session_id: i32, key: &PartitionKey, answered: ReportedState) {
         let Some(session) = self.sessions.get_mut(&session_id) else {
             return;
         };
@@ -440,14 +441,14 @@ mod tests {
         }
     }
 
-    fn answered(high_watermark: i64, has_records: bool) -> Answered {
+    fn answered(high_watermark: i64, has_records: bool) -> ReportedState {
         let bounds = Bounds {
             high_watermark,
             last_stable_offset: high_watermark,
             log_start_offset: 0,
             log_end_offset: high_watermark,
         };
-        Answered::new(bounds, has_records)
+        ReportedState::new(bounds, has_records)
     }
 
     fn open(sessions: &mut FetchSessions, partitions: i32) -> i32 {
@@ -467,7 +468,7 @@ mod tests {
         next.forgotten.push(key(2));
         let fetch = sessions.begin(next, Duration::ZERO).unwrap();
         let expected = [(key(0), wanted(0)), (key(1), wanted(7))];
-        assert_eq!(fetch.partitions, expected.map(Asked::anew));
+        assert_eq!(fetch.partitions, expected.map(CachedPartition::unsent));
     }
 
     #[test]
@@ -507,8 +508,8 @@ mod tests {
         let told = next(&mut sessions)[0].told;
         assert!(!empty.has_changed(told));
         assert!(answered(0, true).has_changed(told) && answered(1, false).has_changed(told));
-        assert!(Answered::FAILED.has_changed(told));
-        sessions.tell(id, &key(1), Answered::FAILED);
+        assert!(ReportedState::FAILED.has_changed(told));
+        sessions.tell(id, &key(1), ReportedState::FAILED);
         let told = next(&mut sessions)[0].told;
         assert!(empty.has_changed(told), "the error is over");
     }

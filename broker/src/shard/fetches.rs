@@ -1,4 +1,4 @@
-//! What the fetches of one shard have in common. Shell.
+//! The state shared by the fetches of one shard. Shell.
 
 use std::cell::RefCell;
 
@@ -8,13 +8,13 @@ use crate::shard::fetch_sessions::FetchSessions;
 
 pub(crate) struct Fetches {
     pub(crate) sessions: RefCell<FetchSessions>,
-    /// Fetches that wait for a high watermark to rise.
+    /// Delayed fetches that wait for a high watermark to advance.
     pub(crate) watches: Watches,
 }
 
 impl Fetches {
     pub(crate) fn new(limits: &Limits, shard: usize, shards: usize) -> Self {
-        // every shard keeps its part of all sessions
+        // The session limit is divided among the shards.
         let sessions_max = limits.fetch_sessions_max as usize / shards + 1;
         Self {
             sessions: RefCell::new(FetchSessions::new(sessions_max, shard, shards)),

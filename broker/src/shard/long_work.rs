@@ -1,21 +1,20 @@
-//! Work that would keep a core from its other requests for long: it is done in pieces, and of all
-//! such work on the core one piece runs in a turn of the loop. Shell.
+//! Splits long work into pieces, so that it does not block the shard's other requests. Of all such work on a shard,
+//! one piece runs in each turn of the event loop. Shell.
 //!
-//! `yield_now` is not enough for that: what yields runs again in the same turn, before the ring is
-//! asked what has come.
+//! `yield_now` is not enough: a task that yields runs again in the same turn, before the ring is polled for
+//! completions.
 
 use crate::shard::budget::Budget;
 
-/// Entries of a request that cost little enough to be done at once: an entry takes about a
-/// microsecond.
+/// The number of entries that a request may process before its first wait. An entry takes about a microsecond.
 const AT_ONCE: usize = 100;
-/// Entries of one piece.
+/// The number of entries in one piece.
 const PIECE: usize = 1_000;
 
-/// See the module.
+/// The shard's scheduler for pieces of long work.
 #[derive(Debug)]
 pub(crate) struct LongWork {
-    /// One permit, given back at the end of the turn in which it was taken.
+    /// A single permit, released at the end of the turn in which it was taken.
     piece: Budget,
 }
 
@@ -28,7 +27,7 @@ impl Default for LongWork {
 }
 
 impl LongWork {
-    /// Waits, in order of asking, until the caller may do a piece: a millisecond of work at most.
+    /// Waits in FIFO order until the caller may run one piece, which is at most a millisecond of work.
     pub(crate) async fn next_piece(&self) {
         let permit = self.piece.acquire(1).await;
         runtime::tasks::spawn(async move {
@@ -38,7 +37,7 @@ impl LongWork {
         .detach();
     }
 
-    /// For a request that may have very many entries.
+    /// Starts the accounting for a request that may have very many entries.
     pub(crate) fn pieces(&self) -> Pieces<'_> {
         Pieces {
             work: self,
@@ -47,7 +46,7 @@ impl LongWork {
     }
 }
 
-/// What one request may still do before it waits for its next piece.
+/// The number of entries that a request may still process before it waits for its next piece.
 #[derive(Debug)]
 pub(crate) struct Pieces<'a> {
     work: &'a LongWork,

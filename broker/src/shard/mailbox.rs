@@ -40,7 +40,7 @@ enum Returned {
     Credits(usize),
 }
 
-/// Every lane between `threads` callers and `shards` targets; made once at start.
+/// All lanes between the calling threads and the target shards, created once at startup.
 pub(crate) struct Lanes<S> {
     shards: usize,
     /// The length of a call lane.
@@ -48,7 +48,7 @@ pub(crate) struct Lanes<S> {
     calls: Vec<ArrayQueue<Call<S>>>,
     replies: Vec<SegQueue<Returned>>,
     notifiers: Vec<Notifier>,
-    /// Shards that will call no other any more.
+    /// The number of shards that will make no further calls.
     quiet: AtomicUsize,
 }
 
@@ -76,7 +76,7 @@ impl<S> Lanes<S> {
         })
     }
 
-    /// A shard has no connection left, so it will call no other any more; it goes on answering.
+    /// Records that a shard has no connections left and will make no further calls. It still serves calls.
     pub(crate) fn note_quiet(&self) {
         self.quiet.fetch_add(1, Ordering::AcqRel);
     }
@@ -94,8 +94,8 @@ impl<S> Lanes<S> {
         from * self.shards + to
     }
 
-    /// From outside the shards: runs `call` on a shard. Waits (spinning politely) while the lane is
-    /// full; a shard never waits for the control thread without draining, so room comes.
+    /// Runs `call` on a shard, from a thread that is not a shard. Spins, yielding the CPU, while the lane is full.
+    /// That ends, because a shard keeps draining its lanes while it waits for the control thread.
     pub(crate) fn tell(&self, to: usize, call: impl FnOnce(&Rc<S>) + Send + 'static) {
         let lane = &self.calls[self.pair(self.shards, to)];
         let mut call: Call<S> = Box::new(call);
@@ -107,7 +107,7 @@ impl<S> Lanes<S> {
         self.notifiers[to].notify();
     }
 
-    /// From the control thread: the answer to the request that holds `slot` on shard `to`.
+    /// Delivers the control thread's response to the request that holds `slot` on shard `to`.
     pub(crate) fn reply_from_control(&self, to: usize, slot: usize, value: Box<dyn Any + Send>) {
         self.replies[self.pair(self.shards, to)].push(Returned::Reply { slot, value });
         self.notifiers[to].notify();
@@ -123,7 +123,7 @@ enum Slot {
 
 /// The caller's end of one call lane.
 struct Outgoing<S> {
-    /// Free places in the lane. Zero while there is a backlog.
+    /// The free slots in the lane. Zero while there is a backlog.
     credits: usize,
     /// Calls that wait for a credit, oldest first, with their callers. They enter the lane when credits return, whether or
     /// not the caller is polled.
@@ -249,10 +249,10 @@ impl<S: 'static> Mailbox<S> {
         self.ring.notify_ring(&self.lanes.notifiers[to]);
     }
 
-    /// Runs what others have sent; returns whether there was anything. Called once a turn.
+    /// Processes incoming calls and replies, and returns whether there were any. Called once in each turn.
     pub(crate) fn drain(&self, state: &Rc<S>) -> bool {
         let mut any = false;
-        // The control thread's lane first: calls of other shards may rest on what it has told them.
+        // Drain the control thread's lane first: calls from other shards may depend on what it has sent them.
         for from in (0..=self.lanes.shards).rev() {
             let pair = self.lanes.pair(from, self.index);
             while let Some(returned) = self.lanes.replies[pair].pop() {
@@ -300,7 +300,7 @@ impl<S: 'static> Mailbox<S> {
         }
     }
 
-    /// Whether something waits on a lane to this shard: asked after the sleeping flag is raised.
+    /// Whether a message is queued for this shard. Checked after the sleeping flag is set.
     pub(crate) fn has_mail(&self) -> bool {
         (0..=self.lanes.shards).any(|from| {
             let pair = self.lanes.pair(from, self.index);
@@ -319,7 +319,7 @@ impl<S: 'static> Mailbox<S> {
     }
 }
 
-/// What a state must offer so that calls can answer through it.
+/// Gives a call access to the target's mailbox, through which it replies.
 pub(crate) trait HasMailbox: Sized {
     fn mailbox(&self) -> &Rc<Mailbox<Self>>;
 }

@@ -76,7 +76,7 @@ pub(crate) const ACCEPTOR: usize = 0;
 /// The shard that changes the levels of loggers, for all.
 pub(crate) const LOGGERS_OWNER: usize = 0;
 
-/// What a log's new configuration costs, in entries of long work.
+/// The cost of reconfiguring one log, in entries of long work.
 const RECONFIGURED_ENTRIES: usize = 5;
 
 /// What one core owns.
@@ -105,20 +105,21 @@ pub(crate) struct Shard {
     pub(crate) telemetry: Telemetry,
     pub(crate) meters: RefCell<Meters>,
     pub(crate) stalls: Stalls,
-    /// Those of one shard count: see [`LOGGERS_OWNER`].
+    /// Only the instance on [`LOGGERS_OWNER`] is used.
     pub(crate) loggers: RefCell<Loggers>,
-    /// The way to the active controller, wherever it is.
+    /// The handle for requests to the active controller, local or remote.
     pub(crate) control: ControlHandle,
-    /// The controller of this process: other nodes ask it.
+    /// This process's controller, which serves requests from other nodes.
     pub(crate) own_controller: Option<ControlHandle>,
-    /// Of this process's own registration, for every request: the image may have that of a successor (KIP-903).
+    /// The epoch of this process's own registration, used in every request. The image may hold a successor's
+    /// (KIP-903).
     pub(crate) broker_epoch: i64,
     pub(crate) catalog: ConfigCatalog,
     pub(crate) image: RefCell<Arc<ClusterImage>>,
-    /// The settings with what was changed at run time.
+    /// The settings with the dynamic broker configs applied.
     pub(crate) settings_now: RefCell<Arc<Settings>>,
 
-    /// Numbers that no one can guess.
+    /// A source of unpredictable numbers.
     pub(crate) random_source: RefCell<Box<dyn FnMut() -> u64>>,
     pub(crate) stop: Stop,
 }
@@ -137,7 +138,7 @@ impl HasMailbox for Shard {
     }
 }
 
-/// What a shard is made of that has a life of its own.
+/// The components of a shard that are created outside it.
 pub(crate) struct Parts {
     pub(crate) ring: Ring,
     pub(crate) pool: ExtentPool,
@@ -151,7 +152,7 @@ pub(crate) struct Parts {
 }
 
 impl Shard {
-    /// A shard that knows no cluster yet.
+    /// Creates a shard with an empty metadata image.
     pub(crate) fn new(index: usize, settings: Arc<Settings>, parts: Parts) -> Self {
         let limits = &settings.limits;
         let shards = parts.mailbox.lanes().shards();
@@ -193,12 +194,12 @@ impl Shard {
         }
     }
 
-    /// The cluster as this shard knows it now.
+    /// The shard's current metadata image.
     pub(crate) fn image(&self) -> Arc<ClusterImage> {
         Arc::clone(&self.image.borrow())
     }
 
-    /// A number that no one can guess.
+    /// Returns an unpredictable number.
     pub(crate) fn random(&self) -> u64 {
         (self.random_source.borrow_mut())()
     }
@@ -215,7 +216,8 @@ impl Shard {
         all.filter(|id| self.owner_of(*id) == self.index)
     }
 
-    /// Runs `call` on the shard that owns what it is about: here at once, elsewhere by one hop. It may wait for anything.
+    /// Runs `call` on the shard `owner`: directly if that is this shard, otherwise through the mailbox. The call
+    /// may wait for anything.
     pub(crate) async fn ask<R, F, Fut>(self: &Rc<Self>, owner: usize, call: F) -> R
     where
         R: Send + 'static,
@@ -228,8 +230,8 @@ impl Shard {
         self.mailbox.send(owner, call).await.await
     }
 
-    /// Has the controller answer a request, in the version that it came in or the newest one, and waits for that. `None`: it
-    /// cannot be asked, or could not write.
+    /// Sends a request to the controller, in its original or the newest version, and waits for the response.
+    /// Returns `None` if the controller is unreachable or could not write.
     pub(crate) async fn ask_controller<R: AskedOfController>(
         &self,
         request: R,
@@ -239,9 +241,9 @@ impl Shard {
         R::answer(self.submit(&self.control, request, None).await)
     }
 
-    /// The same for a client. One that has come to a `controller_listener`, as other nodes do, is answered by
-    /// the controller of this process, if that is the one to do it.
-    pub(crate) async fn ask_controller_for<R: AskedOfController>(
+    /// Like [`Shard::ask_controller`], on behalf of a client. A request that arrived on a `controller_listener`, as
+    /// those of other nodes do, goes to this process's controller, which handles it if it is responsible.
+    pub(crate) async fn send_to_controller_as<R: AskedOfController>(
         &self,
         requester: Requester,
         controller_listener: Option<&str>,
@@ -275,7 +277,7 @@ impl Shard {
         answer.await
     }
 
-    /// A connection that this shard served is gone.
+    /// Notifies the acceptor that a connection of this shard has closed.
     pub(crate) fn release_connection(self: &Rc<Self>, address: IpAddr, listener: usize) {
         let (shard, served_by) = (Rc::clone(self), self.index);
         let release = move |acceptor: Rc<Self>| {
@@ -288,7 +290,7 @@ impl Shard {
         runtime::tasks::spawn(async move { shard.ask(ACCEPTOR, release).await }).detach();
     }
 
-    /// Takes up a new cluster image. Called in the order in which the controller committed.
+    /// Applies a new metadata image. Images arrive in the order in which the controller committed them.
     pub(crate) fn apply_image(self: &Rc<Self>, image: Arc<ClusterImage>, change: &ImageChange) {
         self.topic_configs.forget(&image, change);
         let before = self.image.replace(image);
@@ -325,10 +327,10 @@ impl Shard {
         self.topic_configs.of(image, topic, layers)
     }
 
-    /// Takes up the broker's settings as they are now: defaults of every topic are among them.
+    /// Applies the dynamic broker configs, which include the defaults of all topics.
     fn apply_broker_configs(self: &Rc<Self>) {
         let image = self.image();
-        // unknown names are kept for whoever set them, and mean nothing here
+        // Unknown configs stay in the metadata for the client that set them, but have no effect here.
         let is_known = |name: &str| ConfigCatalog::setting(ResourceType::Broker, name).is_some();
         let dynamic = |resource: ConfigResource| {
             let own = image.configs.of(&resource).map(|values| (**values).clone());
@@ -342,7 +344,7 @@ impl Shard {
             Ok(settings) => *self.settings_now.borrow_mut() = Arc::new(settings),
             Err(problems) => {
                 for problem in problems {
-                    tracing::error!("a dynamic setting is left aside: {problem}");
+                    tracing::error!("ignored invalid dynamic broker config: {problem}");
                 }
             }
         }
@@ -362,7 +364,7 @@ impl Shard {
         self.reconfigure(open.map(|(id, _)| id).collect());
     }
 
-    /// Gives the open logs of topics their changed configuration.
+    /// Applies changed topic configs to the open logs.
     fn reconfigure_topics(self: &Rc<Self>, changed: &BTreeSet<ConfigResource>) {
         let image = self.image();
         let of_topics = changed
@@ -374,7 +376,7 @@ impl Shard {
         self.reconfigure(ids.collect());
     }
 
-    /// At once for a few logs; for very many in pieces.
+    /// Reconfigures a few logs immediately, and many in pieces in the background.
     fn reconfigure(self: &Rc<Self>, ids: Vec<PartitionId>) {
         let shard = Rc::clone(self);
         let mut reconfigured = Box::pin(async move {

@@ -20,7 +20,7 @@ use crate::shard::Shard;
 /// The backoff for a partition that cannot be opened for lack of space, descriptors or memory.
 pub(crate) const OPEN_AGAIN_AFTER: Duration = Duration::from_millis(500);
 
-/// The deletion of a log takes as long as this many entries of a long request.
+/// The cost of deleting one log, in entries of long work.
 const DELETION_ENTRIES: usize = 50;
 
 pub(crate) fn log_id(topic: &TopicImage, partition: i32) -> LogId {
@@ -32,10 +32,10 @@ pub(crate) fn log_id(topic: &TopicImage, partition: i32) -> LogId {
 }
 
 impl Shard {
-    /// A partition that this shard owns and this broker leads, opened if need be.
+    /// Returns a partition that this shard owns and this broker leads, opening it if necessary.
     ///
     /// # Errors
-    /// As [`Shard::replica`], or led by another broker.
+    /// As [`Shard::replica`], or another broker is the leader.
     pub(crate) async fn partition(
         self: &Rc<Self>,
         id: PartitionId,
@@ -47,10 +47,10 @@ impl Shard {
         }
     }
 
-    /// A partition that this shard owns, whoever leads it, opened if need be.
+    /// Returns the local replica, leader or follower, of a partition that this shard owns, opening it if necessary.
     ///
     /// # Errors
-    /// Unknown to the image, on other brokers only, or not to be opened.
+    /// The partition is not in the image, has no replica on this broker, or cannot be opened.
     pub(crate) async fn replica(
         self: &Rc<Self>,
         id: PartitionId,
@@ -63,17 +63,20 @@ impl Shard {
         let topic = image
             .topic_by_id(topic_id)
             .ok_or(ErrorCode::UnknownTopicOrPartition)?; // deleted since the request was resolved
-        let placed = topic
+        let partition_state = topic
             .partition(index)
             .ok_or(ErrorCode::UnknownTopicOrPartition)?;
         let is_leaving = self.replication.leaving.contains(id);
-        if is_leaving || !placed.replicas.contains(&self.settings.node_id) {
+        if is_leaving || !partition_state.replicas.contains(&self.settings.node_id) {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         if self.partitions.begin_opening(id) {
-            let (leader_epoch, is_alone) = (placed.leader_epoch, placed.replicas.len() <= 1);
+            let (leader_epoch, is_alone) = (
+                partition_state.leader_epoch,
+                partition_state.replicas.len() <= 1,
+            );
             let (shard, topic) = (Rc::clone(self), Arc::clone(topic));
-            // a task of its own: whoever asked first may be gone before it is open
+            // Open it in a separate task, because the first caller may be cancelled before it is open.
             runtime::tasks::spawn(async move {
                 let log = shard.open_log(&topic, index).await;
                 let partition = log.map(|log| {
@@ -83,7 +86,7 @@ impl Shard {
                     Rc::new(Partition::new(log, leader_epoch))
                 });
                 if let Ok(partition) = &partition {
-                    // the metadata may have moved on meanwhile
+                    // The metadata may have changed meanwhile.
                     replication::take_up(&shard, id, partition);
                     moves::resume(&shard, partition.log());
                 }
@@ -143,7 +146,8 @@ impl Shard {
         })
     }
 
-    /// The log of a deleted topic, opened to be deleted; `None` when nothing can open it, or the shard stops.
+    /// Opens the log of a deleted topic in order to delete it. Returns `None` if it cannot be opened or the shard
+    /// stops.
     async fn open_deleted(&self, topic: &TopicImage, partition: i32) -> Option<Rc<Log>> {
         while !self.stop.is_requested() {
             match self.open_log(topic, partition).await {
@@ -173,8 +177,8 @@ impl Shard {
         Ok(())
     }
 
-    /// Deletes the logs of deleted topics that this shard owns, also those never opened here: all go out of service at
-    /// once, and their files in pieces.
+    /// Deletes this shard's logs of deleted topics, including those never opened. All go offline immediately, and
+    /// their files are deleted in pieces.
     pub(super) fn delete_logs(self: &Rc<Self>, topics: &[Arc<TopicImage>]) {
         let mut logs = Vec::new();
         for topic in topics {
@@ -214,7 +218,7 @@ impl Shard {
     }
 }
 
-/// Deletes the log of a partition that this shard had until now.
+/// Deletes the log of a partition that has been removed from this shard.
 pub(crate) async fn delete_log(
     shard: Rc<Shard>,
     topic: Arc<TopicImage>,

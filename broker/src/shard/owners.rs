@@ -1,4 +1,4 @@
-//! One question about many partitions: one message to each owning shard. Shell.
+//! Scatter and gather over partitions, with one message to each owning shard. Shell.
 
 use std::future::Future;
 use std::rc::Rc;
@@ -6,7 +6,7 @@ use std::rc::Rc;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
-/// Groups what concerns partitions by the shard that owns them, each group in the order given.
+/// Groups items by the shard that owns their partition, and keeps their order within each group.
 pub(crate) fn by_owner<T>(
     shard: &Shard,
     items: impl IntoIterator<Item = T>,
@@ -23,7 +23,7 @@ pub(crate) fn by_owner<T>(
     groups
 }
 
-/// Has `work` done on each shard with its part, all shards at a time. What they return comes in no order.
+/// Runs `work` concurrently on each shard with that shard's part. The results are in no particular order.
 pub(crate) async fn on_owners<T, R, F, Fut>(
     shard: &Rc<Shard>,
     parts: impl IntoIterator<Item = (usize, T)>,
@@ -56,18 +56,18 @@ where
     results
 }
 
-/// Results that were numbered on their way, in the order of their numbers.
+/// Sorts indexed results by their index, and drops the index.
 pub(crate) fn in_order<R>(mut results: Vec<(usize, R)>) -> Vec<R> {
-    results.sort_unstable_by_key(|(place, _)| *place);
+    results.sort_unstable_by_key(|(position, _)| *position);
     results.into_iter().map(|(_, result)| result).collect()
 }
 
-/// Has `look` answer each question on the shard that owns its partition, all owners at a time; the
-/// answers come in the order of the questions.
+/// Runs `lookup` for each query on the shard that owns its partition, on all shards concurrently. The results are
+/// in the order of the queries.
 pub(crate) async fn ask_owners<Q, R, F, Fut>(
     shard: &Rc<Shard>,
-    questions: Vec<(PartitionId, Q)>,
-    look: F,
+    queries: Vec<(PartitionId, Q)>,
+    lookup: F,
 ) -> Vec<R>
 where
     Q: Send + 'static,
@@ -75,28 +75,28 @@ where
     F: Fn(Rc<Shard>, PartitionId, Q) -> Fut + Clone + Send + 'static,
     Fut: Future<Output = R> + 'static,
 {
-    let questions = questions.into_iter().enumerate();
-    let questions = questions.map(|(place, (id, question))| (place, id, question));
-    let look_at_all = |owner, questions| look_at_all(owner, questions, look);
-    let questions = by_owner(shard, questions, |(_, id, _)| *id);
-    in_order(on_owners(shard, questions, look_at_all).await)
+    let queries = queries.into_iter().enumerate();
+    let queries = queries.map(|(position, (id, query))| (position, id, query));
+    let lookup_all = |owner, queries| lookup_all(owner, queries, lookup);
+    let queries = by_owner(shard, queries, |(_, id, _)| *id);
+    in_order(on_owners(shard, queries, lookup_all).await)
 }
 
-/// Runs on the owner.
-async fn look_at_all<Q, R, F, Fut>(
+/// Runs the queries of one shard, on that shard.
+async fn lookup_all<Q, R, F, Fut>(
     shard: Rc<Shard>,
-    questions: Vec<(usize, PartitionId, Q)>,
-    look: F,
+    queries: Vec<(usize, PartitionId, Q)>,
+    lookup: F,
 ) -> Vec<(usize, R)>
 where
     F: Fn(Rc<Shard>, PartitionId, Q) -> Fut,
     Fut: Future<Output = R>,
 {
-    let mut answers = Vec::with_capacity(questions.len());
+    let mut answers = Vec::with_capacity(queries.len());
     let mut pieces = shard.long_work.pieces();
-    for (place, id, question) in questions {
+    for (position, id, query) in queries {
         pieces.spend(1).await;
-        answers.push((place, look(Rc::clone(&shard), id, question).await));
+        answers.push((position, lookup(Rc::clone(&shard), id, query).await));
     }
     answers
 }

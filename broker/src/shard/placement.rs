@@ -1,10 +1,9 @@
 //! Which shard of this broker owns a partition. Pure.
 //!
-//! The answer is fixed at creation by what never changes, the topic id and the partition index, and
-//! only reduced by the number of shards at the end. Data and journals are not tied to a shard
-//! (recovery replays every journal found), so another shard count at the next start moves
-//! partitions between cores and loses nothing. Consecutive partitions of a topic fall on
-//! consecutive shards: a topic with as many partitions as cores uses every core equally.
+//! The owner depends only on the topic id and the partition index, which never change, modulo the number of shards.
+//! Data and journals are not tied to a shard (recovery replays every journal that it finds), so a restart with
+//! another shard count moves partitions between cores and loses nothing. Consecutive partitions of a topic go to
+//! consecutive shards, so a topic with as many partitions as cores uses all cores equally.
 
 use protocol::types::Uuid;
 

@@ -1,8 +1,8 @@
-//! The memory that requests of one shard may take, charged before it is used. Shell.
+//! A pool of request memory on one shard. Memory is charged before it is used. Shell.
 //!
-//! Small bodies that came whole have a part of their own, so that half-sent ones keep nobody out. The others
-//! are charged as they come, not for what they announce. When bodies that need more hold everything,
-//! one of them may go beyond: that is at most one request more than the budget, and ends the knot.
+//! Small bodies that arrived completely have their own budget, so that partly sent requests cannot block them. The
+//! others are charged as their bytes arrive, not for their announced length. When incomplete bodies hold the whole
+//! budget, one of them may exceed it. That breaks the deadlock, at the cost of at most one extra request.
 
 use std::cell::Cell;
 
@@ -10,37 +10,37 @@ use futures_lite::future;
 
 use crate::shard::budget::{Budget, Permit};
 
-/// The part of the memory that is for small bodies.
+/// The fraction of the memory that is reserved for small bodies.
 const SMALL_PART: usize = 8;
 /// A decoded request takes at most this many times its bytes (`protocol::codec`).
 const DECODED_FACTOR: usize = 50;
-/// A request that decodes into more is refused. What clients send decodes into a few times its bytes.
+/// A request that decodes into more is rejected. Real clients' requests decode into a few times their size.
 pub(crate) const DECODED_BYTES_MAX: usize = 200 << 20;
 
-/// See the module.
+/// The budgets of one pool.
 #[derive(Debug)]
 pub(crate) struct RequestMemory {
     small: Budget,
     large: Budget,
-    /// One permit: to go beyond the budget of the large ones.
-    beyond: Budget,
+    /// A single permit to exceed the `large` budget.
+    overdraft: Budget,
     decoded: Budget,
-    /// The request that had waited longest for memory at the last look.
-    waiter_before: Cell<Option<u64>>,
+    /// The oldest waiter at the previous check.
+    previous_waiter: Cell<Option<u64>>,
 }
 
-/// What one request was charged; given back on drop.
+/// The memory charged for one request, released on drop.
 #[derive(Debug)]
 pub(crate) struct Charge {
     bytes: Permit,
-    beyond: Option<Permit>,
+    overdraft: Option<Permit>,
 }
 
 impl Charge {
     fn of(bytes: Permit) -> Self {
         Self {
             bytes,
-            beyond: None,
+            overdraft: None,
         }
     }
 }
@@ -51,43 +51,43 @@ impl RequestMemory {
         Self {
             small: Budget::new(small),
             large: Budget::new(bytes_max - small),
-            beyond: Budget::new(1),
+            overdraft: Budget::new(1),
             decoded: Budget::new(bytes_max / 2),
-            waiter_before: Cell::new(None),
+            previous_waiter: Cell::new(None),
         }
     }
 
-    /// For a small body that is there.
+    /// Charges a small body that has arrived completely.
     pub(crate) async fn small(&self, bytes: usize) -> Charge {
         Charge::of(self.small.acquire(bytes).await)
     }
 
-    /// For the first part of a body that is still to come.
+    /// Charges the first part of an incomplete body.
     pub(crate) async fn part(&self, bytes: usize) -> Charge {
         Charge::of(self.large.acquire(bytes).await)
     }
 
-    /// For more of such a body.
+    /// Charges a further part of an incomplete body.
     pub(crate) async fn grow(&self, charge: &mut Charge, bytes: usize) {
-        if charge.beyond.is_some() {
+        if charge.overdraft.is_some() {
             return;
         }
         let within = async { Ok(self.large.acquire(bytes).await) };
-        let beyond = async { Err(self.beyond.acquire(1).await) };
-        match future::or(within, beyond).await {
+        let overdraft = async { Err(self.overdraft.acquire(1).await) };
+        match future::or(within, overdraft).await {
             Ok(more) => charge.bytes.join(more),
-            Err(turn) => charge.beyond = Some(turn),
+            Err(turn) => charge.overdraft = Some(turn),
         }
     }
 
     /// Whether the same request has waited for memory since the last call.
     pub(crate) fn is_stuck(&self) -> bool {
         let waiter = self.large.first_waiter();
-        let before = self.waiter_before.replace(waiter);
+        let before = self.previous_waiter.replace(waiter);
         waiter.is_some() && waiter == before
     }
 
-    /// For what comes out of decoding a request of this many bytes.
+    /// Reserves memory for decoding a request of `bytes` bytes.
     pub(crate) async fn decoded(&self, bytes: usize) -> Permit {
         let bytes = (bytes * DECODED_FACTOR).min(DECODED_BYTES_MAX);
         self.decoded.acquire(bytes).await

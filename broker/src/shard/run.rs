@@ -1,7 +1,7 @@
-//! The life of a shard's thread: set up, serve until told to stop, flush. Shell.
+//! The lifecycle of a shard's thread: startup, serving, and the flush at shutdown. Shell.
 //!
-//! Start-up goes in two steps, because the lanes can only be made when every shard's ring exists:
-//! the thread hands out its notifier, then waits for its [`Assembly`].
+//! Startup has two steps, because the lanes can be created only when every shard's ring exists: the thread reports
+//! its notifier, then waits for its [`Assembly`].
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -44,11 +44,11 @@ use crate::shard::mailbox::{Lanes, Mailbox};
 use crate::shard::{Parts, Shard};
 use crate::tiering::rounds;
 
-/// How often connections are looked at for the time limits.
+/// How often connections are checked for timeouts.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 const SPACE_INTERVAL: Duration = Duration::from_secs(1);
-/// The part of `millrace.shutdown.timeout.ms` that requests under way may take to be answered; the
-/// rest is for the flush.
+/// The fraction of `millrace.shutdown.timeout.ms` that in-flight requests get to complete. The rest is for the
+/// flush.
 const DRAIN_PART: f64 = 0.5;
 const DRAIN_STEP: Duration = Duration::from_millis(10);
 
@@ -92,17 +92,17 @@ pub(crate) struct ShardStart {
     pub(crate) settings: Arc<Settings>,
     pub(crate) ring: RingOptions,
     pub(crate) store: StoreOptions,
-    /// The data directory's lock, which the ring is to hold.
+    /// The data directory's lock file, which the ring holds.
     pub(crate) lock: File,
     pub(crate) reports: SyncSender<StartReport>,
     pub(crate) assembly: Receiver<Assembly>,
 }
 
-/// The body of a shard's thread. Returns when the broker stops; whether everything is on the disk.
+/// The body of a shard's thread. Returns at shutdown, with whether all data was flushed.
 pub(crate) fn run(start: ShardStart) -> bool {
     let reports = start.reports.clone();
     run_shard(start).unwrap_or_else(|error| {
-        // when nobody listens any more, another shard has failed first
+        // If the receiver is gone, another shard has failed first.
         drop(reports.send(StartReport::Failed(error)));
         false
     })
@@ -115,7 +115,7 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
             if start
                 .settings
                 .value_of("millrace.io")
-                .is_some_and(|it| it.text.trim() == "io_uring") =>
+                .is_some_and(|value| value.text.trim() == "io_uring") =>
         {
             anyhow::bail!("{refusal}")
         }
@@ -131,7 +131,7 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
     })?;
     let Ok(assembly) = start.assembly.recv() else {
         return Ok(false);
-    }; // the start was given up
+    }; // startup was aborted
     let scheduler = Scheduler::new(ring.clone());
     let pool = ExtentPool::new(PoolOptions {
         idle_bytes_max: start.settings.per_shard(start.settings.limits.tail_bytes),
@@ -177,7 +177,8 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
     Ok(is_clean)
 }
 
-/// `options` are those for the first directory, which has to open.
+/// Opens a store in each log directory. `options` are those of the first directory, which must open; another that
+/// fails goes offline.
 async fn open_stores(
     ring: &Ring,
     pool: &ExtentPool,
@@ -205,7 +206,7 @@ async fn open_stores(
     Ok(stores)
 }
 
-/// Lets clients in; on the shard that accepts for all.
+/// Starts accepting connections. Runs on the acceptor shard.
 pub(crate) fn accept(shard: &Rc<Shard>, listeners: Vec<(usize, TcpListener)>) {
     let shard = Rc::clone(shard);
     let accepting = async move {
@@ -217,7 +218,7 @@ pub(crate) fn accept(shard: &Rc<Shard>, listeners: Vec<(usize, TcpListener)>) {
     runtime::tasks::spawn(accepting).detach();
 }
 
-/// Until the broker stops; whether everything was flushed then.
+/// Starts the background tasks and serves until shutdown. Returns whether all data was flushed.
 pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) -> bool {
     runtime::tasks::spawn(reopen::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(sweep(Rc::clone(&shard))).detach();
@@ -226,7 +227,7 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
     runtime::tasks::spawn(high_watermarks::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(disks::healing::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(in_sync::run(Rc::clone(&shard))).detach();
-    // the main thread stops listening only when it gives the start up
+    // The main thread drops the receiver only when it aborts startup.
     drop(reports.send(StartReport::Serving));
     shard.stop.requested().await;
     let (index, time) = (shard.index, shard.settings.shutdown_timeout);
@@ -239,13 +240,13 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
         Ok(Ok(())) => {}
         Ok(Err(error)) => tracing::error!("shard {index}: not closed cleanly: {error}"),
         Err(Elapsed) => tracing::warn!(
-            "shard {index}: not flushed within millrace.shutdown.timeout.ms; the next start recovers"
+            "shard {index}: not flushed within millrace.shutdown.timeout.ms; recovery will run at the next startup"
         ),
     }
     matches!(closed, Ok(Ok(())))
 }
 
-/// Cuts connections that are idle, and when memory for requests is stuck those that hold it and send too slowly.
+/// Closes idle connections and, when request memory is stuck, those that hold it and send too slowly.
 async fn sweep(shard: Rc<Shard>) {
     let idle_max = shard.settings.limits.connection_idle_max;
     loop {
@@ -268,8 +269,8 @@ async fn sweep(shard: Rc<Shard>) {
     }
 }
 
-/// Looks at the free space also while nothing is appended, because others use the disk too, and gives back memory
-/// that no consumer needs any more.
+/// Checks the free disk space even when nothing is appended, because other processes use the disk too. Also frees
+/// remote fetch results that no consumer needs any more.
 async fn watch_space(shard: Rc<Shard>) {
     loop {
         disks::look(&shard);
@@ -278,8 +279,8 @@ async fn watch_space(shard: Rc<Shard>) {
     }
 }
 
-/// Lets the requests under way be answered, here and on the other shards, which may still ask this
-/// one; for a bounded time.
+/// Waits a bounded time for in-flight requests to complete, both here and on the other shards, which may still call
+/// this one.
 async fn drain(shard: &Shard, time: Duration) {
     for (_, connection) in shard.clients.connections.borrow().iter() {
         connection.stop_reading();
@@ -299,7 +300,7 @@ async fn drain(shard: &Shard, time: Duration) {
     }
 }
 
-/// The wish that the broker stop, as one shard knows it.
+/// A shard's shutdown flag.
 #[derive(Debug, Default)]
 pub(crate) struct Stop {
     wanted: Cell<bool>,

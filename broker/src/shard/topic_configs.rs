@@ -1,4 +1,4 @@
-//! The effective settings of the topics that this shard meets, kept until they change. Shell.
+//! A shard's cache of effective topic configs. Shell.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -11,16 +11,16 @@ use crate::config::topic::TopicConfig;
 use crate::metadata::delta::ImageChange;
 use crate::metadata::image::{ClusterImage, ConfigMap, ConfigResource, ResourceType, TopicImage};
 
-/// See the module.
+/// Computes a topic's config at its first use, and keeps it until the metadata changes it.
 #[derive(Debug, Default)]
 pub(crate) struct TopicConfigs {
     known: RefCell<HashMap<Uuid, Rc<TopicConfig>>>,
-    /// The broker's own values, which stand behind those of every topic.
+    /// The broker-level values, which are the defaults of every topic.
     layers: RefCell<Option<Rc<Layers>>>,
 }
 
 impl TopicConfigs {
-    /// The settings of a topic; `layers` makes the broker's own values when they are not known.
+    /// Returns the config of a topic. `layers` computes the broker-level values if they are not cached.
     pub(crate) fn of(
         &self,
         image: &ClusterImage,
@@ -43,7 +43,7 @@ impl TopicConfigs {
         config
     }
 
-    /// The image has changed: forgets what is not so any more.
+    /// Invalidates the entries that a new image has made stale.
     pub(crate) fn forget(&self, image: &ClusterImage, change: &ImageChange) {
         let changed = &change.configs_changed;
         if change.initial || changed.iter().any(|one| one.kind == ResourceType::Broker) {

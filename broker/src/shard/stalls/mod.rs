@@ -17,7 +17,7 @@ use crate::shard::stalls::history::History;
 /// One unreachable broker stalls thousands of partitions at once.
 static STALL_LINES: LineLimit = LineLimit::new(10);
 
-/// What is done for a partition.
+/// A kind of background work on a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Activity {
     /// A follower fetches from its leader.
@@ -66,7 +66,7 @@ impl Activity {
 pub(crate) struct StallDetail<'a> {
     /// As in `orders-3`.
     pub(crate) partition: &'a dyn Display,
-    /// The node that was asked, if any.
+    /// The node to which the request was sent, if any.
     pub(crate) peer: Option<i32>,
     pub(crate) cause: &'a dyn Display,
 }
