@@ -1,5 +1,5 @@
-//! Client instances that ask for subscriptions and send metrics: whether each may do so now.
-//! Owns a bounded table of them. Pure: time is a parameter.
+//! A bounded table of client instances, which validates and rate-limits their telemetry requests. Pure: time is a
+//! parameter.
 
 use std::collections::VecDeque;
 use std::collections::hash_map::RandomState;
@@ -12,22 +12,22 @@ use protocol::types::Uuid;
 
 use crate::client_metrics::subscriptions::Wanted;
 
-/// Instances that one shard remembers; the one that came first makes room.
+/// The maximum number of instances on one shard. The oldest is evicted first.
 const INSTANCES_MAX: usize = 16_384;
-/// An id that Kafka keeps for itself.
+/// An id that Kafka reserves.
 const RESERVED: Uuid = Uuid::from_u128(1);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Instance {
-    asked_ms: Option<i64>,
-    sent_ms: Option<i64>,
-    /// It has said that it sends for the last time.
+    subscribed_ms: Option<i64>,
+    pushed_ms: Option<i64>,
+    /// The client has marked a push as its last.
     terminating: bool,
-    /// It was told to ask anew, and need not wait before it does.
-    must_ask: bool,
+    /// An error requires the client to get its subscription again, which it may do without waiting.
+    must_resubscribe: bool,
 }
 
-/// What a client sends, as far as it decides whether it may.
+/// The fields of a `PushTelemetry` request that validation needs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Push {
     pub(crate) id: Uuid,
@@ -37,7 +37,7 @@ pub(crate) struct Push {
     pub(crate) bytes: usize,
 }
 
-/// See the module.
+/// The client instances that one shard knows.
 #[derive(Debug, Default)]
 pub(crate) struct ClientInstances {
     known: HashMap<Uuid, Instance>,
@@ -47,7 +47,7 @@ pub(crate) struct ClientInstances {
 }
 
 impl ClientInstances {
-    /// An id for a client that has none.
+    /// Generates an id for a client that has none.
     pub(crate) fn new_id(&mut self) -> Uuid {
         self.given += 1;
         let half = |part: u8| u128::from(self.random.hash_one((self.given, part)));
@@ -56,25 +56,25 @@ impl ClientInstances {
         Uuid::from_u128((bits & !(0xf << 76) & !(0x3 << 62)) | (0x4 << 76) | (0x2 << 62))
     }
 
-    /// A client asks for its subscription.
+    /// Records a `GetTelemetrySubscriptions` request.
     ///
     /// # Errors
-    /// `THROTTLING_QUOTA_EXCEEDED`: too soon after it was here.
+    /// `THROTTLING_QUOTA_EXCEEDED`: the push interval has not passed since the client's last request.
     pub(crate) fn ask(&mut self, id: Uuid, interval_ms: i32, now_ms: i64) -> Result<(), ErrorCode> {
         let instance = self.instance(id);
-        let last = instance.asked_ms.max(instance.sent_ms);
-        if !instance.must_ask && !has_passed(last, interval_ms, now_ms) {
+        let last = instance.subscribed_ms.max(instance.pushed_ms);
+        if !instance.must_resubscribe && !has_passed(last, interval_ms, now_ms) {
             return Err(ErrorCode::ThrottlingQuotaExceeded);
         }
-        instance.asked_ms = Some(now_ms);
-        instance.must_ask = false;
+        instance.subscribed_ms = Some(now_ms);
+        instance.must_resubscribe = false;
         Ok(())
     }
 
-    /// A client sends metrics.
+    /// Validates and records a `PushTelemetry` request.
     ///
     /// # Errors
-    /// Kafka's code for what keeps it from doing so.
+    /// Kafka's error code for the reason why the push is rejected.
     pub(crate) fn send(
         &mut self,
         push: Push,
@@ -89,20 +89,20 @@ impl ClientInstances {
         if instance.terminating {
             return Err(ErrorCode::InvalidRequest);
         }
-        // the first after a question may come early, so that not all come together
-        let is_first = instance.asked_ms > instance.sent_ms;
-        if is_first || has_passed(instance.sent_ms, wanted.interval_ms, now_ms) {
-            instance.sent_ms = Some(now_ms);
+        // The first push after a subscription request may come early, so that clients do not all push at once.
+        let is_first = instance.subscribed_ms > instance.pushed_ms;
+        if is_first || has_passed(instance.pushed_ms, wanted.interval_ms, now_ms) {
+            instance.pushed_ms = Some(now_ms);
         } else if !push.terminating {
             return Err(ErrorCode::ThrottlingQuotaExceeded);
         }
         instance.terminating = push.terminating;
         if push.subscription_id != wanted.subscription_id {
-            instance.must_ask = true;
+            instance.must_resubscribe = true;
             return Err(ErrorCode::UnknownSubscriptionId);
         }
         if Compression::from_id(push.compression_type.into()).is_none() {
-            instance.must_ask = true;
+            instance.must_resubscribe = true;
             return Err(ErrorCode::UnsupportedCompressionType);
         }
         if push.bytes > bytes_max {

@@ -1,6 +1,6 @@
-//! Client metrics (KIP-714): which clients are asked for what, and how often each may send it. What
-//! they send is exported with the metrics. As long as there is no subscription,
-//! clients that connect are not told that they could send any, as by a Kafka without a receiver. Pure.
+//! Client metrics (KIP-714): which metrics each client should push, and how often. Pushed metrics are exported with
+//! the broker's. While there is no subscription the telemetry APIs are not advertised, as on a Kafka broker without
+//! a receiver plugin. Pure.
 
 pub(crate) mod instances;
 pub(crate) mod software;
@@ -13,7 +13,7 @@ use crate::client_metrics::instances::ClientInstances;
 use crate::client_metrics::subscriptions::Subscriptions;
 use crate::metadata::image::ClusterImage;
 
-/// What one shard knows; a client that comes to another shard starts anew there.
+/// The telemetry state of one shard. A client that reconnects to another shard starts over there.
 #[derive(Debug, Default)]
 pub(crate) struct Telemetry {
     pub(crate) instances: RefCell<ClientInstances>,
@@ -21,13 +21,13 @@ pub(crate) struct Telemetry {
 }
 
 impl Telemetry {
-    /// The subscriptions of this image, read once.
+    /// The subscriptions of this image, parsed on first use.
     pub(crate) fn subscriptions(&self, image: &ClusterImage) -> Rc<Subscriptions> {
         let mut known = self.subscriptions.borrow_mut();
         Rc::clone(known.get_or_insert_with(|| Rc::new(Subscriptions::read(&image.configs))))
     }
 
-    /// The image has changed.
+    /// Invalidates the cached subscriptions after the image has changed.
     pub(crate) fn forget(&self) {
         *self.subscriptions.borrow_mut() = None;
     }

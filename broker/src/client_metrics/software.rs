@@ -1,10 +1,10 @@
-//! What a client says of its software in `ApiVersions`. Pure.
+//! Validates the client software name and version in `ApiVersions`. Pure.
 
 use protocol::messages::api_versions_request::ApiVersionsRequest;
 
 const NAMED_FROM_VERSION: i16 = 3;
 
-/// As far as the version asks for it.
+/// Whether both fields are valid, if the request's version has them.
 pub(crate) fn names_its_software(request: &ApiVersionsRequest, version: i16) -> bool {
     version < NAMED_FROM_VERSION
         || (is_software_name(&request.client_software_name)

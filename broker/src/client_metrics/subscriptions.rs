@@ -1,5 +1,4 @@
-//! Subscriptions to client metrics: whom each concerns, and what all that concern a client ask of
-//! it together. Pure.
+//! Client metrics subscriptions: matches them against a client, and merges those that match. Pure.
 
 use std::collections::BTreeSet;
 use std::hash::BuildHasher;
@@ -13,13 +12,13 @@ use crate::metadata::image::{ConfigMap, ConfigsImage, ResourceType};
 pub(crate) const METRICS: &str = "metrics";
 pub(crate) const INTERVAL: &str = "interval.ms";
 pub(crate) const MATCH: &str = "match";
-/// Asks for every metric.
+/// Subscribes to every metric.
 const ALL: &str = "*";
-/// Kafka's default of `interval.ms`, and how often a client asks that no subscription concerns.
+/// Kafka's default `interval.ms`. A client that matches no subscription also polls at this interval.
 const INTERVAL_DEFAULT_MS: i32 = 300_000;
-/// Memory that one pattern may take.
+/// The memory limit for one compiled pattern.
 const PATTERN_BYTES_MAX: usize = 1 << 20;
-/// What a pattern can be about.
+/// The client attributes that a pattern can match.
 const ATTRIBUTES: [&str; 6] = [
     "client_instance_id",
     "client_id",
@@ -29,14 +28,14 @@ const ATTRIBUTES: [&str; 6] = [
     "client_source_port",
 ];
 
-/// A client, as the patterns see it: a text for each of `ATTRIBUTES`, in their order.
+/// A client's value for each of `ATTRIBUTES`, in that order.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientAttributes(pub(crate) [String; 6]);
 
-/// What a client is asked for.
+/// The merged subscription of one client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Wanted {
-    /// Changes with what is asked, and differs from client to client.
+    /// Changes with the subscription, and differs between clients.
     pub(crate) subscription_id: i32,
     pub(crate) interval_ms: i32,
     pub(crate) metrics: Vec<String>,
@@ -46,7 +45,7 @@ pub(crate) struct Wanted {
 struct Subscription {
     metrics: Vec<String>,
     interval_ms: i32,
-    /// The place of the attribute, and the pattern; all must match.
+    /// The index of an attribute, and its pattern. All must match.
     patterns: Vec<(usize, Regex)>,
 }
 
@@ -56,7 +55,7 @@ pub(crate) struct Subscriptions {
 }
 
 impl Subscriptions {
-    /// Those of the image, in the order of their names.
+    /// Parses the subscriptions of the image, in name order.
     pub(crate) fn read(configs: &ConfigsImage) -> Self {
         let of_kind = configs
             .iter()
@@ -71,11 +70,11 @@ impl Subscriptions {
         self.all.is_empty()
     }
 
-    /// What all subscriptions that concern a client ask of it.
-    pub(crate) fn wanted_of(&self, id: Uuid, client: &ClientAttributes) -> Wanted {
+    /// Merges the subscriptions that match the client.
+    pub(crate) fn subscription_for(&self, id: Uuid, client: &ClientAttributes) -> Wanted {
         let mut metrics = BTreeSet::new();
         let mut interval_ms = None;
-        for subscription in self.all.iter().filter(|one| one.concerns(client)) {
+        for subscription in self.all.iter().filter(|one| one.matches_client(client)) {
             metrics.extend(subscription.metrics.iter().cloned());
             let most = interval_ms.unwrap_or(i32::MAX);
             interval_ms = Some(subscription.interval_ms.min(most));
@@ -95,8 +94,8 @@ impl Subscriptions {
 }
 
 impl Subscription {
-    fn concerns(&self, client: &ClientAttributes) -> bool {
-        let matches = |(place, pattern): &(usize, Regex)| pattern.is_match(&client.0[*place]);
+    fn matches_client(&self, client: &ClientAttributes) -> bool {
+        let matches = |(index, pattern): &(usize, Regex)| pattern.is_match(&client.0[*index]);
         self.patterns.iter().all(matches)
     }
 }
@@ -107,7 +106,7 @@ fn subscription(values: &ConfigMap) -> Subscription {
     Subscription {
         metrics: elements(text(METRICS)).map(str::to_owned).collect(),
         interval_ms,
-        // they were checked when they were set
+        // The patterns were validated when the config was set.
         patterns: elements(text(MATCH))
             .filter_map(|pair| pattern(pair).ok())
             .collect(),
@@ -121,16 +120,16 @@ fn elements(list: &str) -> impl Iterator<Item = &str> {
 /// Checks the patterns of a `match` setting.
 ///
 /// # Errors
-/// The first that is not `attribute=pattern`.
+/// Describes the first element that is not `attribute=pattern`.
 pub(crate) fn check_patterns(text: &str) -> Result<(), String> {
     elements(text).try_for_each(|pair| pattern(pair).map(drop))
 }
 
-/// A pattern holds for the whole attribute.
+/// Parses `attribute=pattern`. The pattern must match the whole attribute.
 fn pattern(pair: &str) -> Result<(usize, Regex), String> {
     let illegal = || format!("Illegal client matching pattern: {pair}");
     let (name, pattern) = pair.split_once('=').ok_or_else(illegal)?;
-    let place = ATTRIBUTES
+    let index = ATTRIBUTES
         .iter()
         .position(|attribute| *attribute == name.trim())
         .ok_or_else(illegal)?;
@@ -139,7 +138,7 @@ fn pattern(pair: &str) -> Result<(usize, Regex), String> {
         .size_limit(PATTERN_BYTES_MAX)
         .dfa_size_limit(PATTERN_BYTES_MAX)
         .build();
-    Ok((place, regex.map_err(|_| illegal())?))
+    Ok((index, regex.map_err(|_| illegal())?))
 }
 
 #[cfg(test)]
@@ -174,16 +173,19 @@ mod tests {
             ],
         ]);
         let id = Uuid::from_u128(7);
-        let app = all.wanted_of(id, &client("app-1"));
+        let app = all.subscription_for(id, &client("app-1"));
         assert_eq!(
             (app.interval_ms, app.metrics.join(" ")),
             (5000, "a. b. c.".to_owned())
         );
-        let other = all.wanted_of(id, &client("an-app"));
+        let other = all.subscription_for(id, &client("an-app"));
         assert_eq!(other.metrics, ["a.", "b."]);
         assert_ne!(app.subscription_id, other.subscription_id);
-        assert_eq!(all.wanted_of(id, &client("admin")).metrics, ["a.", "b."]);
-        let none = Subscriptions::default().wanted_of(id, &client("app-1"));
+        assert_eq!(
+            all.subscription_for(id, &client("admin")).metrics,
+            ["a.", "b."]
+        );
+        let none = Subscriptions::default().subscription_for(id, &client("app-1"));
         assert_eq!(
             (none.interval_ms, none.metrics.len()),
             (INTERVAL_DEFAULT_MS, 0)
@@ -193,7 +195,10 @@ mod tests {
     #[test]
     fn every_metric_covers_the_others() {
         let all = subscriptions(&[&[(METRICS, "a.")], &[(METRICS, ALL)]]);
-        assert_eq!(all.wanted_of(Uuid::ZERO, &client("c")).metrics, [ALL]);
+        assert_eq!(
+            all.subscription_for(Uuid::ZERO, &client("c")).metrics,
+            [ALL]
+        );
     }
 
     #[test]

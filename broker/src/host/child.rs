@@ -2,13 +2,14 @@
     unsafe_code,
     reason = "what a child does before it becomes its program, and signals to it, have no safe interface in std"
 )]
-//! Brokers that this process starts, and that end with it. Shell.
+//! Child broker processes that terminate with this process. Shell.
 
 use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command};
 
-/// Has the child told to stop when this process ends in any way. What a terminal sends to this process does not reach it.
+/// Makes the child receive SIGTERM when this process ends in any way. Its own process group shields it from the
+/// terminal's signals.
 pub(crate) fn bind_to_this_process(command: &mut Command) -> &mut Command {
     command.process_group(0);
     let ask_for_signal = || {
@@ -27,6 +28,6 @@ pub(crate) fn ask_to_stop(child: &Child) {
     let Ok(id) = libc::pid_t::try_from(child.id()) else {
         return;
     };
-    // SAFETY: no memory is involved; the number is the child's own as long as it is not waited for
-    unsafe { libc::kill(id, libc::SIGTERM) }; // one that has ended is as good
+    // SAFETY: no memory is involved, and the pid belongs to the child until it has been waited for.
+    unsafe { libc::kill(id, libc::SIGTERM) }; // it does not matter if the child has already exited
 }

@@ -7,7 +7,7 @@ use std::thread;
 /// Cores that the process may run on, in order.
 ///
 /// # Errors
-/// /proc is not there or has another form.
+/// `/proc` is not mounted, or has an unexpected format.
 pub(crate) fn allowed() -> io::Result<Vec<usize>> {
     read("/proc/self/status")
 }
@@ -35,15 +35,15 @@ pub(crate) fn count() -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
 }
 
-/// The core of each shard, or None where shards must not be tied: fewer cores than shards, or a
-/// quota that lets the process use only part of them.
+/// The core of each shard, or `None` if shards must not be pinned: there are fewer cores than shards, or a CPU
+/// quota covers only some of the cores.
 pub(crate) fn placement(allowed: &[usize], count: u32, shards: u32) -> Option<Vec<usize>> {
     let shards = usize::try_from(shards).ok()?;
     let whole = usize::try_from(count).is_ok_and(|count| count >= allowed.len());
     (whole && shards <= allowed.len()).then(|| allowed[..shards].to_vec())
 }
 
-/// `0-3,8,10-11`.
+/// Parses a CPU list such as `0-3,8,10-11`.
 fn parse_list(text: &str) -> Option<Vec<usize>> {
     const CORES_MAX: usize = 1 << 16;
     let mut cores = Vec::new();

@@ -1,5 +1,4 @@
-//! The data directory belongs to one process: a locked file in it, with that process's number.
-//! Shell.
+//! The lock that gives one process a data directory: a locked file that contains the process id. Shell.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, Write};
@@ -15,12 +14,12 @@ pub(crate) use super::system::{Volume, volume};
 
 use super::ports;
 
-/// A killed broker's rings keep the lock until the last write under way has landed: a new broker
-/// must not read the journals before. This is for a disk that answers late.
+/// A killed broker's rings keep the lock until its last in-flight write completes, because a new broker must not
+/// read the journals before that. This timeout allows for a slow disk.
 const DEAD_HOLDER_WAIT: Duration = Duration::from_secs(60);
 const DEAD_HOLDER_POLL: Duration = Duration::from_millis(2);
-const TELL_AFTER: Duration = Duration::from_secs(1);
-/// Kafka's name for it.
+const LOG_WAIT_AFTER: Duration = Duration::from_secs(1);
+/// The same name as in Kafka.
 pub(crate) const LOCK_FILE: &str = ".lock";
 
 #[derive(Debug, Error)]
@@ -38,10 +37,10 @@ pub(crate) struct DirectoryLock {
 }
 
 impl DirectoryLock {
-    /// Makes the directory when it is not there, and takes it.
+    /// Creates the directory if necessary, and locks it.
     ///
     /// # Errors
-    /// It cannot be made or written, or another process holds it.
+    /// It cannot be created or written, or another process holds it.
     pub(crate) fn take(directory: &Path) -> Result<Self, DirectoryError> {
         let unusable = |source| DirectoryError::Unusable {
             path: directory.to_owned(),
@@ -68,7 +67,7 @@ impl DirectoryLock {
         Ok(Self { file })
     }
 
-    /// The locked file, for whoever must keep the directory until its own end.
+    /// The locked file. A duplicate of it keeps the directory locked for as long as it is open.
     pub(crate) fn file(&self) -> &File {
         &self.file
     }
@@ -77,18 +76,18 @@ impl DirectoryLock {
 /// Why a lock file cannot be locked.
 #[derive(Debug)]
 pub(crate) enum LockError {
-    /// By this process, if it says which.
+    /// Another process holds it; with its pid, if known.
     Held(Option<u32>),
     Io(io::Error),
 }
 
-/// Locks the file of a data directory. A holder that is dead is waited for.
+/// Locks the lock file of a data directory. Waits if the holder is dead.
 ///
 /// # Errors
-/// A living process holds it, or the file cannot be read.
+/// A live process holds it, or the file cannot be read.
 pub(crate) fn lock(file: &mut File) -> Result<(), LockError> {
     let begun = clock::monotonic();
-    let mut is_told = false;
+    let mut is_logged = false;
     loop {
         match file.try_lock() {
             Ok(()) => return Ok(()),
@@ -103,9 +102,9 @@ pub(crate) fn lock(file: &mut File) -> Result<(), LockError> {
         if waited > DEAD_HOLDER_WAIT {
             return Err(LockError::Held(None));
         }
-        if waited > TELL_AFTER && !std::mem::replace(&mut is_told, true) {
+        if waited > LOG_WAIT_AFTER && !std::mem::replace(&mut is_logged, true) {
             tracing::info!(
-                "waiting for the data directory: a broker that was killed still writes, or one of another container has it"
+                "waiting for the data directory: a killed broker still has writes in flight, or a broker in another container holds the lock"
             );
         }
         #[expect(clippy::disallowed_methods, reason = "before there is any task")]
@@ -113,7 +112,7 @@ pub(crate) fn lock(file: &mut File) -> Result<(), LockError> {
     }
 }
 
-/// The process number in the file, if there is one.
+/// The pid in the file, if there is one.
 fn holder(file: &mut File) -> io::Result<Option<u32>> {
     let mut text = String::new();
     file.rewind()?;
@@ -121,8 +120,8 @@ fn holder(file: &mut File) -> io::Result<Option<u32>> {
     Ok(text.trim().parse().ok())
 }
 
-/// Whether a process has the locked file open. Its number alone says little: the broker of a restarted container has
-/// the number of the one before, and a killed one's may have gone to another process.
+/// Whether a process has the lock file open. The pid alone proves little: the broker in a restarted container has
+/// the same pid as its predecessor, and the pid of a killed broker may have been reused.
 fn has_open(pid: u32, file: &File) -> bool {
     let inode = |metadata: io::Result<fs::Metadata>| metadata.map(|of| (of.dev(), of.ino())).ok();
     let locked = inode(file.metadata());

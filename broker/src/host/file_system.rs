@@ -11,7 +11,7 @@ pub(crate) struct FileSystem {
 }
 
 impl FileSystem {
-    /// Whether it has direct I/O shows only on a file.
+    /// Direct I/O support can be detected only if `path` is a file.
     pub(crate) fn of(path: &Path) -> Self {
         let (mounts, whole) = (
             fs::read_to_string("/proc/self/mounts").unwrap_or_default(),
@@ -22,9 +22,9 @@ impl FileSystem {
             Some((fields.next()?.replace("\\040", " "), fields.next()?))
         });
         let kind = mounts
-            .filter(|it| whole.starts_with(&it.0))
-            .max_by_key(|it| it.0.len())
-            .map_or("unknown", |it| it.1);
+            .filter(|(mount_point, _)| whole.starts_with(mount_point))
+            .max_by_key(|(mount_point, _)| mount_point.len())
+            .map_or("unknown", |(_, kind)| kind);
         let opened = fs::OpenOptions::new()
             .read(true)
             .custom_flags(libc::O_DIRECT)
@@ -32,7 +32,7 @@ impl FileSystem {
         Self {
             kind: kind.to_owned(),
             lacks_direct_io: path.is_file()
-                && opened.is_err_and(|it| it.raw_os_error() == Some(libc::EINVAL)),
+                && opened.is_err_and(|error| error.raw_os_error() == Some(libc::EINVAL)),
         }
     }
 

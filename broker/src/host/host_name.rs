@@ -2,7 +2,7 @@
     unsafe_code,
     reason = "the name of an address has no safe interface in std"
 )]
-//! The name under which other machines find this one. Shell.
+//! Resolves this machine's host name and those of its peers. Shell.
 
 use std::ffi::{CStr, c_char};
 use std::fs;
@@ -11,9 +11,9 @@ use std::sync::OnceLock;
 
 use socket2::SockAddr;
 
-/// The whole name where the system knows it, as Java's `getCanonicalHostName` tells it: in a pod
-/// `kafka-0.kafka.prod.svc.cluster.local`, not `kafka-0`. Asked for once; a name server that does not
-/// answer makes the first call slow.
+/// The fully qualified name if the system knows it, like Java's `getCanonicalHostName`: in a pod
+/// `kafka-0.kafka.prod.svc.cluster.local`, not `kafka-0`. The result is cached. An unresponsive name server makes
+/// the first call slow.
 pub(crate) fn canonical() -> String {
     static NAME: OnceLock<String> = OnceLock::new();
     let name = NAME.get_or_init(|| {
@@ -38,7 +38,7 @@ fn of_kernel() -> String {
     }
 }
 
-/// Where this machine's name stands in a line with `localhost`, other machines need the name.
+/// Prefers the resolved name, unless it is a `localhost` alias, which other machines cannot use.
 fn chosen(own: String, found: Option<String>) -> String {
     let found = found.map(|name| name.trim_end_matches('.').to_owned());
     found
@@ -46,7 +46,7 @@ fn chosen(own: String, found: Option<String>) -> String {
         .unwrap_or(own)
 }
 
-/// The name of the first address of a host, if that name leads back to the address.
+/// The reverse lookup of the host's first address, if that name resolves back to the address.
 fn looked_up(host: &str) -> Option<String> {
     let addresses: Vec<SocketAddr> = (host, 0).to_socket_addrs().ok()?.collect();
     let version_4 = addresses.iter().find(|address| address.is_ipv4());

@@ -1,4 +1,4 @@
-//! One of `log.dirs`, as all threads know it. Shell.
+//! The state of one of `log.dirs`, shared by all threads. Shell.
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
@@ -7,17 +7,17 @@ use std::sync::{Arc, OnceLock};
 
 use protocol::types::Uuid;
 
-/// An empty file in every directory but the first.
+/// An empty marker file in every directory but the first.
 pub(crate) const FURTHER_MARK: &str = ".further";
 
-/// The first has the node's identity.
+/// All log directories. The first holds the node's identity.
 pub(crate) type LogDirs = Arc<[Arc<LogDir>]>;
 
 #[derive(Debug, Default)]
 pub(crate) struct LogDir {
     /// Absolute and without a trailing slash, as Kafka names it.
     pub(crate) path: PathBuf,
-    /// Known when the broker registers, unless it has failed before.
+    /// Set by the time the broker registers, unless the directory has failed before that.
     pub(crate) id: OnceLock<Uuid>,
     is_offline: AtomicBool,
     /// Shards whose journal here has failed or hangs. The last online directory does not go offline for that.
@@ -38,7 +38,7 @@ impl LogDir {
         self.is_offline.load(Ordering::Relaxed)
     }
 
-    /// Until the next start.
+    /// Takes the directory offline until the next restart.
     pub(crate) fn take_offline(&self, why: impl Display) {
         if !self.is_offline.swap(true, Ordering::Relaxed) {
             tracing::error!(
@@ -78,10 +78,10 @@ pub(crate) fn withdrawn_id(directory: Uuid) -> Uuid {
     Uuid::from_u128(directory.to_u128() ^ u128::from(u64::MAX))
 }
 
-/// The ids of some of them.
+/// The ids of the directories that `counts` selects.
 pub(crate) fn ids(dirs: &LogDirs, counts: impl Fn(&LogDir) -> bool) -> Vec<Uuid> {
     dirs.iter()
-        .filter(|it| counts(it))
-        .filter_map(|it| it.id.get().copied())
+        .filter(|dir| counts(dir))
+        .filter_map(|dir| dir.id.get().copied())
         .collect()
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// None where the system does not say.
+/// Returns `None` if the system does not report it.
 pub(crate) fn bytes() -> Option<u64> {
     bytes_below(Path::new("/"))
 }
@@ -32,7 +32,7 @@ fn bytes_below(root: &Path) -> Option<u64> {
     machine.into_iter().chain(limits).min()
 }
 
-/// `MemTotal:  24685568 kB`.
+/// Parses a line such as `MemTotal:  24685568 kB`.
 fn total(meminfo: &str) -> Option<u64> {
     let line = meminfo
         .lines()
@@ -41,9 +41,9 @@ fn total(meminfo: &str) -> Option<u64> {
     kib.checked_mul(1024)
 }
 
-/// Where the limits of the process's cgroup and those above it stand, below the root. A container
-/// may see the cgroup's path on the host, and its own limit at the top. A file that says `max`, or
-/// is not there, is no limit.
+/// The paths, relative to the root, of the memory limits of the process's cgroup and its ancestors. A container may
+/// see the cgroup's path on the host, and its own limit at the top. A file that contains `max`, or is missing,
+/// means no limit.
 fn limit_files(cgroups: &str) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for line in cgroups.lines() {

@@ -1,5 +1,5 @@
-//! What the machine allows this process, asked and raised once at the start: descriptors, memory,
-//! cores, ports, disk; and names, its own and other nodes'. Shell.
+//! The operating system's resources, queried and raised once at startup: file descriptors, memory, cores, ports and
+//! disks. Also resolves host names. Shell.
 
 pub(crate) mod child;
 pub(crate) mod cores;
@@ -16,17 +16,17 @@ pub(crate) mod systemd;
 pub(crate) mod usage;
 
 pub(crate) use system::{
-    Resource, give_way, is_clock_set, is_ignored, pin_to_core, raise, reserve, thread_time,
-    work_in_batches,
+    Resource, give_way, is_clock_set, is_ignored, pin_to_core, raise, reserve,
+    set_batch_scheduling, thread_time,
 };
 
-/// Descriptors that the broker asks for: connections, and three files for each open partition.
+/// The descriptor limit that the broker requests: connections, and three files for each open partition.
 pub(crate) const DESCRIPTORS_WANTED: u64 = 65_536;
-/// Files, and connections where they are not bounded, that a broker needs for modest use.
-pub(crate) const DESCRIPTORS_LEAST: u64 = 4_096;
-/// Descriptors kept for files beside the connections that are allowed.
+/// The descriptors that a small broker needs for files and, if their number is unlimited, connections.
+pub(crate) const DESCRIPTORS_MIN: u64 = 4_096;
+/// The descriptors reserved for files, in addition to `max.connections`.
 pub(crate) const DESCRIPTORS_OF_FILES: u64 = 2_048;
 /// Memory that rings and their registered buffers may lock.
 pub(crate) const LOCKED_MEMORY_WANTED: u64 = 64 << 20;
-/// What the control thread's rings register.
+/// The locked memory that the control thread's rings register.
 pub(crate) const LOCKED_MEMORY_LEAST: u64 = 4 << 20;

@@ -1,4 +1,4 @@
-//! Who holds a TCP port: from the kernel's socket tables to the process with the descriptor. Shell.
+//! Finds the process that listens on a TCP port, from the kernel's socket tables and `/proc`. Shell.
 
 use std::fmt;
 use std::fs;
@@ -20,7 +20,7 @@ impl fmt::Display for Holder {
     }
 }
 
-/// The line for a port that cannot be bound because it is in use.
+/// The error message for a port that is in use.
 pub(crate) fn in_use(address: &str, port: u16) -> String {
     let who = holder(port).map_or_else(String::new, |holder| format!(" by {holder}"));
     format!(
@@ -29,7 +29,7 @@ pub(crate) fn in_use(address: &str, port: u16) -> String {
     )
 }
 
-/// Who listens on a port, on any address; None when nobody does.
+/// The listener on a port, at any address, or `None` if there is none.
 pub(crate) fn holder(port: u16) -> Option<Holder> {
     let inodes: Vec<u64> = ["/proc/net/tcp", "/proc/net/tcp6"]
         .into_iter()

@@ -1,10 +1,10 @@
-//! Looks up where another node is, on a thread of its own: a name server may take seconds. Shell.
+//! Resolves the host names of other nodes on a separate thread, because a name server may take seconds. Shell.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
 use std::thread;
 
-/// Every address of a host, one at least, in the order to try them.
+/// Returns the addresses of a host, at least one, in the order in which to try them.
 ///
 /// # Errors
 /// The name is not known, or has no address.
@@ -18,7 +18,7 @@ pub(crate) async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>
         let looked_up = (host.as_str(), port)
             .to_socket_addrs()
             .map(Iterator::collect);
-        drop(found.try_send(looked_up)); // nobody may wait any more
+        drop(found.try_send(looked_up)); // the caller may have been cancelled
     };
     thread::Builder::new()
         .name("resolver".into())

@@ -2,7 +2,7 @@
     unsafe_code,
     reason = "resource limits, affinity, signals and statvfs have no safe interface in std"
 )]
-//! The system calls behind the limits. Shell.
+//! Wrappers of the system calls for resource limits, scheduling, signals, file systems and clocks. Shell.
 
 use std::ffi::CString;
 use std::fmt;
@@ -23,17 +23,17 @@ pub(crate) enum Resource {
     LockedMemory,
 }
 
-/// What a process may have of a resource.
+/// The process's limits for a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Allowance {
     pub(crate) resource: Resource,
-    /// None is no limit.
+    /// `None` means unlimited.
     pub(crate) soft: Option<u64>,
     pub(crate) hard: Option<u64>,
 }
 
 impl Allowance {
-    /// None when there is enough, else cause and cure.
+    /// Describes the shortfall and its remedy, or returns `None` if the limit suffices.
     pub(crate) fn shortage(&self, wanted: u64) -> Option<String> {
         let soft = self.soft.filter(|soft| *soft < wanted)?;
         let hard = self
@@ -67,11 +67,11 @@ impl fmt::Display for Allowance {
     }
 }
 
-/// Raises the soft limit to the hard one, and the hard one too where the process may, until
-/// `wanted` fits. What is allowed afterwards is the answer, also when nothing could be raised.
+/// Raises the soft limit, and the hard limit too if the process is permitted to, until `wanted` fits. Returns the
+/// resulting limits, even if nothing could be raised.
 ///
 /// # Errors
-/// The limits could not even be read.
+/// The limits cannot be read.
 pub(crate) fn raise(resource: Resource, wanted: u64) -> io::Result<Allowance> {
     let now = read(resource)?;
     let enough = |limit: libc::rlim_t| limit == libc::RLIM_INFINITY || limit >= wanted;
@@ -129,7 +129,7 @@ fn allowance(resource: Resource, limit: libc::rlimit) -> Allowance {
     }
 }
 
-/// Ties the calling thread to one core.
+/// Pins the calling thread to one core.
 ///
 /// # Errors
 /// The core is not among those allowed, or there is no such core.
@@ -147,13 +147,13 @@ pub(crate) fn pin_to_core(core: usize) -> io::Result<()> {
     checked(unsafe { libc::sched_setaffinity(0, size_of_val(&mask), (&raw const mask).cast()) })
 }
 
-/// Marks the calling thread as one that works through batches (`SCHED_BATCH`, sched(7)): woken, it does not
-/// push aside who runs on its core. Where clients share the cores they send on meanwhile, and it finds more
-/// to do at once; on a core of its own nothing changes. Threads that it starts inherit this.
+/// Sets the calling thread's policy to `SCHED_BATCH` (sched(7)), so that it does not preempt the running thread
+/// when it wakes. Clients that share the core keep sending meanwhile, and the thread finds larger batches of work.
+/// On a dedicated core nothing changes. Threads that it spawns inherit the policy.
 ///
 /// # Errors
 /// As `sched_setscheduler(2)`.
-pub(crate) fn work_in_batches() -> io::Result<()> {
+pub(crate) fn set_batch_scheduling() -> io::Result<()> {
     let parameters = libc::sched_param { sched_priority: 0 };
     // SAFETY: the kernel reads `parameters`.
     checked(unsafe { libc::sched_setscheduler(0, libc::SCHED_BATCH, &raw const parameters) })
@@ -179,7 +179,7 @@ pub(crate) fn is_ignored(signal: libc::c_int) -> bool {
     read.is_ok() && action.sa_sigaction == libc::SIG_IGN
 }
 
-/// What a system call answers that only succeeds or fails.
+/// Converts the return code of a system call that only succeeds or fails.
 fn checked(code: libc::c_int) -> io::Result<()> {
     if code == 0 {
         Ok(())
@@ -188,17 +188,17 @@ fn checked(code: libc::c_int) -> io::Result<()> {
     }
 }
 
-/// A file system: all its bytes, and those that an unprivileged process may still write.
+/// The total size of a file system, and the bytes available to an unprivileged process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Volume {
     pub(crate) total_bytes: u64,
     pub(crate) usable_bytes: u64,
 }
 
-/// The file system of a path.
+/// Returns the sizes of the file system that contains `path`.
 ///
 /// # Errors
-/// The path is not there, or its file system does not tell.
+/// The path does not exist, or its file system does not report sizes.
 pub(crate) fn volume(path: &Path) -> io::Result<Volume> {
     let path = CString::new(path.as_os_str().as_bytes())?;
     let mut stats = MaybeUninit::<libc::statvfs>::zeroed();
@@ -227,22 +227,22 @@ pub(crate) fn thread_time() -> Duration {
         + Duration::from_nanos(time.tv_nsec.unsigned_abs())
 }
 
-/// Lets the shards go before the calling thread, and before those that it starts.
-/// `niceness` is from 1 to 19.
+/// Lowers the priority of the calling thread, and of those that it spawns, below that of the shards. `niceness` is
+/// from 1 to 19.
 pub(crate) fn give_way(niceness: i32) {
     // SAFETY: no memory is passed; 0 is the calling thread.
     if unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, niceness) } != 0 {
         tracing::warn!(
-            "a background thread keeps its priority: {}",
+            "cannot lower the priority of a background thread: {}",
             io::Error::last_os_error()
         );
     }
 }
 
-/// Whether something keeps the wall clock right.
+/// Whether the wall clock is synchronized, for example by NTP.
 pub(crate) fn is_clock_set() -> bool {
     let mut asked = MaybeUninit::<libc::timex>::zeroed();
-    // SAFETY: a valid place to write to; without a mode in it nothing is changed.
+    // SAFETY: the pointer is valid for writing, and with `modes` zero the call changes nothing.
     unsafe { libc::adjtimex(asked.as_mut_ptr()) != libc::TIME_ERROR }
 }
 

@@ -1,4 +1,4 @@
-//! What this process takes of the machine; 0 where the system does not say. Shell.
+//! The resource usage of this process; 0 for values that the system does not report. Shell.
 
 use std::fs;
 
@@ -11,7 +11,7 @@ pub(crate) struct ProcessUsage {
     pub(crate) descriptors: f64,
     pub(crate) descriptors_max: f64,
     pub(crate) resident_bytes: f64,
-    /// What it may use.
+    /// The memory limit of the process.
     pub(crate) memory_bytes: f64,
     pub(crate) read_bytes: f64,
     pub(crate) written_bytes: f64,
@@ -20,11 +20,11 @@ pub(crate) struct ProcessUsage {
 impl ProcessUsage {
     pub(crate) fn read() -> Self {
         let [stat, status, io] = ["stat", "status", "io"]
-            .map(|it| fs::read_to_string(format!("/proc/self/{it}")).unwrap_or_default());
+            .map(|file| fs::read_to_string(format!("/proc/self/{file}")).unwrap_or_default());
         let field = |text: &str, name| {
             text.lines()
-                .find_map(|it| {
-                    it.strip_prefix(name)?
+                .find_map(|line| {
+                    line.strip_prefix(name)?
                         .split_whitespace()
                         .next()?
                         .parse()
@@ -41,7 +41,7 @@ impl ProcessUsage {
             .take(2);
         Self {
             cpu_seconds: user_and_system
-                .filter_map(|it| it.parse::<f64>().ok())
+                .filter_map(|ticks| ticks.parse::<f64>().ok())
                 .sum::<f64>()
                 / TICKS_A_SECOND,
             descriptors: fs::read_dir("/proc/self/fd").map_or(0, Iterator::count) as f64,

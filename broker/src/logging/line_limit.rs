@@ -1,38 +1,38 @@
-//! Bounds the log lines that clients can bring about, over all shards: plain counters, no lock. Pure.
+//! Rate-limits the log lines that clients can cause, across all shards, with atomic counters and no lock. Pure.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 #[derive(Debug)]
 pub(crate) struct LineLimit {
-    a_second_max: u64,
+    per_second_max: u64,
     second: AtomicU64,
     lines: AtomicU64,
-    untold: AtomicU64,
+    suppressed: AtomicU64,
 }
 
 impl LineLimit {
-    pub(crate) const fn new(a_second_max: u64) -> Self {
+    pub(crate) const fn new(per_second_max: u64) -> Self {
         Self {
-            a_second_max,
+            per_second_max,
             second: AtomicU64::new(0),
             lines: AtomicU64::new(0),
-            untold: AtomicU64::new(0),
+            suppressed: AtomicU64::new(0),
         }
     }
 
-    /// How many got no line since this was last asked.
+    /// Returns the number of lines suppressed since the last call.
     pub(crate) fn take_untold(&self) -> u64 {
-        self.untold.swap(0, Ordering::Relaxed)
+        self.suppressed.swap(0, Ordering::Relaxed)
     }
 
-    /// Whether there is a line left in this second; counts what gets none.
+    /// Whether another line may be logged in this second. If not, it is counted as suppressed.
     pub(crate) fn takes_line(&self, second: u64) -> bool {
         if self.second.swap(second, Ordering::Relaxed) != second {
             self.lines.store(0, Ordering::Relaxed);
         }
-        let takes = self.lines.fetch_add(1, Ordering::Relaxed) < self.a_second_max;
+        let takes = self.lines.fetch_add(1, Ordering::Relaxed) < self.per_second_max;
         if !takes {
-            self.untold.fetch_add(1, Ordering::Relaxed);
+            self.suppressed.fetch_add(1, Ordering::Relaxed);
         }
         takes
     }
@@ -47,6 +47,6 @@ mod tests {
         let log = LineLimit::new(10);
         let told = |second| (0..25).filter(|_| log.takes_line(second)).count();
         assert_eq!([told(7), told(8)], [10, 10]);
-        assert_eq!(log.untold.load(Ordering::Relaxed), 30);
+        assert_eq!(log.suppressed.load(Ordering::Relaxed), 30);
     }
 }

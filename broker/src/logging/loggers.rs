@@ -1,8 +1,8 @@
-//! Loggers and their levels: what the broker-logger resources of `DescribeConfigs` and
-//! `IncrementalAlterConfigs` are about. Pure; `logging` takes the filter up.
+//! Loggers and their levels: the broker-logger resources of `DescribeConfigs` and `IncrementalAlterConfigs`. Pure;
+//! `logging` applies the filter.
 //!
-//! A logger is a target of log lines, a part of the program; `root` is for all that have no level
-//! of their own. Levels have Kafka's names and are forgotten by a restart, as in Kafka.
+//! A logger is a log target, which is a module of the program. `root` applies to all that have no level of their
+//! own. As in Kafka, levels have Log4j's names and are lost at a restart.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,10 +12,10 @@ use protocol::error_code::ErrorCode;
 use crate::metadata::refusal::Refusal;
 
 pub(crate) const ROOT: &str = "root";
-/// Of what the authorizer decides, by the name that it has in Kafka.
+/// The logger for authorization decisions, under its name in Kafka.
 pub(crate) const AUDIT: &str = "kafka.authorizer.logger";
 
-/// The parts of the program that can be told apart.
+/// The loggers that can be configured.
 const NAMES: [&str; 17] = [
     AUDIT,
     "millrace",
@@ -35,7 +35,8 @@ const NAMES: [&str; 17] = [
     "millrace_raft",
     "millrace_storage",
 ];
-/// Kafka's names, sorted as it lists them, and ours; nothing here is fatal and still logged.
+/// Kafka's level names, in the order in which it lists them, and ours. Nothing is logged at FATAL, so it maps to
+/// `off`.
 const LEVELS: [(&str, &str); 6] = [
     ("DEBUG", "debug"),
     ("ERROR", "error"),
@@ -45,14 +46,14 @@ const LEVELS: [(&str, &str); 6] = [
     ("WARN", "warn"),
 ];
 
-/// The loggers that were given a level, `root` always among them.
+/// The loggers with an explicit level, which always include `root`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Loggers {
     levels: BTreeMap<String, &'static str>,
 }
 
 impl Loggers {
-    /// Those of a filter as the configuration has it: levels, and levels of targets.
+    /// Parses a configured filter: a list of `level` and `target=level`.
     pub(crate) fn read(filter: &str) -> Self {
         let mut levels = BTreeMap::from([(ROOT.to_owned(), "ERROR")]);
         for directive in filter.split(',') {
@@ -68,14 +69,14 @@ impl Loggers {
         Self { levels }
     }
 
-    /// Every logger with the level that counts for it.
+    /// Every logger with its effective level.
     pub(crate) fn all(&self) -> BTreeMap<&str, &'static str> {
         let own = self.levels.keys().map(String::as_str);
         let names = own.chain(NAMES);
         names.map(|name| (name, self.level_of(name))).collect()
     }
 
-    /// Its own, or that of the nearest part around it.
+    /// The logger's own level, or that of its nearest ancestor.
     fn level_of(&self, name: &str) -> &'static str {
         let mut part = name;
         loop {
@@ -90,7 +91,7 @@ impl Loggers {
         }
     }
 
-    /// Gives a logger a level.
+    /// Sets a logger's level.
     ///
     /// # Errors
     /// Kafka's text for a logger or a level that does not exist.
@@ -108,7 +109,7 @@ impl Loggers {
         Ok(())
     }
 
-    /// Takes a logger's own level away.
+    /// Removes a logger's own level.
     ///
     /// # Errors
     /// There is no such logger, or it is the root.
@@ -129,7 +130,7 @@ impl Loggers {
         Err(invalid(format!("Logger {name} does not exist!")))
     }
 
-    /// As the filter of log lines reads it.
+    /// Formats the levels as a log filter.
     pub(crate) fn filter(&self) -> String {
         let mut filter = String::new();
         for (name, kafka) in &self.levels {

@@ -1,9 +1,9 @@
 //! Log lines: tracing events as text or JSON, handed to a writer thread through a bounded queue.
 //! Shell.
 //!
-//! A slow terminal or a full pipe must never stop a shard: when the queue is full the line is
-//! dropped and counted, and the count is written when there is room again. Lines go to standard
-//! output, where container tools and test harnesses look for Kafka's.
+//! A slow terminal or a full pipe must never block a shard. When the queue is full the line is dropped and counted,
+//! and the count is logged when there is room again. Lines go to standard output, where container tools and test
+//! harnesses expect Kafka's log.
 
 pub(crate) mod line_limit;
 pub(crate) mod loggers;
@@ -29,14 +29,14 @@ use tracing_subscriber::reload;
 
 use crate::config::effective::LogFormat;
 
-/// Test containers wait for a line with these words; they are Kafka's.
+/// Testcontainers waits for a line with this text, which is Kafka's.
 const RUNNING: &str = "The broker has been unfenced. Transitioning from RECOVERY to RUNNING.";
-/// As above, for other test containers.
+/// As above, for other Testcontainers modules.
 const STARTED: &str = "Kafka Server started";
 
-/// Lines that may wait for the writer.
+/// The capacity of the writer's queue, in lines.
 const QUEUED_LINES_MAX: usize = 4096;
-/// How long the end of the process waits for lines that are still queued.
+/// How long the process waits at exit for queued lines to be written.
 const FLUSH_WAIT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Error)]
@@ -53,7 +53,7 @@ pub(crate) enum LoggingError {
 /// is dropped.
 ///
 /// # Errors
-/// A filter that does not parse, or no thread to write.
+/// The filter is invalid, or the writer thread cannot be spawned.
 pub(crate) fn start(filter: &str, format: LogFormat) -> Result<LogGuard, LoggingError> {
     let env_filter = EnvFilter::builder()
         .parse(filter)
@@ -86,22 +86,22 @@ pub(crate) fn start(filter: &str, format: LogFormat) -> Result<LogGuard, Logging
 
 type Reload = Box<dyn Fn(EnvFilter) -> Result<(), reload::Error> + Send + Sync>;
 
-/// Changes the filter of the running process; set once, at its start.
+/// Replaces the filter of the running process. Set once at startup.
 static RELOAD: OnceLock<Reload> = OnceLock::new();
 
-/// Takes up another filter.
+/// Applies a new log filter.
 pub(crate) fn set_filter(filter: &str) {
-    let taken_up = match (EnvFilter::builder().parse(filter), RELOAD.get()) {
+    let applied = match (EnvFilter::builder().parse(filter), RELOAD.get()) {
         (Ok(filter), Some(reload)) => reload(filter).map_err(|error| error.to_string()),
         (Err(error), _) => Err(error.to_string()),
         (Ok(_), None) => Err("logging is not set up".to_owned()),
     };
-    if let Err(error) = taken_up {
-        tracing::error!("the log filter {filter:?} is not taken up: {error}");
+    if let Err(error) = applied {
+        tracing::error!("cannot apply the log filter {filter:?}: {error}");
     }
 }
 
-/// Tells that clients are served, in the words that test containers wait for.
+/// Logs that the broker is ready, with the lines that Testcontainers waits for.
 pub(crate) fn ready(node_id: i32) {
     tracing::info!(target: "millrace", "[BrokerLifecycleManager id={node_id}] {RUNNING}");
     tracing::info!(target: "millrace", "[KafkaRaftServer nodeId={node_id}] {STARTED}");
@@ -112,14 +112,14 @@ enum Message {
     End(SyncSender<()>),
 }
 
-/// Makes writers that put whole lines into the queue.
+/// Creates writers that put whole lines into the queue.
 #[derive(Clone, Debug)]
 pub(crate) struct LogQueue {
     sender: SyncSender<Message>,
     dropped: Arc<AtomicU64>,
 }
 
-/// Keeps the writer; dropped last.
+/// Flushes the queue when it is dropped, so drop it last.
 #[derive(Debug)]
 pub(crate) struct LogGuard {
     sender: SyncSender<Message>,
@@ -134,7 +134,7 @@ impl fmt::Debug for Message {
     }
 }
 
-/// The queue and its thread.
+/// Creates the queue and spawns the writer thread.
 fn writer(output: impl Write + Send + 'static) -> io::Result<(LogQueue, LogGuard)> {
     let (sender, receiver) = sync_channel(QUEUED_LINES_MAX);
     let dropped = Arc::new(AtomicU64::new(0));
@@ -148,7 +148,7 @@ fn writer(output: impl Write + Send + 'static) -> io::Result<(LogQueue, LogGuard
     Ok((queue, LogGuard { sender }))
 }
 
-/// Runs until every sender is gone. A failed write has nobody to be told to; the line is lost.
+/// Runs until every sender is dropped. A failed write cannot be reported anywhere, so the line is lost.
 fn write_lines(receiver: &Receiver<Message>, dropped: &AtomicU64, mut output: impl Write) {
     while let Ok(message) = receiver.recv() {
         match message {
@@ -170,7 +170,8 @@ fn write_lines(receiver: &Receiver<Message>, dropped: &AtomicU64, mut output: im
     }
 }
 
-/// An event stays one line, whichever client's text its message or fields have. A JSON line is escaped already.
+/// Escapes an event so that it stays one line, whatever client-supplied text it contains. A JSON line is already
+/// escaped.
 fn escaped_line(event: &[u8]) -> String {
     let event = String::from_utf8_lossy(event);
     let mut line = String::with_capacity(event.len());
@@ -188,7 +189,7 @@ fn escaped_line(event: &[u8]) -> String {
 impl Drop for LogGuard {
     fn drop(&mut self) {
         let (done, wait) = sync_channel(1);
-        // A full queue means that the output is stuck; what is in it is given up.
+        // A full queue means that the output is stuck, so the queued lines are abandoned.
         if self.sender.try_send(Message::End(done)).is_ok() {
             let _ = wait.recv_timeout(FLUSH_WAIT);
         }
@@ -314,10 +315,10 @@ impl Visit for JsonFields {
     }
 }
 
-/// A JSON string with its quotes.
+/// Writes a JSON string, with its quotes.
 ///
 /// # Errors
-/// Those of the writer.
+/// The writer has failed.
 pub(crate) fn write_json_text(writer: &mut dyn fmt::Write, text: &str) -> fmt::Result {
     writer.write_char('"')?;
     for c in text.chars() {

@@ -1,5 +1,4 @@
-//! Regular expressions of clients, in the syntax of RE2 as in Kafka: whether a pattern is valid, and
-//! which names it matches.
+//! Client-supplied regular expressions, in RE2 syntax as in Kafka: validation and matching of names.
 //!
 //! Pure. Matching takes time linear in the names, whatever the pattern; its size when compiled is
 //! bounded. A name matches when the pattern matches all of it, as in Kafka.
@@ -12,12 +11,12 @@ use regex_syntax::hir::{Hir, Look};
 
 /// Largest compiled pattern. A list of several hundred topic names fits, `(a{1000}){1000}` does not.
 const COMPILED_BYTES_MAX: usize = 4 << 20;
-/// Memory that matching may use to go fast; with less it is slower, never wrong.
+/// The cache memory for matching. With less, matching is slower but still correct.
 const CACHE_BYTES_MAX: usize = 1 << 20;
-/// Deepest nesting of groups: parsing recurses.
+/// The maximum nesting depth of groups, because the parser is recursive.
 const NESTING_MAX: u32 = 100;
 
-/// The pattern is not one that can be used.
+/// The pattern is invalid or too large.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error("`{text}` is not a valid regular expression: {cause}.")]
 pub(crate) struct InvalidPattern {
@@ -33,7 +32,7 @@ pub(crate) struct Pattern {
 
 impl Pattern {
     /// # Errors
-    /// The text is no pattern, or one that is too large when compiled.
+    /// The text is not a valid pattern, or is too large when compiled.
     pub(crate) fn compile(text: &str) -> Result<Self, InvalidPattern> {
         compile(text).map_err(|cause| InvalidPattern {
             text: text.to_owned(),
@@ -50,7 +49,7 @@ fn compile(text: &str) -> Result<Pattern, String> {
     let rewritten = re2::rewrite(text)?;
     let syntax = syntax::Config::new().nest_limit(NESTING_MAX);
     let hir = syntax::parse_with(&rewritten, &syntax).map_err(|error| one_line(&error))?;
-    // the ends go around what was parsed, not around the text: `a)|(b` stays invalid
+    // Anchor the parsed pattern, not the text, so that `a)|(b` stays invalid.
     let whole = Hir::concat(vec![Hir::look(Look::Start), hir, Hir::look(Look::End)]);
     let config = meta::Config::new()
         .nfa_size_limit(Some(COMPILED_BYTES_MAX))
@@ -64,7 +63,7 @@ fn compile(text: &str) -> Result<Pattern, String> {
     Ok(Pattern { compiled })
 }
 
-/// The last line of a parser's error says what is wrong; those before draw the pattern.
+/// The last line of the parser's error has the cause; the earlier ones show the pattern.
 fn one_line(error: &regex_syntax::Error) -> String {
     let text = error.to_string();
     let line = text.lines().next_back().unwrap_or_default();

@@ -1,15 +1,15 @@
-//! Writes a pattern in RE2's syntax, as Apache Kafka reads it (RE2/J), in that of our engine. Pure.
+//! Translates a pattern from RE2 syntax, as Apache Kafka reads it (RE2/J), into that of our engine. Pure.
 //!
-//! The two agree on most. What our engine alone knows is refused, or becomes the literals that it is
-//! for RE2: sets of classes, classes within classes, comments, a repetition of a repetition. What RE2
-//! alone knows is spelled out: `\Q...\E`, octal numbers, a `{` that begins no count. Whether groups
-//! and operands are complete is seen by the parser that reads the result.
+//! The two syntaxes mostly agree. Constructs that only our engine has are rejected, or become the literals that
+//! they are in RE2: class set operations, nested classes, comments, a repetition of a repetition. Constructs that
+//! only RE2 has are expanded: `\Q...\E`, octal escapes, a `{` that starts no count. The parser that reads the
+//! result checks that groups and operands are complete.
 
 use std::collections::BTreeSet;
 
-/// The largest number of a count.
+/// The largest number in a counted repetition.
 const COUNT_MAX: u32 = 1_000;
-/// Classes that RE2 knows for ASCII alone.
+/// Classes that match only ASCII in RE2.
 const PERL_CLASSES: [(&str, &str); 6] = [
     (r"\d", "[0-9]"),
     (r"\D", "[^0-9]"),
@@ -34,7 +34,7 @@ const INVALID_NAME: &str = "invalid or repeated name of a group";
 type Fault = &'static str;
 
 /// # Errors
-/// RE2 would not take it.
+/// RE2 would reject the pattern.
 pub(super) fn rewrite(text: &str) -> Result<String, Fault> {
     let mut rewriter = Rewriter {
         rest: text,
@@ -44,7 +44,7 @@ pub(super) fn rewrite(text: &str) -> Result<String, Fault> {
     };
     let mut after_repetition = false;
     while !rewriter.rest.is_empty() {
-        // one that begins no count still counts as a repetition for the next
+        // A `{` that starts no count still counts as a repetition for the next item.
         let is_brace = rewriter.rest.starts_with('{');
         let repeats = rewriter.repetition()?;
         if repeats && after_repetition {
@@ -61,8 +61,8 @@ pub(super) fn rewrite(text: &str) -> Result<String, Fault> {
 struct Rewriter<'a> {
     rest: &'a str,
     written: String,
-    /// Set by what was read last, and still to be written: a repetition behind them repeats what
-    /// stands before them.
+    /// Flags that were just read and are not written yet, because a repetition after them applies to the item
+    /// before them.
     flags: String,
     group_names: BTreeSet<&'a str>,
 }
@@ -75,14 +75,14 @@ impl<'a> Rewriter<'a> {
         next
     }
 
-    /// Goes over the prefix, if it is there.
+    /// Consumes `prefix` if it comes next.
     fn take(&mut self, prefix: &str) -> bool {
         let rest = self.rest.strip_prefix(prefix);
         self.rest = rest.unwrap_or(self.rest);
         rest.is_some()
     }
 
-    /// Goes over what comes next if it is in the table, and writes what stands for it there.
+    /// If a key of `table` comes next, consumes it and writes its replacement.
     fn replace(&mut self, table: &[(&str, &str)]) -> bool {
         let found = table.iter().find(|(known, _)| self.take(known));
         self.written.extend(found.map(|(_, instead)| *instead));
@@ -93,7 +93,7 @@ impl<'a> Rewriter<'a> {
         regex_syntax::escape_into(literal.encode_utf8(&mut [0; 4]), &mut self.written);
     }
 
-    /// Whether one comes next, which is then written.
+    /// Copies a repetition operator if one comes next, and returns whether it did.
     fn repetition(&mut self) -> Result<bool, Fault> {
         let length = match self.rest.chars().next() {
             Some('*' | '+' | '?') => 1,
@@ -127,7 +127,7 @@ impl<'a> Rewriter<'a> {
         Ok(())
     }
 
-    /// After a `(`. Nobody asks what a group has matched.
+    /// Rewrites a group, after its `(`. Captures are never used, so it becomes non-capturing.
     fn group(&mut self) -> Result<(), Fault> {
         if !self.take("?") {
             self.written.push_str("(?:");
@@ -146,7 +146,7 @@ impl<'a> Rewriter<'a> {
         Ok(())
     }
 
-    /// `i-s)` or `i-s:` after a `(?`; of one flag that is named twice, the last counts.
+    /// Rewrites `i-s)` or `i-s:` after a `(?`. If a flag occurs twice, the last occurrence applies.
     fn flags(&mut self) -> Result<(), Fault> {
         let (mut set, mut cleared) = (BTreeSet::new(), BTreeSet::new());
         let mut clears = false;
@@ -180,7 +180,7 @@ impl<'a> Rewriter<'a> {
         Ok(())
     }
 
-    /// What begins with a backslash, outside of a class.
+    /// Rewrites an escape sequence outside a class.
     fn escape(&mut self) -> Result<(), Fault> {
         if self.replace(&ASSERTIONS) || self.replace(&PERL_CLASSES) || self.unicode_class()? {
             return Ok(());
@@ -196,13 +196,13 @@ impl<'a> Rewriter<'a> {
         Ok(())
     }
 
-    /// After a `[`.
+    /// Rewrites a class, after its `[`.
     fn class(&mut self) -> Result<(), Fault> {
         self.written.push('[');
         if self.take("^") {
             self.written.push('^');
         }
-        // the first may be a bracket
+        // The first item may be a literal `]`.
         self.class_item()?;
         while !self.take("]") {
             self.class_item()?;
@@ -274,7 +274,7 @@ impl<'a> Rewriter<'a> {
         }
         let class = match name {
             "Any" => "Any".to_owned(),
-            // two capitals stand for several categories, which RE2 does not know
+            // Two capitals denote a group of categories, which RE2 does not support.
             _ if name.len() <= 2 && name.bytes().skip(1).all(of_name) => format!("gc={name}"),
             _ => format!("sc={name}"),
         };
@@ -289,7 +289,7 @@ impl<'a> Rewriter<'a> {
         Ok(true)
     }
 
-    /// The character that comes next, behind a backslash.
+    /// Reads an escaped character, including its backslash.
     fn escaped(&mut self) -> Result<char, Fault> {
         self.take("\\");
         let is_octal = |digit: char| digit.is_digit(8);
@@ -317,7 +317,7 @@ impl<'a> Rewriter<'a> {
         }
     }
 
-    /// Two digits, or any number of them in braces.
+    /// Reads two hexadecimal digits, or any number of them in braces.
     fn hexadecimal(&mut self) -> Result<char, Fault> {
         let (digits, rest) = if self.take("{") {
             self.rest.split_once('}').ok_or(INVALID_ESCAPE)?
@@ -334,7 +334,7 @@ impl<'a> Rewriter<'a> {
     }
 }
 
-/// How long the count is that the text begins with: `{2}`, `{2,}` or `{2,3}`. Any other `{` is one.
+/// The length of the count at the start of `text`: `{2}`, `{2,}` or `{2,3}`. Any other `{` is a literal.
 fn count_length(text: &str) -> Result<Option<usize>, Fault> {
     let is_of_count = |byte: &u8| byte.is_ascii_digit() || *byte == b',';
     let inside = text.bytes().skip(1).take_while(is_of_count).count();
@@ -357,7 +357,7 @@ fn count_length(text: &str) -> Result<Option<usize>, Fault> {
     Ok(Some(inside.len() + 2))
 }
 
-/// Without zeros in front.
+/// Parses a number without leading zeros.
 fn number(digits: &str) -> Option<u32> {
     let is_number = !digits.is_empty()
         && digits.bytes().all(|byte| byte.is_ascii_digit())

@@ -1,4 +1,5 @@
-//! The buckets that are in use, by who shares each. Pure but for the lock around those of all shards.
+//! The token buckets in use, keyed by the quota entity that shares each. Pure but for the lock around the
+//! broker-wide instance.
 #![expect(
     clippy::disallowed_types,
     reason = "locked when a connection finds its buckets, not when it counts"
@@ -11,21 +12,22 @@ use std::time::Duration;
 
 use super::rate::{Bucket, Rate};
 
-/// Clients choose their ids. Beyond so many buckets those that no connection has are forgotten, with their debts.
+/// Clients choose their own ids, so the number of buckets needs a bound. Beyond it, buckets that no connection uses
+/// are dropped with their debts.
 const KEPT_MAX: usize = 100_000;
 
 static SHARED: LazyLock<Mutex<Buckets>> = LazyLock::new(Mutex::default);
 
-/// Those of all shards of this broker.
+/// Locks the buckets that all shards share.
 pub(crate) fn shared() -> MutexGuard<'static, Buckets> {
     SHARED.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Buckets {
-    /// By a keyed hash: a long name takes no more memory than a short one.
+    /// Keyed by a hash with a random key, so a long name takes no more memory than a short one.
     by_sharers: HashMap<u64, Arc<Bucket>>,
-    /// With so many, those that are as new are dropped.
+    /// Above this number of buckets, the unused ones that are full again are dropped.
     swept_at: usize,
 }
 
@@ -39,8 +41,9 @@ impl Buckets {
         let buckets = &mut self.by_sharers;
         if buckets.len() > self.swept_at {
             let has_room = buckets.len() < KEPT_MAX;
-            buckets
-                .retain(|_, it| Arc::strong_count(it) > 1 || (has_room && !it.is_full(burst, now)));
+            buckets.retain(|_, bucket| {
+                Arc::strong_count(bucket) > 1 || (has_room && !bucket.is_full(burst, now))
+            });
             self.swept_at = 2 * buckets.len();
         }
         let key = buckets.hasher().hash_one(sharers);

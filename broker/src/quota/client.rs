@@ -1,6 +1,6 @@
-//! The quotas of one connection, and for how long it is not read. Shell: it reads clocks.
+//! The quotas of one connection, and how long it is muted. Shell: it reads clocks.
 //!
-//! As in Kafka an answer never waits: it tells the throttle time, and the connection rests afterwards.
+//! As in Kafka, a response is never delayed: it carries the throttle time, and the connection is muted afterwards.
 
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
@@ -18,7 +18,7 @@ use crate::metadata::client_quotas::ClientQuotasImage;
 use crate::metrics::meters::{Meters, OfClient, Usage};
 use crate::security::principal::Principal;
 
-/// Those of a user with a client id.
+/// The quotas that apply to one user and client id.
 #[derive(Debug)]
 pub(crate) struct Rates {
     found_in: ClientQuotasImage,
@@ -27,13 +27,14 @@ pub(crate) struct Rates {
     pub(crate) window: Duration,
     pub(crate) produced: Option<Rate>,
     pub(crate) fetched: Option<Rate>,
-    /// In hundredths of a second of one core.
+    /// The request time quota, in hundredths of a second of one core.
     time: Option<Rate>,
     pub(crate) usage: Rc<Usage>,
 }
 
 impl Rates {
-    /// For request time a client rests a window at most, so that its heartbeats still come.
+    /// The throttle time of the request time quota. It is capped at one window, so that the client's heartbeats
+    /// still arrive.
     pub(crate) fn time_debt(&self) -> Duration {
         let Some(time) = &self.time else {
             return Duration::ZERO;
@@ -49,14 +50,14 @@ impl Rates {
 
 #[derive(Debug, Default)]
 pub(crate) struct Quotas {
-    /// Of the last request.
+    /// The rates of the latest request.
     rates: RefCell<Option<Rc<Rates>>>,
     is_timed: Cell<bool>,
     muted_until: Cell<Option<Duration>>,
 }
 
 impl Quotas {
-    /// The rates of a request; none in a cluster without quotas.
+    /// Returns the rates for a request, or `None` if the cluster has no quotas.
     pub(crate) fn of_request(
         &self,
         quotas: &ClientQuotasImage,
@@ -66,8 +67,10 @@ impl Quotas {
         meters: &RefCell<Meters>,
     ) -> Option<Rc<Rates>> {
         let mut rates = self.rates.borrow_mut();
-        rates.take_if(|it| {
-            !it.found_in.is(quotas) || it.client_id != client_id || it.principal != *principal
+        rates.take_if(|cached| {
+            !cached.found_in.is(quotas)
+                || cached.client_id != client_id
+                || cached.principal != *principal
         });
         if rates.is_none() && !quotas.is_empty() {
             let rate = |key| {
@@ -86,16 +89,16 @@ impl Quotas {
             }));
         }
         self.is_timed
-            .set(rates.as_ref().is_some_and(|it| it.time.is_some()));
+            .set(rates.as_ref().is_some_and(|rates| rates.time.is_some()));
         rates.clone()
     }
 
-    /// The time of the last request does not count.
+    /// Exempts the latest request from the request time quota.
     pub(crate) fn exempt(&self) {
         self.is_timed.set(false);
     }
 
-    /// Counts the CPU time that a task of the connection takes.
+    /// Charges the CPU time of one of the connection's tasks to the request time quota.
     pub(crate) fn timed<F: Future>(
         &self,
         mut task: Pin<&mut F>,
@@ -128,7 +131,7 @@ impl Quotas {
         }
     }
 
-    /// How much longer the connection rests.
+    /// How much longer the connection is muted.
     pub(crate) fn muted_for(&self) -> Option<Duration> {
         let left = self.muted_until.get()?.checked_sub(clock::monotonic());
         self.muted_until.update(|until| left.and(until));

@@ -1,4 +1,4 @@
-//! Which limit a client has, by Kafka's precedence, and with whom it shares it. Pure.
+//! Resolves a client's quota by Kafka's order of precedence, and the entity that shares it. Pure.
 
 use std::net::IpAddr;
 
@@ -11,16 +11,17 @@ pub(crate) const REQUEST_PERCENTAGE: &str = "request_percentage";
 pub(crate) const MUTATIONS: &str = "controller_mutation_rate";
 pub(crate) const CONNECTIONS: &str = "connection_creation_rate";
 
-/// Who is counted together: a quota's key, then the user and the client id as far as they tell clients apart.
-pub(crate) type Sharers<'a> = (&'static str, Option<&'a str>, Option<&'a str>);
+/// Identifies the clients that share a bucket: the quota key, then the user and the client id if the quota
+/// distinguishes them.
+pub(crate) type BucketKey<'a> = (&'static str, Option<&'a str>, Option<&'a str>);
 
 pub(crate) fn of_client<'a>(
     quotas: &ClientQuotasImage,
     key: &'static str,
     user: &'a str,
     client_id: &'a str,
-) -> Option<(f64, Sharers<'a>)> {
-    // by name, as the default, not at all
+) -> Option<(f64, BucketKey<'a>)> {
+    // In order of precedence: the exact name, the default entity, no such component.
     let ways = |kind: &str, name: &str| {
         [
             Some((kind.to_owned(), Some(name.to_owned()))),
@@ -44,7 +45,7 @@ pub(crate) fn of_client<'a>(
     None
 }
 
-/// New connections a second; each address is counted alone.
+/// The connection creation rate of an IP address. Each address has its own bucket.
 pub(crate) fn of_address(quotas: &ClientQuotasImage, address: IpAddr) -> Option<f64> {
     let mut names = [Some(address.to_string()), Some(java_host(address)), None].into_iter();
     names.find_map(|name| quotas.value(&[(IP.to_owned(), name)].into(), CONNECTIONS))

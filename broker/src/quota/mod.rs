@@ -1,4 +1,4 @@
-//! Quotas of users, client ids and addresses, counted over all shards together. Pure and shell; each file says which.
+//! Quotas of users, client ids and IP addresses, enforced across all shards. Pure and shell; each file says which.
 
 mod buckets;
 pub(crate) mod client;

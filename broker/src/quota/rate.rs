@@ -1,7 +1,8 @@
-//! A rate that many threads use together: a token bucket in one atomic number, the time until which all that was used is
-//! paid for. Pure.
+//! A rate limit shared by many threads: a token bucket in one atomic value, which is the time at which all usage so
+//! far is paid off. Pure.
 //!
-//! A first burst is throttled as long as in Kafka. After it a client goes on evenly, where Kafka's windows let it stop and go.
+//! An initial burst is throttled for as long as in Kafka. After it a client proceeds evenly, whereas Kafka's
+//! windows make it stop and go.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -13,7 +14,7 @@ use std::time::Duration;
 pub(crate) struct Bucket {
     /// In seconds of the monotonic clock.
     paid_until: AtomicU64,
-    /// By which it was last counted.
+    /// The limit that was last applied to the bucket.
     limit: AtomicU64,
 }
 
@@ -37,7 +38,7 @@ impl Bucket {
         });
     }
 
-    /// Whether it is as a new one.
+    /// Whether the bucket is full, and so equivalent to a new one.
     pub(super) fn is_full(&self, burst: Duration, now: Duration) -> bool {
         self.paid_until() <= now.as_secs_f64() - burst.as_secs_f64()
     }
@@ -46,14 +47,14 @@ impl Bucket {
 #[derive(Clone, Debug)]
 pub(crate) struct Rate {
     bucket: Arc<Bucket>,
-    /// What may be used in a second.
+    /// The allowed amount per second.
     pub(crate) limit: f64,
-    /// What is not used is kept for so long.
+    /// Unused quota accumulates for at most this long.
     burst: Duration,
 }
 
 impl Rate {
-    /// A higher limit than the bucket had pays its debt sooner.
+    /// If the limit is higher than the bucket's previous one, the existing debt shrinks in proportion.
     pub(crate) fn new(bucket: Arc<Bucket>, limit: f64, burst: Duration, now: Duration) -> Self {
         let (limit, now) = (limit.max(f64::EPSILON), now.as_secs_f64());
         let before = f64::from_bits(bucket.limit.swap(limit.to_bits(), Relaxed));
@@ -67,7 +68,7 @@ impl Rate {
         }
     }
 
-    /// Counts what was used; how long its user has to rest then.
+    /// Records usage, and returns the resulting throttle time.
     pub(crate) fn take(&self, amount: f64, now: Duration) -> Duration {
         let earliest = now.as_secs_f64() - self.burst.as_secs_f64();
         self.bucket
@@ -75,20 +76,20 @@ impl Rate {
         self.debt(now)
     }
 
-    /// Until the rate is kept again, at most what a response can say.
+    /// The time until usage is within the limit again, capped at what a response can express.
     pub(crate) fn debt(&self, now: Duration) -> Duration {
         let seconds = self.bucket.paid_until() - now.as_secs_f64();
         Duration::from_secs_f64(seconds.clamp(0.0, f64::from(i32::MAX / 1000)))
     }
 
-    /// For a user who rests for less than its debt: what is more than a burst is not held against it.
+    /// Forgives the debt beyond one burst. For clients that are throttled for less than their debt.
     pub(crate) fn bound_debt(&self, now: Duration) {
         self.bucket
             .change(|paid| paid.min((now + self.burst).as_secs_f64()));
     }
 }
 
-/// As a response has it.
+/// Converts a debt to a response's `throttle_time_ms`, rounding up.
 pub(crate) fn throttle_time_ms(debt: Duration) -> i32 {
     i32::try_from(debt.as_micros().div_ceil(1000)).unwrap_or(i32::MAX)
 }
