@@ -9,17 +9,17 @@ static START: OnceLock<Instant> = OnceLock::new();
 const SIMULATED_START_MS: i64 = 1_750_000_000_000;
 
 thread_local! {
-    /// The time since the simulation of this thread began, and how far its wall clock is ahead of it; none where
-    /// time is real.
+    /// The simulated time of this thread, and how far its wall clock is ahead of it. `None` if the
+    /// thread uses real time.
     static SIMULATED: Cell<Option<(Duration, i64)>> = const { Cell::new(None) };
 }
 
-/// From now on it is as late as a simulation says, on this thread.
+/// Sets the simulated time of this thread.
 pub fn simulate(since_start: Duration) {
     simulate_clocks(since_start, 0);
 }
 
-/// The same with a wall clock that somebody has set, so many milliseconds ahead.
+/// Like [`simulate`], with the wall clock set ahead by `wall_ahead_ms`.
 pub fn simulate_clocks(since_start: Duration, wall_ahead_ms: i64) {
     SIMULATED.set(Some((since_start, wall_ahead_ms)));
 }

@@ -4,14 +4,15 @@ use std::cell::RefCell;
 use std::future::poll_fn;
 use std::task::{Poll, Waker};
 
-/// Who changes the condition calls [`Event::notify`]; who waits asks again then.
+/// A condition variable for tasks. After a change, call [`Event::notify`] so that waiters check
+/// their condition again.
 #[derive(Debug, Default)]
 pub struct Event {
     wakers: RefCell<Vec<Waker>>,
 }
 
 impl Event {
-    /// Lets everybody who waits look again; says whether anybody does.
+    /// Wakes all waiters. Returns whether there were any.
     pub fn notify(&self) -> bool {
         let wakers = self.wakers.take();
         let waited = !wakers.is_empty();

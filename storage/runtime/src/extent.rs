@@ -1,9 +1,9 @@
-//! Aligned, pooled, reference-counted memory: what arrives from a socket, waits in a log's tail
-//! and goes to disk or to consumers without being copied again. Shell; the unsafe code lives here.
+//! Aligned, pooled, reference-counted memory. Data from a socket waits in a log's tail and goes to
+//! disk or to consumers without another copy. Shell; the unsafe code lives here.
 //!
-//! A block has one writer, which appends behind `len`, and any number of slices of what lies
-//! before `len`: they never overlap, so neither needs a lock. Blocks are freed on any thread and
-//! return to their pool through lock-free queues; idle memory above a limit goes to the system.
+//! A block has one writer, which appends after `len`, and any number of slices of the bytes before
+//! `len`. They never overlap, so neither needs a lock. Blocks may be freed on any thread and return
+//! to their pool through lock-free queues. Idle memory above a limit is returned to the system.
 #![expect(
     unsafe_code,
     reason = "raw memory shared by one appender and many readers"
@@ -33,15 +33,15 @@ const CHUNKED_BYTES_MIN: usize = 64 << 10;
 const CHUNK_BYTES: usize = 2 << 20;
 const QUEUE_BLOCKS_MAX: usize = 8192;
 
-/// Memory from the system: one block, or several cut from it. Not from the program's allocator, which
-/// may hand out memory that has been touched before, and that huge pages no longer come to back.
+/// One allocation from the system, used as one block or split into several. It bypasses the global
+/// allocator, which may return memory that was already touched and would no longer get huge pages.
 struct Chunk {
     start: NonNull<u8>,
     layout: Layout,
     shared: Arc<Shared>,
 }
 
-// SAFETY: a chunk is plain memory; who may touch which part of it is settled by its blocks.
+// SAFETY: a chunk is plain memory, and its blocks govern access to each part of it.
 unsafe impl Send for Chunk {}
 // SAFETY: as above.
 unsafe impl Sync for Chunk {}
@@ -93,7 +93,7 @@ struct Free {
     chunk: Arc<Chunk>,
 }
 
-// SAFETY: nobody else has a pointer into a free block.
+// SAFETY: no other pointer into a free block exists.
 unsafe impl Send for Free {}
 
 /// What a pool shares with its blocks, wherever they are.
@@ -160,11 +160,12 @@ pub struct PoolOptions {
     pub idle_bytes_max: usize,
 }
 
-/// One thread's source of extents; see the module's documentation.
+/// One thread's allocator of extents.
 #[derive(Clone)]
 pub struct ExtentPool {
     shared: Arc<Shared>,
-    /// Last in, first out: warm memory first. What came back through the queues is put on top.
+    /// Free lists, last in first out so that warm memory is reused first. Blocks from the return
+    /// queues go on top.
     free: Rc<RefCell<[Vec<Free>; CLASS_COUNT]>>,
 }
 
@@ -241,9 +242,9 @@ impl ExtentPool {
         block
     }
 
-    /// A size ran out. When more than half of the limit is idle in blocks of other sizes, as many of them go
-    /// to the system as will come from there. Else a load of other sizes than the one before would find
-    /// the limit taken, and its own blocks would go and come each time.
+    /// Called when a size class is empty. If more than half of the limit is idle in other classes,
+    /// frees as much of that as is about to be allocated. Otherwise a workload with new sizes would
+    /// find the limit used up, and would allocate and free its blocks every time.
     fn make_room(&self, free: &mut [Vec<Free>; CLASS_COUNT]) {
         let shared = &self.shared;
         let mut given_back = 0;
@@ -283,11 +284,12 @@ impl ExtentPool {
     }
 }
 
-/// Copies to memory that was last used long ago. The processor has to fetch a line before it changes it, and
-/// begins too late by itself: told of it this far ahead, a batch takes two thirds of the time.
+/// Copies to memory that is not in the CPU cache. The processor must fetch a line before writing
+/// it, and starts too late by itself; prefetching this far ahead cuts the time for a batch to two
+/// thirds.
 ///
 /// # Safety
-/// As many bytes behind `to` are the caller's to write, and `from` lies elsewhere.
+/// `to` must be valid for writes of `from.len()` bytes, and must not overlap `from`.
 unsafe fn copy_to_cold_memory(from: &[u8], to: *mut u8) {
     const PIECE_BYTES: usize = 1024;
     const AHEAD_BYTES: usize = 2 * PIECE_BYTES;
@@ -394,8 +396,8 @@ impl ExtentWriter {
 
     /// A view of whole pages for a direct write: it starts and ends on a page of the extent. Its
     /// bytes are those within `len`; a write also takes the rest of the last page, zeroed before
-    /// with [`Self::zero_page_tail`]. What is appended while the write is under way may reach
-    /// the disk with it: behind the last byte of this slice anything may stand.
+    /// with [`Self::zero_page_tail`]. Bytes appended while the write is in flight may reach the
+    /// disk too, so the content after the end of this slice is unspecified.
     ///
     /// # Panics
     /// When the range does not start on a page, or ends neither on a page nor at `len`.

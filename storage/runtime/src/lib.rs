@@ -1,5 +1,5 @@
-//! What the broker and the load generator run on: one thread's io_uring driver for files and sockets, the scheduler of its
-//! tasks, their timers, the clock, and pooled memory.
+//! The runtime of the broker and the load generator: a per-thread io_uring driver for files and
+//! sockets, a task scheduler, timers, the clock, and pooled memory.
 
 pub mod clock;
 pub mod event;

@@ -1,11 +1,12 @@
-//! Hints for the processor: memory that was last used long ago is fetched while something else is computed.
+//! CPU prefetch hints, which load cold memory while something else is computed.
 #![expect(unsafe_code, reason = "an instruction that has no safe form")]
 
 use std::ops::Range;
 
 const LINE_BYTES: usize = 64;
 
-/// Has the processor get the lines of a range behind `start`, to change them. A hint: any address will do.
+/// Prefetches for writing the cache lines of `range`, relative to `start`. It is only a hint, so
+/// any address is safe.
 pub fn prefetch(start: *const u8, range: Range<usize>) {
     for at in range.step_by(LINE_BYTES) {
         prefetch_line(start.wrapping_add(at));

@@ -1,6 +1,5 @@
-//! The timers of one thread: who waits until when. Pure: time is a parameter.
-//! Deadlines are rounded up to a common 10 ms grid, so that many timers cost one wake-up, unless
-//! the moment itself matters.
+//! The timers of one thread. Pure: time is a parameter. Unless a timer is exact, its deadline is
+//! rounded up to a common 10 ms grid, so that many timers cost one wake-up.
 
 use std::collections::BTreeMap;
 use std::task::Waker;
@@ -14,7 +13,7 @@ pub(crate) struct Timers {
     next_id: u64,
 }
 
-/// Which timer; it is gone once it has fired.
+/// Identifies a timer until it has fired.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct TimerId(Duration, u64);
 
@@ -23,7 +22,7 @@ impl Timers {
         self.insert_exact(round_up(deadline), waker)
     }
 
-    /// A timer beside the grid.
+    /// Adds a timer whose deadline is not rounded.
     pub(crate) fn insert_exact(&mut self, deadline: Duration, waker: Waker) -> TimerId {
         let id = TimerId(deadline, self.next_id);
         self.next_id += 1;
@@ -31,7 +30,7 @@ impl Timers {
         id
     }
 
-    /// Changes whom a timer wakes; nothing when it has fired.
+    /// Replaces a timer's waker. Does nothing if the timer has fired.
     pub(crate) fn update(&mut self, id: TimerId, waker: &Waker) {
         if let Some(waiting) = self.waiting.get_mut(&(id.0, id.1)) {
             waiting.clone_from(waker);

@@ -1,6 +1,6 @@
-//! A monotonically rising offset that tasks of one thread wait for, or failed for ever.
-//! Waiters wake in the order of the offsets that they wait for. A wait for an offset that is
-//! already reached costs nothing.
+//! A monotonically increasing offset that tasks of one thread can wait for, and that can fail
+//! permanently. Waiters wake in offset order. Waiting for an offset that is already reached costs
+//! nothing.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -20,7 +20,7 @@ struct Waiter {
     waker: Waker,
 }
 
-/// See the module's documentation.
+/// An offset and the tasks that are waiting for it to advance.
 #[derive(Debug, Default)]
 pub struct Watermark {
     at: Cell<i64>,
@@ -46,8 +46,8 @@ impl Watermark {
         self.failed.get()
     }
 
-    /// Raises the watermark and wakes whoever waited for it. A lower value changes nothing,
-    /// and neither does any value after a failure.
+    /// Advances the watermark and wakes the tasks that waited for it. Ignores a lower value, and
+    /// any value after a failure.
     pub fn advance(&self, to: i64) {
         if self.failed.get() || to <= self.at.get() {
             return;
@@ -62,7 +62,7 @@ impl Watermark {
         self.wake_while(|_| true);
     }
 
-    /// Has whoever waits look again at what else he waits for.
+    /// Wakes all waiters, so that they check their other conditions again.
     pub fn wake_all(&self) {
         let waiters = std::mem::take(&mut *self.waiters.borrow_mut());
         waiters.into_iter().for_each(|waiter| waiter.waker.wake());

@@ -203,7 +203,9 @@ impl Log {
         let begun = match cut {
             // For an offset within the remote tier, restart at the tier's start so that the tier is
             // not lost.
-            Truncation::EndBefore(offset) => self.begin_at(self.earliest_offset().min(*offset)).await,
+            Truncation::EndBefore(offset) => {
+                self.begin_at(self.earliest_offset().min(*offset)).await
+            }
             Truncation::BeginAt(offset) => self.begin_at(*offset).await,
             Truncation::Behind(tier) => self.begin_behind(tier).await,
         };

@@ -1,4 +1,4 @@
-//! Checks one partition: every batch, the order of the offsets, the files beside the log. Shell;
+//! Verifies one partition: every batch, the order of the offsets, and the auxiliary files. Shell;
 //! `judge` decides.
 
 use std::io;
@@ -31,7 +31,7 @@ pub struct PartitionReport {
     pub durable: i64,
     pub start_offset: i64,
     pub end_offset: i64,
-    /// Before this offset some are left out, as compaction does.
+    /// Below this offset the log has gaps, as compaction leaves them.
     pub gaps_below: i64,
     pub findings: Vec<Finding>,
 }
@@ -40,16 +40,16 @@ pub struct PartitionReport {
 #[derive(Debug)]
 pub struct SegmentReport {
     pub base_offset: i64,
-    /// As a start would find it, with what the journals carry.
+    /// The size after recovery, including the data in the journals.
     pub bytes: u64,
     /// The offset after the last batch.
     pub end_offset: i64,
     pub holes: Vec<Hole>,
-    /// Its index has to be made again.
+    /// Whether its index must be rebuilt.
     pub index_damaged: bool,
-    /// So has its list of aborted transactions.
+    /// Whether its transaction index must be rebuilt.
     pub aborted_damaged: bool,
-    /// A journal carries something of it that a start would put into its file.
+    /// Whether a journal has data that recovery would write to its file.
     pub in_journal: bool,
 }
 
@@ -71,10 +71,12 @@ impl PartitionReport {
     }
 }
 
-/// Checks the partition of a directory, which the inventory may have `listed` with a topic. `progress` hears how many bytes were read.
+/// Verifies the partition in `dir`. `listed` is its topic id in the inventory, if any. `progress`
+/// is called with the number of bytes read.
 ///
 /// # Errors
-/// The directory or a journal cannot be read. What is wrong in the files themselves is a finding.
+/// The directory or a journal cannot be read. Corruption within the files is reported as a finding
+/// instead.
 pub fn check_partition(
     dir: &Path,
     listed: Option<Uuid>,
@@ -82,13 +84,13 @@ pub fn check_partition(
     progress: &mut dyn FnMut(u64),
 ) -> io::Result<PartitionReport> {
     let files = PartitionFiles::read(dir, listed)?;
-    // without them any offset may be left out
+    // Without the offsets file, allow gaps anywhere.
     let offsets = files.offsets.unwrap_or_else(|_| PartitionOffsets {
         gaps_below: i64::MAX,
         ..PartitionOffsets::default()
     });
     let (read, bytes_of) = (
-        // What cannot be read is damaged; the others are looked at too.
+        // Treat an unreadable snapshot as corrupt, and go on to the others.
         |path: &Path| Ok(std::fs::read(path).unwrap_or_default()),
         |path: &Path| std::fs::metadata(path).map(|file| file.len()),
     );
@@ -167,7 +169,7 @@ fn check_snapshots(report: &mut PartitionReport) {
     }
 }
 
-/// The walk over all segments of a partition.
+/// The scan of all segments of a partition.
 struct Segments<'a> {
     report: &'a mut PartitionReport,
     offsets: PartitionOffsets,
@@ -190,7 +192,7 @@ impl<'a> Segments<'a> {
         bases.extend(patches.keys());
         bases.sort_unstable();
         bases.dedup();
-        // segments wholly before the start of the log do not count
+        // Ignore segments wholly before the log start offset.
         let kept = bases.partition_point(|base| *base <= offsets.log_start);
         bases.drain(..kept.saturating_sub(1));
         let segments = bases.into_iter();
@@ -226,14 +228,16 @@ impl<'a> Segments<'a> {
         Ok(())
     }
 
-    /// Where one segment ends the next must begin, and the last one at the durable end.
+    /// Checks that each segment begins where the previous one ends, and that the last one reaches
+    /// the durable end.
     fn check_between(&mut self, end: i64, next: i64) {
         let gaps_below = self.offsets.gaps_below.max(self.offsets.log_start);
         self.note_gap(end, next.saturating_sub(1));
         let holes = self.report.segments.last().map(|last| &last.holes);
-        let told = holes.is_some_and(|holes| holes.iter().any(|hole| hole.next_offset.is_none()));
+        let is_reported =
+            holes.is_some_and(|holes| holes.iter().any(|hole| hole.next_offset.is_none()));
         let path = directory::segment_path(&self.report.files.dir, next);
-        if let Some(missing) = missing_between(end, next, gaps_below).filter(|_| !told) {
+        if let Some(missing) = missing_between(end, next, gaps_below).filter(|_| !is_reported) {
             let what = format!("the log has nothing between offsets {end} and {next}");
             self.report.note(&path, None, what, Effect::Lost(missing));
         } else if end > next {
@@ -242,7 +246,7 @@ impl<'a> Segments<'a> {
         }
     }
 
-    /// What compaction left out is told from what is missing by `partition.offsets` alone.
+    /// Records a gap. Only `partition.offsets` distinguishes gaps of compaction from missing data.
     fn note_gap(&mut self, expected: i64, base_offset: i64) {
         if base_offset > expected {
             let gaps_below = &mut self.report.gaps_below;
@@ -311,7 +315,7 @@ impl<'a> Segments<'a> {
             self.report
                 .note(&path, Some(*page), what, Effect::Lost(0..0));
         }
-        segment.index_damaged |= self.judge_index(base, index);
+        segment.index_damaged |= self.check_index(base, index);
         segment.aborted_damaged = self.check_aborted(base);
         let end_offset = segment.end_offset;
         self.report.segments.push(segment);
@@ -329,14 +333,14 @@ impl<'a> Segments<'a> {
         self.report.note(path, Some(hole.position), what, effect);
     }
 
-    /// The complete part of a log: its files are not touched by a start.
+    /// Whether a segment is before the recovery point's, so that recovery does not modify it.
     fn is_sealed(&self, base: i64) -> bool {
         self.report
             .point
             .is_some_and(|point| base < point.segment_base)
     }
 
-    /// The entries that the index of a segment should have; says whether they are damaged.
+    /// Loads a segment's stored index for comparison, and returns whether it is corrupt.
     fn stored_index(&mut self, base: i64, bytes: &SegmentBytes<'_>) -> (IndexCheck, bool) {
         let path = directory::index_path(&self.report.files.dir, base);
         let stored = std::fs::read(&path).unwrap_or_default();
@@ -354,7 +358,7 @@ impl<'a> Segments<'a> {
         (IndexCheck::new(base, &[]), true)
     }
 
-    fn judge_index(&mut self, base: i64, index: IndexCheck) -> bool {
+    fn check_index(&mut self, base: i64, index: IndexCheck) -> bool {
         let Some(position) = index.finish() else {
             return false;
         };
@@ -387,7 +391,7 @@ impl<'a> Segments<'a> {
 
 type Patches<'a> = std::collections::BTreeMap<i64, Vec<Patch<'a>>>;
 
-/// What the journals carry of a partition that a start would replay.
+/// The journal data of a partition that recovery would replay.
 fn patches_of<'a>(
     report: &mut PartitionReport,
     offsets: PartitionOffsets,
@@ -405,7 +409,7 @@ fn patches_of<'a>(
     patches
 }
 
-/// Bytes of all segments of a partition, for whoever shows progress.
+/// The total size of a partition's segments, for progress reports.
 ///
 /// # Errors
 /// The directory cannot be read.

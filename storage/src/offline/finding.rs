@@ -1,34 +1,34 @@
-//! What is told of a file that is not as it should be. Pure.
+//! The findings of an offline verification. Pure.
 
 use std::fmt;
 use std::ops::Range;
 use std::path::PathBuf;
 
-/// One thing that was found.
+/// One problem in one file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
     pub file: PathBuf,
-    /// Byte of the file.
+    /// The byte position in the file.
     pub position: Option<u64>,
     pub what: String,
     pub effect: Effect,
 }
 
-/// What it costs.
+/// The consequence of a finding.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
-    /// As any stop may leave it: the next start sees to it.
+    /// A normal result of a crash or shutdown, which the next startup handles.
     Ordinary,
-    /// Damaged, but the log tells what it should be.
+    /// The file is corrupt, but can be rebuilt from the log.
     Rebuildable,
-    /// The broker does not serve this as it is; no record is known to be lost.
+    /// The partition stays offline, but no record is known to be lost.
     OutOfService,
-    /// Records with these offsets are not there any more, as far as they had not been compacted away.
+    /// The records with these offsets are lost, unless compaction had already removed them.
     Lost(Range<i64>),
 }
 
 impl Effect {
-    /// Whether somebody should know.
+    /// Whether the finding needs the operator's attention.
     #[must_use]
     pub fn is_damage(&self) -> bool {
         *self != Self::Ordinary

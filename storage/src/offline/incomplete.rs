@@ -1,4 +1,5 @@
-//! What a repair does before it drops records, so that the replica cannot lead with less than it had. Shell.
+//! Marks a replica before a repair drops records, so that it cannot become leader with fewer
+//! records than it had. Shell.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -11,7 +12,7 @@ use crate::log::incomplete;
 const CLEAN_SHUTDOWN_FILE: &str = "clean-shutdown";
 const MARKER_TEXT: &str = "`millrace log repair` may have dropped records of this replica\n";
 
-/// Makes the next startup count as one after an unclean shutdown, durably.
+/// Durably makes the next startup treat the last shutdown as unclean.
 pub(super) fn forget_clean_shutdown(data_dir: &Path) -> io::Result<()> {
     match fs::remove_file(data_dir.join(CLEAN_SHUTDOWN_FILE)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),

@@ -1,4 +1,5 @@
-//! Which partitions the inventory lists, without a broker. Shell; reads only, as `crate::inventory` has it.
+//! Reads the inventory without a broker. Shell; it is read-only, and `crate::inventory` has the
+//! format.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -10,7 +11,7 @@ use super::finding::{Effect, Finding};
 use crate::inventory::{FILE, Inventory, PartitionId, is_of_shard};
 use crate::log::directory;
 
-/// See the module.
+/// The partition directories that the inventory lists, and any corruption found in it.
 #[derive(Debug, Default)]
 pub struct Listed {
     topics: BTreeMap<PathBuf, Uuid>,
@@ -44,7 +45,8 @@ impl Listed {
     }
 }
 
-/// The partitions that were taken off the list since the last start: what that has noted of them does not count.
+/// The partitions that were removed from the inventory since the last startup, whose notes are
+/// therefore invalid.
 pub(super) fn removed(data_dir: &Path) -> io::Result<BTreeSet<PartitionId>> {
     Ok(read(data_dir, drop)?.removed)
 }
@@ -62,7 +64,7 @@ fn read(data_dir: &Path, mut damaged: impl FnMut(PathBuf)) -> io::Result<Invento
         match std::fs::read(&path) {
             Ok(file) if inventory.add_lines(&file) => {}
             Ok(_) => damaged(path),
-            // before the first start of a version that has one
+            // The directory was last used by a version without an inventory.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
         }

@@ -1,7 +1,6 @@
-//! The live commits of the journals of a directory, read at once. Shell; the bytes are
-//! `journal::format`'s.
+//! Reads the live commits of all journals of a directory. Shell; `journal::format` has the format.
 //!
-//! A commit that is damaged, while a later one is not, is named; those behind it are read.
+//! A corrupt commit that is followed by a valid one is reported, and reading continues after it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -31,7 +30,7 @@ pub struct JournalFile {
     file: File,
 }
 
-/// A commit that is whole.
+/// A valid commit.
 #[derive(Debug, Clone)]
 pub struct Commit {
     pub header: CommitHeader,
@@ -48,16 +47,17 @@ pub struct Entry {
     pub position: u64,
 }
 
-/// Commits that are not there, while a later one is.
+/// A run of missing or corrupt commits that is followed by a valid one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JournalDamage {
     /// Byte of the file at which the first of them should be.
     pub position: u64,
     /// Its sequence.
     pub sequence: u64,
-    /// The next one that is whole.
+    /// The sequence of the next valid commit.
     pub later: u64,
-    /// What the first of them says that it held, although its checksum is wrong.
+    /// The entry headers of the first corrupt commit, which are unverified because its checksum is
+    /// wrong.
     pub held: Vec<EntryHeader>,
 }
 
@@ -87,7 +87,7 @@ impl JournalFile {
     /// Reads the superblock and every live commit.
     ///
     /// # Errors
-    /// The file cannot be read, or (inside) has no superblock of a known format.
+    /// The file cannot be read. The inner error means that it has no superblock of a known format.
     pub fn read(path: &Path) -> io::Result<Result<Self, FormatError>> {
         let file = File::open(path)?;
         let mut pages = vec![0; to_usize(SUPERBLOCKS_BYTES)];
@@ -139,7 +139,7 @@ impl JournalFile {
         }
     }
 
-    /// Drops what is said of some partitions.
+    /// Drops the entries of these partitions.
     fn forget(&mut self, partitions: &BTreeSet<PartitionId>) {
         let id_of = |entry: &Entry| (entry.header.topic_id, entry.header.partition);
         for commit in &mut self.commits {
@@ -148,8 +148,7 @@ impl JournalFile {
         }
     }
 
-    /// The whole commit with the lowest sequence above `sequence`, in the part of the circle that
-    /// may hold one.
+    /// Finds the valid commit with the lowest sequence above `sequence`, in the rest of the region.
     fn later_commit(&self, from: u64, sequence: u64) -> io::Result<Option<(u64, Commit)>> {
         let region = self.superblock.region_bytes;
         let end = self.superblock.live_start + region;
@@ -177,9 +176,9 @@ impl JournalFile {
         Ok(later)
     }
 
-    /// The entries of a damaged commit, when its headers still add up.
+    /// The entries of a corrupt commit, if its headers are still consistent.
     fn held_at(&self, place: u64) -> io::Result<Vec<EntryHeader>> {
-        // a place that cannot be read has no commit
+        // An unreadable position counts as having no commit.
         let Ok(Some(header)) = self.header_at(place) else {
             return Ok(Vec::new());
         };
@@ -198,7 +197,7 @@ impl JournalFile {
 
     fn commit_at(&self, place: u64, wanted: impl Fn(u64) -> bool) -> io::Result<Option<Commit>> {
         let position = SUPERBLOCKS_BYTES + place;
-        // a place that cannot be read has no commit
+        // An unreadable position counts as having no commit.
         let Ok(Some(header)) = self.header_at(place) else {
             return Ok(None);
         };
@@ -242,11 +241,11 @@ impl JournalFile {
     }
 }
 
-/// Every journal of a directory, in the order in which a start replays them.
+/// Every journal of a directory, in replay order.
 #[derive(Debug, Default)]
 pub struct Journals {
     pub journals: Vec<JournalFile>,
-    /// Those that hold nothing that can be read, and why.
+    /// The unreadable journals, each with the reason.
     pub unreadable: Vec<(PathBuf, String)>,
 }
 
@@ -299,7 +298,7 @@ impl Journals {
         patches
     }
 
-    /// What they say to have been durable of one partition.
+    /// The durable end of one partition according to the journals.
     pub(super) fn durable_end(&self, topic_id: Uuid, partition: i32) -> DurableEnd {
         let mut durable = DurableEnd::default();
         for (journal, entry) in self.entries_of(topic_id, partition) {

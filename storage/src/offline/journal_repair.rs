@@ -1,9 +1,9 @@
-//! Puts a copy of the whole commits of a damaged journal in its place, so that a start is possible.
+//! Replaces a corrupt journal with a copy of its valid commits, so that the broker can start.
 //! Shell.
 //!
-//! The copy is what a fenced partition's entries are kept in, and the next start replays it. What the
-//! damaged commits held is lost; a partition that has later entries shows it as damage of its log. Every partition that
-//! may have had entries in them is marked as incomplete first.
+//! The copy is a salvage file, which the next startup replays. The data of the corrupt commits is
+//! lost, and a partition with later entries shows this as corruption of its log. Every partition
+//! that may have had entries in them is first marked as incomplete.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -24,16 +24,16 @@ use crate::log::DirectoryTopic;
 use crate::log::units::to_usize;
 use crate::recovery::{SALVAGE_SHARD, salvage};
 
-/// See the module.
+/// The repair of one corrupt or unreadable journal.
 #[derive(Debug)]
 pub struct JournalRepair {
     path: PathBuf,
-    /// `None` when nothing of it can be read.
+    /// The number of valid commits; `None` if the journal is unreadable.
     commits: Option<usize>,
 }
 
 impl JournalRepair {
-    /// One for each journal that a start would refuse.
+    /// Returns a repair for each journal that recovery would reject.
     #[must_use]
     pub fn all(journals: &Journals) -> Vec<Self> {
         let unreadable = journals.unreadable.iter().map(|(path, _)| Self {
@@ -75,7 +75,7 @@ impl JournalRepair {
         Ok(dirs)
     }
 
-    /// Copies what is whole, and moves the journal aside; returns where to.
+    /// Copies the valid commits and moves the journal aside. Returns its new path.
     ///
     /// # Errors
     /// A file cannot be read or written.
@@ -154,7 +154,7 @@ fn copy(journal: &JournalFile, to: &Path) -> io::Result<()> {
     };
     let unfinished = salvage::unfinished(to);
     let mut file = File::create(&unfinished)?;
-    // generation 1 is the second page
+    // Generation 1 is in the second page.
     file.write_all(&vec![0; to_usize(PAGE_BYTES)])?;
     file.write_all(&superblock.encode())?;
     file.write_all(&region)?;

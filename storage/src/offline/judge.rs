@@ -1,4 +1,5 @@
-//! What a damaged place of a log costs, and whether the files beside it agree with it. Pure.
+//! Determines the effect of a corrupt range of a log, and whether the indexes agree with the log.
+//! Pure.
 
 use std::ops::Range;
 
@@ -14,16 +15,16 @@ use crate::log::transactions::TransactionEnd;
 /// What the rest of the log says about a segment.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Around {
-    /// Base offset of the segment behind it.
+    /// The base offset of the next segment.
     pub(super) next_base: Option<i64>,
     /// Everything before this offset was durable.
     pub(super) durable: i64,
-    /// A start does not touch its files.
+    /// Whether recovery leaves its files unchanged.
     pub(super) is_sealed: bool,
 }
 
-/// What a hole costs. Behind the durable end of the log a crash may leave anything, and so it may
-/// behind a segment that was being completed: a start cuts it. A hole anywhere else was a batch.
+/// Classifies a hole. A crash may leave anything after the durable end of the log, or at the end of
+/// a segment that was being sealed, and recovery truncates it. Any other hole is a lost batch.
 pub(super) fn cost_of(hole: &Hole, around: Around) -> Effect {
     let behind = hole.next_offset.or(around.next_base);
     let end = behind.unwrap_or(around.durable);
@@ -91,7 +92,7 @@ impl IndexCheck {
         }
     }
 
-    /// The byte of the segment at which the index says something else than the log.
+    /// Returns the first segment position at which the index disagrees with the log.
     pub(super) fn finish(self) -> Option<u64> {
         let beyond = self.entries.get(self.next);
         self.wrong
@@ -103,7 +104,7 @@ impl IndexCheck {
 #[derive(Debug, Default)]
 pub(super) struct AbortedCheck {
     open: HashMap<i64, i64>,
-    /// Producer and offset of the marker, of the segment that is walked.
+    /// The producer id and offset of each abort marker in the current segment.
     seen: Vec<(i64, i64)>,
 }
 
@@ -123,7 +124,8 @@ impl AbortedCheck {
         }
     }
 
-    /// Markers that the list of the segment lacks; the next segment begins.
+    /// Counts the abort markers that the segment's transaction index lacks, and resets for the next
+    /// segment.
     pub(super) fn missing_in(&mut self, listed: Option<&AbortedIndex>) -> usize {
         let seen = std::mem::take(&mut self.seen);
         let is_listed = |(producer_id, marker): &(i64, i64)| {

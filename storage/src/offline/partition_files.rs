@@ -1,4 +1,4 @@
-//! Which files the directory of a partition has, and what its small ones say. Shell.
+//! Lists the files of a partition directory and parses the small ones. Shell.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use crate::log::leader_epochs::{EpochFileError, LeaderEpochs};
 use crate::log::partition_dir::{DirectoryTopic, is_of_log};
 use crate::log::partition_offsets::{OffsetsFileError, PartitionOffsets};
 
-/// See the module.
+/// The files of one partition directory.
 #[derive(Debug)]
 pub struct PartitionFiles {
     pub dir: PathBuf,
@@ -23,13 +23,13 @@ pub struct PartitionFiles {
     pub snapshots: Vec<i64>,
     pub offsets: Result<PartitionOffsets, OffsetsFileError>,
     pub epochs: Result<LeaderEpochs, EpochFileError>,
-    /// Files that a compaction which was interrupted has left.
+    /// Files left by an interrupted compaction.
     pub swaps: Vec<PathBuf>,
-    /// What a repair which was interrupted has left.
+    /// Files left by an interrupted repair.
     pub repaired: Vec<PathBuf>,
-    /// The inventory has it listed with this topic, and nothing is left of its log.
+    /// The topic id in the inventory, if the partition is listed but its log is gone.
     pub missing: Option<Uuid>,
-    /// What keeps the broker from opening the partition.
+    /// The text of the repair marker, which prevents the broker from opening the partition.
     pub marker: Option<String>,
 }
 
@@ -108,7 +108,7 @@ fn partition_in(name: &str) -> Option<i32> {
     (number >= 0 && !topic.is_empty()).then_some(number)
 }
 
-/// The directories of partitions, sorted; the metadata log is none of them.
+/// Lists the partition directories, sorted, without the metadata log.
 ///
 /// # Errors
 /// The data directory cannot be read.

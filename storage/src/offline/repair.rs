@@ -1,13 +1,13 @@
-//! Makes a damaged partition servable again, when its operator has seen what that costs. `plan` is
-//! pure; [`RepairPlan::apply`] is the shell.
+//! Repairs a corrupt partition so that it can be served again, after the operator has seen what is
+//! lost. `plan` is pure; [`RepairPlan::apply`] is the shell.
 //!
-//! Whatever a step replaces or removes is kept under `repaired/` in the data directory. Crash-safe:
-//! all new files are written and synced under other names first; then a note in the directory, which
-//! keeps the broker away, says what is to be removed; then they take their places; then the note goes.
-//! A repair that was interrupted in between is finished by the next one.
+//! Every replaced or removed file is kept under `repaired/` in the data directory. The repair is
+//! crash-safe. It first writes and syncs all new files under temporary names, then writes a marker
+//! that keeps the partition offline and lists the files to remove, then renames the new files into
+//! place, and finally removes the marker. The next repair finishes an interrupted one.
 //!
-//! No offset that was given out is given out again: what is lost leaves a gap, as compaction does. Other replicas may have it, so
-//! the replica is marked as incomplete first.
+//! Offsets are never reused: lost records leave a gap, as compaction does. Other replicas may still
+//! have them, so the replica is marked as incomplete first.
 
 use std::fmt;
 use std::io;
@@ -34,12 +34,12 @@ pub(super) const KEPT_DIR: &str = "repaired";
 const NOTE: &str = "a repair is under way: run `millrace log repair` again\n";
 const NOTE_REMOVE: &str = "remove ";
 
-/// What only the operator knows.
+/// Values that only the operator can supply.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RepairOptions {
-    /// For a partition whose `partition.offsets` is damaged, or whose directory is gone.
+    /// Needed if `partition.offsets` is corrupt or the directory is missing.
     pub log_start_offset: Option<i64>,
-    /// For one whose `partition.metadata` is.
+    /// Needed if `partition.metadata` is corrupt.
     pub topic_id: Option<Uuid>,
 }
 
@@ -70,24 +70,24 @@ pub enum RepairError {
     Io(#[from] io::Error),
 }
 
-/// One thing to do.
+/// One step of a repair.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RepairStep {
-    /// What an interrupted repair has prepared takes its place.
+    /// Finish an interrupted repair by renaming its files into place.
     Finish,
-    /// Whole batches stay, with what the journals carry.
+    /// Rewrite a segment with its valid batches, including the data in the journals.
     Rewrite {
         base: i64,
         holes: usize,
     },
-    /// An empty segment keeps the offsets of lost records from being given out again.
+    /// Add an empty segment, so that the offsets of lost records are not reused.
     EndAt {
         offset: i64,
     },
     RebuildIndex {
         base: i64,
     },
-    /// The next start makes it again from the log.
+    /// Remove a file that the next startup rebuilds from the log.
     Remove {
         file: PathBuf,
     },
@@ -95,7 +95,7 @@ pub enum RepairStep {
     WriteTopicId(Uuid),
 }
 
-/// See the module.
+/// The steps that repair one partition, and the records that are lost.
 #[derive(Debug)]
 pub struct RepairPlan {
     pub dir: PathBuf,
@@ -107,10 +107,10 @@ pub struct RepairPlan {
 }
 
 impl RepairPlan {
-    /// What a checked partition needs; no steps when it is sound.
+    /// Plans the repair of a verified partition. The plan has no steps if the partition is intact.
     ///
     /// # Errors
-    /// The operator has to say more first, or the broker has.
+    /// The operator must supply a value, or the broker must run first.
     pub fn new(report: &PartitionReport, options: RepairOptions) -> Result<Self, RepairError> {
         let files = &report.files;
         let lost: Vec<Range<i64>> = report.findings.iter().filter_map(lost_of).collect();
@@ -145,8 +145,8 @@ impl RepairPlan {
         Ok(plan)
     }
 
-    /// An empty log in the place of one that is gone, at the offset that the operator says. What the
-    /// journals have of it belongs to segments before that offset, and is not replayed any more.
+    /// Plans an empty log in place of a missing one, at the offset that the operator gives. Its
+    /// journal entries belong to segments before that offset, and are no longer replayed.
     fn begin_again(
         topic_id: Uuid,
         durable: i64,
@@ -179,7 +179,7 @@ impl RepairPlan {
             let next = |lost: &Range<i64>| lost.start <= segment.end_offset;
             !segment.holes.is_empty() && self.lost.iter().any(|lost| within(lost) && next(lost))
         };
-        // what the journals carry of a segment before the gaps is not replayed any more
+        // The journal is not replayed into segments below `gaps_below`, so write its data in now.
         let rewritten = |segment: &&SegmentReport| {
             is_damaged(segment) || (segment.in_journal && segment.base_offset < gaps_below)
         };
@@ -220,7 +220,7 @@ impl RepairPlan {
         }
     }
 
-    /// Before this offset the repaired log leaves some out.
+    /// The offset below which the repaired log has gaps.
     fn gaps_below(&self, report: &PartitionReport, ends_early: bool) -> i64 {
         let ends = self.lost.iter().filter(|lost| !lost.is_empty());
         let is_base = |offset| report.files.bases.contains(&offset);
@@ -266,10 +266,10 @@ impl RepairPlan {
         }
     }
 
-    /// Does what the plan says; returns where the replaced files are kept.
+    /// Executes the plan. Returns the directory in which the replaced files are kept.
     ///
     /// # Errors
-    /// A file cannot be read or written; run again, it goes on from there.
+    /// A file cannot be read or written. Running the repair again resumes it.
     pub fn apply(
         &self,
         journals: &Journals,
@@ -306,7 +306,7 @@ impl RepairPlan {
         Ok(kept)
     }
 
-    /// Writes what a step puts in a place, under another name.
+    /// Writes the new file of a step under a temporary name.
     fn prepare(
         &self,
         step: &RepairStep,
@@ -345,7 +345,7 @@ impl RepairPlan {
         }
     }
 
-    /// Everything is prepared: the old files go aside, the new ones take their places.
+    /// Moves the old files aside and renames the prepared ones into place.
     fn finish(&self, note: &str, kept: &Path) -> io::Result<()> {
         for name in note
             .lines()
@@ -401,7 +401,7 @@ fn lost_of(finding: &super::Finding) -> Option<Range<i64>> {
     }
 }
 
-/// The offsets of the partition; from the operator when the file does not tell.
+/// The offsets of the partition, using the operator's value if the file is corrupt.
 fn offsets_of(
     report: &PartitionReport,
     options: RepairOptions,
@@ -423,7 +423,7 @@ fn offsets_of(
     }
 }
 
-/// Keeps a file that is about to be replaced: the same bytes under a second name.
+/// Keeps a file that is about to be replaced, as a hard link or else as a copy.
 fn keep(file: &Path, kept: &Path) -> io::Result<()> {
     let to = kept.join(file.file_name().unwrap_or_default());
     match std::fs::hard_link(file, &to) {

@@ -1,6 +1,6 @@
-//! Writes a segment anew without its holes, and its index. Shell.
+//! Rewrites a segment without its holes, and rebuilds an index. Shell.
 //!
-//! What is written goes beside the files that are there, under names that nothing else reads.
+//! The new files are written next to the existing ones, under names that nothing else reads.
 
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -11,20 +11,20 @@ use crate::log::directory::{self, REPAIRED_SUFFIX};
 use crate::log::index::{BatchPlace, Index};
 use crate::recovery::INDEX_INTERVAL_BYTES;
 
-/// The name of a file before it takes its place.
+/// The temporary name of a repaired file.
 pub(super) fn repaired(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(REPAIRED_SUFFIX);
     PathBuf::from(name)
 }
 
-/// The name that such a file takes.
+/// The final name of a repaired file.
 pub(super) fn place_of(repaired: &Path) -> Option<PathBuf> {
     let name = repaired.to_str()?.strip_suffix(REPAIRED_SUFFIX)?;
     Some(PathBuf::from(name))
 }
 
-/// Copies the batches of a segment that are whole.
+/// Copies the valid batches of a segment.
 pub(super) fn write_segment(dir: &Path, base: i64, walk: &mut SegmentWalk<'_>) -> io::Result<()> {
     let file = File::create(repaired(&directory::segment_path(dir, base)))?;
     let mut file = io::BufWriter::with_capacity(1 << 20, file);

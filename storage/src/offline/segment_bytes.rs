@@ -1,8 +1,8 @@
-//! The bytes of one segment as a start would find them: its file, with what the journals carry put
-//! over it. Shell.
+//! Reads one segment as recovery would leave it: its file, overlaid with the data in the journals.
+//! Shell.
 //!
-//! A page that cannot be read is read as zeros, and said so: what it held then fails its checksum,
-//! and what lies around it is still found.
+//! An unreadable page is recorded and reads as zeros. Its batches then fail their checksums, and
+//! those around it are still found.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -14,7 +14,7 @@ use super::journal::Patch;
 use crate::journal::format::PAGE_BYTES;
 use crate::log::units::to_usize;
 
-/// See the module.
+/// A segment file with the journals' data overlaid.
 #[derive(Debug)]
 pub struct SegmentBytes<'a> {
     /// `None` when only a journal has something of the segment.
@@ -25,7 +25,7 @@ pub struct SegmentBytes<'a> {
 }
 
 impl<'a> SegmentBytes<'a> {
-    /// The file alone.
+    /// Opens the file without any journal data.
     ///
     /// # Errors
     /// It cannot be opened.
@@ -70,7 +70,7 @@ impl<'a> SegmentBytes<'a> {
         &self.unreadable
     }
 
-    /// Bytes from `position` on: so many, or up to the end.
+    /// Reads `bytes` bytes from `position`, or fewer at the end of the segment.
     ///
     /// # Errors
     /// A journal cannot be read.

@@ -1,9 +1,9 @@
-//! Walks over all batches of a segment, also over those behind a damaged place. Shell; what counts
-//! as a batch is `tail_scan`'s rule.
+//! Scans all batches of a segment, including those after a corrupt range. Shell; `tail_scan`
+//! defines a valid batch.
 //!
-//! Behind a damaged place the next batch is looked for: first where the damaged one says that it
-//! ends, then byte by byte. Only one with a right checksum and an offset that can follow counts, so
-//! bytes of a client that look like a batch are not taken for one of the log.
+//! After a corrupt range, the scan looks for the next batch where the corrupt one claims to end,
+//! and then byte by byte. It accepts only a batch with a valid checksum and a plausible offset, so
+//! that client data which resembles a batch is not mistaken for one.
 
 use std::io;
 use std::ops::Range;
@@ -15,17 +15,17 @@ use crate::log::tail_scan::{EndReason, Found, TailScan};
 use crate::log::units::to_usize;
 
 const WINDOW_BYTES: usize = 1024 * 1024;
-/// Where a batch's header has the number of its format.
+/// The position of the magic byte in a batch header.
 const MAGIC_AT: usize = 16;
 
-/// What stands next in a segment.
+/// The next item in a segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Piece {
     Batch { position: u64, header: BatchHeader },
     Hole(Hole),
 }
 
-/// Bytes that are no valid batch.
+/// A byte range that is not a valid batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hole {
     pub position: u64,
@@ -37,7 +37,7 @@ pub struct Hole {
     pub reason: EndReason,
 }
 
-/// See the module.
+/// An iterator over the batches and holes of a segment.
 #[derive(Debug)]
 pub struct SegmentWalk<'a> {
     bytes: SegmentBytes<'a>,
@@ -154,7 +154,7 @@ impl<'a> SegmentWalk<'a> {
         }))
     }
 
-    /// The first valid batch behind a damaged place.
+    /// Finds the first valid batch after a corrupt position.
     fn batch_behind(&mut self, position: u64) -> io::Result<Option<(u64, BatchHeader)>> {
         self.load(position, BATCH_HEADER_BYTES)?;
         let front = self.window.get(to_usize(position - self.window_start)..);

@@ -100,7 +100,12 @@ fn is_of_known_topic(ring: &Ring, dir: &Path, name: &str, topics: &Topics<'_>) -
     Ok(place.is_some_and(|place| place == Path::new(name)))
 }
 
-async fn restore_stray(ring: &Ring, stray: &Path, place: &Path, topics: &Topics<'_>) -> io::Result<()> {
+async fn restore_stray(
+    ring: &Ring,
+    stray: &Path,
+    place: &Path,
+    topics: &Topics<'_>,
+) -> io::Result<()> {
     if ring.exists(place) {
         match topic_of(ring, place)? {
             DirectoryTopic::Is(other) if (topics.name_of)(other).is_none() => {

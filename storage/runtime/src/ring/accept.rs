@@ -1,4 +1,4 @@
-//! Accepting connections: one operation for many of them where the kernel can do that.
+//! Accepts connections, with a multishot operation where the kernel supports it.
 
 use std::future::poll_fn;
 use std::io;
@@ -19,7 +19,7 @@ const BACK_OFF: Duration = Duration::from_millis(100);
 pub struct AcceptStream {
     ring: Ring,
     listener: Listener,
-    under_way: Option<OpId>,
+    in_flight: Option<OpId>,
     back_off: bool,
     is_prepared: bool,
 }
@@ -31,7 +31,7 @@ impl Ring {
         AcceptStream {
             ring,
             listener,
-            under_way: None,
+            in_flight: None,
             back_off: false,
             is_prepared: false,
         }
@@ -39,8 +39,8 @@ impl Ring {
 }
 
 impl AcceptStream {
-    /// The next connection. After an error the stream goes on; when it was for lack of
-    /// descriptors or memory, after a pause.
+    /// Accepts the next connection. The stream continues after an error, with a backoff if it was
+    /// out of descriptors or memory.
     ///
     /// # Errors
     /// As accept(2).
@@ -62,7 +62,7 @@ impl AcceptStream {
             match result {
                 Ok(_) => return Ok(Socket::from_accepted(sys::own(raw))),
                 Err(error) => match error.raw_os_error() {
-                    // The peer, or the kernel, gave up: not an error of ours.
+                    // The peer or the kernel aborted the attempt, so retry.
                     Some(libc::ECONNABORTED | libc::ECANCELED | libc::EINTR | libc::EAGAIN) => {}
                     Some(libc::EMFILE | libc::ENFILE | libc::ENOBUFS | libc::ENOMEM) => {
                         self.back_off = true;
@@ -77,7 +77,7 @@ impl AcceptStream {
     /// Stops accepting until the next call of [`Self::next`], which first gives the connections accepted before.
     /// Those that come meanwhile wait in the kernel's queue.
     pub async fn pause(&mut self) {
-        let Some(id) = self.under_way else { return };
+        let Some(id) = self.in_flight else { return };
         self.ring.0.cancel(id);
         let slots = &self.ring.0.slots;
         poll_fn(|context| slots.borrow_mut().poll_stream_end(id, context)).await;
@@ -99,7 +99,7 @@ impl AcceptStream {
 
     async fn next_of_many(&mut self) -> (io::Result<usize>, i32) {
         loop {
-            let id = *self.under_way.get_or_insert_with(|| {
+            let id = *self.in_flight.get_or_insert_with(|| {
                 let action = Action::Socket(SocketAction::Accept {
                     listener: self.listener.clone(),
                     many: true,
@@ -111,7 +111,7 @@ impl AcceptStream {
             if let Some(completion) = arrived {
                 return (count(completion), completion.result);
             }
-            self.under_way = None;
+            self.in_flight = None;
             self.ring.0.abandon(id);
         }
     }
@@ -119,7 +119,7 @@ impl AcceptStream {
 
 impl Drop for AcceptStream {
     fn drop(&mut self) {
-        if let Some(id) = self.under_way {
+        if let Some(id) = self.in_flight {
             self.ring.0.abandon(id);
         }
     }

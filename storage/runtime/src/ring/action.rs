@@ -1,6 +1,6 @@
-//! One operation and everything that the kernel uses while it is under way: buffers, vectors,
-//! paths, descriptors. The ring's slots own it from the start to the last completion, whatever
-//! becomes of the future that waits for it. The only place that makes submission entries.
+//! One operation and everything that the kernel uses while it is in flight: buffers, vectors, paths
+//! and descriptors. The ring's slots own it until its last completion, even if its future is
+//! dropped. This is the only module that builds submission entries for them.
 
 use std::ffi::CString;
 use std::os::fd::AsRawFd;
@@ -19,7 +19,7 @@ pub(super) struct Address {
     pub(super) len: libc::socklen_t,
 }
 
-/// On names.
+/// An operation on a path.
 pub(super) enum PathAction {
     Open {
         path: CString,
@@ -39,7 +39,7 @@ pub(super) enum PathAction {
     },
 }
 
-/// On an open file.
+/// An operation on an open file.
 pub(super) enum FileAction {
     Read {
         file: File,
@@ -68,7 +68,7 @@ pub(super) enum FileAction {
     },
 }
 
-/// On a socket.
+/// An operation on a socket.
 pub(super) enum SocketAction {
     Accept {
         listener: Listener,
@@ -112,7 +112,7 @@ pub(super) enum Action {
     },
 }
 
-/// What a completion's result is, beside an error.
+/// The meaning of a successful completion's result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Yields {
     Count,
@@ -136,7 +136,7 @@ impl Action {
         }
     }
 
-    /// Completes many times.
+    /// Whether this is a multishot operation, which completes many times.
     pub(super) fn is_stream(&self) -> bool {
         use SocketAction::{Accept, ReceiveMany};
         matches!(
@@ -145,14 +145,14 @@ impl Action {
         )
     }
 
-    /// May wait for a peer, so that it must be cancelled when nobody wants it any more. It is
-    /// also what is submitted after the file operations of a turn.
+    /// Whether the operation may wait for a peer, so that it must be cancelled when it is
+    /// abandoned. Such operations are also submitted after the file operations of a turn.
     pub(super) fn waits_for_others(&self) -> bool {
         matches!(self, Self::Socket(_) | Self::ReadEvent { .. })
     }
 
-    /// The entry for the kernel. Every pointer in it goes to memory on the heap that this action
-    /// owns, so it stays right while the action moves.
+    /// Builds the submission entry. Every pointer in it refers to heap memory that this action
+    /// owns, so it stays valid when the action moves.
     pub(super) fn entry(&mut self) -> squeue::Entry {
         match self {
             Self::Path(action) => action.entry(),
@@ -276,7 +276,7 @@ impl SocketAction {
     }
 }
 
-/// What one operation with one range takes at most; a multiple of a page.
+/// The maximum length of a single-buffer operation; a multiple of the page size.
 const ONE_BYTES_MAX: u32 = 1 << 30;
 
 fn one_length(vector: &libc::iovec) -> u32 {

@@ -23,7 +23,7 @@ pub(super) struct Buffers {
     memory: NonNull<u8>,
     count: u16,
     tail: Cell<u16>,
-    /// Buffers that chunks hold.
+    /// The number of buffers that chunks currently hold.
     lent: Cell<u16>,
 }
 

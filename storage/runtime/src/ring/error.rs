@@ -1,4 +1,4 @@
-//! Why a ring cannot be made: each variant names the cause and the cure.
+//! Errors from setting up a ring. Each message names the cause and the remedy.
 
 use std::io;
 
@@ -34,7 +34,7 @@ pub enum RingError {
 }
 
 impl RingError {
-    /// Whether this process gets no io_uring, whatever it asks for.
+    /// Whether io_uring is unavailable to this process with any parameters.
     pub(super) fn is_refusal(&self) -> bool {
         matches!(
             self,

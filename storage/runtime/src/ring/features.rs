@@ -1,5 +1,5 @@
-//! What the running kernel's io_uring can do, found out once at start. Every feature can be
-//! switched off, so that the ways round it are tested on a kernel that has them all.
+//! Detects the running kernel's io_uring features once, at startup. Every feature can be disabled,
+//! so that the fallbacks can be tested on a kernel that has them all.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use io_uring::{IoUring, Probe, opcode};
 
 use super::RingError;
 
-/// Something of the kernel that the ring uses where it is there.
+/// An optional kernel feature that the ring uses if it is available.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u16)]
 pub enum Feature {
@@ -72,7 +72,7 @@ impl RingFeatures {
         self.0 & feature as u16 != 0
     }
 
-    /// All that files have.
+    /// All features for file operations.
     pub(super) fn of_files() -> Self {
         let all = [Feature::PathOps, Feature::MakeDir, Feature::Truncate];
         all.into_iter()
@@ -112,7 +112,7 @@ impl fmt::Display for RingFeatures {
     }
 }
 
-/// Features to do without although the kernel has them.
+/// Features to disable even if the kernel has them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Fallback(RingFeatures);
 
@@ -129,12 +129,12 @@ impl Fallback {
         Self(set)
     }
 
-    /// Do as on Linux 5.10.
+    /// Uses only the features of Linux 5.10.
     pub fn linux_5_10() -> Self {
         Self::without(&Feature::ALL)
     }
 
-    /// Do as on Linux 5.19.
+    /// Uses only the features of Linux 5.19.
     pub fn linux_5_19() -> Self {
         Self::without(&[
             Feature::DeferTaskrun,
@@ -148,7 +148,7 @@ impl Fallback {
     }
 }
 
-/// Makes the ring with the best set-up that the kernel takes, and says what it can do.
+/// Creates the ring with the best setup that the kernel accepts, and returns its features.
 pub(super) fn set_up(
     entries: u32,
     fallback: Fallback,
@@ -246,7 +246,7 @@ fn probe(
 }
 
 impl RingFeatures {
-    /// For what registering the provided buffers showed.
+    /// Removes a feature, for example after the provided buffers could not be registered.
     pub(super) fn without(self, feature: Feature) -> Self {
         Self(self.0 & !(feature as u16))
     }

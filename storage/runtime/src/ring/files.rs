@@ -1,5 +1,5 @@
-//! Files on the ring: open, read, write, sync, allocate, and changes of directories; plain calls
-//! where this kernel has no ring operation for it.
+//! File operations on the ring: open, read, write, sync, allocate, and directory changes. Falls
+//! back to blocking system calls where the kernel has no ring operation.
 
 use std::ffi::CString;
 use std::io;
@@ -23,7 +23,7 @@ pub struct File {
     direct: bool,
 }
 
-/// Whose file it is.
+/// A real or a simulated file.
 #[derive(Debug, Clone)]
 pub(super) enum Handle {
     Kernel(Arc<OwnedFd>),
@@ -51,7 +51,7 @@ impl File {
         }
     }
 
-    /// Whether no operation is under way with it, and nobody else has a handle to it.
+    /// Whether no operation is in flight on the file and no other handle to it exists.
     pub fn is_idle(&self) -> bool {
         match &self.handle {
             Handle::Kernel(fd) => Arc::strong_count(fd) == 1,
@@ -59,7 +59,8 @@ impl File {
         }
     }
 
-    /// Opened past the page cache: addresses, lengths and positions must be whole pages.
+    /// Whether the file uses direct I/O, so that addresses, lengths and positions must be
+    /// page-aligned.
     pub fn is_direct(&self) -> bool {
         self.direct
     }
@@ -104,8 +105,9 @@ pub enum WriteSync {
 }
 
 impl Ring {
-    /// Opens a file. Without a descriptor or memory for it this waits: see `shortage`. On a file system without direct
-    /// I/O the file goes through the page cache: durable is what was synced, as everywhere.
+    /// Opens a file. Waits if the process is out of descriptors or memory (see `shortage`). On a
+    /// file system without direct I/O it uses the page cache; as always, only synced data is
+    /// durable.
     ///
     /// # Errors
     /// As open(2).
@@ -115,7 +117,7 @@ impl Ring {
         if !options.direct || refused != Some(libc::EINVAL) {
             return opened;
         }
-        // the refused call has made the file already
+        // The failed call has already created the file.
         let buffered = FileOptions {
             direct: false,
             create: options.create || options.create_new,
@@ -215,7 +217,8 @@ impl Ring {
             into = filled;
             match result {
                 Ok(0) => break,
-                // The rest of a page that the file does not fill cannot be asked for directly.
+                // A partial page means the end of the file, and a direct read cannot resume
+                // unaligned.
                 Ok(count) if file.direct && !count.is_multiple_of(PAGE_BYTES) => break,
                 Ok(_) => {}
                 Err(error) if is_transient(&error) => {}
@@ -252,7 +255,7 @@ impl Ring {
     /// fdatasync.
     ///
     /// # Errors
-    /// As fdatasync(2). What was written before must be taken for lost then.
+    /// As fdatasync(2). Earlier writes must then be considered lost.
     pub async fn sync_data(&self, file: &File) -> io::Result<()> {
         self.sync(file, true).await
     }
@@ -260,7 +263,7 @@ impl Ring {
     /// fsync.
     ///
     /// # Errors
-    /// As fsync(2). What was written before must be taken for lost then.
+    /// As fsync(2). Earlier writes must then be considered lost.
     pub async fn sync_all(&self, file: &File) -> io::Result<()> {
         self.sync(file, false).await
     }

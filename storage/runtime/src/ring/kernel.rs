@@ -1,4 +1,4 @@
-//! The kernel's side of a ring: the queue of submissions, and the completions as they come. Shell.
+//! The io_uring driver: the submission and completion queues. Shell.
 //!
 //! Socket operations are submitted after the file operations of the same turn, in a call of their
 //! own: the kernel starts a journal write only when the call that submits it ends.
@@ -94,8 +94,8 @@ impl Kernel {
         self.late.borrow_mut().push_back(entry);
     }
 
-    // A cancellation always goes behind its operation: that is already submitted, or in the
-    // submission queue, which goes first, or before it in the late queue.
+    // A cancellation always follows its operation, which is already submitted, in the submission
+    // queue (which goes first), or earlier in the late queue.
     pub(super) fn cancel(&self, id: OpId) {
         let entry = opcode::AsyncCancel::new(id.user_data())
             .build()
@@ -159,7 +159,7 @@ impl Kernel {
         let Err(error) = entered else { return };
         match error.raw_os_error() {
             Some(libc::EINTR | libc::ETIME) => {}
-            // No memory for requests just now, or completions that nobody took.
+            // The kernel is out of memory for requests, or the completion queue is full.
             Some(libc::EAGAIN | libc::EBUSY) => {
                 let mut taken = self.taken.take();
                 self.take_completions(&mut taken);
@@ -177,7 +177,7 @@ impl Kernel {
             let arguments = types::SubmitArgs::new().timespec(&timespec);
             return uring.submitter().submit_with_args(1, &arguments);
         }
-        // Also over with the next completion of anything else, so that none piles up.
+        // The timeout also ends with any other completion, so that timeouts do not accumulate.
         let entry = opcode::Timeout::new(&raw const timespec)
             .count(1)
             .build()

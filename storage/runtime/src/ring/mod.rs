@@ -1,8 +1,8 @@
 //! One thread's io_uring, or epoll where that is forbidden (see `polled`): files, sockets, wake-ups. Shell.
 //!
-//! Operations are futures. Whatever the kernel uses belongs to the ring until the completion
-//! arrives (see `action`), so dropping a future is always safe. A simulation may take the place of
-//! the kernel (see `simulator`), with a disk and a network that it makes up.
+//! Operations are futures. The ring owns everything that the kernel uses until the completion
+//! arrives (see `action`), so dropping a future is always safe. A simulator can replace the kernel
+//! with a simulated disk and network (see `simulator`).
 
 mod accept;
 mod action;
@@ -80,7 +80,7 @@ impl Default for RingOptions {
     }
 }
 
-/// Who carries the operations out.
+/// The backend that executes operations.
 enum Driver {
     Kernel(Kernel),
     Polled(Polled),
@@ -100,7 +100,7 @@ struct Inner {
     outgoing: RefCell<Vec<Box<Outgoing>>>,
     buffers: Option<Buffers>,
     notifier: Notifier,
-    /// Rings that got messages from this one.
+    /// The rings that this one has sent messages to.
     peers: RefCell<Vec<Notifier>>,
     features: RingFeatures,
     syncs: Syncs,
@@ -121,7 +121,7 @@ impl Ring {
     /// Makes a ring for this thread.
     ///
     /// # Errors
-    /// Says which limit it meets and how to raise it.
+    /// Setup failed. The error names the limit that was hit and how to raise it.
     pub fn new(options: &RingOptions) -> Result<Self, RingError> {
         if !options.fallback.allows(Feature::Uring) {
             return Self::polled(None);
@@ -151,7 +151,7 @@ impl Ring {
         ))
     }
 
-    /// Why this ring works without the io_uring that it asked for, and how to allow it.
+    /// Why this ring fell back from io_uring to epoll, and how to enable io_uring.
     pub fn refusal(&self) -> Option<&RingError> {
         match &self.0.driver {
             Driver::Polled(polled) => polled.refusal.as_ref(),
@@ -191,8 +191,8 @@ impl Ring {
         }))
     }
 
-    /// Keeps a file open, and with it a lock on it, as long as the kernel has an operation of this
-    /// ring under way: also beyond a kill of the process, until the last write has landed.
+    /// Keeps a file, and thus its lock, open while any operation of this ring is in flight. This
+    /// holds even after the process is killed, until the last write has completed.
     ///
     /// # Errors
     /// As `io_uring_register(2)`; a ring holds one file only.
@@ -204,8 +204,8 @@ impl Ring {
         }
     }
 
-    /// Lets the kernel work on so many syncs, and whatever else blocks, at once; without it, and before
-    /// Linux 5.15, four for each core.
+    /// Sets the number of kernel threads for syncs and other blocking operations. The default, and
+    /// the fixed value before Linux 5.15, is four per core.
     pub fn allow_threads(&self, count: u32) {
         if let Driver::Kernel(kernel) = &self.0.driver
             && let Err(error) = kernel.allow_threads(count)
@@ -214,7 +214,7 @@ impl Ring {
         }
     }
 
-    /// From now on many syncs at once are made as one of the file system that has this directory.
+    /// Enables batching of many concurrent syncs into one sync of this directory's file system.
     ///
     /// # Errors
     /// The directory cannot be opened, or there can be no more threads.
@@ -257,7 +257,7 @@ impl Ring {
         self.0.reap()
     }
 
-    /// Submits, then sleeps until there is a completion, a notification, or the time is over.
+    /// Submits, then sleeps until a completion, a notification or the timeout.
     pub fn wait(&self, timeout: Option<Duration>) {
         let inner = &*self.0;
         if let Driver::Simulated(simulator) = &inner.driver {
@@ -369,7 +369,7 @@ impl Inner {
         }
     }
 
-    /// The end of an operation that no future waits for.
+    /// Cleans up a completed operation that no future waits for.
     fn finish(&self, action: Option<Action>) {
         match action {
             Some(Action::ReadEvent { .. }) => self.event_armed.set(false),
@@ -378,7 +378,7 @@ impl Inner {
         }
     }
 
-    /// Gives back what a completion brought to nobody.
+    /// Releases the descriptor or buffer of a completion that no future waits for.
     fn dispose(&self, yields: Yields, completion: Completion) {
         match yields {
             Yields::Count => {}
@@ -397,7 +397,7 @@ impl Inner {
         }
     }
 
-    /// What an open gave.
+    /// Wraps the result of an open.
     fn handle(&self, result: i32) -> Handle {
         match &self.driver {
             Driver::Kernel(_) | Driver::Polled(_) => Handle::Kernel(Arc::new(sys::own(result))),
@@ -433,8 +433,8 @@ impl Inner {
 }
 
 impl Drop for Inner {
-    /// Cancels what may wait for ever and waits for the rest, so that the kernel no longer uses
-    /// the memory that goes with the slots.
+    /// Cancels the operations that could block forever and waits for the rest, so that the kernel
+    /// no longer uses the memory that the slots own.
     fn drop(&mut self) {
         if matches!(self.driver, Driver::Simulated(_)) {
             return;
@@ -455,7 +455,7 @@ impl Drop for Inner {
     }
 }
 
-/// A single operation under way.
+/// A single operation in flight.
 struct Op {
     ring: Ring,
     id: OpId,
@@ -488,12 +488,13 @@ fn count(completion: Completion) -> io::Result<usize> {
         .map_err(|_| io::Error::from_raw_os_error(completion.result.saturating_neg()))
 }
 
-/// Errors that only mean "once more".
+/// Whether an error only means that the operation should be retried.
 fn is_transient(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::EINTR | libc::EAGAIN))
 }
 
-/// Counts `count` bytes that the kernel put behind the extent's length, of `asked`.
+/// Extends the extent by the `count` bytes that the kernel wrote after its end, of `asked`
+/// requested.
 #[expect(unsafe_code, reason = "the length of memory that the kernel fills")]
 fn grow(extent: &mut crate::extent::ExtentWriter, count: usize, asked: u32) {
     assert!(

@@ -1,9 +1,9 @@
 //! Waking a ring's thread from another thread. Only a sleeping target costs a system call.
 //!
-//! The target is awake, sleeping or notified. A notification that meets an awake target leaves a
-//! mark, and the target does not go to sleep over a mark. Whoever notifies has put its message
-//! in place before; the target takes the mark away before it looks for messages: so either it
-//! sees the message, or the notification sees it asleep.
+//! The target is awake, sleeping or notified. Notifying an awake target leaves a mark, and the
+//! target does not go to sleep while the mark is set. The sender publishes its message before it
+//! notifies, and the target clears the mark before it checks for messages. So either the target
+//! sees the message, or the sender sees that it is asleep.
 
 use std::fs::File;
 use std::io::Write;
@@ -23,7 +23,7 @@ const NOTIFIED: u8 = 2;
 struct Wake {
     state: AtomicU8,
     event: File,
-    /// A descriptor of its own, so that it cannot come to mean another ring.
+    /// A duplicate of the ring's descriptor, so that the number cannot be reused for another ring.
     ring: OwnedFd,
 }
 
@@ -82,7 +82,7 @@ impl Notifier {
             .expect("an eventfd takes a 1");
     }
 
-    /// By the ring's thread: false when there is a mark.
+    /// Called by the ring's thread before it sleeps. Returns false if a notification is pending.
     pub(super) fn fall_asleep(&self) -> bool {
         let state = &self.0.state;
         state
@@ -90,7 +90,7 @@ impl Notifier {
             .is_ok()
     }
 
-    /// By the ring's thread, before it looks for messages.
+    /// Called by the ring's thread before it checks for messages.
     pub(super) fn wake_up(&self) {
         self.0.state.swap(AWAKE, Ordering::SeqCst);
         fence(Ordering::SeqCst);

@@ -1,5 +1,5 @@
-//! Plain calls beside the ring's operations: small files as a whole, listings, what is rare or
-//! has no ring operation. They hold up the thread.
+//! Blocking system calls for small files, directory listings, and operations that are rare or have
+//! no ring equivalent. They block the thread.
 
 use std::ffi::OsString;
 use std::io;
@@ -52,7 +52,7 @@ impl Ring {
         }
     }
 
-    /// The bytes of a small file, `None` when there is none. What cannot be read is not absent.
+    /// Reads a small file, or returns `None` if it does not exist. An unreadable file is an error.
     ///
     /// # Errors
     /// As open(2) and read(2).
@@ -113,8 +113,8 @@ impl Ring {
         }
     }
 
-    /// Whether an open file has more than one name, as in a backup made of hard links: what changes it would
-    /// change the backup.
+    /// Whether an open file has other hard links, as from a backup, which a write would also
+    /// change.
     pub fn has_other_name(&self, file: &File) -> bool {
         let links = sys::with_std(file, |file| Ok(file.metadata()?.nlink()));
         self.simulator().is_none() && links.is_ok_and(|links| links > 1)

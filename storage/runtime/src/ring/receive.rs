@@ -1,6 +1,6 @@
-//! Receiving small pieces: one operation for many of them, into buffers that the connections of
-//! a ring share. Where the kernel cannot do that, or all buffers are lent, the receiver waits
-//! until the socket is readable and then takes what is there into memory of its own.
+//! Receives small messages with a multishot operation, into buffers that the connections of a ring
+//! share. If the kernel does not support that, or all buffers are in use, the receiver waits until
+//! the socket is readable and reads into its own memory.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -63,12 +63,13 @@ impl Drop for RecvChunk {
 pub struct Receiver {
     ring: Ring,
     socket: Socket,
-    under_way: Option<OpId>,
-    /// The last plain receive has taken all that was there: another one now would be in vain.
+    in_flight: Option<OpId>,
+    /// Whether the last plain receive drained the socket, so that another one now would find
+    /// nothing.
     is_drained: bool,
 }
 
-/// What became of one completion.
+/// The outcome of one completion.
 enum Received {
     Chunk(RecvChunk),
     Closed,
@@ -82,7 +83,7 @@ impl Ring {
         Receiver {
             ring: self.clone(),
             socket: socket.clone(),
-            under_way: None,
+            in_flight: None,
             is_drained: false,
         }
     }
@@ -98,10 +99,10 @@ impl Receiver {
             return self.chunk_when_readable(RECEIVE_BUFFER_BYTES).await;
         }
         loop {
-            if self.under_way.is_none() && self.buffers_all_lent() {
+            if self.in_flight.is_none() && self.buffers_all_lent() {
                 return self.chunk_when_readable(RECEIVE_BUFFER_BYTES).await;
             }
-            let id = *self.under_way.get_or_insert_with(|| {
+            let id = *self.in_flight.get_or_insert_with(|| {
                 self.ring.0.start(
                     Action::Socket(SocketAction::ReceiveMany {
                         socket: self.socket.clone(),
@@ -137,7 +138,7 @@ impl Receiver {
     /// # Panics
     /// When the receiver is not paused.
     pub async fn once(&mut self, len_max: usize) -> io::Result<Option<RecvChunk>> {
-        assert!(self.under_way.is_none(), "the receiver is not paused");
+        assert!(self.in_flight.is_none(), "the receiver is not paused");
         let len = len_max.min(RECEIVE_BUFFER_BYTES);
         while self.ring.0.buffers.is_some() && !self.buffers_all_lent() {
             #[expect(clippy::cast_possible_truncation, reason = "at most the buffer's size")]
@@ -159,7 +160,7 @@ impl Receiver {
     /// Stops receiving: afterwards nothing arrives but what [`Self::buffered`] still has. The
     /// next [`Self::chunk`] goes on.
     pub async fn pause(&mut self) {
-        let Some(id) = self.under_way else { return };
+        let Some(id) = self.in_flight else { return };
         self.ring.0.cancel(id);
         let slots = &self.ring.0.slots;
         poll_fn(|context| slots.borrow_mut().poll_stream_end(id, context)).await;
@@ -171,7 +172,7 @@ impl Receiver {
     /// # Errors
     /// As recv(2), when that is how receiving ended.
     pub fn buffered(&mut self) -> io::Result<Option<RecvChunk>> {
-        while let Some(id) = self.under_way {
+        while let Some(id) = self.in_flight {
             let arrived = self.ring.0.slots.borrow_mut().take_arrived(id);
             let Some(completion) = arrived else {
                 self.forget();
@@ -248,7 +249,7 @@ impl Receiver {
     }
 
     fn forget(&mut self) {
-        if let Some(id) = self.under_way.take() {
+        if let Some(id) = self.in_flight.take() {
             self.ring.0.abandon(id);
         }
     }

@@ -1,6 +1,6 @@
-//! What a ring does when the process or the system has no descriptor, or no memory, left for another file: it has
-//! idle files closed, and opens again after a pause. A shortage passes; an error would take a partition out of
-//! service for it. Shell.
+//! Handles running out of file descriptors or memory when a file is opened: closes idle files and
+//! retries after a backoff. The condition is temporary, whereas an error would take a partition
+//! offline. Shell.
 
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -10,10 +10,10 @@ use super::{Ring, sys};
 use crate::{clock, tasks};
 
 const PAUSE: Duration = Duration::from_millis(50);
-/// One warning tells of all that a shortage holds up for this long.
+/// The minimum interval between warnings.
 const WARN_EVERY: Duration = Duration::from_secs(60);
 
-/// See the module.
+/// The callbacks that close idle files, and the time of the last warning.
 #[derive(Default)]
 pub(super) struct Shortage {
     close_idle: RefCell<Vec<Box<dyn Fn() -> bool>>>,
@@ -35,8 +35,8 @@ pub fn descriptors_max() -> u64 {
 }
 
 impl Ring {
-    /// Says how to close files that nobody uses at the moment; the function answers whether it closed any. It is
-    /// called when there is no descriptor left.
+    /// Registers a callback that closes idle files and returns whether it closed any. It is called
+    /// when the process is out of descriptors.
     pub fn close_idle_with(&self, close_idle: impl Fn() -> bool + 'static) {
         self.0
             .shortage
@@ -51,7 +51,7 @@ impl Ring {
         close_idle.iter().any(|close_idle| close_idle())
     }
 
-    /// Returns when it is worth trying again to open a file.
+    /// Closes idle files, or else backs off, before an open is retried.
     pub(super) async fn pass_shortage(&self, error: &io::Error) {
         if !self.closes_idle() {
             self.warn_of_shortage(error);
@@ -59,7 +59,7 @@ impl Ring {
         }
     }
 
-    /// Makes a plain call that opens a file for a moment, again as long as that closes idle files.
+    /// Makes a blocking call that briefly opens a file, and retries while idle files can be closed.
     pub(super) fn call_with_descriptor<T>(
         &self,
         call: impl Fn() -> io::Result<T>,

@@ -1,6 +1,6 @@
-//! The seam of the simulated disk and network: what takes the kernel's place gets every file operation of a
-//! ring as a [`Request`], decides when it is done and with what result, and makes time pass. Its connections
-//! are [`SimulatedSocket`]s. Pure.
+//! The interface to the simulated disk and network. The simulator replaces the kernel: it receives
+//! every file operation of a ring as a [`Request`], decides when it completes and with what result,
+//! and advances time. Its connections are [`SimulatedSocket`]s. Pure.
 #![expect(unsafe_code, reason = "the buffers of operations under way")]
 
 use std::ffi::{CStr, OsStr};
@@ -17,7 +17,7 @@ use std::time::Duration;
 use super::action::{Action, FileAction, PathAction};
 use super::plain::{DirEntry, FileInfo};
 
-/// A file operation, with what io_uring would be told of it.
+/// A file operation, with the arguments that io_uring would get.
 #[derive(Debug)]
 pub enum Request<'a> {
     /// The flags are those of open(2).
@@ -65,7 +65,7 @@ pub enum Request<'a> {
 /// Takes the kernel's place under [`Ring::simulated`](super::Ring::simulated). Results are those
 /// of completions: a count, the number of an opened file, or an error number below zero.
 pub trait Simulator {
-    /// An operation is under way from now on.
+    /// Starts an operation.
     fn begin(&self, id: u64, request: &Request<'_>);
 
     /// Lets time pass: until the next operation is due, but not beyond `timeout`.

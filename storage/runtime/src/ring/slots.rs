@@ -1,5 +1,5 @@
-//! The operations under way, by number. Pure bookkeeping: which state an operation is in, and
-//! what must happen when a completion arrives or when its future goes away.
+//! The table of operations in flight. Pure bookkeeping: the state of each operation, and what must
+//! happen when a completion arrives or its future is dropped.
 
 use std::collections::VecDeque;
 use std::task::{Context, Poll, Waker};
@@ -8,12 +8,13 @@ use slab::Slab;
 
 use super::action::{Action, Yields};
 
-/// For completions that nobody waits for: of cancellations, and messages from other rings.
+/// The user data of completions that no task waits for: cancellations, and messages from other
+/// rings.
 pub(super) const NO_SLOT: u64 = u64::MAX;
 /// The serial number of what has no slot.
 const NO_SERIAL: u64 = u64::MAX << 32;
 
-/// The name of a message to the peer of this index.
+/// The user data of a message to the peer with this index.
 pub(super) fn message(peer: usize) -> u64 {
     NO_SERIAL | peer as u64
 }
@@ -43,7 +44,7 @@ struct Slot {
     action: Action,
 }
 
-/// An operation's name towards the kernel: slot and serial number, so that it never means another.
+/// An operation's user data: its slot and a serial number, so that a reused slot has a new id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct OpId(u64);
 
@@ -67,7 +68,7 @@ pub(super) enum Effect {
     Wake(Option<Waker>),
     /// The peer of this index must be woken in another way.
     MessageFailed(usize),
-    /// Nobody gets the result; the action is over when it is here.
+    /// No future takes the result. The action is included if this was its last completion.
     Dispose(Yields, Completion, Option<Action>),
 }
 
@@ -88,7 +89,7 @@ impl Slots {
 
     /// Takes over the action.
     pub(super) fn insert(&mut self, action: Action, abandoned: bool) -> (OpId, &mut Action) {
-        // Below the last one, which is of what has no slot.
+        // Stay below the highest serial number, which is reserved for completions without a slot.
         self.serial = (self.serial + 1) % (u32::MAX - 1);
         let vacant = self.slots.vacant_entry();
         let user_data = (u64::from(self.serial) << 32) | vacant.key() as u64;
@@ -111,7 +112,7 @@ impl Slots {
         (OpId(user_data), &mut slot.action)
     }
 
-    /// The action of an operation under way.
+    /// The action of an operation in flight.
     pub(super) fn action(&mut self, user_data: u64) -> &mut Action {
         &mut self.slot(OpId(user_data)).action
     }
@@ -194,7 +195,8 @@ impl Slots {
         }
     }
 
-    /// The future is gone. Returns what it left behind, and whether the operation goes on.
+    /// Called when the future is dropped. Returns its unclaimed completions, and whether the
+    /// operation must be cancelled.
     pub(super) fn abandon(&mut self, id: OpId) -> Abandoned {
         let slot = self.slot(id);
         let yields = slot.action.yields();

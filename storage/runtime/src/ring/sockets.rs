@@ -34,7 +34,8 @@ impl Listener {
         Self(Rc::new(listener))
     }
 
-    /// io_uring's accept on a non-blocking listener answers EAGAIN instead of waiting; beside epoll it has to.
+    /// Sets the blocking mode. With io_uring, accept on a non-blocking listener returns EAGAIN
+    /// instead of waiting; with epoll that is required.
     pub(super) fn prepare_for(&self, ring: &Ring) -> io::Result<()> {
         self.0
             .set_nonblocking(matches!(ring.0.driver, Driver::Polled(_)))
@@ -97,12 +98,13 @@ impl Socket {
         }
     }
 
-    /// Has small pieces sent at once.
+    /// Sets `TCP_NODELAY`.
     ///
     /// # Errors
     /// As setsockopt(2).
     pub fn set_nodelay(&self) -> io::Result<()> {
-        self.stream().map_or(Ok(()), |it| it.set_nodelay(true))
+        self.stream()
+            .map_or(Ok(()), |stream| stream.set_nodelay(true))
     }
 
     /// Ends one direction or both: a receive of the socket ends too.
@@ -195,8 +197,8 @@ impl Ring {
         Ok(into)
     }
 
-    /// Sends all the parts; with `more` the kernel may wait for the next send to fill a packet.
-    /// Only one send of a socket may be under way.
+    /// Sends all the parts. With `more`, the kernel may wait for the next send to fill a packet.
+    /// Only one send per socket may be in flight.
     ///
     /// # Errors
     /// As sendmsg(2).

@@ -54,13 +54,14 @@ pub(super) fn sync_file_system(fd: BorrowedFd<'_>) -> io::Result<()> {
     check(unsafe { libc::syncfs(fd.as_raw_fd()) } as isize).map(drop)
 }
 
-/// Whether nobody else has the file open: only then the kernel grants a lease on it.
+/// Whether no other descriptor has the file open. Only then does the kernel grant a lease on it.
 pub(super) fn is_open_once(fd: BorrowedFd<'_>) -> bool {
     let call = |command, argument: i32| {
         // SAFETY: no pointers.
         unsafe { libc::fcntl(fd.as_raw_fd(), command, argument) == 0 }
     };
-    // Who opens it before the lease is given back makes the kernel send a signal: one that is ignored.
+    // If the file is opened before the lease is released, the kernel sends a signal, so choose one
+    // that is ignored.
     call(F_SETSIG, libc::SIGURG)
         && call(libc::F_SETLEASE, libc::F_WRLCK)
         && call(libc::F_SETLEASE, libc::F_UNLCK)
@@ -193,8 +194,9 @@ pub(super) fn epoll_wait(
     }
 }
 
-/// Frees this thread of what it has inherited from a shard: its one core, and the policy under which a thread that wakes up
-/// waits for its turn. Where that fails it is merely slower.
+/// Resets what this thread inherited from a shard: its affinity to one core, and the batch
+/// scheduling policy, under which a waking thread waits for its turn. A failure only makes it
+/// slower.
 pub(super) fn run_anywhere_at_once() {
     let (mut cores, bytes) = (
         MaybeUninit::<libc::cpu_set_t>::zeroed(),

@@ -1,7 +1,7 @@
-//! Many syncs at once, made as one of the whole file system. Each by itself costs the disk a flush; where
-//! thousands of partitions are written out together that would be most of the broker's work. Shell.
+//! Batches many concurrent syncs into one `syncfs`. Each separate sync costs a disk flush, which
+//! would be most of the broker's work when thousands of partitions are flushed together. Shell.
 //!
-//! There is no ring operation for it, so a thread of its own makes the call.
+//! io_uring has no such operation, so a dedicated thread makes the call.
 
 use std::cell::{Cell, OnceCell};
 use std::fs::{File, OpenOptions};
@@ -16,33 +16,34 @@ use async_channel::{Receiver, Sender};
 
 use super::sys;
 
-/// Fewer are made one by one: a sync of the file system waits for what others have written, too.
+/// Fewer concurrent syncs are made individually, because `syncfs` also waits for unrelated writes.
 const TOGETHER_MIN: usize = 8;
 
 /// The syncs of one ring.
 #[derive(Debug, Default)]
 pub(super) struct Syncs {
-    under_way: Cell<usize>,
-    /// Of the first directory.
+    in_flight: Cell<usize>,
+    /// The device of the first directory.
     device: OnceCell<u64>,
     thread: OnceCell<Sender<Sender<bool>>>,
 }
 
-/// One of them, while it is under way.
-struct UnderWay<'a>(&'a Cell<usize>);
+/// A guard that counts one sync in flight.
+struct InFlight<'a>(&'a Cell<usize>);
 
-impl Drop for UnderWay<'_> {
+impl Drop for InFlight<'_> {
     fn drop(&mut self) {
         self.0.set(self.0.get() - 1);
     }
 }
 
 impl Syncs {
-    /// From now on many at once are made together, on the file system of this directory.
+    /// Enables batching on the file system of this directory.
     pub(super) fn make_together(&self, directory: &Path) -> io::Result<()> {
         let device = directory.metadata()?.dev();
         if *self.device.get_or_init(|| device) != device {
-            // for good: a sync of one file system says nothing of a file on the other
+            // Disable batching permanently: a sync of one file system does not cover files on
+            // another.
             self.thread
                 .get_or_init(|| async_channel::unbounded().0)
                 .close();
@@ -50,7 +51,8 @@ impl Syncs {
         if self.thread.get().is_some() {
             return Ok(());
         }
-        // Without a name. Held open: the kernel tells of every failed write since a descriptor was made, once.
+        // Hold an unnamed file open: the kernel reports, once, any write failure since a descriptor
+        // was opened.
         let mut options = OpenOptions::new();
         options.read(true).write(true).custom_flags(libc::O_TMPFILE);
         let file = options.open(directory)?;
@@ -58,19 +60,19 @@ impl Syncs {
     }
 
     fn begin(&self, sync: impl Fn() -> io::Result<()> + Send + 'static) -> io::Result<()> {
-        let (asks, asked) = async_channel::unbounded();
-        let run = move || run(sync, &asked);
+        let (sender, requests) = async_channel::unbounded();
+        let run = move || run(sync, &requests);
         thread::Builder::new().name("syncs".into()).spawn(run)?;
-        drop(self.thread.set(asks));
+        drop(self.thread.set(sender));
         Ok(())
     }
 
-    /// Waits for a sync of the file system that begins after this call, when many are under way; else, and when
-    /// that one fails, for `alone`, which knows what became of its own file.
+    /// If many syncs are in flight, waits for a `syncfs` that begins after this call. Otherwise, or
+    /// if that fails, runs `alone`, which reports the result for its own file.
     pub(super) async fn run(&self, alone: impl Future<Output = io::Result<()>>) -> io::Result<()> {
-        self.under_way.set(self.under_way.get() + 1);
-        let _under_way = UnderWay(&self.under_way);
-        if self.under_way.get() >= TOGETHER_MIN && self.together().await {
+        self.in_flight.set(self.in_flight.get() + 1);
+        let _in_flight = InFlight(&self.in_flight);
+        if self.in_flight.get() >= TOGETHER_MIN && self.together().await {
             return Ok(());
         }
         alone.await
@@ -85,27 +87,29 @@ impl Syncs {
     }
 }
 
-/// Ends with the ring, or with the first sync that fails: which files that was about only their own syncs can
-/// tell, and the kernel would not tell the next sync of the file system again.
-fn run(sync: impl Fn() -> io::Result<()>, asked: &Receiver<Sender<bool>>) {
-    while let Ok(first) = asked.recv_blocking() {
+/// Serves sync requests until the ring is dropped or a sync fails. After a failure only individual
+/// syncs can show which files were affected, and the next `syncfs` would not report the error
+/// again.
+fn run(sync: impl Fn() -> io::Result<()>, requests: &Receiver<Sender<bool>>) {
+    while let Ok(first) = requests.recv_blocking() {
         let mut waiting = vec![first];
-        waiting.extend(std::iter::from_fn(|| asked.try_recv().ok()));
+        waiting.extend(std::iter::from_fn(|| requests.try_recv().ok()));
         let synced = sync();
         if let Err(error) = &synced {
             tracing::warn!("the file system cannot be synced as a whole: {error}");
-            asked.close();
-            waiting.extend(std::iter::from_fn(|| asked.try_recv().ok()));
+            requests.close();
+            waiting.extend(std::iter::from_fn(|| requests.try_recv().ok()));
         }
         for done in waiting {
-            // who does not wait any more needs no answer
+            // The caller may have stopped waiting.
             let _answered = done.try_send(synced.is_ok());
         }
     }
 }
 
-/// Some file systems write names after they have flushed the disk, or do not flush it when they have nothing to
-/// write themselves, or do not say that they were shut down: the sync of a file makes up for all that.
+/// Calls `syncfs` and then syncs a file. Some file systems write names after they flush the disk,
+/// skip the flush if they have nothing to write, or do not report that they were shut down; the
+/// file sync covers all three.
 fn sync_file_system(file: &File) -> io::Result<()> {
     sys::sync_file_system(file.as_fd())?;
     file.sync_all()

@@ -1,5 +1,4 @@
-//! The vectors of a gathered write or send: what they point to, and what is left after a part
-//! of it is done. Pure.
+//! The I/O vectors of a gathered write or send, and what remains after a partial one. Pure.
 
 use std::io;
 use std::ops::Deref;
@@ -72,7 +71,7 @@ impl<P> Vectors<P> {
         &self.parts
     }
 
-    /// The memory that it has is used again.
+    /// Replaces the parts, reusing the allocations.
     fn fill(
         &mut self,
         parts: impl IntoIterator<Item = P>,
@@ -107,7 +106,8 @@ impl<P> Vectors<P> {
         assert!(count == 0, "the kernel took more than there was");
     }
 
-    /// Takes off the front what a write did; returns how much that was: nothing, if it has to be tried again.
+    /// Advances past the bytes that a write transferred and returns their number, which is 0 if it
+    /// must be retried.
     ///
     /// # Errors
     /// The write's own, or it wrote nothing.
@@ -168,7 +168,7 @@ impl Outgoing {
         self.parts.is_done()
     }
 
-    /// Lets go of what the parts hold, unless they are many also of their memory.
+    /// Drops the parts, and shrinks the allocations if they are large.
     pub(super) fn clear(&mut self) {
         const KEPT_MAX: usize = 64;
         self.parts.clear();

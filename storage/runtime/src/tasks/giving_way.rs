@@ -1,30 +1,31 @@
-//! Whether a thread gives its core away before it sleeps. Pure.
+//! Decides whether a thread yields its core before it sleeps. Pure.
 //!
-//! Where clients run on the same cores, a shard that sleeps after every few requests is woken for
-//! the next few, and much of what it spends is going to sleep and waking. Giving the core away
-//! once (`sched_yield`) lets the clients send on, and the next turn finds many requests. That is
-//! worth it only where many come of it: with few requests under way, or beside a thread that
-//! computes, the core is away for milliseconds and somebody waits; on a core of its own there is
-//! nobody to give it to. So what each time brought decides about the next.
+//! When clients share its cores, a shard that sleeps after every few requests spends much of its
+//! time going to sleep and waking up. Yielding once (`sched_yield`) lets the clients keep sending,
+//! so the next turn finds many requests. That pays off only if many arrive. With few requests in
+//! flight, or next to a CPU-bound thread, the core is gone for milliseconds while a client waits;
+//! on a dedicated core there is no thread to yield to. The result of each yield therefore decides
+//! on the next.
 
 use std::time::Duration;
 
-/// What one task more in a turn may cost in time: some ten times what being woken for it takes. With a third of it
-/// heartbeats, at 26 us a task, are at the border and do not stay.
+/// The delay that one more task in a turn is worth: about ten times the cost of waking up for it.
+/// At a third of this, heartbeats (26 us per task) are borderline and do not keep the thread
+/// yielding.
 const TIME_PER_TASK: Duration = Duration::from_micros(100);
-/// Turns without, after a time when nobody wanted the core and nothing had come.
+/// Turns without a yield, after one in which no thread wanted the core and no work arrived.
 const PAUSE_WHEN_ALONE: u32 = 8;
-/// Turns without, after a time that was not worth it; doubled up to the longest with each one more.
+/// Turns without a yield, after one that did not pay off. Doubles each time, up to `LONGEST_PAUSE`.
 const SHORTEST_PAUSE: u32 = 16;
 const LONGEST_PAUSE: u32 = 4096;
 
-/// Decides, from what came of it the last time.
+/// The yield policy of one thread, based on the result of the last yield.
 #[derive(Debug)]
 pub(super) struct GivingWay {
-    /// Turns that go to sleep at once before it is tried again.
+    /// The number of turns that sleep immediately before the next yield.
     pause: u32,
     next_pause: u32,
-    /// How long the core was away, until it is known what that brought.
+    /// The duration of the last yield, until its result is known.
     away: Option<Duration>,
 }
 
@@ -39,11 +40,11 @@ impl Default for GivingWay {
 }
 
 impl GivingWay {
-    /// After a turn that ran so many tasks and left nothing to run: true to give the core away
-    /// and look again, false to sleep.
+    /// Called after a turn that ran `tasks` tasks and left nothing runnable. Returns true to yield
+    /// and poll again, or false to sleep.
     pub(super) fn after_turn(&mut self, tasks: usize) -> bool {
         if let Some(away) = self.away.take() {
-            self.judge(away, tasks);
+            self.evaluate(away, tasks);
         }
         if tasks == 0 {
             return false;
@@ -53,12 +54,12 @@ impl GivingWay {
         tries
     }
 
-    /// The core was given away, and came back after so long.
+    /// Records the duration of a yield.
     pub(super) fn came_back(&mut self, away: Duration) {
         self.away = Some(away);
     }
 
-    fn judge(&mut self, away: Duration, tasks: usize) {
+    fn evaluate(&mut self, away: Duration, tasks: usize) {
         let worth = TIME_PER_TASK.saturating_mul(u32::try_from(tasks).unwrap_or(u32::MAX));
         if away < TIME_PER_TASK {
             if tasks == 0 {

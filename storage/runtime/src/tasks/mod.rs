@@ -1,8 +1,8 @@
-//! The tasks of one thread: plain futures that never leave it, run in turns between the ring's
-//! completions. A turn: handle completions, ask the sources (mailbox), fire timers, run the tasks
-//! that finish work ([`spawn_finisher`]), then the other ready tasks for about as long, then those
-//! that wait for the end of the turn (the journal's commit), submit; the thread sleeps only when
-//! nothing is runnable, and may give its core away before (`giving_way`). Shell.
+//! The task scheduler of one thread. Tasks are futures that never leave the thread, and run in
+//! turns. A turn handles the ring's completions, polls the sources (the mailbox), fires timers,
+//! runs the finishers ([`spawn_finisher`]), runs the other ready tasks for about as long, runs the
+//! tasks that wait for the end of the turn (the journal's commit), and submits. The thread sleeps
+//! only when nothing is runnable, and may yield its core first (`giving_way`). Shell.
 
 mod giving_way;
 mod several;
@@ -34,13 +34,14 @@ use crate::timers::{TimerId, Timers};
 
 /// Bounds how long completions wait for the tasks of one turn.
 const POLLS_PER_TURN: usize = 1024;
-/// What the ready tasks of a turn may take together, unless the finishers took longer. A producer's large request
-/// takes a few hundred microseconds: without this bound a hundred of them would run for each piece that a consumer is sent.
+/// The time budget of the ready tasks in a turn, unless the finishers took longer. A large produce
+/// request takes a few hundred microseconds, so without this limit a hundred of them would run for
+/// each piece that is sent to a consumer.
 const TURN_TIME: Duration = Duration::from_micros(500);
-/// What a connection's tasks use of their state.
+/// How much of a task's state is prefetched: what a connection's tasks use.
 const STATE_BYTES: usize = 640;
 
-/// Where wakers on other threads find this one.
+/// The part of a thread's scheduler that wakers on other threads can reach.
 struct Home {
     woken_elsewhere: SegQueue<Runnable>,
     #[expect(
@@ -65,7 +66,7 @@ struct Local {
     finishers: RefCell<VecDeque<Runnable>>,
     ready: RefCell<VecDeque<Runnable>>,
     turn_end: RefCell<Vec<Waker>>,
-    /// Nothing is left to do; and how often that was so.
+    /// Notified when the thread is idle; `idle_times` counts how often.
     idle: Rc<Event>,
     idle_times: Cell<u64>,
     timers: RefCell<Timers>,
@@ -75,7 +76,7 @@ struct Local {
 }
 
 impl Local {
-    /// Whether another turn has something to do, whatever happens outside.
+    /// Whether the next turn has work, even without outside events.
     fn has_work(&self) -> bool {
         !self.finishers.borrow().is_empty()
             || !self.ready.borrow().is_empty()
@@ -97,13 +98,13 @@ thread_local! {
     };
 }
 
-/// Starts a task on this thread. Dropping the [`Task`] cancels it; `detach` lets it go.
+/// Starts a task on this thread. Dropping the [`Task`] cancels it, unless it is detached.
 pub fn spawn<T: 'static>(future: impl Future<Output = T> + 'static) -> Task<T> {
     spawn_into(|local| &local.ready, future)
 }
 
-/// Starts a task that finishes work, such as sending answers: in every turn it runs before the other tasks, which
-/// bring new work. Each of its polls must be short.
+/// Starts a task that finishes work, such as sending responses. In every turn it runs before the
+/// other tasks, which bring in new work. Each of its polls must be short.
 pub fn spawn_finisher<T: 'static>(future: impl Future<Output = T> + 'static) -> Task<T> {
     spawn_into(|local| &local.finishers, future)
 }
@@ -142,7 +143,7 @@ fn schedule(home: &Arc<Home>, queue: Queue, runnable: Runnable) {
     }
 }
 
-/// Starts a task that asks `ring` for something, and hands that to the kernel at once: it is under way
+/// Starts a task and submits its first operation on `ring` immediately, so that it is in flight
 /// while the caller computes.
 pub async fn start<T: 'static>(ring: &Ring, future: impl Future<Output = T> + 'static) -> Task<T> {
     let task = spawn(future);
@@ -151,7 +152,7 @@ pub async fn start<T: 'static>(ring: &Ring, future: impl Future<Output = T> + 's
     task
 }
 
-/// How many tasks of this thread wait for their turn: those that bring new work, and those that finish work.
+/// The numbers of runnable tasks on this thread: ordinary ones, and finishers.
 pub fn queued() -> (usize, usize) {
     LOCAL.with(|local| (local.ready.borrow().len(), local.finishers.borrow().len()))
 }
@@ -198,8 +199,8 @@ pub fn sleep(duration: Duration) -> Sleep {
     }
 }
 
-/// Resolves when the monotonic clock has reached `deadline`, as exactly as the kernel wakes this
-/// thread: a wake-up of its own, for those whose moment matters.
+/// Resolves when the monotonic clock reaches `deadline`, as precisely as the kernel wakes this
+/// thread. Unlike [`sleep`], it costs a wake-up of its own.
 pub fn sleep_until(deadline: Duration) -> Sleep {
     Sleep {
         deadline,
@@ -258,7 +259,7 @@ pub struct Elapsed;
 /// Waits for `future`, but not much longer than `duration`.
 ///
 /// # Errors
-/// [`Elapsed`] when the time is over first; the future is dropped then.
+/// [`Elapsed`] on timeout. The future is then dropped.
 pub async fn timeout<F: Future>(duration: Duration, future: F) -> Result<F::Output, Elapsed> {
     before(sleep(duration), future).await
 }
@@ -333,14 +334,14 @@ impl Scheduler {
         }
     }
 
-    /// Adds what is asked once every turn for work from outside, such as a mailbox: it takes what
-    /// is there (a bounded part of it) and says whether more is left, so that the thread must not
-    /// sleep. Who puts work there afterwards calls [`Notifier::notify`].
+    /// Adds a source of outside work, such as a mailbox, which is polled once per turn. It takes a
+    /// bounded amount of work and returns whether more is left, in which case the thread does not
+    /// sleep. A producer calls [`Notifier::notify`] after adding work.
     pub fn add_source(&self, source: impl FnMut() -> bool + 'static) {
         self.sources.borrow_mut().push(Box::new(source));
     }
 
-    /// Runs turns until `future` is done. Other tasks stay where they are then.
+    /// Runs turns until `future` is done. Other tasks are left suspended.
     ///
     /// # Panics
     /// When called inside a task of the same thread.
@@ -355,7 +356,7 @@ impl Scheduler {
         let waker = Waker::from(Arc::clone(&root));
         let mut context = Context::from_waker(&waker);
         let mut giving_way = GivingWay::default();
-        // when the ready tasks of the last turn stopped, if the thread has not slept since
+        // When the ready tasks of the last turn stopped, if the thread has not slept since.
         let mut stopped_at = None;
         loop {
             self.ring.reap();
@@ -377,7 +378,7 @@ impl Scheduler {
                 self.ring.submit();
             } else if giving_way.after_turn(tasks) {
                 self.ring.submit();
-                giving_way.came_back(give_core_away());
+                giving_way.came_back(yield_core());
                 self.ring.submit(); // takes in what has come meanwhile
             } else if wake_idle() {
                 self.ring.submit();
@@ -388,7 +389,8 @@ impl Scheduler {
         }
     }
 
-    /// Lets the cancellations of what `future` dropped take effect: the thread may not come back.
+    /// Completes the cancellation of operations that `future` dropped, because the scheduler may
+    /// not run again.
     fn settle(&self) {
         self.ring.submit();
         self.ring.submit();
@@ -432,13 +434,13 @@ impl Drop for Running {
     }
 }
 
-/// Runs the finishers that are ready now; how many.
+/// Runs the finishers that are ready now, and returns their number.
 fn run_finishers() -> usize {
     let ready = LOCAL.with(|local| local.finishers.borrow().len());
     run(&|local| &local.finishers, ready)
 }
 
-/// Runs ready tasks until `deadline`, at least one; how many, and when they stopped.
+/// Runs ready tasks until `deadline`, at least one. Returns their number and when they stopped.
 fn run_ready(mut now: Duration, deadline: Duration) -> (usize, Duration) {
     for ran in 0..POLLS_PER_TURN {
         if now >= deadline || run(&|local| &local.ready, 1) == 0 {
@@ -449,8 +451,8 @@ fn run_ready(mut now: Duration, deadline: Duration) -> (usize, Duration) {
     (POLLS_PER_TURN, now)
 }
 
-/// Wakes the tasks that wait for the end of the turn, and runs them and what they wake before the ready tasks that
-/// the turn had no time for; how many.
+/// Wakes the tasks that wait for the end of the turn, and runs them and the tasks they wake ahead
+/// of the ready tasks that the turn had no time for. Returns how many ran.
 fn run_turn_end() -> usize {
     if LOCAL.with(|local| local.turn_end.borrow().is_empty()) {
         return 0;
@@ -466,7 +468,7 @@ fn run_turn_end() -> usize {
     ran
 }
 
-/// Runs tasks of a queue, `polls_max` at most; how many.
+/// Runs up to `polls_max` tasks of a queue, and returns their number.
 fn run(queue: &impl Fn(&Local) -> &RefCell<VecDeque<Runnable>>, polls_max: usize) -> usize {
     for ran in 0..polls_max {
         let Some(runnable) = LOCAL.with(|local| next_of(queue(local))) else {
@@ -477,8 +479,8 @@ fn run(queue: &impl Fn(&Local) -> &RefCell<VecDeque<Runnable>>, polls_max: usize
     polls_max
 }
 
-/// The next task to run. The one after it is fetched meanwhile: with many connections the state of each was last
-/// used long ago.
+/// Takes the next task to run and prefetches the one after it. With many connections, a task's
+/// state is usually not in the CPU cache.
 fn next_of(queue: &RefCell<VecDeque<Runnable>>) -> Option<Runnable> {
     let mut ready = queue.borrow_mut();
     let next = ready.pop_front();
@@ -489,8 +491,8 @@ fn next_of(queue: &RefCell<VecDeque<Runnable>>) -> Option<Runnable> {
     next
 }
 
-/// Lets the other threads of the core run; how long it was away.
-fn give_core_away() -> Duration {
+/// Yields the core to other threads, and returns how long that took.
+fn yield_core() -> Duration {
     let begun = clock::monotonic();
     std::thread::yield_now();
     clock::monotonic().saturating_sub(begun)
@@ -509,7 +511,7 @@ fn wake_turn_end() {
     });
 }
 
-/// Says whether anybody waited for it.
+/// Wakes the tasks that wait for the thread to be idle. Returns whether there were any.
 fn wake_idle() -> bool {
     LOCAL.with(|local| {
         local.idle_times.set(local.idle_times.get() + 1);

@@ -1,4 +1,4 @@
-//! Many pieces of work, a few at a time: the disk gathers what runs together.
+//! Runs many jobs with bounded concurrency, so that the disk can batch their I/O.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use super::spawn;
 
-/// Runs `work` for each item, at most `at_once` together. The outcomes are in the order in which they came.
+/// Runs `work` for each item, at most `at_once` concurrently. The results are in completion order.
 pub async fn for_each<I: 'static, T: 'static, W: Future<Output = T> + 'static>(
     items: impl IntoIterator<Item = I>,
     at_once: usize,

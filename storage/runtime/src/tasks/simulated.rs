@@ -1,4 +1,5 @@
-//! Several threads of a simulation in a real one: each has tasks and timers of its own, and one runs at a time. Shell.
+//! Runs several simulated threads on one real thread, one at a time. Each has its own tasks and
+//! timers. Shell.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -13,7 +14,7 @@ use super::{run_finishers, run_ready, run_turn_end, wake_idle};
 use crate::clock;
 use crate::timers::Timers;
 
-/// The tasks of a simulated thread. While it runs, those of the real one.
+/// The tasks of a simulated thread. While it runs, this holds the real thread's tasks instead.
 #[derive(Default)]
 pub struct SimulatedThread {
     finishers: VecDeque<Runnable>,
@@ -40,13 +41,13 @@ impl SimulatedThread {
         }
     }
 
-    /// Does something on this thread: what it starts and waits for is this thread's.
+    /// Runs a closure on this simulated thread, which owns the tasks and timers that it starts.
     pub fn run<T>(&mut self, turn: impl FnOnce() -> T) -> T {
         let _turn = Turn::begin(self);
         turn()
     }
 
-    /// Ends it as a kill does: its tasks are dropped where they stand.
+    /// Simulates a kill: drops all tasks without running them further.
     pub fn kill(mut self) {
         self.run(|| {
             for task in LOCAL
@@ -58,7 +59,7 @@ impl SimulatedThread {
             }
             let take_all = |local: &Local| (local.finishers.take(), local.ready.take());
             loop {
-                // a task that is dropped before it runs is cancelled, and may wake others
+                // Dropping a task before it runs cancels it, which may wake others.
                 let (finishers, ready) = LOCAL.with(take_all);
                 if finishers.is_empty() && ready.is_empty() {
                     return;
@@ -81,7 +82,7 @@ impl SimulatedThread {
     }
 }
 
-/// The time in which a simulated thread runs, also when it ends by a panic.
+/// A guard that swaps a simulated thread in, and out again even on a panic.
 struct Turn<'a>(&'a mut SimulatedThread);
 
 impl<'a> Turn<'a> {
@@ -98,7 +99,8 @@ impl Drop for Turn<'_> {
 }
 
 impl Scheduler {
-    /// Runs turns until nothing is left to do before time passes; says when the next timer is due.
+    /// Runs turns until nothing is runnable without time passing. Returns the next timer's
+    /// deadline.
     ///
     /// # Panics
     /// When called inside a task of the same thread.

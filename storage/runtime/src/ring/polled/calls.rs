@@ -21,7 +21,7 @@ pub(super) struct Call {
 
 /// How an operation is carried out.
 pub(super) enum Way {
-    /// On a thread, as it holds up whoever makes it.
+    /// On a worker thread, because it blocks.
     Blocking(Call),
     /// At once, and again when the descriptor is ready.
     Try(Awaited),
@@ -34,7 +34,7 @@ pub(super) enum Way {
 pub(super) struct Awaited {
     pub(super) fd: RawFd,
     pub(super) events: u32,
-    /// None: that it is ready is all.
+    /// `None` if the operation only waits for readiness.
     call: Option<Call>,
 }
 
@@ -180,7 +180,7 @@ fn of_socket(action: &mut SocketAction) -> Way {
             let flags = int(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC);
             tried(listener.raw().0, READABLE, libc::SYS_accept4, [0, 0, flags])
         }
-        // made again, it tells what became of the first
+        // Calling connect again returns the result of the first call.
         SocketAction::Connect { socket, address } => {
             let to = [at(&raw const address.storage), address.len as usize, 0];
             tried(socket.raw().0, WRITABLE, libc::SYS_connect, to)

@@ -1,5 +1,5 @@
-//! The driver for where io_uring is forbidden: sockets by epoll, files on threads. Operations complete with the same results
-//! as on a ring, and a write is as durable. Shell.
+//! The fallback driver for when io_uring is unavailable: epoll for sockets, and threads for files.
+//! Operations have the same results and the same durability as with io_uring. Shell.
 
 mod calls;
 mod workers;
@@ -17,7 +17,7 @@ use super::action::Action;
 use super::slots::Completion;
 use super::{Notifier, RingError, sys};
 
-/// Every operation on the descriptor has something to learn then.
+/// Events that concern every operation on the descriptor.
 const OVER: u32 = (libc::EPOLLERR | libc::EPOLLHUP) as u32;
 
 pub(super) struct Polled {
@@ -27,7 +27,7 @@ pub(super) struct Polled {
     begun: RefCell<Vec<(u64, Awaited)>>,
     waiting: RefCell<HashMap<RawFd, Vec<(u64, Awaited)>>>,
     /// The descriptor of each operation that waits.
-    places: RefCell<HashMap<u64, RawFd>>,
+    descriptors: RefCell<HashMap<u64, RawFd>>,
     done: RefCell<Vec<(u64, i32)>>,
     held: Cell<Option<OwnedFd>>,
     /// Why there is no io_uring, unless none was wanted.
@@ -38,7 +38,7 @@ impl Polled {
     pub(super) fn new(refusal: Option<RingError>) -> io::Result<Self> {
         let epoll = sys::epoll()?;
         let finished = Notifier::new(epoll.as_fd())?;
-        // each write is an edge, so it is never read
+        // Edge-triggered: each write is an event, so the eventfd is never read.
         let edges = READABLE | libc::EPOLLET.cast_unsigned();
         sys::epoll_change(
             epoll.as_fd(),
@@ -51,7 +51,7 @@ impl Polled {
             workers: Workers::new(finished),
             begun: RefCell::default(),
             waiting: RefCell::default(),
-            places: RefCell::default(),
+            descriptors: RefCell::default(),
             done: RefCell::default(),
             held: Cell::new(None),
             refusal,
@@ -62,7 +62,8 @@ impl Polled {
         self.epoll.as_fd()
     }
 
-    /// The descriptors of a killed process are closed when its last thread has come back from its call.
+    /// Keeps a file open. A killed process's descriptors are closed only after its last thread has
+    /// returned from its system call.
     pub(super) fn hold(&self, file: BorrowedFd<'_>) -> io::Result<()> {
         self.held.set(Some(file.try_clone_to_owned()?));
         Ok(())
@@ -76,13 +77,13 @@ impl Polled {
         }
     }
 
-    /// What a thread works on is not cancelled.
+    /// Cancels a socket operation. Operations on worker threads are not cancelled.
     pub(super) fn cancel(&self, user_data: u64) {
         self.try_begun();
-        let place = self.places.borrow().get(&user_data).copied();
+        let place = self.descriptors.borrow().get(&user_data).copied();
         let Some(fd) = place else { return };
         if !self.settle(fd, |id, _| (id == user_data).then_some(-libc::ECANCELED)) {
-            // it may live on in another thread, and its number come to mean another socket
+            // Deregister the socket: it may move to another thread, and its number may be reused.
             drop(sys::epoll_change(self.fd(), libc::EPOLL_CTL_DEL, fd, 0));
         }
     }
@@ -98,9 +99,9 @@ impl Polled {
             Some(Duration::ZERO)
         };
         sys::epoll_wait(self.fd(), timeout, |fd, events| {
-            let attempt = |_, it: &Awaited| {
-                (events & (it.events | OVER) != 0)
-                    .then(|| it.attempt())
+            let attempt = |_, awaited: &Awaited| {
+                (events & (awaited.events | OVER) != 0)
+                    .then(|| awaited.attempt())
                     .flatten()
             };
             if self.settle(fd, attempt) {
@@ -126,7 +127,7 @@ impl Polled {
     }
 
     fn wait_for(&self, user_data: u64, awaited: Awaited) {
-        self.places.borrow_mut().insert(user_data, awaited.fd);
+        self.descriptors.borrow_mut().insert(user_data, awaited.fd);
         self.waiting
             .borrow_mut()
             .entry(awaited.fd)
@@ -135,19 +136,20 @@ impl Polled {
         self.arm(awaited.fd);
     }
 
-    /// Asks for one event of those that the descriptor's operations wait for.
+    /// Arms a one-shot epoll event for everything that the descriptor's operations wait for.
     fn arm(&self, fd: RawFd) {
         let once = libc::EPOLLONESHOT as u32;
         let events = self.waiting.borrow()[&fd]
             .iter()
-            .fold(once, |all, (_, it)| all | it.events);
+            .fold(once, |all, (_, awaited)| all | awaited.events);
         let change = |how| sys::epoll_change(self.fd(), how, fd, events);
         if let Err(error) = change(libc::EPOLL_CTL_MOD).or_else(|_| change(libc::EPOLL_CTL_ADD)) {
             self.settle(fd, |_, _| Some(-error.raw_os_error().unwrap_or(libc::EIO)));
         }
     }
 
-    /// Completes the operations of a descriptor that `result` has one for; whether others are left.
+    /// Completes the descriptor's operations for which `result` returns a value. Returns whether
+    /// any remain.
     fn settle(&self, fd: RawFd, result: impl Fn(u64, &Awaited) -> Option<i32>) -> bool {
         let mut waiting = self.waiting.borrow_mut();
         let Some(operations) = waiting.get_mut(&fd) else {
@@ -157,7 +159,7 @@ impl Polled {
             let Some(result) = result(*user_data, awaited) else {
                 return true;
             };
-            self.places.borrow_mut().remove(user_data);
+            self.descriptors.borrow_mut().remove(user_data);
             self.done.borrow_mut().push((*user_data, result));
             false
         });

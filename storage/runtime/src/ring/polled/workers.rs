@@ -22,7 +22,7 @@ pub(super) struct Workers {
     /// Is notified of each result.
     pub(super) finished: Notifier,
     threads: Cell<usize>,
-    under_way: Cell<usize>,
+    in_flight: Cell<usize>,
 }
 
 impl Workers {
@@ -32,13 +32,13 @@ impl Workers {
             results: Arc::default(),
             finished,
             threads: Cell::new(0),
-            under_way: Cell::new(0),
+            in_flight: Cell::new(0),
         }
     }
 
     pub(super) fn begin(&self, user_data: u64, call: Call) {
-        self.under_way.update(|count| count + 1);
-        if self.threads.get() < self.under_way.get().min(THREADS_MAX) {
+        self.in_flight.update(|count| count + 1);
+        if self.threads.get() < self.in_flight.get().min(THREADS_MAX) {
             self.add_thread();
         }
         if self.threads.get() == 0 || self.calls.0.try_send((user_data, call)).is_err() {
@@ -46,7 +46,7 @@ impl Workers {
         }
     }
 
-    /// Where the process may have no more threads, those that it has do the work.
+    /// Starts a worker. If the process cannot have more threads, the existing ones do the work.
     fn add_thread(&self) {
         let (calls, results, finished) = (
             self.calls.1.clone(),
@@ -74,7 +74,7 @@ impl Workers {
 
     pub(super) fn take_result(&self) -> Option<(u64, i32)> {
         let result = self.results.pop()?;
-        self.under_way.update(|count| count - 1);
+        self.in_flight.update(|count| count - 1);
         Some(result)
     }
 }
