@@ -1,7 +1,7 @@
-//! What the log consists of: record batches, each with a span of offsets, which come and go whole.
+//! Record batches, the unit of the log. Each covers a range of offsets, and is appended or truncated as a whole.
 //!
-//! Pure values. The bytes are the shell's, but for the few records that the quorum itself writes: it asks for them by
-//! [`ControlRecords`].
+//! Pure values. The shell owns the byte format. For the few control records that the quorum writes itself, it calls the
+//! shell's encoder through [`ControlRecords`].
 
 use std::sync::Arc;
 
@@ -9,15 +9,15 @@ use bytes::Bytes;
 
 use crate::quorum::{Quorum, VoterSet};
 
-/// No log gets that far, and no quorum has so many elections. Whoever names more would make a later sum overflow.
+/// Upper bounds that no real offset or epoch reaches. Larger values from a peer could overflow later arithmetic.
 pub(crate) const OFFSET_MAX: i64 = i64::MAX / 2;
 pub(crate) const EPOCH_MAX: i32 = i32::MAX / 2;
 
-/// A point between two batches: the first offset behind it, and the epoch of the batch before it. Also names a snapshot,
-/// which holds what is before the point.
+/// A boundary between two batches: the next offset, and the epoch of the preceding batch. It also identifies a
+/// snapshot, which covers everything before the boundary.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Position {
-    /// Of the batch before; 0 at the beginning.
+    /// The epoch of the preceding batch; 0 at the start of the log.
     pub epoch: i32,
     /// The next offset.
     pub offset: i64,
@@ -28,20 +28,20 @@ pub struct Position {
 pub struct Batch {
     /// Offset of its first record.
     pub base_offset: i64,
-    /// The offset behind its last record.
+    /// The offset after its last record.
     pub next_offset: i64,
     /// Epoch of the leader that wrote it.
     pub epoch: i32,
-    /// The `kraft.version` that begins with it.
+    /// The new `kraft.version`, if this batch sets one.
     pub kraft_version: Option<i16>,
-    /// The voters from it on.
+    /// The new voter set, if this batch sets one.
     pub voters: Option<Arc<VoterSet>>,
-    /// As it is stored and sent.
+    /// The encoded batch, as stored and sent.
     pub bytes: Bytes,
 }
 
 impl Batch {
-    /// The point behind it.
+    /// The position after this batch.
     #[must_use]
     pub fn end(&self) -> Position {
         Position {
@@ -51,38 +51,38 @@ impl Batch {
     }
 }
 
-/// A record that the quorum writes for itself.
+/// A control record, which the quorum writes for itself.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ControlRecord {
-    /// The first one of each epoch.
+    /// The first record of each epoch.
     LeaderChange {
-        /// Who leads.
+        /// The new leader.
         leader: i32,
-        /// Who could vote.
+        /// The voters at the time of the election.
         voters: Vec<i32>,
-        /// Who voted for the leader.
+        /// The voters that voted for the leader.
         granting: Vec<i32>,
     },
-    /// The rules from here on.
+    /// Sets `kraft.version` from this offset on.
     KraftVersion(i16),
-    /// The voters from here on.
+    /// Sets the voters from this offset on.
     Voters(Arc<VoterSet>),
 }
 
-/// The bytes of what the quorum writes and must read.
+/// Encodes control records, and decodes them from snapshots.
 pub trait ControlRecords: std::fmt::Debug {
-    /// A batch of these records, the first at `base_offset`.
+    /// Encodes these records as a batch that starts at `base_offset`.
     fn batch(&mut self, base_offset: i64, epoch: i32, records: &[ControlRecord]) -> Bytes;
 
-    /// The quorum that a snapshot names; `None` when the bytes are no whole snapshot.
+    /// Decodes the quorum of a snapshot. Returns `None` if the bytes are not a complete snapshot.
     fn quorum_of(&self, snapshot: &Bytes) -> Option<Quorum>;
 }
 
-/// The application's state up to a point.
+/// The application's state up to a position.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Snapshot {
     /// Everything before it is in the snapshot.
     pub end: Position,
-    /// The application's bytes, which name the quorum too.
+    /// The application's bytes, which also contain the quorum.
     pub data: Bytes,
 }

@@ -1,7 +1,6 @@
-//! The questions that this node has asked and that are not answered yet: one at a time to each node, and a pause after a
-//! failure.
+//! Tracks this node's in-flight requests: at most one to each peer, with a backoff after a failure.
 //!
-//! Pure. An answer counts only for a question that still stands, so a late one changes nothing.
+//! Pure. A response is accepted only for a request that is still in flight, so a late one has no effect.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,9 +10,9 @@ use crate::message::Peer;
 #[derive(Debug, Default)]
 pub(crate) struct Calls {
     last: u64,
-    /// By their numbers: who was asked, and until when an answer counts.
+    /// The in-flight requests by id, each with its peer and deadline.
     open: BTreeMap<u64, (Peer, Duration)>,
-    /// Nodes that are left alone until then.
+    /// The peers in backoff, and when it ends.
     pauses: BTreeMap<Peer, Duration>,
 }
 
@@ -23,7 +22,7 @@ impl Calls {
         !is_paused && self.open.values().all(|(asked, _)| *asked != peer)
     }
 
-    /// Whether anybody has still to answer.
+    /// Whether any request is in flight.
     pub(crate) fn is_any_open(&self) -> bool {
         !self.open.is_empty()
     }
@@ -32,25 +31,25 @@ impl Calls {
         self.pauses.get(&peer).is_some_and(|until| now < *until)
     }
 
-    /// The number of a new question.
+    /// Registers a new request and returns its id.
     pub(crate) fn open(&mut self, peer: Peer, until: Duration) -> u64 {
         self.last += 1;
         self.open.insert(self.last, (peer, until));
         self.last
     }
 
-    /// Who was asked, if the question still stands.
+    /// Completes a request. Returns its peer if it was still in flight.
     pub(crate) fn close(&mut self, call: u64) -> Option<Peer> {
         let (peer, _) = self.open.remove(&call)?;
         Some(peer)
     }
 
-    /// The node is not asked again before `until`.
+    /// Sends no request to the peer before `until`.
     pub(crate) fn pause(&mut self, peer: Peer, until: Duration) {
         self.pauses.insert(peer, until);
     }
 
-    /// Gives up the questions that have waited long enough; who did not answer is left alone for `pause`.
+    /// Expires the requests whose deadline has passed, and backs off from their peers for `pause`.
     pub(crate) fn expire(&mut self, now: Duration, pause: Duration) {
         let pauses = &mut self.pauses;
         self.open.retain(|_, (peer, until)| {
@@ -62,7 +61,7 @@ impl Calls {
         pauses.retain(|_, until| *until > now);
     }
 
-    /// The node is somebody else now: no answer counts any more, and everybody may be asked.
+    /// Drops all in-flight requests and backoffs, after a change of role or epoch.
     pub(crate) fn forget(&mut self) {
         self.open.clear();
         self.pauses.clear();

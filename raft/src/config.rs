@@ -1,4 +1,4 @@
-//! The numbers of one node.
+//! The configuration of one node.
 //!
 //! Pure.
 
@@ -6,26 +6,26 @@ use std::time::Duration;
 
 use crate::quorum::Voter;
 
-/// How one node behaves. Names and defaults are Kafka's `controller.quorum.*`.
+/// The settings of one node. Names and defaults follow Kafka's `controller.quorum.*`.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// This node as the others shall know it.
+    /// This node's identity and endpoints, as advertised to the others.
     pub own: Voter,
-    /// An election takes a random time of at least this, and less than twice as long.
+    /// The minimum election timeout. The actual timeout is random, and less than twice this.
     pub election_timeout: Duration,
-    /// A follower that has had no answer from its leader for so long looks for another one.
+    /// A follower that gets no response from its leader for this long looks for a new one.
     pub fetch_timeout: Duration,
-    /// Who is not first in line after a leader that has resigned waits so long at most.
+    /// The maximum backoff before an election, for example for a voter that is not a resigned leader's first successor.
     pub election_backoff_max: Duration,
-    /// A request without an answer for so long is given up.
+    /// A request without a response fails after this time.
     pub request_timeout: Duration,
-    /// Before a node that did not answer is asked again.
+    /// The backoff before a request is sent again to a peer that did not respond.
     pub retry_backoff: Duration,
-    /// How long a leader may keep a fetch for which there is nothing new.
+    /// How long a leader may hold a fetch when it has no new data.
     pub fetch_wait: Duration,
-    /// A leader takes no more bytes ahead of the high watermark.
+    /// A leader rejects appends while it has more than this many uncommitted bytes.
     pub uncommitted_bytes_max: usize,
-    /// A larger snapshot is not taken from a leader.
+    /// The maximum size of a snapshot that is fetched from a leader.
     pub snapshot_bytes_max: usize,
 }
 
@@ -47,7 +47,7 @@ impl Config {
     }
 }
 
-/// Where election timeouts get their randomness. The shell injects it, so that a simulation replays.
+/// The source of randomness for election timeouts. The shell injects it, so that a simulation is reproducible.
 pub trait RandomSource: std::fmt::Debug {
     /// The next number, uniform over all of `u64`.
     fn next_u64(&mut self) -> u64;

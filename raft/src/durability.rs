@@ -1,12 +1,12 @@
-//! Which writes are under way, how far the log is durable, and what waits for the vote to be.
+//! Tracks in-flight writes, the durable end of the log, and the messages that wait for the vote to be durable.
 //!
-//! Pure. Writes become durable in the order they were asked for; that is what makes one number (`done`) enough.
+//! Pure. Writes become durable in the order they were issued, so a single counter (`done`) is enough.
 
 use std::collections::VecDeque;
 
 use crate::output::{Call, Reply};
 
-/// What goes out to another node.
+/// A message to another node.
 #[derive(Debug)]
 pub(crate) enum Outgoing {
     Call(Call),
@@ -15,16 +15,16 @@ pub(crate) enum Outgoing {
 
 #[derive(Debug)]
 pub(crate) struct Durability {
-    /// Number of the last write asked for; 0 before the first.
+    /// Number of the last write issued; 0 before the first.
     issued: u64,
     /// Number of the last durable write.
     done: u64,
-    /// The write that holds the present epoch and vote.
+    /// The write that contains the current epoch and vote.
     vote: u64,
-    /// Writes under way with the end of the log in each, lowered by later truncations.
-    under_way: VecDeque<(u64, i64)>,
+    /// The in-flight writes, each with its log end offset. Later truncations lower these offsets.
+    in_flight: VecDeque<(u64, i64)>,
     log_end: i64,
-    /// Whatever shows an epoch or a vote that is not durable yet.
+    /// Messages that would reveal an epoch or vote that is not durable yet, each with the write that it waits for.
     held: VecDeque<(u64, Outgoing)>,
 }
 
@@ -34,18 +34,18 @@ impl Durability {
             issued: 0,
             done: 0,
             vote: 0,
-            under_way: VecDeque::new(),
+            in_flight: VecDeque::new(),
             log_end,
             held: VecDeque::new(),
         }
     }
 
-    /// The end of the log that no crash can take away.
+    /// The durable log end offset.
     pub(crate) fn log_end(&self) -> i64 {
         self.log_end
     }
 
-    /// No write is under way.
+    /// Whether no write is in flight.
     pub(crate) fn is_idle(&self) -> bool {
         self.done == self.issued
     }
@@ -63,29 +63,29 @@ impl Durability {
         self.issued + 1
     }
 
-    /// A new write; the log will end at `log_end` when it is durable.
+    /// Registers a new write and returns its number. The log ends at `log_end` once it is durable.
     pub(crate) fn issue(&mut self, log_end: i64) -> u64 {
         self.issued += 1;
-        self.under_way.push_back((self.issued, log_end));
+        self.in_flight.push_back((self.issued, log_end));
         self.issued
     }
 
-    /// The next write holds another epoch or vote.
+    /// Records that the next write contains a new epoch or vote.
     pub(crate) fn expect_vote(&mut self) {
         self.vote = self.next();
     }
 
-    /// Everything from `offset` on is gone, also from the writes under way.
+    /// Discards everything from `offset` on, including in the in-flight writes.
     pub(crate) fn truncate(&mut self, offset: i64) {
         self.log_end = self.log_end.min(offset);
-        for (_, end) in &mut self.under_way {
+        for (_, end) in &mut self.in_flight {
             *end = (*end).min(offset);
         }
     }
 
-    /// A write is durable.
+    /// Records that a write is durable.
     pub(crate) fn complete(&mut self, write: u64) {
-        let next = self.under_way.pop_front();
+        let next = self.in_flight.pop_front();
         let (number, end) = next.unwrap_or_default();
         assert_eq!(
             number, write,
@@ -95,12 +95,12 @@ impl Durability {
         self.log_end = end;
     }
 
-    /// Keeps what goes out until the present epoch and vote are durable.
+    /// Holds a message back until the current epoch and vote are durable.
     pub(crate) fn hold(&mut self, outgoing: Outgoing) {
         self.held.push_back((self.vote, outgoing));
     }
 
-    /// Takes out the next that waits no longer.
+    /// Returns the next message whose write is durable.
     pub(crate) fn release(&mut self) -> Option<Outgoing> {
         let done = self.done;
         let next = self.held.pop_front_if(|(write, _)| *write <= done);

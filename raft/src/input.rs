@@ -1,75 +1,76 @@
-//! What may happen to a node.
+//! The inputs of a node's state machine.
 //!
-//! Pure values. `context` is opaque: it comes back with the answer.
+//! Pure values. `context` is opaque to the node, and is returned with the response.
 
 use crate::batch::{Batch, Snapshot};
 use crate::message::{Answer, Request};
 use crate::output::Persisted;
 use crate::quorum::{ReplicaKey, Voter};
 
-/// One thing that happened.
+/// One event for a node to process.
 #[derive(Debug)]
 pub enum Input {
-    /// Time went on. Needed at least at [`Node::next_tick`](crate::Node::next_tick); more often does no harm.
+    /// Time has passed. Required no later than [`Node::next_tick`](crate::Node::next_tick); extra ticks are harmless.
     Tick,
-    /// Another node asks. Answered by [`Output::replies`](crate::Output::replies), perhaps later.
+    /// A request from another node. The response appears in [`Output::replies`](crate::Output::replies), possibly in a
+    /// later step.
     Asked {
-        /// Comes back with the answer.
+        /// Returned with the response.
         context: u64,
-        /// The question.
+        /// The request.
         request: Request,
     },
-    /// Another node has answered a question of this one.
+    /// The response to a request from this node.
     Answered {
-        /// Number of the question.
+        /// The id of the request.
         call: u64,
-        /// The answer.
+        /// The response.
         answer: Answer,
     },
-    /// A question of this node will not be answered.
+    /// A request from this node has failed.
     Failed {
-        /// Its number.
+        /// The id of the request.
         call: u64,
-        /// Nobody listens where it was sent: that process has ended.
+        /// Nothing listens at the peer's address, so its process has exited.
         is_gone: bool,
     },
     /// A write is durable.
     Persisted(Persisted),
-    /// A leader's application writes. The batches begin at [`Status::log_end`](crate::Status::log_end) and are of the
-    /// present epoch. They are done when [`Output::committed`](crate::Output::committed) has them.
+    /// The leader's application appends batches. They must start at [`Status::log_end`](crate::Status::log_end) and
+    /// have the current epoch. They are complete when they appear in [`Output::committed`](crate::Output::committed).
     Append {
-        /// Comes back with a refusal.
+        /// Returned if the append is rejected.
         context: u64,
-        /// All or none.
+        /// Either all are appended or none.
         batches: Vec<Batch>,
     },
-    /// The application has made a snapshot of what was committed up to a point.
+    /// The application has taken a snapshot of the committed log up to a position.
     SnapshotTaken(Snapshot),
-    /// Somebody wants other voters. Answered by [`Output::changes`](crate::Output::changes).
+    /// A request to reconfigure the quorum. The result appears in [`Output::changes`](crate::Output::changes).
     Change {
-        /// Comes back with the answer.
+        /// Returned with the result.
         context: u64,
-        /// How.
+        /// The requested change.
         change: VoterChange,
     },
-    /// Lead no more: somebody else shall.
+    /// Resign as leader, so that another voter takes over.
     Resign,
 }
 
-/// How the quorum changes.
+/// A reconfiguration of the quorum.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum VoterChange {
-    /// One more voter, which has followed the log up to now.
+    /// Adds a voter, which must have caught up with the log.
     Add {
         /// The new voter.
         voter: Voter,
-        /// Answer when the change is written, and not only when it is committed.
+        /// Respond as soon as the change is appended, without waiting for it to be committed.
         is_answered_early: bool,
     },
-    /// One less.
+    /// Removes a voter.
     Remove(ReplicaKey),
-    /// A voter has other endpoints, or works with other versions.
+    /// Updates a voter's endpoints or supported versions.
     Update(Voter),
-    /// Another `kraft.version`.
+    /// Upgrades `kraft.version`.
     Upgrade(i16),
 }

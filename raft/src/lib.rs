@@ -1,43 +1,45 @@
-//! Consensus for the cluster metadata as Apache Kafka speaks it (KRaft): Raft in which followers ask for the log. A pure
-//! state machine without clock, I/O, threads or randomness inside, so its nodes and Kafka's can be voters of one quorum.
+//! Consensus for the cluster metadata, using Apache Kafka's protocol (KRaft, KIP-595): a variant of Raft in which
+//! followers fetch the log. It is a pure state machine with no clock, I/O, threads or randomness of its own. Its nodes
+//! and Kafka's can be voters in the same quorum.
 //!
-//! A [`Node`] is one member. Whatever happens to it goes in by [`Node::step`] as an [`Input`], together with the time; what
-//! is to be done about it comes out as an [`Output`]. The shell around it owns the clock, the disk and the network. It steps
-//! an [`Input::Tick`] at once after the start, and then whenever [`Node::next_tick`] says.
+//! A [`Node`] is one member. Each event goes into [`Node::step`] as an [`Input`], together with the current time, and
+//! the resulting actions come out as an [`Output`]. The shell around the node owns the clock, the disk and the network.
+//! It sends an [`Input::Tick`] right after startup, and then at each [`Node::next_tick`].
 //!
-//! # The one duty
+//! # The shell's contract
 //!
-//! What a node tells others must be durable before. The types see to it: a question or an answer that must wait is not in
-//! the output. The output holds the write, [`Output::persist`]; when it is durable, the shell turns the [`Persist`] into
-//! its receipt with [`Persist::persisted`] and steps the receipt in; only then does the rest come out.
-//! What remains the shell's duty:
+//! State must be durable before a node reveals it to others. The types enforce this: a request or response that has to
+//! wait is not in the output. The output contains the write, [`Output::persist`]. Once that is durable, the shell
+//! converts the [`Persist`] into a receipt with [`Persist::persisted`] and passes it to the node, which only then
+//! releases the messages. The shell must guarantee the rest:
 //!
 //! * writes become durable **in order**, and receipts come back in order (several writes may share one sync);
-//! * a failed write is final: drop the node, recover, start a new one;
-//! * a batch that came out in [`Output::committed`] is applied once, in order, after [`Output::install`];
-//! * a leader's answer to a fetch says only from where on; the shell adds what its log holds there, up to
+//! * a failed write is fatal: drop the node, recover, and start a new one;
+//! * a batch in [`Output::committed`] is applied once, in order, after [`Output::install`];
+//! * a leader's fetch response has only the start offset; the shell adds the records from its log, up to
 //!   [`Status::durable_end`];
-//! * where a write says [`Persist::is_log_replaced`], nothing of the old log may ever be found again.
+//! * if a write has [`Persist::is_log_replaced`], no part of the old log may ever be recovered.
 //!
-//! Every question is answered once, or fails: [`Input::Answered`], [`Input::Failed`]. The node asks again by itself.
+//! Every request completes once, with [`Input::Answered`] or [`Input::Failed`]. The node retries by itself.
 //!
 //! # What must be durable
 //!
-//! All in [`Persist`]: the [`Vote`] with its epoch, a [`Snapshot`], truncations, and [`Batch`]es. The high watermark is
-//! *not* among them. What is found after a crash goes into [`RecoveredState`]; a state that contradicts itself is refused
-//! with a [`RecoveryError`].
+//! Everything in [`Persist`]: the [`Vote`] with its epoch, a [`Snapshot`], truncations, and [`Batch`]es. The high
+//! watermark is *not* persisted. After a crash, the shell passes what it finds as a [`RecoveredState`]; an inconsistent
+//! state is rejected with a [`RecoveryError`].
 //!
-//! # Beside Kafka's voters
+//! # Differences from Kafka's voters
 //!
-//! Votes follow Kafka's rules: a stricter voter would stall elections. What differs:
+//! Voting follows Kafka's rules, because a stricter voter would stall elections. The differences are:
 //!
 //! * a leader counts its own log only as far as it is durable;
-//! * a node that the log removes may lead once more, without a vote of its own, until its removal is committed;
-//! * a follower helps another node to lead as soon as its leader has ended, and not only when its own patience has;
-//! * some answers would end a Kafka process although they are true, and are milder here: nobody is told that it leads, and a
-//!   candidate whose log has the epoch already is refused and not called invalid.
+//! * a voter that is being removed may be elected again, not counting its own vote, until its removal is committed;
+//! * a follower grants pre-votes as soon as its leader's process has exited, without waiting for the fetch timeout;
+//! * some responses would terminate a Kafka process although they are correct, so they are softened: a node is never
+//!   told that it is the leader, and a candidate whose log already has the election's epoch is denied the vote instead of
+//!   getting an invalid-request error.
 //!
-//! The crate's simulation has voters of both makes in one quorum: `simulation/kafka` is a model of Kafka's.
+//! The crate's simulation mixes both implementations in one quorum: `simulation/kafka` is a model of Kafka's.
 
 #![forbid(unsafe_code)]
 

@@ -1,42 +1,42 @@
-//! The shape of the log: where it begins and ends, where each epoch begins, who the quorum is at each point.
+//! The log's metadata: its start and end, the first offset of each epoch, and the quorum at each offset.
 //!
-//! Pure. The records are on the shell's disk; only batches that are not committed yet are kept here too, until they are
-//! handed to the application.
+//! Pure. The records are on the shell's disk. Uncommitted batches are also kept here, until they are handed to the
+//! application.
 
 use std::collections::VecDeque;
 
 use crate::batch::{Batch, Position};
 use crate::quorum::Quorum;
 
-/// What a follower's position is worth to its leader.
+/// The result of comparing a follower's log end with the leader's log.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Match {
-    /// The logs agree up to it.
+    /// The logs match up to the follower's end.
     Agrees,
-    /// They agree at most up to this point.
+    /// They match at most up to this position.
     Diverges(Position),
-    /// What comes next is no longer here.
+    /// The next records are no longer in the log, so the follower needs this snapshot.
     NeedsSnapshot(Position),
 }
 
 #[derive(Debug)]
 pub(crate) struct Log {
-    /// The first point that is there.
+    /// The log start.
     start: Position,
-    /// The newest snapshot, at or behind the start.
+    /// The latest snapshot, at or after the start.
     snapshot: Position,
     end: i64,
-    /// Each epoch with its first offset. The first one is that of `start`, wherever it really began.
+    /// Each epoch with its first offset. The first entry is the epoch of `start`, regardless of where that epoch began.
     epochs: Vec<(i32, i64)>,
-    /// The quorum from each offset on; the first one is that of everything before the second.
+    /// Each quorum with the offset at which it takes effect. The first entry covers everything before the second.
     quorums: Vec<(i64, Quorum)>,
-    /// From the first batch on that was not handed out.
+    /// The batches that have not been handed to the application yet.
     tail: VecDeque<Batch>,
     tail_bytes: usize,
 }
 
 impl Log {
-    /// A log without batches.
+    /// Creates an empty log.
     pub(crate) fn new(start: Position, snapshot: Position, quorum: Quorum) -> Self {
         Self {
             start,
@@ -71,7 +71,7 @@ impl Log {
         quorum
     }
 
-    /// Where the quorum in force was written; `None` when the log does not say it.
+    /// The offset at which the current quorum was written; `None` if it is not in the log.
     pub(crate) fn quorum_offset(&self) -> Option<i64> {
         let last = self.quorums.last().map(|(offset, _)| *offset);
         last.filter(|offset| *offset >= 0)
@@ -84,7 +84,7 @@ impl Log {
         self.quorums[in_force..].iter().map(|(_, quorum)| quorum)
     }
 
-    /// The largest epoch that is not above the given one, with its end.
+    /// The largest epoch that is not above the given one, with its end offset.
     pub(crate) fn end_of_epoch(&self, epoch: i32) -> Position {
         let behind = self.epochs.partition_point(|(known, _)| *known <= epoch);
         match behind.checked_sub(1) {
@@ -149,7 +149,7 @@ impl Log {
         self.quorums.push((batch.base_offset, quorum));
     }
 
-    /// Removes everything from `offset` on, which is a point between two batches.
+    /// Removes everything from `offset` on, which must be a batch boundary.
     pub(crate) fn truncate(&mut self, offset: i64) {
         self.end = offset;
         let first = self.epochs[0];
@@ -163,12 +163,12 @@ impl Log {
         }
     }
 
-    /// Bytes of what is not handed out.
+    /// The size of the batches that have not been handed to the application.
     pub(crate) fn tail_bytes(&self) -> usize {
         self.tail_bytes
     }
 
-    /// Takes out what the application may apply: whole batches up to `offset`.
+    /// Moves the whole batches before `offset` to `out`, for the application to apply.
     pub(crate) fn hand_out(&mut self, offset: i64, out: &mut Vec<Batch>) {
         while let Some(batch) = self.tail.pop_front_if(|batch| batch.next_offset <= offset) {
             self.tail_bytes -= batch.bytes.len();
@@ -176,7 +176,7 @@ impl Log {
         }
     }
 
-    /// There is a newer snapshot. What the one before it covers may go; the point up to which it may.
+    /// Records a new snapshot. The log that the previous snapshot covers may now be deleted. Returns the new log start.
     pub(crate) fn note_snapshot(&mut self, end: Position) -> Position {
         let before = std::mem::replace(&mut self.snapshot, end);
         if before.offset > self.start.offset {

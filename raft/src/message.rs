@@ -1,7 +1,7 @@
-//! What nodes ask each other, and what they answer: Kafka's `Vote`, `BeginQuorumEpoch`, `EndQuorumEpoch`, `Fetch` and
-//! `FetchSnapshot` without their wire form.
+//! The requests and responses between nodes: Kafka's `Vote`, `BeginQuorumEpoch`, `EndQuorumEpoch`, `Fetch` and
+//! `FetchSnapshot`, without their wire format.
 //!
-//! Pure values. Each request gets one answer, or none.
+//! Pure values. Each request gets at most one response.
 
 use std::time::Duration;
 
@@ -10,56 +10,56 @@ use bytes::Bytes;
 use crate::batch::{Batch, Position};
 use crate::quorum::ReplicaKey;
 
-/// Who is asked.
+/// The destination of a request.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Peer {
     /// The node with this id.
     Node(i32),
-    /// Any other controller; each time another one. Somebody who knows the leader.
+    /// Any other controller, a different one each time. Used to discover the leader.
     Anyone,
 }
 
-/// One question.
+/// A request to another node.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Request {
-    /// A node wants to lead.
+    /// A candidate requests a vote or a pre-vote.
     Vote(VoteRequest),
-    /// A leader says that it leads.
+    /// A leader announces its epoch.
     BeginEpoch {
         /// Its epoch.
         epoch: i32,
         /// The leader.
         leader: i32,
-        /// Whom it means to speak to, where it knows the directory.
+        /// The intended recipient, if the leader knows its directory id.
         voter: Option<ReplicaKey>,
     },
-    /// A leader leads no more.
+    /// A leader resigns.
     EndEpoch {
         /// Its epoch.
         epoch: i32,
         /// The former leader.
         leader: i32,
-        /// Who should follow it, the best first.
+        /// The preferred successors, best first.
         successors: Vec<ReplicaKey>,
     },
-    /// A node wants what comes next in the log.
+    /// A replica fetches the next records.
     Fetch(FetchRequest),
-    /// A node wants a part of a snapshot.
+    /// A replica fetches a part of a snapshot.
     FetchSnapshot {
-        /// Who asks.
+        /// The sender.
         replica: ReplicaKey,
-        /// The epoch it is in.
+        /// The sender's epoch.
         epoch: i32,
-        /// Which snapshot.
+        /// The snapshot's id.
         snapshot: Position,
-        /// From which byte on.
+        /// The byte position to read from.
         position: usize,
     },
 }
 
 impl Request {
-    /// The node that asks.
-    pub(crate) fn asker(&self) -> i32 {
+    /// The id of the sender.
+    pub(crate) fn sender(&self) -> i32 {
         match self {
             Self::Vote(request) => request.candidate.id,
             Self::BeginEpoch { leader, .. } | Self::EndEpoch { leader, .. } => *leader,
@@ -72,72 +72,73 @@ impl Request {
 /// See [`Request::Vote`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct VoteRequest {
-    /// The epoch that is to be led; with `pre_vote` the present one.
+    /// The epoch of the election; for a pre-vote, the sender's current epoch.
     pub epoch: i32,
-    /// Who asks.
+    /// The sender.
     pub candidate: ReplicaKey,
-    /// Who is meant to answer, where the candidate knows the directory.
+    /// The intended recipient, if the candidate knows its directory id.
     pub voter: Option<ReplicaKey>,
     /// The end of the candidate's log.
     pub log_end: Position,
-    /// Only whether the vote would be granted.
+    /// Whether this is a pre-vote, which only asks if the vote would be granted.
     pub pre_vote: bool,
 }
 
-/// See [`Request::Fetch`]. Everything before `log_end` is durable where it comes from.
+/// See [`Request::Fetch`]. Everything before `log_end` is durable on the sender.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct FetchRequest {
-    /// Who asks; a negative id is counted nowhere.
+    /// The sender. The leader does not track replicas with a negative id.
     pub replica: ReplicaKey,
-    /// The epoch it is in.
+    /// The sender's epoch.
     pub epoch: i32,
     /// The end of its log.
     pub log_end: Position,
     /// The high watermark it knows, or -1.
     pub high_watermark: i64,
-    /// How long the answer may take when there is nothing new.
+    /// How long the leader may hold the request when it has no new data.
     pub wait: Duration,
 }
 
-/// One answer.
+/// The response to a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Answer {
-    /// The epoch of who answers.
+    /// The responder's epoch.
     pub epoch: i32,
     /// Its leader, if known.
     pub leader: Option<i32>,
-    /// What was asked for.
+    /// The result of the request.
     pub outcome: Outcome,
 }
 
-/// The part of an answer that depends on the question.
+/// The part of a response that depends on the request type.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Outcome {
-    /// Nothing was done.
+    /// The request was rejected.
     Refused(Refusal),
-    /// To [`Request::Vote`].
+    /// Responds to [`Request::Vote`].
     Vote {
-        /// Whether the node votes, or would vote, for who asked.
+        /// Whether the vote or pre-vote is granted.
         granted: bool,
     },
-    /// To [`Request::BeginEpoch`] and [`Request::EndEpoch`].
+    /// Acknowledges [`Request::BeginEpoch`] or [`Request::EndEpoch`].
     Heard,
-    /// To [`Request::Fetch`].
+    /// Responds to [`Request::Fetch`].
     Records {
-        /// The leader's, or -1.
+        /// The leader's high watermark, or -1.
         high_watermark: i64,
-        /// Where the records begin. A leader says only this; its shell adds what the log holds from there on.
+        /// The offset of the first record. The leader's node sets only this; its shell adds the batches from the log.
         from: i64,
-        /// What comes next, perhaps nothing.
+        /// The next batches, possibly none.
         batches: Vec<Batch>,
     },
-    /// To [`Request::Fetch`]: the log of who asked is another one behind this point.
+    /// Responds to [`Request::Fetch`]: the sender's log diverges after this position.
     Diverging(Position),
-    /// To [`Request::Fetch`]: what comes next is only to be had in this snapshot.
+    /// Responds to [`Request::Fetch`]: the next records are only available in this snapshot.
     Snapshot(Position),
-    /// To [`Request::FetchSnapshot`]. A leader names the snapshot and the position; its shell adds the rest.
+    /// Responds to [`Request::FetchSnapshot`]. The leader's node sets the snapshot and the position; its shell adds the
+    /// rest.
     SnapshotPart {
-        /// Which snapshot.
+        /// The snapshot's id.
         snapshot: Position,
         /// Where the bytes begin.
         position: usize,
@@ -158,21 +159,21 @@ impl Outcome {
     }
 }
 
-/// Why a question was not answered.
+/// Why a request was rejected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Refusal {
-    /// The epoch of who asked is over.
+    /// The sender's epoch is older than the receiver's.
     FencedEpoch,
-    /// The epoch of who asked has not begun here.
+    /// The sender's epoch is newer than the receiver's.
     UnknownEpoch,
-    /// Only a leader answers this.
+    /// Only the leader handles this request.
     NotLeader,
-    /// The question makes no sense.
+    /// The request is invalid.
     Invalid,
-    /// Another replica was meant.
+    /// The request was intended for another replica.
     OtherVoter,
-    /// The leader has this snapshot no more.
+    /// The leader no longer has this snapshot.
     SnapshotNotFound,
-    /// The node cannot answer now, or with something unknown.
+    /// The node cannot respond now, or it responded with an unknown error.
     Unavailable,
 }

@@ -1,6 +1,7 @@
-//! One member of the quorum: takes what happens, and says what is to be done about it.
+//! The state machine of one quorum member: it takes an input and returns the resulting actions.
 //!
-//! Pure. Here are the rules that every role shares: what an epoch or a leader that others name means for this node.
+//! Pure. This module has the rules that all roles share: how a node reacts to the epoch and leader in another node's
+//! message.
 
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ use crate::role::unattached::Unattached;
 use crate::role::{Next, Role, voting};
 use crate::status::Status;
 
-/// One member of the quorum, or a node that may become one.
+/// A voter, or an observer that may become one.
 #[derive(Debug)]
 pub struct Node {
     replica: Replica,
@@ -28,10 +29,11 @@ pub struct Node {
 }
 
 impl Node {
-    /// A node that goes on from what its disk holds. It knows no leader, and never leads an epoch that it has led before.
+    /// Creates a node from its recovered state. It starts without a leader, and never leads an epoch that it has led
+    /// before.
     ///
     /// # Errors
-    /// What was found contradicts itself.
+    /// The recovered state is inconsistent.
     pub fn new(
         config: Config,
         recovered: RecoveredState,
@@ -50,7 +52,7 @@ impl Node {
         Ok(Self { replica, role })
     }
 
-    /// Takes one thing that happened at `now`, which never falls.
+    /// Processes one input at time `now`, which must not decrease.
     pub fn step(&mut self, now: Duration, input: Input) -> Output {
         let before = self.standing();
         let replica = &mut self.replica;
@@ -130,7 +132,7 @@ impl Node {
         }
     }
 
-    /// Everything there is to know.
+    /// The node's full state, for monitoring and `DescribeQuorum`.
     #[must_use]
     pub fn status(&self) -> Status {
         Status::of(&self.replica, &self.role)
@@ -138,7 +140,7 @@ impl Node {
 
     // Roles
 
-    /// Does what is due now, through as many roles as it takes.
+    /// Runs whatever is due, following role transitions until the role is stable.
     fn poll(&mut self) {
         loop {
             let replica = &mut self.replica;
@@ -189,7 +191,7 @@ impl Node {
         replica.calls.forget();
     }
 
-    /// Another node is in this epoch, and names this leader of it.
+    /// Processes the epoch and leader that another node reports.
     fn meet(&mut self, epoch: i32, leader: Option<i32>) -> Result<(), Fault> {
         let (own, before) = (self.replica.key().id, self.replica.leader);
         if epoch == self.replica.epoch()
@@ -202,7 +204,7 @@ impl Node {
                 other,
             });
         }
-        // others may still follow what this node was before its last start
+        // other nodes may still name this node as leader from before its restart
         let leader = leader.filter(|leader| *leader != own);
         if epoch > self.replica.epoch() {
             self.enter(epoch);
@@ -217,7 +219,7 @@ impl Node {
         Ok(())
     }
 
-    /// Enters a later epoch. Who waited for an election goes on waiting.
+    /// Moves to a higher epoch. A running election timer is not reset.
     fn enter(&mut self, epoch: i32) {
         if let Role::Leader(leader) = &mut self.role {
             leader.step_down(&mut self.replica);
@@ -230,23 +232,23 @@ impl Node {
         replica.calls.forget();
     }
 
-    // Questions of others
+    // Inbound requests
 
     fn on_request(&mut self, context: u64, request: Request) {
-        let asker = request.asker();
+        let sender = request.sender();
         let outcome = match request {
             Request::Vote(request) => self.on_vote(&request),
             Request::BeginEpoch {
                 epoch,
                 leader,
                 voter,
-            } => self.on_leaders_word(epoch, leader, voter),
+            } => self.on_leader_announcement(epoch, leader, voter),
             Request::EndEpoch {
                 epoch,
                 leader,
                 successors,
             } => {
-                let heard = self.on_leaders_word(epoch, leader, None);
+                let heard = self.on_leader_announcement(epoch, leader, None);
                 if let Role::Follower(follower) = &mut self.role
                     && follower.leader == leader
                     && heard.is_ok()
@@ -286,8 +288,9 @@ impl Node {
             }),
         };
         let outcome = outcome.unwrap_or_else(Outcome::Refused);
-        // Who asks knows whether it leads. A Kafka node that led and lost its disk ends when it is told that it does.
-        let leader = self.replica.leader.filter(|leader| *leader != asker);
+        // Never name the sender as leader: it knows whether it leads. A Kafka node that led and then lost its disk
+        // terminates when it is told that it is the leader.
+        let leader = self.replica.leader.filter(|leader| *leader != sender);
         self.replica.reply_naming(leader, context, outcome);
     }
 
@@ -308,7 +311,7 @@ impl Node {
         if request.epoch > self.replica.epoch() {
             self.enter(request.epoch);
         }
-        self.check_meant(request.voter)?;
+        self.check_recipient(request.voter)?;
         let granted = voting::grants(&self.replica, &self.role, request);
         if granted && !request.pre_vote && self.replica.voted().is_none() {
             self.replica.vote_for(request.candidate);
@@ -319,8 +322,8 @@ impl Node {
         Ok(Outcome::Vote { granted })
     }
 
-    /// A leader speaks, or one that was.
-    fn on_leaders_word(
+    /// Handles `BeginQuorumEpoch`, and the part of `EndQuorumEpoch` that is the same.
+    fn on_leader_announcement(
         &mut self,
         epoch: i32,
         leader: i32,
@@ -336,17 +339,17 @@ impl Node {
             self.replica.output.fault = Some(fault);
             return Err(Refusal::Unavailable);
         }
-        self.check_meant(voter)?;
+        self.check_recipient(voter)?;
         Ok(Outcome::Heard)
     }
 
-    /// Somebody may look for the node that had this id before its disk was lost.
-    fn check_meant(&self, voter: Option<ReplicaKey>) -> Result<(), Refusal> {
+    /// Rejects a request intended for the replica that had this node id before its disk was lost.
+    fn check_recipient(&self, voter: Option<ReplicaKey>) -> Result<(), Refusal> {
         let is_meant = voter.is_none_or(|voter| voter.means(self.replica.key()));
         is_meant.then_some(()).ok_or(Refusal::OtherVoter)
     }
 
-    // Answers of others
+    // Responses to this node's requests
 
     fn on_answer(&mut self, peer: Peer, answer: Answer) -> Result<(), Fault> {
         let Answer {
@@ -362,7 +365,7 @@ impl Node {
             self.replica.pause(peer);
         }
         if epoch < self.replica.epoch() || refusal == Some(Refusal::UnknownEpoch) {
-            return Ok(()); // it will hear of this epoch
+            return Ok(()); // the peer will learn of this epoch
         }
         let is_news = epoch > self.replica.epoch() || self.replica.leader.is_none();
         let before = self.replica.epoch();

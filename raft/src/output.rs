@@ -1,7 +1,7 @@
-//! What a step asks of the shell.
+//! The actions that a step requires of the shell.
 //!
-//! Pure values. The one ordering duty is kept by types: what must wait for a write is not in the [`Output`] at all.
-//! The node keeps it until it gets the [`Persisted`] receipt, and only a [`Persist`] makes one.
+//! Pure values. The types enforce the ordering rule: anything that must wait for a write is not in the [`Output`] at
+//! all. The node holds it until it gets the [`Persisted`] receipt, which only a [`Persist`] can produce.
 
 use thiserror::Error;
 
@@ -9,73 +9,73 @@ use crate::batch::{Batch, Snapshot};
 use crate::message::{Answer, Peer, Request};
 use crate::quorum::ReplicaKey;
 
-/// What one step asks for. The parts are independent: a shell may do them in any order or at the same time,
-/// but `install` comes before `committed`, and a later output's parts after an earlier one's.
+/// The actions of one step. They are independent, and a shell may perform them in any order or concurrently, with two
+/// exceptions: `install` comes before `committed`, and a later output's parts come after an earlier one's.
 #[derive(Debug, Default)]
 #[must_use = "a step asks for work"]
 pub struct Output {
-    /// Make this durable, then step with [`Persist::persisted`]. Writes go in the order they came.
+    /// Make this durable, then step with [`Persist::persisted`]. Writes must be performed in order.
     pub persist: Option<Persist>,
-    /// Ask these.
+    /// Requests to send.
     pub calls: Vec<Call>,
-    /// Answer these.
+    /// Responses to send.
     pub replies: Vec<Reply>,
     /// Replace the application's state by this snapshot, which is durable.
     pub install: Option<Snapshot>,
     /// Apply these: committed, durable here, each exactly once and in order.
     pub committed: Vec<Batch>,
-    /// What became of changes of the quorum.
+    /// The results of voter changes.
     pub changes: Vec<Changed>,
-    /// An append that was not taken, by its context.
+    /// The context of an append that was rejected.
     pub refused: Option<u64>,
-    /// The node's role, epoch or leader changed; this is how it is now.
+    /// The new role, epoch and leader, if any of them changed.
     pub standing: Option<Standing>,
-    /// Another node said what cannot be. Nothing was believed of it.
+    /// A protocol violation by another node. Its message was ignored.
     pub fault: Option<Fault>,
 }
 
-/// A question to another node.
+/// A request to another node.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Call {
-    /// Its number, which comes back with the answer.
+    /// The request id, which must be passed back with the response.
     pub call: u64,
-    /// Who is asked.
+    /// The destination.
     pub to: Peer,
-    /// The question.
+    /// The request.
     pub request: Request,
 }
 
-/// An answer to another node.
+/// A response to another node.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Reply {
-    /// The question's context.
+    /// The context of the request.
     pub context: u64,
-    /// The answer.
+    /// The response.
     pub answer: Answer,
 }
 
-/// What became of a [`VoterChange`](crate::VoterChange).
+/// The result of a [`VoterChange`](crate::VoterChange).
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Changed {
     /// The change's context.
     pub context: u64,
-    /// Whether it was made.
+    /// Whether the change succeeded.
     pub result: Result<(), ChangeError>,
 }
 
 /// Why the quorum was not changed.
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 pub enum ChangeError {
-    /// Ask the leader.
+    /// This node is not the leader.
     #[error("not the leader")]
     NotLeader,
-    /// One change at a time.
+    /// Another change is in progress.
     #[error("another change is under way")]
     Pending,
     /// Nothing of this epoch is committed yet.
     #[error("the leader has committed nothing of its epoch yet")]
     NotReady,
-    /// The voters stand in the configuration.
+    /// At this `kraft.version` the voters are static and come from the configuration.
     #[error("kraft.version {0} does not know it")]
     Version(i16),
     /// There is a voter with this id.
@@ -84,25 +84,26 @@ pub enum ChangeError {
     /// No such voter.
     #[error("voter {} is not there", .0.id)]
     NotFound(ReplicaKey),
-    /// Without its last voter a quorum cannot decide any more.
+    /// A quorum without voters could not make progress.
     #[error("it is the last voter")]
     LastVoter,
-    /// The node does not work with the version in force, or some voter does not with the wanted one.
+    /// The node does not support the current version, or a voter does not support the requested one.
     #[error("node {0} does not work with that kraft.version")]
     Unsupported(i32),
-    /// The node has not followed the log up to now.
+    /// The node has not caught up with the log.
     #[error("node {} is not caught up", .0.id)]
     Behind(ReplicaKey),
-    /// It was not committed in time. It may still be.
+    /// The change was not committed in time. It may still be committed later.
     #[error("it was not committed in time")]
     TimedOut,
-    /// A version is never taken back.
+    /// `kraft.version` cannot be downgraded.
     #[error("kraft.version never falls")]
     Downgrade,
 }
 
-/// One durable write. After a crash any *prefix* of its parts, in this order, may be found: the epoch with the vote,
-/// the snapshot, the truncation, the batches (a prefix of them), the compaction. One sequential write gives that.
+/// One durable write. After a crash, any *prefix* of its parts may be found, in this order: the epoch with the vote,
+/// the snapshot, the truncation, the batches (a prefix of them), the compaction. A single sequential write guarantees
+/// that.
 #[derive(Debug, Default)]
 #[must_use = "nothing that waits for this write goes out before its receipt comes back"]
 pub struct Persist {
@@ -115,12 +116,12 @@ pub struct Persist {
     pub(crate) compact_to: Option<i64>,
 }
 
-/// What a node must never forget.
+/// The persistent election state of a node.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Vote {
-    /// The epoch it is in.
+    /// The current epoch.
     pub epoch: i32,
-    /// For whom it voted in this epoch.
+    /// The candidate that it voted for in this epoch.
     pub voted: Option<ReplicaKey>,
 }
 
@@ -131,33 +132,33 @@ impl Persist {
         self.vote
     }
 
-    /// A new snapshot. The ones before the last but one are not needed any more.
+    /// A new snapshot. Only the latest two are still needed.
     #[must_use]
     pub fn snapshot(&self) -> Option<&Snapshot> {
         self.snapshot.as_ref()
     }
 
-    /// The log ends here now.
+    /// The offset to which the log is truncated.
     #[must_use]
     pub fn truncate_to(&self) -> Option<i64> {
         self.truncate_to
     }
 
-    /// Nothing at all is left of the log, wherever it began and ended: it begins anew at [`truncate_to`](Self::truncate_to),
-    /// behind the newest snapshot. What it holds before that point may be another history, which the next start could not
-    /// tell from this one.
+    /// Whether the whole log is discarded, regardless of its offsets. It restarts at
+    /// [`truncate_to`](Self::truncate_to), after the latest snapshot. Its records before that offset may belong to a
+    /// diverged history, which recovery could not tell from this one.
     #[must_use]
     pub fn is_log_replaced(&self) -> bool {
         self.is_log_replaced
     }
 
-    /// Append these, behind what is left.
+    /// The batches to append, after any truncation.
     #[must_use]
     pub fn batches(&self) -> &[Batch] {
         &self.batches
     }
 
-    /// What lies before this offset may be deleted whenever it suits; a durable snapshot covers it.
+    /// The log before this offset may be deleted at any time, because a durable snapshot covers it.
     #[must_use]
     pub fn compact_to(&self) -> Option<i64> {
         self.compact_to
@@ -171,33 +172,33 @@ impl Persist {
             && self.batches.is_empty()
     }
 
-    /// The receipt: call this only when the write is durable. A failed write is final: drop the node.
+    /// Returns the receipt. Call this only when the write is durable. A failed write is fatal: drop the node.
     pub fn persisted(self) -> Persisted {
         Persisted { write: self.write }
     }
 }
 
-/// The receipt of a durable write, to be stepped in. It cannot be made, copied or kept apart from its write.
+/// The receipt for a durable write, to be passed to the node. It cannot be copied, or created without its write.
 #[derive(Debug)]
 #[must_use = "the node waits for it"]
 pub struct Persisted {
     pub(crate) write: u64,
 }
 
-/// What a node is.
+/// The role of a node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum RoleKind {
     /// It knows no leader.
     Unattached,
-    /// It asks whether it could win an election.
+    /// It requests pre-votes.
     Prospective,
-    /// It asks for votes.
+    /// It requests votes.
     Candidate,
-    /// It takes what its leader has.
+    /// It fetches from the leader.
     Follower,
-    /// It leads.
+    /// It is the leader of its epoch.
     Leader,
-    /// It led, and waits for another leader.
+    /// It has resigned as leader, and waits for a new one.
     Resigned,
 }
 
@@ -212,42 +213,42 @@ pub struct Standing {
     pub leader: Option<i32>,
 }
 
-/// What cannot be, said by another node.
+/// A protocol violation by another node.
 #[derive(Clone, Copy, Debug, Eq, Error, PartialEq)]
 pub enum Fault {
-    /// An epoch has one leader.
+    /// Two leaders were reported for one epoch.
     #[error("node {other} is named as leader of epoch {epoch}, which {leader} leads")]
     TwoLeaders {
         /// The epoch.
         epoch: i32,
-        /// Its leader.
+        /// The known leader.
         leader: i32,
-        /// The other.
+        /// The other node that was reported as leader.
         other: i32,
     },
-    /// A leader has everything that was committed.
+    /// The leader lacks committed records, which violates leader completeness.
     #[error("the leader's log ends at {offset}, and {committed} is committed")]
     Denied {
-        /// Where its log ends, or differs.
+        /// The offset at which its log ends or diverges.
         offset: i64,
         /// The high watermark here.
         committed: i64,
     },
-    /// Batches follow each other.
-    #[error("a batch of epoch {epoch} at offset {offset} cannot be next")]
+    /// A batch does not continue the log.
+    #[error("a batch of epoch {epoch} at offset {offset} does not continue the log")]
     Batch {
         /// Its first offset.
         offset: i64,
         /// Its epoch.
         epoch: i32,
     },
-    /// Another part of a snapshot than the one that was asked for, too many bytes, or no snapshot at all.
-    #[error("this is not the snapshot that was asked for")]
+    /// A snapshot part is not the requested one or is too large, or the bytes are not a snapshot.
+    #[error("the snapshot data is invalid or was not requested")]
     Snapshot,
-    /// A negative number where there can be none.
-    #[error("an impossible number")]
+    /// An epoch, offset or node id is out of range.
+    #[error("an epoch, offset or node id is out of range")]
     Number,
-    /// The question made sense, and is called invalid.
-    #[error("node finds a question invalid")]
+    /// The peer rejected a valid request as invalid.
+    #[error("the peer rejected a request as invalid")]
     Refused,
 }

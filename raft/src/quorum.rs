@@ -1,12 +1,12 @@
-//! Who votes, how each voter is reached, and what a majority is.
+//! The voter set: its members, their endpoints, and majorities.
 //!
-//! Pure. The voters stand in the log (Kafka's `VotersRecord`) from `kraft.version` 1 on; before, in every node's
-//! configuration, where no directory is known and the id alone decides.
+//! Pure. From `kraft.version` 1 on, the voters are stored in the log (Kafka's `VotersRecord`). At version 0 they come
+//! from each node's configuration, which has no directory ids, so the node id alone identifies a voter.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The directory that holds a node's log: a node that lost it is another replica.
+/// The id of the directory that holds a node's log. A node that has lost its directory is a different replica.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct DirectoryId(pub u128);
 
@@ -15,7 +15,7 @@ impl DirectoryId {
     pub const NONE: Self = Self(0);
 }
 
-/// One log of one node.
+/// Identifies a replica by node id and directory id.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct ReplicaKey {
     /// `node.id`.
@@ -25,7 +25,7 @@ pub struct ReplicaKey {
 }
 
 impl ReplicaKey {
-    /// Whether this names that replica: where no directory is known the id alone decides.
+    /// Whether this key matches `key`. If this key has no directory id, only the node ids are compared.
     pub(crate) fn means(self, key: Self) -> bool {
         self.id == key.id
             && (self.directory == DirectoryId::NONE || self.directory == key.directory)
@@ -46,11 +46,11 @@ pub struct Endpoint {
 /// A voter as the quorum knows it.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Voter {
-    /// Who it is.
+    /// Its node id and directory id.
     pub key: ReplicaKey,
-    /// Where it is reached.
+    /// Its listeners.
     pub endpoints: Vec<Endpoint>,
-    /// The least and the greatest `kraft.version` that it can work with.
+    /// The minimum and maximum `kraft.version` that it supports.
     pub kraft_versions: (i16, i16),
 }
 
@@ -60,7 +60,7 @@ pub struct VoterSet {
     voters: BTreeMap<i32, Voter>,
 }
 
-/// How an election stands.
+/// The state of an election.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Tally {
     Pending,
@@ -69,7 +69,7 @@ pub(crate) enum Tally {
 }
 
 impl VoterSet {
-    /// All voters; of two with one id the later counts.
+    /// Creates a voter set. If an id occurs twice, the later voter wins.
     pub fn new(voters: impl IntoIterator<Item = Voter>) -> Self {
         Self {
             voters: voters
@@ -95,31 +95,31 @@ impl VoterSet {
         self.voters.get(&id)
     }
 
-    /// How many there are.
+    /// The number of voters.
     #[must_use]
     pub fn len(&self) -> usize {
         self.voters.len()
     }
 
-    /// Whether nobody votes.
+    /// Whether there are no voters.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.voters.is_empty()
     }
 
-    /// Whether the replica's vote counts.
+    /// Whether the replica is a voter.
     #[must_use]
     pub fn has(&self, key: ReplicaKey) -> bool {
         self.get(key.id).is_some_and(|voter| voter.is(key))
     }
 
-    /// Whether `key` decides alone.
+    /// Whether `key` is the only voter.
     #[must_use]
     pub fn is_only(&self, key: ReplicaKey) -> bool {
         self.len() == 1 && self.has(key)
     }
 
-    /// These voters and one more, or with another form of one that is there.
+    /// Returns a copy with `voter` added, replacing any voter with the same id.
     #[must_use]
     pub fn with(&self, voter: Voter) -> Self {
         let mut voters = self.voters.clone();
@@ -127,7 +127,7 @@ impl VoterSet {
         Self { voters }
     }
 
-    /// These voters but one.
+    /// Returns a copy without this voter.
     #[must_use]
     pub fn without(&self, id: i32) -> Self {
         let mut voters = self.voters.clone();
@@ -146,7 +146,7 @@ impl VoterSet {
         offsets.get(self.majority() - 1).copied()
     }
 
-    /// How an election stands; `vote` gives a voter's answer, if it came. Without voters nobody wins.
+    /// Counts the votes. `vote` returns a voter's response, if there is one. An empty voter set elects no leader.
     pub(crate) fn tally(&self, vote: impl Fn(i32) -> Option<bool>) -> Tally {
         let count = |wanted: bool| self.ids().filter(|id| vote(*id) == Some(wanted)).count();
         if count(true) >= self.majority() {
@@ -167,10 +167,10 @@ impl Voter {
     }
 }
 
-/// The voters and the rules they follow, as the log has them at some offset.
+/// The voter set and `kraft.version` at some offset of the log.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Quorum {
-    /// 0: the voters stand in the configuration. 1: in the log, where they can be changed.
+    /// 0: static voters from the configuration. 1: dynamic voters, stored in the log.
     pub kraft_version: i16,
     /// The voters.
     pub voters: Arc<VoterSet>,

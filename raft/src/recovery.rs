@@ -1,7 +1,7 @@
-//! What must be found on disk after a crash, and what makes a node refuse to start.
+//! Recovery after a crash: the state that a node needs from disk, and the inconsistencies that keep it from starting.
 //!
-//! Pure. The bytes on disk are the shell's; it must have cut a torn tail and refused corruption before it.
-//! Whatever contradicts itself here is refused: a node that guesses may vote twice or lose a committed record.
+//! Pure. The shell owns the files, and must already have truncated a torn tail and rejected any corruption before it.
+//! An inconsistent state is rejected here, because a node that guesses may vote twice or lose a committed record.
 
 use thiserror::Error;
 
@@ -17,33 +17,33 @@ pub struct RecoveredState {
     pub vote: Vote,
     /// The newest snapshot.
     pub snapshot: Position,
-    /// The quorum that the newest snapshot names; without a snapshot, or where it names none, the one that the node was
-    /// formatted or configured with, which is empty for a node that is to join others.
+    /// The quorum in the latest snapshot. If there is no snapshot, or it has no quorum, this is the one that the node
+    /// was formatted or configured with, which is empty for a node that will join an existing quorum.
     pub quorum: Quorum,
-    /// Where the log begins, which is not behind the snapshot.
+    /// The log start, which is not after the snapshot.
     pub log_start: Position,
-    /// The batches without gaps. Those before the snapshot are there for slow followers only.
+    /// The batches, without gaps. Those before the snapshot are kept only for lagging followers.
     pub batches: Vec<Batch>,
 }
 
 /// Why a node does not start.
 #[derive(Clone, Copy, Debug, Eq, Error, PartialEq)]
 pub enum RecoveryError {
-    /// A batch is missing, or of an epoch before the last one's.
+    /// A batch is missing, or its epoch is lower than that of the previous batch.
     #[error(
-        "the log goes on at offset {found} in epoch {epoch}, and offset {expected} in epoch {before} is due"
+        "the log has a gap: found offset {found} in epoch {epoch}, expected offset {expected} in epoch {before} or later"
     )]
     Gap {
         /// The missing offset.
         expected: i64,
         /// The epoch of the batch before.
         before: i32,
-        /// The batch in its place.
+        /// The offset of the batch that was found instead.
         found: i64,
         /// That batch's epoch.
         epoch: i32,
     },
-    /// The log is of a later epoch than the vote: a vote may be forgotten.
+    /// The log has a higher epoch than the vote, so a vote may have been lost.
     #[error(
         "the vote of epoch {epoch} is older than epoch {log_epoch} of the log: a vote may be lost"
     )]
@@ -55,8 +55,8 @@ pub enum RecoveryError {
     },
 }
 
-/// Builds the log from what was found. A log that ends before the snapshot does, or differs from it there, is left over
-/// from a crash: nothing of it counts, and the flag says that it must be removed.
+/// Builds the log from the recovered state. A log that ends before the snapshot, or diverges from it there, is left
+/// over from a crash. It is ignored, and the returned flag says that it must be removed.
 pub(crate) fn recover_log(state: RecoveredState) -> Result<(Log, bool), RecoveryError> {
     let RecoveredState {
         vote,
@@ -78,7 +78,7 @@ pub(crate) fn recover_log(state: RecoveredState) -> Result<(Log, bool), Recovery
             });
         }
         if batch.next_offset <= snapshot.offset {
-            // the snapshot names the quorum of its end
+            // the snapshot already has the quorum as of its end
             (batch.kraft_version, batch.voters) = (None, None);
         }
         meets_snapshot |= batch.end() == snapshot;

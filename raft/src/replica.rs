@@ -1,6 +1,6 @@
-//! What every role has: the log, the epoch and the vote, the clock, and what this step asks of the shell.
+//! The state that all roles share: the log, the epoch and the vote, the clock, and the output of the current step.
 //!
-//! Pure. Whatever is to be written is collected here and leaves as one write at the end of the step.
+//! Pure. All changes to persistent state are collected here, and issued as one write at the end of the step.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ pub(crate) struct Replica {
     records: Box<dyn ControlRecords>,
     pub(crate) now: Duration,
     vote: Vote,
-    /// Who leads this epoch, if known.
+    /// The leader of this epoch, if known.
     pub(crate) leader: Option<i32>,
     pub(crate) log: Log,
     /// Everything before it is committed.
@@ -28,7 +28,7 @@ pub(crate) struct Replica {
     pub(crate) durability: Durability,
     pub(crate) calls: Calls,
     write: Persist,
-    /// A snapshot of the leader that is being written, and the write.
+    /// A snapshot from the leader that is being written, with the number of its write.
     installing: Option<(u64, Snapshot)>,
     pub(crate) output: Output,
 }
@@ -79,8 +79,8 @@ impl Replica {
         self.quorum().voters.has(self.key())
     }
 
-    /// Whether this node stands for election. One that the log removes does until that is committed: perhaps only it has
-    /// what the others need to go on without it.
+    /// Whether this node may run for election. A voter that is being removed may do so until the removal is committed,
+    /// because it may be the only one with the records that the others need to continue without it.
     pub(crate) fn may_stand(&self) -> bool {
         let mut quorums = self.log.quorums_from(self.committed);
         quorums.any(|quorum| quorum.voters.has(self.key()))
@@ -105,7 +105,7 @@ impl Replica {
 
     // Epoch and vote
 
-    /// Nobody has this node's vote in the new epoch yet.
+    /// Moves to a higher epoch, with no vote and no leader.
     pub(crate) fn enter_epoch(&mut self, epoch: i32) {
         assert!(epoch > self.vote.epoch, "epochs never fall");
         self.leader = None;
@@ -133,7 +133,7 @@ impl Replica {
         self.write.batches.push(batch);
     }
 
-    /// As a leader: writes records of the quorum itself, as one batch. The offset behind them.
+    /// On a leader, appends control records as one batch. Returns the offset after them.
     pub(crate) fn append_control(&mut self, records: &[ControlRecord]) -> i64 {
         let (base_offset, epoch) = (self.log.end().offset, self.epoch());
         let bytes = self.records.batch(base_offset, epoch, records);
@@ -170,7 +170,7 @@ impl Replica {
         self.write.truncate_to = Some(offset);
     }
 
-    /// What the disk holds as the log is no part of this one, which is empty and begins behind the snapshot.
+    /// Discards the whole log on disk. The new log is empty and starts after the snapshot.
     pub(crate) fn replace_log(&mut self) {
         let begin = self.log.end().offset;
         self.durability.truncate(begin);
@@ -178,12 +178,12 @@ impl Replica {
         self.write.is_log_replaced = true;
     }
 
-    /// Everything before `offset` is committed, as far as it is here.
+    /// Advances the commit offset to `offset`, but not beyond the log end.
     pub(crate) fn commit_to(&mut self, offset: i64) {
         self.committed = self.committed.max(offset.min(self.log.end().offset));
     }
 
-    /// Takes the leader's snapshot in the place of the whole log.
+    /// Replaces the whole log with the leader's snapshot.
     pub(crate) fn install(&mut self, snapshot: Snapshot) -> Result<(), Fault> {
         let quorum = self.records.quorum_of(&snapshot.data);
         let quorum = quorum.ok_or(Fault::Snapshot)?;
@@ -197,7 +197,7 @@ impl Replica {
         Ok(())
     }
 
-    /// Keeps the application's own snapshot, if it is a newer one of something committed.
+    /// Stores the application's own snapshot, if it is newer than the last and covers only committed records.
     pub(crate) fn keep_snapshot(&mut self, snapshot: Snapshot) {
         let end = snapshot.end;
         let is_next = end.offset > self.log.snapshot().offset && end.offset <= self.committed;
@@ -211,9 +211,9 @@ impl Replica {
         }
     }
 
-    // Words
+    // Messages
 
-    /// Asks another node, unless that one has still to answer or is left alone for a while.
+    /// Sends a request, unless the peer has one in flight or is in backoff. Returns the request id.
     pub(crate) fn ask(&mut self, to: Peer, request: impl FnOnce(&Self) -> Request) -> Option<u64> {
         if !self.calls.may_ask(to, self.now) {
             return None;
@@ -226,7 +226,7 @@ impl Replica {
         Some(call)
     }
 
-    /// Leaves a node alone for a moment.
+    /// Backs off from a peer for `retry_backoff`.
     pub(crate) fn pause(&mut self, peer: Peer) {
         let until = self.now + self.config.retry_backoff;
         self.calls.pause(peer, until);
@@ -246,7 +246,7 @@ impl Replica {
         self.durability.hold(Outgoing::Reply(reply));
     }
 
-    /// The key of a voter, for a question that is meant for it alone.
+    /// The key of a voter, if its directory id is known. It addresses a request to exactly that replica.
     pub(crate) fn voter_key(&self, id: i32) -> Option<ReplicaKey> {
         let voter = self.quorum().voters.get(id)?;
         (voter.key.directory != DirectoryId::NONE).then_some(voter.key)
@@ -256,14 +256,14 @@ impl Replica {
         self.log.end()
     }
 
-    /// Nothing is under way to the disk, and this step writes nothing.
+    /// Whether no write is in flight, and this step has nothing to write.
     pub(crate) fn is_durable(&self) -> bool {
         self.durability.is_idle() && self.write.is_empty()
     }
 
     // The end of a step
 
-    /// A write is durable.
+    /// Records that a write is durable.
     pub(crate) fn complete(&mut self, write: u64) {
         self.durability.complete(write);
         if let Some((_, snapshot)) = self
@@ -274,7 +274,7 @@ impl Replica {
         }
     }
 
-    /// Issues the write of this step, and lets out what waits for none.
+    /// Issues the write of this step, and releases everything that does not wait for a write.
     pub(crate) fn finish_step(&mut self) -> Output {
         if !self.write.is_empty() {
             let mut write = std::mem::take(&mut self.write);

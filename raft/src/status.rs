@@ -1,4 +1,4 @@
-//! How the quorum looks from one node: what Kafka's `DescribeQuorum` shows.
+//! One node's view of the quorum, as shown by Kafka's `DescribeQuorum`.
 //!
 //! Pure values.
 
@@ -11,30 +11,30 @@ use crate::replica::Replica;
 use crate::role::Role;
 pub use crate::role::progress::Progress;
 
-/// A node and what it knows.
+/// The state of a node at one point in time.
 #[derive(Clone, Debug)]
 pub struct Status {
     /// Role, epoch and leader.
     pub standing: Standing,
-    /// For whom it has voted in this epoch.
+    /// The candidate that it voted for in this epoch.
     pub voted: Option<ReplicaKey>,
     /// Everything before it is committed.
     pub committed: i64,
-    /// On a leader: as it tells it to others, which is nothing before something of its epoch is committed.
+    /// On a leader, the high watermark that it reports. `None` until a record of its epoch is committed.
     pub high_watermark: Option<i64>,
     /// The end of the log.
     pub log_end: Position,
-    /// The end of what no crash can take away.
+    /// The durable log end offset.
     pub durable_end: i64,
     /// The beginning of the log.
     pub log_start: Position,
     /// The newest snapshot.
     pub snapshot: Position,
-    /// The quorum in force.
+    /// The current quorum.
     pub quorum: Quorum,
-    /// On a leader: whoever follows it.
+    /// On a leader, the voters and observers that fetch from it.
     pub followers: Vec<(ReplicaKey, Progress)>,
-    /// The clock of these times.
+    /// The current time, on the same clock as the times in `followers`.
     pub now: Duration,
 }
 

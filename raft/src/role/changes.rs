@@ -1,7 +1,7 @@
-//! Changes of the quorum: one voter at a time, one change at a time.
+//! Quorum reconfiguration: one voter at a time, and one change at a time.
 //!
-//! Pure. A change counts from the moment it is in the log, so that majorities before and after it always overlap; the
-//! next one waits until it is committed.
+//! Pure. A change takes effect as soon as it is in the log. The majorities before and after it always overlap, and the
+//! next change waits until it is committed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,31 +13,32 @@ use crate::quorum::{DirectoryId, ReplicaKey, Voter, VoterSet};
 use crate::replica::Replica;
 use crate::role::progress::Followers;
 
-/// Who becomes a voter has fetched within this time.
-const FOLLOWS: Duration = Duration::from_secs(3600);
+/// A replica can become a voter only if it has fetched within this time.
+const LAST_FETCH_AGE_MAX: Duration = Duration::from_secs(3600);
 
 #[derive(Debug)]
 pub(crate) struct Changes {
     pending: Option<Pending>,
-    /// With `kraft.version` 0: what the voters have told of themselves, for the day of the upgrade.
-    told: Arc<VoterSet>,
+    /// With `kraft.version` 0, the details that the voters have reported about themselves. The upgrade writes them to
+    /// the log.
+    reported: Arc<VoterSet>,
 }
 
 /// A change that is in the log.
 #[derive(Debug)]
 struct Pending {
-    /// `None`: it is answered already.
+    /// `None` if the response has already been sent.
     context: Option<u64>,
-    /// The offset behind it.
+    /// The offset after its record.
     end: i64,
     until: Duration,
 }
 
 /// What was written for a change.
 enum Made {
-    /// Answered when everything before this offset is committed.
+    /// Respond when everything before this offset is committed.
     Written(i64),
-    /// Answered now.
+    /// Respond immediately.
     Done,
 }
 
@@ -46,7 +47,7 @@ impl Changes {
         let own = replica.config.own.clone();
         Self {
             pending: None,
-            told: Arc::new(replica.quorum().voters.with(own)),
+            reported: Arc::new(replica.quorum().voters.with(own)),
         }
     }
 
@@ -113,7 +114,7 @@ impl Changes {
                     .then_some(())
                     .ok_or(ChangeError::NotFound(voter.key))?;
                 followers.note_voter(replica, voter.key);
-                self.told = Arc::new(self.told.with(voter));
+                self.reported = Arc::new(self.reported.with(voter));
                 Ok(Made::Done)
             }
             VoterChange::Update(voter) => {
@@ -151,7 +152,7 @@ impl Changes {
         }
     }
 
-    /// From here on the voters stand in the log.
+    /// Upgrades `kraft.version`, which moves the voter set into the log.
     fn upgrade(&self, replica: &mut Replica, wanted: i16) -> Result<Made, ChangeError> {
         let version = replica.quorum().kraft_version;
         if wanted == version {
@@ -160,13 +161,13 @@ impl Changes {
         if wanted < version {
             return Err(ChangeError::Downgrade);
         }
-        for voter in self.told.iter() {
+        for voter in self.reported.iter() {
             supports(voter, wanted)?;
             if voter.key.directory == DirectoryId::NONE {
                 return Err(ChangeError::Unsupported(voter.key.id));
             }
         }
-        let voters = Arc::clone(&self.told);
+        let voters = Arc::clone(&self.reported);
         let records = [
             ControlRecord::KraftVersion(wanted),
             ControlRecord::Voters(voters),
@@ -174,7 +175,7 @@ impl Changes {
         Ok(Made::Written(replica.append_control(&records)))
     }
 
-    /// Answers the change that is committed, or has taken too long.
+    /// Completes the pending change if it is committed or has timed out.
     pub(crate) fn settle(&mut self, replica: &mut Replica, high_watermark: Option<i64>) {
         let is_committed = |pending: &Pending| high_watermark.is_some_and(|hw| hw >= pending.end);
         let over = self
@@ -189,7 +190,7 @@ impl Changes {
         }
     }
 
-    /// Another leader decides what becomes of the change.
+    /// Fails the pending change when this leader steps down. The next leader decides whether it takes effect.
     pub(crate) fn give_up(&mut self, replica: &mut Replica) {
         if let Some(pending) = self.pending.take() {
             pending.answer(replica, Err(ChangeError::NotLeader));
@@ -225,6 +226,6 @@ fn is_caught_up(replica: &Replica, followers: &Followers, key: ReplicaKey) -> bo
     let follower = followers.known.get(&key);
     follower.is_some_and(|follower| {
         let silence = replica.now.saturating_sub(follower.fetched_at);
-        follower.caught_up_at.is_some() && silence < FOLLOWS
+        follower.caught_up_at.is_some() && silence < LAST_FETCH_AGE_MAX
     })
 }

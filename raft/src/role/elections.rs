@@ -1,7 +1,7 @@
-//! A node that wants to lead: first it asks whether it could win, then it asks for votes.
+//! The prospective and candidate roles: a node requests pre-votes first, then votes.
 //!
-//! Pure. The first question changes nothing anywhere, so a node that cannot win never raises an epoch. The node's own
-//! vote counts when it is durable, as everybody else's.
+//! Pure. A pre-vote changes no persistent state, so a node that cannot win never increases the epoch. The node's own
+//! vote counts only once it is durable, like any other vote.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,9 +15,9 @@ use crate::role::Next;
 pub(crate) struct Election {
     pre_vote: bool,
     votes: BTreeMap<i32, bool>,
-    /// Enough voters have refused.
+    /// Enough voters have rejected the candidate that it cannot win.
     is_lost: bool,
-    /// When it is over, won or not.
+    /// When the election times out.
     pub(crate) due: Duration,
 }
 
@@ -32,7 +32,7 @@ impl Election {
         }
     }
 
-    /// Counts an answer of this election.
+    /// Records a voter's response.
     pub(crate) fn count(&mut self, voter: i32, granted: bool) {
         self.votes.insert(voter, granted);
     }
@@ -48,7 +48,7 @@ impl Election {
         let voters = replica.quorum().voters.clone();
         let known = replica.leader;
         if self.pre_vote && known.is_some_and(|leader| vote(leader) == Some(false)) {
-            return Some(after_loss(replica)); // it leads still
+            return Some(after_loss(replica)); // the known leader is still active
         }
         match voters.tally(vote) {
             Tally::Won if self.pre_vote => return Some(Next::Candidate),
@@ -58,7 +58,7 @@ impl Election {
             }
             Tally::Lost if self.pre_vote => return Some(after_loss(replica)),
             Tally::Lost if !self.is_lost => {
-                // another candidate has lost too, perhaps: the first to try again wins
+                // The vote may be split. After a random backoff, the first candidate to retry wins.
                 self.is_lost = true;
                 let wait = replica.up_to(replica.config.election_backoff_max);
                 self.due = self.due.min(replica.now + wait);
@@ -93,7 +93,7 @@ impl Election {
     }
 }
 
-/// Who could not win follows the leader it knew, if any.
+/// After losing the pre-vote, a node returns to the leader that it knew, if any.
 fn after_loss(replica: &Replica) -> Next {
     let in_next_epoch = false;
     replica

@@ -1,6 +1,6 @@
-//! A node that takes what the leader of its epoch has.
+//! The follower role: a node replicates the log from the leader of its epoch.
 //!
-//! Pure. It asks for more only when everything it has is durable: the question tells the leader how far that is.
+//! Pure. It fetches only when its whole log is durable, because the leader counts the fetch offset as durable.
 
 use std::time::Duration;
 
@@ -16,13 +16,13 @@ use crate::role::Next;
 #[derive(Debug)]
 pub(crate) struct Follower {
     pub(crate) leader: i32,
-    /// The leader has answered a fetch, and does not count as gone since. Then nobody else is helped to lead.
+    /// The leader has responded to a fetch and is still considered alive. Pre-votes are rejected while this is set.
     pub(crate) is_served: bool,
-    /// The leader counts as gone.
+    /// The leader is considered gone.
     is_left: bool,
-    /// When it does, unless it answers; then, when this node stands for election.
+    /// When the fetch timeout expires or, once the leader is gone, when this node runs for election.
     due: Duration,
-    /// A snapshot of the leader, as far as it is here.
+    /// The snapshot that is being fetched, and the bytes received so far.
     download: Option<(Position, BytesMut)>,
 }
 
@@ -67,18 +67,18 @@ impl Follower {
         None
     }
 
-    /// The leader answered as it should.
+    /// Resets the fetch timeout after a valid response from the leader.
     fn note_answer(&mut self, replica: &Replica) {
         self.is_served = true;
         self.is_left = false;
         self.due = replica.now + replica.config.fetch_timeout;
     }
 
-    /// The leader says that it leads no more. The first of the successors stands for election at once, the others a
-    /// little later each.
+    /// Handles `EndQuorumEpoch`. The first successor runs for election immediately, and each of the others backs off
+    /// longer than the one before.
     pub(crate) fn note_end(&mut self, replica: &Replica, successors: &[ReplicaKey]) {
         let own = replica.key();
-        let place = successors.iter().position(|key| *key == own);
+        let rank = successors.iter().position(|key| *key == own);
         let most = replica.config.election_backoff_max;
         let least = most
             / 2_u32.saturating_pow(
@@ -87,10 +87,10 @@ impl Follower {
                     .saturating_sub(1)
                     .min(31),
             );
-        let wait = match place {
+        let wait = match rank {
             Some(0) => Duration::ZERO,
-            Some(place) => {
-                let factor = 2_u32.saturating_pow(u32::try_from(place - 1).unwrap_or(31).min(31));
+            Some(rank) => {
+                let factor = 2_u32.saturating_pow(u32::try_from(rank - 1).unwrap_or(31).min(31));
                 most.min(least.saturating_mul(factor))
             }
             None => most,
@@ -98,8 +98,8 @@ impl Follower {
         self.leave(replica.now + wait);
     }
 
-    /// The leader's process has ended, or it says that it does not lead, or it says nothing. A leader answers all its
-    /// followers at once, so they lose their patience together too: only chance lets one of them be the first.
+    /// Handles a leader that has exited, denies that it leads, or has timed out. A leader responds to all followers at
+    /// once, so their timeouts also expire together; a random delay lets one of them go first.
     pub(crate) fn note_gone(&mut self, replica: &mut Replica) {
         if !self.is_left {
             let wait = replica.up_to(replica.config.election_timeout / 8);
@@ -113,7 +113,7 @@ impl Follower {
         self.is_served = false;
     }
 
-    /// Takes what the leader has answered.
+    /// Processes a response from the leader.
     pub(crate) fn take(&mut self, replica: &mut Replica, outcome: Outcome) -> Result<(), Fault> {
         match outcome {
             Outcome::Records {
@@ -122,7 +122,7 @@ impl Follower {
                 batches,
             } => {
                 if from != replica.log_end().offset {
-                    return Ok(()); // nothing was compared at this end
+                    return Ok(()); // the leader did not validate the current log end
                 }
                 take_batches(replica, batches)?;
                 if high_watermark >= 0 {
@@ -178,19 +178,19 @@ impl Follower {
         replica.install(Snapshot { end: id, data })
     }
 
-    /// The leader has the snapshot no more: its next answer names another one.
+    /// Abandons a snapshot that the leader no longer has. Its next response names a new one.
     pub(crate) fn forget_download(&mut self, replica: &Replica) {
         self.download = None;
         self.note_answer(replica);
     }
 }
 
-/// Nothing is asked, and everything is durable.
+/// Whether no request is in flight and everything is durable.
 fn is_quiet(replica: &Replica) -> bool {
     replica.is_durable() && !replica.calls.is_any_open()
 }
 
-/// Asks for what comes next.
+/// Fetches the next records, unless a request or a write is in flight.
 pub(crate) fn fetch(replica: &mut Replica, from: Peer) {
     if is_quiet(replica) {
         replica.ask(from, |replica| {
@@ -201,14 +201,14 @@ pub(crate) fn fetch(replica: &mut Replica, from: Peer) {
                 high_watermark: replica.committed(),
                 wait: match from {
                     Peer::Node(_) => replica.config.fetch_wait,
-                    Peer::Anyone => Duration::ZERO, // it is a leader that is looked for
+                    Peer::Anyone => Duration::ZERO, // this fetch only discovers the leader
                 },
             })
         });
     }
 }
 
-/// All or none.
+/// Appends all batches, or none if one of them does not continue the log.
 fn take_batches(replica: &mut Replica, batches: Vec<Batch>) -> Result<(), Fault> {
     let mut end = replica.log_end();
     for batch in &batches {
@@ -225,8 +225,8 @@ fn take_batches(replica: &mut Replica, batches: Vec<Batch>) -> Result<(), Fault>
     Ok(())
 }
 
-/// Removes what the leader does not have. Of a common epoch both have a beginning; without one only this log tells where
-/// its batches end, and the next answer says more.
+/// Truncates the diverging records. If both logs have the epoch, the shorter end wins. Otherwise only this log's own
+/// batch boundaries are known, and the next response narrows the divergence further.
 fn truncate(replica: &mut Replica, theirs: Position) -> Result<(), Fault> {
     let ours = replica.log.end_of_epoch(theirs.epoch);
     let offset = match ours.epoch == theirs.epoch {

@@ -1,4 +1,4 @@
-//! A node that leads: it appends, lets others fetch, commits, and gives up when no majority follows.
+//! The leader role: it appends, serves fetches, commits, and resigns when a majority stops fetching.
 //!
 //! Pure. The commit rule is here and nowhere else.
 
@@ -13,23 +13,23 @@ use crate::role::Next;
 use crate::role::changes::Changes;
 use crate::role::progress::Followers;
 
-/// More fetches are answered at once, so that waiting ones take a bounded place.
+/// The maximum number of held fetches. Further ones get an immediate response, which bounds memory.
 const WAITING_MAX: usize = 256;
 
 #[derive(Debug)]
 pub(crate) struct Leader {
     /// The first offset of this epoch.
     epoch_start: i64,
-    /// Unknown until something of this epoch is committed.
+    /// Unknown until a record of this epoch is committed.
     high_watermark: Option<i64>,
     pub(crate) followers: Followers,
-    greeting_due: Duration,
+    announcement_due: Duration,
     waiting: Vec<Waiting>,
     changes: Changes,
-    is_tired: bool,
+    is_resigning: bool,
 }
 
-/// A fetch for which there was nothing new.
+/// A fetch that is held until there is new data.
 #[derive(Debug)]
 struct Waiting {
     context: u64,
@@ -38,7 +38,7 @@ struct Waiting {
 }
 
 impl Leader {
-    /// Takes office: appends a record, so that what earlier leaders left can be committed.
+    /// Becomes leader and appends a `LeaderChange` record, so that records of earlier epochs can be committed.
     pub(crate) fn new(replica: &mut Replica, granting: Vec<i32>) -> Self {
         let own = replica.config.own.clone();
         replica.leader = Some(own.key.id);
@@ -63,10 +63,10 @@ impl Leader {
             epoch_start,
             high_watermark: None,
             followers: Followers::new(replica),
-            greeting_due: replica.now,
+            announcement_due: replica.now,
             waiting: Vec::new(),
             changes: Changes::new(replica),
-            is_tired: false,
+            is_resigning: false,
         }
     }
 
@@ -74,12 +74,13 @@ impl Leader {
         self.high_watermark
     }
 
-    /// Lets somebody else lead, if there is anybody.
+    /// Resigns at the next poll, unless this node is the only voter.
     pub(crate) fn resign(&mut self, replica: &Replica) {
-        self.is_tired = !replica.quorum().voters.is_only(replica.key());
+        self.is_resigning = !replica.quorum().voters.is_only(replica.key());
     }
 
-    /// Takes what the application writes; false when it does not fit here and now.
+    /// Appends the application's batches. Returns false if they do not continue the log in this epoch, or too much is
+    /// uncommitted.
     pub(crate) fn append(replica: &mut Replica, batches: Vec<Batch>) -> bool {
         let (mut end, epoch) = (replica.log_end().offset, replica.epoch());
         for batch in &batches {
@@ -106,7 +107,7 @@ impl Leader {
             .begin(replica, followers, hw, (context, change));
     }
 
-    /// Somebody wants what comes next.
+    /// Handles a fetch request.
     pub(crate) fn on_fetch(&mut self, replica: &mut Replica, context: u64, request: FetchRequest) {
         if request.replica.id == replica.key().id {
             return replica.reply(context, Outcome::Refused(Refusal::Unavailable));
@@ -135,16 +136,16 @@ impl Leader {
         self.advance(replica);
         self.changes.settle(replica, self.high_watermark);
         let is_silent = replica.now >= self.followers.majority_due(replica);
-        if is_silent || self.is_tired || self.is_removed(replica) {
+        if is_silent || self.is_resigning || self.is_removed(replica) {
             self.step_down(replica);
             return Some(Next::Resigned);
         }
         self.answer(replica);
-        self.greet(replica);
+        self.announce_epoch(replica);
         None
     }
 
-    /// Whoever waits learns that this node leads no more.
+    /// Fails the pending voter change and the held fetches with `NotLeader`.
     pub(crate) fn step_down(&mut self, replica: &mut Replica) {
         self.changes.give_up(replica);
         for waiting in self.waiting.drain(..) {
@@ -152,13 +153,17 @@ impl Leader {
         }
     }
 
-    /// Commits what a majority has on its disks, once that includes something of this epoch: only then is it sure that
-    /// no later leader lacks it.
+    /// Advances the high watermark to the offset that is durable on a majority, once that includes a record of this
+    /// epoch. Only then is every later leader guaranteed to have it.
     fn advance(&mut self, replica: &mut Replica) {
         let own = replica.key();
         let durable = replica.durability.log_end();
         let reached = replica.quorum().voters.majority_offset(|voter| {
-            let follower = || self.followers.of(voter).map_or(-1, |it| it.log_end);
+            let follower = || {
+                self.followers
+                    .of(voter)
+                    .map_or(-1, |progress| progress.log_end)
+            };
             if voter.is(own) { durable } else { follower() }
         });
         let reached = reached.filter(|offset| *offset > self.epoch_start);
@@ -168,13 +173,13 @@ impl Leader {
         }
     }
 
-    /// The voters have decided to go on without this node.
+    /// Whether this node's removal from the voter set is committed.
     fn is_removed(&self, replica: &Replica) -> bool {
         let written = replica.log.quorum_offset();
         !replica.is_voter() && written.is_none_or(|offset| Some(offset) < self.high_watermark)
     }
 
-    /// Answers the fetches for which there is something, and those that have waited long enough.
+    /// Responds to the held fetches that have new data or a new high watermark, or have timed out.
     fn answer(&mut self, replica: &mut Replica) {
         let high_watermark = self.high_watermark.unwrap_or(-1);
         let (now, durable) = (replica.now, replica.durability.log_end());
@@ -195,21 +200,21 @@ impl Leader {
         });
     }
 
-    /// Tells the voters who leads, and later those that do not fetch.
-    fn greet(&mut self, replica: &mut Replica) {
+    /// Sends `BeginQuorumEpoch` to all voters at first, and later to those that have not fetched recently.
+    fn announce_epoch(&mut self, replica: &mut Replica) {
         let (now, own) = (replica.now, replica.key().id);
-        if now < self.greeting_due {
+        if now < self.announcement_due {
             return;
         }
         let pause = replica.config.fetch_timeout / 2;
-        self.greeting_due = now + pause;
+        self.announcement_due = now + pause;
         let voters = replica.quorum().voters.clone();
         for voter in voters.iter().filter(|voter| voter.key.id != own) {
-            let is_there = |fetched_at: Duration| now.saturating_sub(fetched_at) < pause;
+            let is_recent = |fetched_at: Duration| now.saturating_sub(fetched_at) < pause;
             if self
                 .followers
                 .of(voter)
-                .is_some_and(|it| is_there(it.fetched_at))
+                .is_some_and(|progress| is_recent(progress.fetched_at))
             {
                 continue;
             }
@@ -222,19 +227,24 @@ impl Leader {
         }
     }
 
-    /// The other voters, the one with the most first.
+    /// The other voters, by descending log end offset.
     pub(crate) fn successors(&self, replica: &Replica) -> Vec<ReplicaKey> {
         let own = replica.key();
         let voters = replica.quorum().voters.clone();
         let mut others: Vec<_> = voters.iter().filter(|voter| !voter.is(own)).collect();
-        others.sort_by_key(|voter| -self.followers.of(voter).map_or(-1, |it| it.log_end));
+        others.sort_by_key(|voter| {
+            -self
+                .followers
+                .of(voter)
+                .map_or(-1, |progress| progress.log_end)
+        });
         others.into_iter().map(|voter| voter.key).collect()
     }
 
     pub(crate) fn next_due(&self, replica: &Replica) -> Duration {
         let waiting = self.waiting.iter().map(|waiting| waiting.until);
         let times = [
-            Some(self.greeting_due),
+            Some(self.announcement_due),
             Some(self.followers.majority_due(replica)),
             self.changes.next_due(),
         ];

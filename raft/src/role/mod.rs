@@ -1,7 +1,7 @@
-//! What a node can be, and how it gets from one role to the next.
+//! The roles of a node, and the transitions between them.
 //!
-//! Pure. `elections` asks for votes, `voting` gives them, `follower` takes the log, `leader` has it taken; `progress` and
-//! `changes` are the leader's.
+//! Pure. `elections` requests votes and `voting` grants them. `follower` fetches the log and `leader` serves it;
+//! `progress` and `changes` are parts of the leader.
 
 pub(crate) mod changes;
 pub(crate) mod elections;
@@ -31,20 +31,20 @@ pub(crate) enum Role {
     Resigned(Resigned),
 }
 
-/// What a role comes to when its time has come.
+/// A transition to another role.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Next {
-    /// No leader is known. In the next epoch, where a role could not end in this one.
+    /// No leader is known. `in_next_epoch` also increments the epoch, for a role that cannot be left within its own.
     Unattached { in_next_epoch: bool },
-    /// Ask whether an election could be won.
+    /// Request pre-votes.
     Prospective,
-    /// Ask for votes.
+    /// Request votes.
     Candidate,
-    /// The election is won, by the votes of these.
+    /// The election was won with the votes of `granting`.
     Leader { granting: Vec<i32> },
     /// Follow this leader again.
     Follower(i32),
-    /// Lead no more.
+    /// Resign as leader.
     Resigned,
 }
 
@@ -60,7 +60,7 @@ impl Role {
         }
     }
 
-    /// When an election is due, where the role waits for one: who only changes the epoch goes on waiting.
+    /// The election deadline, for roles that have one. It carries over when only the epoch changes.
     pub(crate) fn election_due(&self) -> Option<Duration> {
         match self {
             Self::Unattached(unattached) => Some(unattached.due),

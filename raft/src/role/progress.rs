@@ -1,4 +1,5 @@
-//! How far each node that follows has come, and whether a majority of the voters still does.
+//! The leader's record of each replica's progress, and the check that a majority of the voters still fetches (check
+//! quorum).
 //!
 //! Pure.
 
@@ -9,28 +10,28 @@ use crate::message::FetchRequest;
 use crate::quorum::{DirectoryId, ReplicaKey, Voter};
 use crate::replica::Replica;
 
-/// Who has not fetched for so long follows no more.
+/// A replica that has not fetched for this long is forgotten.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(300);
-/// More of them are served, and not remembered.
+/// The maximum number of tracked replicas. Further observers are served, but not tracked.
 const REMEMBERED_MAX: usize = 1_000;
 
-/// A node that fetches the log.
+/// The progress of a replica that fetches the log.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Progress {
-    /// Everything before it is durable there.
+    /// Its durable log end offset.
     pub log_end: i64,
-    /// When it fetched last.
+    /// The time of its last fetch.
     pub fetched_at: Duration,
-    /// When it had everything for the last time.
+    /// When it was last caught up with the leader.
     pub caught_up_at: Option<Duration>,
-    /// Where the leader's log ended when it fetched last.
+    /// The leader's log end offset at its last fetch.
     leader_end: i64,
 }
 
 #[derive(Debug)]
 pub(crate) struct Followers {
     pub(crate) known: BTreeMap<ReplicaKey, Progress>,
-    /// Voters that have fetched since a majority had.
+    /// The voters that have fetched since the last time a majority was complete.
     heard: BTreeSet<i32>,
     majority_due: Duration,
 }
@@ -40,11 +41,11 @@ impl Followers {
         Self {
             known: BTreeMap::new(),
             heard: BTreeSet::new(),
-            majority_due: replica.now + patience(replica),
+            majority_due: replica.now + check_quorum_timeout(replica),
         }
     }
 
-    /// A node has asked for what comes behind a point where its log agrees with the leader's.
+    /// Records a fetch from a replica whose log matches the leader's up to the fetch offset.
     pub(crate) fn note_fetch(&mut self, replica: &Replica, request: &FetchRequest) {
         let (key, now) = (request.replica, replica.now);
         if key.id < 0 {
@@ -72,7 +73,7 @@ impl Followers {
         self.note_voter(replica, key);
     }
 
-    /// A voter still follows. Once a majority does, the leader may go on.
+    /// Records contact with a voter. Once a majority has made contact, the check-quorum timer is reset.
     pub(crate) fn note_voter(&mut self, replica: &Replica, key: ReplicaKey) {
         let voters = &replica.quorum().voters;
         if voters.has(key) {
@@ -80,11 +81,11 @@ impl Followers {
         }
         if self.heard.len() >= others_needed(replica) {
             self.heard.clear();
-            self.majority_due = replica.now + patience(replica);
+            self.majority_due = replica.now + check_quorum_timeout(replica);
         }
     }
 
-    /// When the leader gives up, unless a majority follows before.
+    /// When the leader resigns, unless a majority fetches before then.
     pub(crate) fn majority_due(&self, replica: &Replica) -> Duration {
         match others_needed(replica) {
             0 => Duration::MAX,
@@ -114,6 +115,6 @@ fn others_needed(replica: &Replica) -> usize {
     replica.quorum().voters.majority() - usize::from(replica.is_voter())
 }
 
-fn patience(replica: &Replica) -> Duration {
+fn check_quorum_timeout(replica: &Replica) -> Duration {
     replica.config.fetch_timeout * 3 / 2
 }

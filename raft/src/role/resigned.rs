@@ -1,4 +1,4 @@
-//! A node that led and leads no more: it tells the voters, and waits for another leader.
+//! The resigned role: a former leader sends `EndQuorumEpoch` to the voters, and waits for a new leader.
 //!
 //! Pure.
 
@@ -12,11 +12,12 @@ use crate::role::Next;
 
 #[derive(Debug)]
 pub(crate) struct Resigned {
-    /// Who should lead next, the best first.
+    /// The preferred successors, best first.
     successors: Vec<ReplicaKey>,
     told: BTreeSet<i32>,
-    /// When the first successor is told once more. Kafka's followers refuse it until their own turns have come, and if
-    /// their logs are shorter they lose those: then nobody would stand before a whole timeout is over.
+    /// When `EndQuorumEpoch` is resent to the first successor. Kafka's followers reject its candidacy until their own
+    /// backoffs expire, and they lose their own elections if their logs are shorter. Without the reminder, no voter
+    /// would run again until a full timeout has passed.
     reminder: Option<Duration>,
     pub(crate) due: Duration,
 }
@@ -26,7 +27,7 @@ impl Resigned {
         Self {
             successors,
             told: BTreeSet::new(),
-            // the last turn begins at the half
+            // the last successor's backoff ends at half of the maximum
             reminder: Some(replica.now + replica.config.election_backoff_max * 3 / 4),
             due: replica.now + replica.election_timeout(),
         }

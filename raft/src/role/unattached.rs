@@ -1,4 +1,5 @@
-//! A node that knows no leader: it asks around, and after a while a voter stands for election.
+//! The unattached role: a node without a known leader polls the others for one. After the election timeout, a voter
+//! runs for election.
 //!
 //! Pure.
 
@@ -18,7 +19,8 @@ impl Unattached {
         let own = replica.key();
         let is_due = replica.may_stand() && replica.now >= self.due;
         if is_due && replica.voted() == Some(own) {
-            // Perhaps it led this epoch before it was started again. Who followed it then waits for it, not for a vote.
+            // This node may have led this epoch before it restarted. Its former followers would then wait for it
+            // instead of voting.
             replica.enter_epoch(replica.epoch() + 1);
         }
         if is_due || replica.quorum().voters.is_only(own) {

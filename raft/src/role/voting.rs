@@ -1,4 +1,5 @@
-//! Whether a node gives its vote. Kafka's rules, and nowhere a stricter one, which would stall elections among Kafka's.
+//! Decides whether a node grants its vote. The rules are Kafka's and never stricter, which would stall elections among
+//! Kafka's voters.
 //!
 //! Pure.
 
@@ -8,7 +9,7 @@ use crate::quorum::{DirectoryId, ReplicaKey};
 use crate::replica::Replica;
 use crate::role::Role;
 
-/// What is wrong with the question itself.
+/// Validates the fields of a vote request.
 pub(crate) fn check(request: &VoteRequest) -> Result<(), Refusal> {
     let VoteRequest {
         epoch,
@@ -23,11 +24,11 @@ pub(crate) fn check(request: &VoteRequest) -> Result<(), Refusal> {
     is_sound.then_some(()).ok_or(Refusal::Invalid)
 }
 
-/// Whether the vote is granted, by a node that is in the request's epoch.
+/// Whether a node that is in the request's epoch grants the vote.
 pub(crate) fn grants(replica: &Replica, role: &Role, request: &VoteRequest) -> bool {
     let is_up_to_date = request.log_end >= replica.log_end();
-    // A Kafka voter that lost an election, followed the winner and starts again asks for votes in the winner's epoch.
-    // Kafka calls that invalid, which ends the process that asked; a plain no lets it follow again.
+    // A Kafka voter that lost an election, followed the winner and then restarts requests votes in the winner's epoch.
+    // Kafka rejects that as invalid, which terminates the sender; simply denying the vote lets it follow again.
     if !request.pre_vote && request.log_end.epoch == request.epoch {
         return false;
     }
