@@ -1,8 +1,9 @@
-//! Commands for any Kafka cluster: `commands` are our own, `scripts` those of Kafka's `bin` directory. Both, and the console,
-//! are clients that do one thing at a time: `cluster` asks, `views` has the answers as tables.
+//! Command-line tools for any Kafka cluster: `commands` are Millrace's own, and `scripts` replace those in Kafka's
+//! `bin` directory. Both, like the console, are blocking clients: `cluster` sends the requests, and `views` turns the
+//! responses into tables.
 #![expect(
     clippy::missing_errors_doc,
-    reason = "each call fails in the same two ways: the cluster is out of reach, or refuses"
+    reason = "each call fails in the same two ways: the cluster is unreachable, or returns an error"
 )]
 
 #[macro_use]

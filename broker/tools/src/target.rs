@@ -1,4 +1,4 @@
-//! The options that say which cluster a command asks, and as whom. Shell.
+//! The options that select the cluster and the client's credentials. Shell.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -11,10 +11,10 @@ use client::Security;
 use crate::cluster::{Cluster, Route};
 use crate::text::{address, pair};
 
-/// Those of a Java client.
+/// The properties of a Java client.
 pub type Properties = BTreeMap<String, String>;
 
-/// How the broker reads properties and key stores.
+/// The broker's functions for reading properties and key stores.
 #[derive(Debug, Clone, Copy)]
 pub struct PropertyReader {
     pub file: fn(&Path) -> Result<Properties>,
@@ -25,24 +25,24 @@ pub struct PropertyReader {
 
 #[derive(Args, Debug, Clone)]
 pub struct Target {
-    /// Brokers to ask [default: 127.0.0.1:9092]
+    /// Brokers to connect to [default: 127.0.0.1:9092]
     #[arg(short, long, global = true, value_name = "HOST:PORT,...")]
     bootstrap_server: Option<String>,
-    /// Properties of a Java client: security.protocol, ssl.*, sasl.*
+    /// Properties file of a Java client: security.protocol, ssl.*, sasl.*
     #[arg(long, global = true, value_name = "FILE", aliases = ["producer.config", "consumer.config", "admin.config"])]
     command_config: Option<PathBuf>,
-    /// One such property; may be repeated
+    /// A client property; may be repeated
     #[arg(long, global = true, value_name = "NAME=VALUE", value_parser = pair, num_args = 1.., aliases = ["producer-property", "consumer-property", "producer-props"])]
     command_property: Vec<(String, String)>,
 }
 
 impl Target {
-    /// `patience`: for how long what may pass is tried again.
+    /// Creates the client. `retry_timeout` is how long retriable errors are retried.
     pub(crate) fn open(
         &self,
         reader: PropertyReader,
         client_id: &str,
-        patience: Duration,
+        retry_timeout: Duration,
     ) -> Result<Cluster> {
         let mut properties = self
             .command_config
@@ -59,7 +59,7 @@ impl Target {
         let servers = servers
             .map_or("127.0.0.1:9092", String::as_str)
             .split(',')
-            .filter(|it| !it.trim().is_empty());
+            .filter(|server| !server.trim().is_empty());
         let route = Route {
             servers: servers.map(address).collect::<Result<_>>()?,
             security: (reader.security)(&properties)?,
@@ -69,7 +69,7 @@ impl Target {
                 .to_owned(),
             shortcut: Vec::new(),
         };
-        let mut cluster = Cluster::new(route, patience)?;
+        let mut cluster = Cluster::new(route, retry_timeout)?;
         cluster.properties = properties;
         Ok(cluster)
     }

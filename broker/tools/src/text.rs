@@ -1,4 +1,4 @@
-//! What people type, read; and values, written for them. Pure.
+//! Parses command-line values and formats output. Pure.
 
 use std::fmt::{Display, Write as _};
 use std::iter;
@@ -17,12 +17,12 @@ pub(crate) fn pair(text: &str) -> Result<(String, String)> {
     Ok((name.trim().to_owned(), value.to_owned()))
 }
 
-/// `a=1,b=[2,3]`.
+/// Parses a list such as `a=1,b=[2,3]`.
 pub(crate) fn pairs(text: &str) -> Result<Vec<(String, String)>> {
     let mut is_within = false;
-    let parts = text.split(|it| {
-        is_within = it == '[' || (is_within && it != ']');
-        it == ',' && !is_within
+    let parts = text.split(|character| {
+        is_within = character == '[' || (is_within && character != ']');
+        character == ',' && !is_within
     });
     let bare = |(name, value): (String, String)| {
         let value = value.trim();
@@ -30,7 +30,7 @@ pub(crate) fn pairs(text: &str) -> Result<Vec<(String, String)>> {
             name,
             value
                 .strip_prefix('[')
-                .and_then(|it| it.strip_suffix(']'))
+                .and_then(|inner| inner.strip_suffix(']'))
                 .unwrap_or(value)
                 .to_owned(),
         )
@@ -38,9 +38,9 @@ pub(crate) fn pairs(text: &str) -> Result<Vec<(String, String)>> {
     parts.map(|part| pair(part).map(bare)).collect()
 }
 
-/// `host:port`, perhaps behind a listener's name.
+/// Parses `host:port`, optionally prefixed with a listener name.
 pub(crate) fn address(text: &str) -> Result<(String, u16)> {
-    let bare = text.split_once("://").map_or(text, |it| it.1).trim();
+    let bare = text.split_once("://").map_or(text, |(_, rest)| rest).trim();
     let (host, port) = bare
         .rsplit_once(':')
         .with_context(|| format!("{text:?} is not host:port"))?;
@@ -55,14 +55,14 @@ pub(crate) fn address(text: &str) -> Result<(String, u16)> {
 pub(crate) fn number<T: FromStr>(text: &str) -> Result<T> {
     text.trim()
         .parse()
-        .map_err(|_| anyhow!("{text:?} is no number that fits here"))
+        .map_err(|_| anyhow!("{text:?} is not a number in the valid range"))
 }
 
 pub(crate) fn numbers(text: &str, separator: char) -> Result<Vec<i32>> {
     text.split(separator).map(number).collect()
 }
 
-/// A pattern for whole names, in which a comma means "or", as Kafka's scripts take it.
+/// Compiles a pattern that matches whole names. A comma means "or", as in Kafka's scripts.
 pub(crate) fn pattern(text: &str) -> Result<Regex> {
     Ok(Regex::new(&format!(
         "^(?:{})$",
@@ -72,10 +72,10 @@ pub(crate) fn pattern(text: &str) -> Result<Regex> {
 
 /// ISO 8601, in UTC unless it has a zone.
 pub(crate) fn time_ms(text: &str) -> Result<i64> {
-    let with_zone = DateTime::parse_from_str(text, "%FT%T%.f%#z").map(|it| it.to_utc());
-    let time = with_zone.or_else(|_| text.parse::<NaiveDateTime>().map(|it| it.and_utc()));
+    let with_zone = DateTime::parse_from_str(text, "%FT%T%.f%#z").map(|parsed| parsed.to_utc());
+    let time = with_zone.or_else(|_| text.parse::<NaiveDateTime>().map(|parsed| parsed.and_utc()));
     Ok(time
-        .map_err(|_| anyhow!("{text:?} is no time such as 2026-01-31T12:00:00"))?
+        .map_err(|_| anyhow!("{text:?} is not a time such as 2026-01-31T12:00:00"))?
         .timestamp_millis())
 }
 
@@ -91,7 +91,7 @@ pub(crate) fn duration_ms(text: &str) -> Result<i64> {
         .zip([86_400_000, 3_600_000, 60_000, 1_000]);
     parts
         .map(|(part, unit)| {
-            Ok(i64::from(part.map_or(Ok(0), |it| number::<u32>(it.as_str()))?) * unit)
+            Ok(i64::from(part.map_or(Ok(0), |digits| number::<u32>(digits.as_str()))?) * unit)
         })
         .sum()
 }
@@ -99,20 +99,20 @@ pub(crate) fn duration_ms(text: &str) -> Result<i64> {
 pub(crate) fn time(ms: i64) -> String {
     DateTime::from_timestamp_millis(ms).map_or_else(
         || ms.to_string(),
-        |it| it.to_rfc3339_opts(SecondsFormat::Millis, true),
+        |time| time.to_rfc3339_opts(SecondsFormat::Millis, true),
     )
 }
 
 pub(crate) fn join<T: Display>(items: impl IntoIterator<Item = T>, separator: &str) -> String {
     items
         .into_iter()
-        .map(|it| it.to_string())
+        .map(|item| item.to_string())
         .collect::<Vec<_>>()
         .join(separator)
 }
 
 pub(crate) fn or_dash(value: Option<impl Display>) -> String {
-    value.map_or_else(|| "-".into(), |it| it.to_string())
+    value.map_or_else(|| "-".into(), |value| value.to_string())
 }
 
 /// Control characters, and the invisible ones that break a line, reorder it or mark the start of a file.
@@ -138,7 +138,8 @@ pub(crate) fn escaped_where(text: &str, is_escaped: impl Fn(char) -> bool) -> St
     shown
 }
 
-/// Finished output and a line break, with nothing that a terminal would execute. The escapes are JSON's, so JSON keeps its value.
+/// Appends a line break, and escapes everything that a terminal would interpret. It uses JSON's escapes, so JSON output
+/// keeps its value.
 pub(crate) fn output_line(text: &str) -> String {
     let mut line = String::with_capacity(text.len() + 1);
     for character in text.chars() {
@@ -151,9 +152,9 @@ pub(crate) fn output_line(text: &str) -> String {
     line + "\n"
 }
 
-/// Rows below a head. Each column is as wide as its widest cell, and as the head says at least.
+/// Formats a table. Each column is as wide as its widest cell, and at least as wide as the minimum in `head`.
 pub(crate) fn columns(head: &[(&str, usize)], rows: &[Vec<String>], gap: &str) -> String {
-    let names = head.iter().map(|it| it.0.to_owned()).collect();
+    let names = head.iter().map(|&(name, _)| name.to_owned()).collect();
     let rows = rows
         .iter()
         .map(|row| row.iter().map(|cell| escaped(cell)).collect());

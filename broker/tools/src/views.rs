@@ -1,4 +1,4 @@
-//! What a cluster has, as tables: the same for the command line and the console. Shell.
+//! Cluster state as tables, shared by the command line and the console. Shell.
 
 use std::time::Duration;
 
@@ -14,9 +14,9 @@ use crate::cluster::limits::{MemoryLimit, check_repetition, row_bytes};
 use crate::cluster::offsets::{EARLIEST, LATEST, Offsets};
 use crate::text::{columns, join};
 
-/// Each of their lags takes two requests; of more groups the list leaves them out.
+/// The group list omits lags above this many groups, because each lag takes two requests.
 const GROUPS_WITH_LAG_MAX: usize = 200;
-/// A call with a deadline lists the groups without the lags that it has not got after this time.
+/// A call with a deadline spends at most this long on lags, and lists the remaining groups without them.
 const LAGS_TIME: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
@@ -49,7 +49,7 @@ impl Table {
         Ok(Self { columns, rows })
     }
 
-    /// In columns, or one JSON object a line.
+    /// Prints the table in columns, or as one JSON object per line.
     pub fn print(&self, as_json: bool) -> Result<()> {
         let rows = self.rows.iter().filter_map(Value::as_array);
         if as_json {
@@ -68,9 +68,9 @@ impl Table {
         let names: Vec<_> = self
             .columns
             .iter()
-            .map(|it| it.to_uppercase().replace('_', "-"))
+            .map(|name| name.to_uppercase().replace('_', "-"))
             .collect();
-        let head: Vec<_> = names.iter().map(|it| (it.as_str(), 0)).collect();
+        let head: Vec<_> = names.iter().map(|name| (name.as_str(), 0)).collect();
         let rows: Vec<_> = rows.map(|row| row.iter().map(cell).collect()).collect();
         say!("{}", columns(&head, &rows, "  "));
         Ok(())
@@ -96,16 +96,18 @@ fn cell(value: &Value) -> String {
 
 pub fn brokers(cluster: &mut Cluster) -> Result<Table> {
     let topics = cluster.all_topics()?;
-    let partitions = || topics.values().flat_map(|it| &it.partitions);
-    let rows = cluster.brokers()?.into_iter().map(|(id, it)| {
-        let leaders = partitions().filter(|it| it.leader_id == id).count();
+    let partitions = || topics.values().flat_map(|topic| &topic.partitions);
+    let rows = cluster.brokers()?.into_iter().map(|(id, broker)| {
+        let leaders = partitions()
+            .filter(|partition| partition.leader_id == id)
+            .count();
         let replicas = partitions()
-            .filter(|it| it.replica_nodes.contains(&id))
+            .filter(|partition| partition.replica_nodes.contains(&id))
             .count();
         json!([
             id,
-            format!("{}:{}", it.host, it.port),
-            it.rack,
+            format!("{}:{}", broker.host, broker.port),
+            broker.rack,
             leaders,
             replicas
         ])
@@ -121,13 +123,16 @@ pub fn topics(cluster: &mut Cluster) -> Result<Table> {
         let all = &topic.partitions;
         let behind = all
             .iter()
-            .filter(|it| it.isr_nodes.len() < it.replica_nodes.len())
+            .filter(|partition| partition.isr_nodes.len() < partition.replica_nodes.len())
             .count();
-        let offline = all.iter().filter(|it| it.leader_id < 0).count();
+        let offline = all
+            .iter()
+            .filter(|partition| partition.leader_id < 0)
+            .count();
         json!([
             name,
             all.len(),
-            all.first().map(|it| it.replica_nodes.len()),
+            all.first().map(|partition| partition.replica_nodes.len()),
             behind,
             offline
         ])
@@ -152,14 +157,14 @@ pub fn partitions(cluster: &mut Cluster, name: &str) -> Result<Table> {
         cluster.offsets_at(&served, EARLIEST)?,
         cluster.offsets_at(&served, LATEST)?,
     );
-    let rows = topic.partitions.iter().map(|it| {
-        let place = &(name.to_owned(), it.partition_index);
-        let leader = (it.leader_id >= 0).then_some(it.leader_id);
+    let rows = topic.partitions.iter().map(|partition| {
+        let place = &(name.to_owned(), partition.partition_index);
+        let leader = (partition.leader_id >= 0).then_some(partition.leader_id);
         json!([
             place.1,
             leader,
-            it.replica_nodes,
-            it.isr_nodes,
+            partition.replica_nodes,
+            partition.isr_nodes,
             starts.get(place),
             ends.get(place)
         ])
@@ -171,7 +176,7 @@ pub fn partitions(cluster: &mut Cluster, name: &str) -> Result<Table> {
     )
 }
 
-/// Those that are not the default come first.
+/// The configs of a resource, with non-default values first.
 pub fn configs(
     cluster: &mut Cluster,
     kind: Kind,
@@ -179,8 +184,8 @@ pub fn configs(
     with_defaults: bool,
 ) -> Result<Table> {
     let mut all = cluster.configs(kind, name)?;
-    all.retain(|it| with_defaults || it.config_source != DEFAULT_SOURCE);
-    all.sort_by_key(|it| it.config_source == DEFAULT_SOURCE);
+    all.retain(|config| with_defaults || config.config_source != DEFAULT_SOURCE);
+    all.sort_by_key(|config| config.config_source == DEFAULT_SOURCE);
     let source = |code| {
         source_name(code)
             .trim_end_matches("_CONFIG")
@@ -190,7 +195,7 @@ pub fn configs(
     Ok(Table::new(
         &["setting", "value", "source"],
         all.iter()
-            .map(|it| json!([it.name, it.value, source(it.config_source)])),
+            .map(|config| json!([config.name, config.value, source(config.config_source)])),
     ))
 }
 
@@ -198,17 +203,18 @@ pub fn groups(cluster: &mut Cluster) -> Result<Table> {
     let groups = cluster.groups()?;
     let deadline = cluster.deadline;
     cluster.deadline = deadline.map(|end| end.min(clock::monotonic() + LAGS_TIME));
-    let rows = groups.iter().map(|it| {
-        // who may list a group need not have the right to its offsets
+    let rows = groups.iter().map(|group| {
+        // a principal that may list a group is not necessarily authorized to read its offsets
         let progress = (groups.len() <= GROUPS_WITH_LAG_MAX)
-            .then(|| cluster.progress(&it.group_id, &[]).ok())
+            .then(|| cluster.progress(&group.group_id, &[]).ok())
             .flatten();
-        let lag = progress.and_then(|it| {
-            it.values()
+        let lag = progress.and_then(|partitions| {
+            partitions
+                .values()
                 .filter_map(Progress::lag)
                 .reduce(i64::saturating_add)
         });
-        json!([it.group_id, it.group_type, it.group_state, lag])
+        json!([group.group_id, group.group_type, group.group_state, lag])
     });
     let table = Table::new(&["group", "type", "state", "lag"], rows);
     cluster.deadline = deadline;
@@ -217,14 +223,25 @@ pub fn groups(cluster: &mut Cluster) -> Result<Table> {
 
 pub fn group(cluster: &mut Cluster, name: &str) -> Result<Table> {
     let group = cluster.group(name)?;
-    let progress = cluster.progress(name, group.as_ref().map_or(&[], |it| &it.members))?;
+    let progress = cluster.progress(name, group.as_ref().map_or(&[], |group| &group.members))?;
     ensure!(
         group.is_some() || !progress.is_empty(),
         "there is no consumer group {name:?}"
     );
-    let rows = progress.iter().map(|((topic, index), it)| {
-        let (client, host) = it.member.map(|it| (&it.client_id, &it.host)).unzip();
-        json!([topic, index, it.committed, it.end, it.lag(), client, host])
+    let rows = progress.iter().map(|((topic, index), row)| {
+        let (client, host) = row
+            .member
+            .map(|member| (&member.client_id, &member.host))
+            .unzip();
+        json!([
+            topic,
+            index,
+            row.committed,
+            row.end,
+            row.lag(),
+            client,
+            host
+        ])
     });
     Ok(Table::new(
         &[
@@ -254,22 +271,22 @@ pub fn acls(cluster: &mut Cluster) -> Result<Table> {
     check_repetition(
         resources
             .iter()
-            .map(|it| (it.acls.len(), it.resource_name.len())),
+            .map(|resource| (resource.acls.len(), resource.resource_name.len())),
     )?;
-    let rows = resources.iter().flat_map(|of| {
+    let rows = resources.iter().flat_map(|resource| {
         let (kind, pattern) = (
-            RESOURCES.name(of.resource_type),
-            PATTERNS.name(of.pattern_type),
+            RESOURCES.name(resource.resource_type),
+            PATTERNS.name(resource.pattern_type),
         );
-        of.acls.iter().map(move |it| {
+        resource.acls.iter().map(move |acl| {
             json!([
-                it.principal,
-                PERMISSIONS.name(it.permission_type),
-                OPERATIONS.name(it.operation),
+                acl.principal,
+                PERMISSIONS.name(acl.permission_type),
+                OPERATIONS.name(acl.operation),
                 kind,
-                of.resource_name,
+                resource.resource_name,
                 pattern,
-                it.host
+                acl.host
             ])
         })
     });
@@ -295,16 +312,16 @@ pub fn quotas(cluster: &mut Cluster) -> Result<Table> {
             entry
                 .entity
                 .iter()
-                .find(|it| it.entity_type == kind)
-                .map(|it| it.entity_name.as_deref().unwrap_or("(default)"))
+                .find(|entity| entity.entity_type == kind)
+                .map(|entity| entity.entity_name.as_deref().unwrap_or("(default)"))
         };
-        entry.values.iter().map(move |it| {
+        entry.values.iter().map(move |quota| {
             json!([
                 name("user"),
                 name("client-id"),
                 name("ip"),
-                it.key,
-                it.value
+                quota.key,
+                quota.value
             ])
         })
     });
@@ -318,14 +335,14 @@ pub fn quotas(cluster: &mut Cluster) -> Result<Table> {
 pub fn log_dirs(cluster: &mut Cluster) -> Result<Table> {
     let mut rows = Vec::new();
     for broker in cluster.brokers()?.into_keys() {
-        for it in cluster.log_dirs(broker)? {
-            let sizes: Vec<_> = it
+        for dir in cluster.log_dirs(broker)? {
+            let sizes: Vec<_> = dir
                 .topics
                 .iter()
-                .flat_map(|it| &it.partitions)
-                .map(|it| it.partition_size)
+                .flat_map(|topic| &topic.partitions)
+                .map(|partition| partition.partition_size)
                 .collect();
-            let state = match (it.error_code, it.is_cordoned) {
+            let state = match (dir.error_code, dir.is_cordoned) {
                 (0, false) => "online",
                 (0, true) => "cordoned",
                 _ => "offline",
@@ -333,12 +350,12 @@ pub fn log_dirs(cluster: &mut Cluster) -> Result<Table> {
             let known = |bytes: i64| (bytes >= 0).then_some(bytes);
             rows.push(json!([
                 broker,
-                it.log_dir,
+                dir.log_dir,
                 state,
                 sizes.len(),
                 sizes.iter().sum::<i64>(),
-                known(it.usable_bytes),
-                known(it.total_bytes)
+                known(dir.usable_bytes),
+                known(dir.total_bytes)
             ]));
         }
     }

@@ -1,4 +1,4 @@
-//! Access control lists, and Kafka's names for their numbers. Shell.
+//! ACL requests, and Kafka's names for the ACL enum codes. Shell.
 
 use anyhow::{Context as _, Result};
 use protocol::messages::create_acls_request::{AclCreation, CreateAclsRequest};
@@ -6,10 +6,10 @@ use protocol::messages::delete_acls_request::{DeleteAclsFilter, DeleteAclsReques
 use protocol::messages::describe_acls_request::DescribeAclsRequest;
 use protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 
-use crate::cluster::refused::check_told;
+use crate::cluster::refused::check_with_message;
 use crate::cluster::{ANY, Cluster};
 
-/// The index of a name is its number.
+/// The names of an enum, indexed by code.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Names(&'static [&'static str]);
 
@@ -43,8 +43,8 @@ pub(crate) const OPERATIONS: Names = Names(&[
     "DESCRIBE_TOKENS",
     "TWO_PHASE_COMMIT",
 ]);
-/// In a filter, for each of them.
-const WHICHEVER: i8 = 1;
+/// The code of `ANY` in a filter, which is the same for all these enums.
+const MATCH_ANY: i8 = 1;
 
 impl Names {
     pub(crate) fn name(self, code: i8) -> &'static str {
@@ -55,29 +55,31 @@ impl Names {
 
     pub(crate) fn code(self, name: &str) -> Result<i8> {
         let bare = |text: &str| text.replace(['_', '-'], "").to_uppercase();
-        let found = (0..).zip(self.0).find(|(_, it)| bare(it) == bare(name));
+        let found = (0..)
+            .zip(self.0)
+            .find(|(_, known)| bare(known) == bare(name));
         Ok(found
-            .with_context(|| format!("{name:?} is none of {}", self.0[2..].join(", ")))?
+            .with_context(|| format!("{name:?} is not one of {}", self.0[2..].join(", ")))?
             .0)
     }
 }
 
-/// A resource's type, name and type of pattern.
+/// A resource pattern: resource type, name and pattern type.
 pub(crate) type Pattern = (i8, String, i8);
 
 impl Cluster {
     pub(crate) fn acls(&mut self, pattern: Option<&Pattern>) -> Result<Vec<DescribeAclsResource>> {
         let request = DescribeAclsRequest {
-            resource_type_filter: pattern.map_or(WHICHEVER, |it| it.0),
-            resource_name_filter: pattern.map(|it| it.1.clone()),
-            pattern_type_filter: pattern.map_or(WHICHEVER, |it| it.2),
+            resource_type_filter: pattern.map_or(MATCH_ANY, |pattern| pattern.0),
+            resource_name_filter: pattern.map(|pattern| pattern.1.clone()),
+            pattern_type_filter: pattern.map_or(MATCH_ANY, |pattern| pattern.2),
             principal_filter: None,
             host_filter: None,
-            operation: WHICHEVER,
-            permission_type: WHICHEVER,
+            operation: MATCH_ANY,
+            permission_type: MATCH_ANY,
         };
-        let answer = self.ask(ANY, &request)?;
-        check_told(answer.error_code, answer.error_message).map(|()| answer.resources)
+        let response = self.call(ANY, &request)?;
+        check_with_message(response.error_code, response.error_message).map(|()| response.resources)
     }
 
     pub(crate) fn create_acls(
@@ -85,28 +87,28 @@ impl Cluster {
         pattern: &Pattern,
         entries: &[AclDescription],
     ) -> Result<()> {
-        let creations = entries.iter().cloned().map(|it| AclCreation {
+        let creations = entries.iter().cloned().map(|entry| AclCreation {
             resource_type: pattern.0,
             resource_name: pattern.1.clone(),
             resource_pattern_type: pattern.2,
-            principal: it.principal,
-            host: it.host,
-            operation: it.operation,
-            permission_type: it.permission_type,
+            principal: entry.principal,
+            host: entry.host,
+            operation: entry.operation,
+            permission_type: entry.permission_type,
         });
-        let answer = self.ask(
+        let response = self.call(
             ANY,
             &CreateAclsRequest {
                 creations: creations.collect(),
             },
         )?;
-        answer
+        response
             .results
             .into_iter()
-            .try_for_each(|it| check_told(it.error_code, it.error_message))
+            .try_for_each(|result| check_with_message(result.error_code, result.error_message))
     }
 
-    /// Without an entry, all of the pattern; how many there were.
+    /// Deletes one ACL of a pattern, or all of them if `entry` is `None`. Returns how many were deleted.
     pub(crate) fn delete_acls(
         &mut self,
         pattern: &Pattern,
@@ -116,13 +118,13 @@ impl Cluster {
             resource_type_filter: pattern.0,
             resource_name_filter: Some(pattern.1.clone()),
             pattern_type_filter: pattern.2,
-            principal_filter: entry.map(|it| it.principal.clone()),
-            host_filter: entry.map(|it| it.host.clone()),
-            operation: entry.map_or(WHICHEVER, |it| it.operation),
-            permission_type: entry.map_or(WHICHEVER, |it| it.permission_type),
+            principal_filter: entry.map(|entry| entry.principal.clone()),
+            host_filter: entry.map(|entry| entry.host.clone()),
+            operation: entry.map_or(MATCH_ANY, |entry| entry.operation),
+            permission_type: entry.map_or(MATCH_ANY, |entry| entry.permission_type),
         };
         let result = self
-            .ask(
+            .call(
                 ANY,
                 &DeleteAclsRequest {
                     filters: vec![filter],
@@ -130,7 +132,8 @@ impl Cluster {
             )?
             .filter_results
             .pop()
-            .context("no answer")?;
-        check_told(result.error_code, result.error_message).map(|()| result.matching_acls.len())
+            .context("the response has no result")?;
+        check_with_message(result.error_code, result.error_message)
+            .map(|()| result.matching_acls.len())
     }
 }

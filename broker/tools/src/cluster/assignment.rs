@@ -1,4 +1,5 @@
-//! The partitions and subscriptions of group members. In a classic group clients write them, and no broker validates them. Pure.
+//! Decodes the assignments and subscriptions of group members. In a classic group, clients write them and no broker
+//! validates them. Pure.
 
 use std::collections::BTreeMap;
 
@@ -11,9 +12,9 @@ use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSu
 use crate::cluster::Place;
 use crate::cluster::limits::{MemoryLimit, check_repetition};
 
-/// What a topic's entry takes beside its name and its partitions.
+/// The memory of a topic's entry, apart from its name and partitions.
 const ENTRY_BYTES: usize = 128;
-/// What a group's leader keeps for a topic of a subscription, beside its name.
+/// The memory that a group leader needs for each subscribed topic, apart from its name.
 const SUBSCRIBED_TOPIC_BYTES: usize = 320;
 
 /// The topics of a classic member. `bytes_used` counts the memory of all subscriptions of a group.
@@ -22,7 +23,7 @@ pub(crate) fn subscribed_topics(
     limit: MemoryLimit,
     bytes_used: &mut usize,
 ) -> Result<Vec<String>> {
-    // while it is decoded a topic takes a fraction of what its entries will
+    // a decoded topic takes only a fraction of the memory that its entries will take
     let room = limit.bytes.saturating_sub(*bytes_used) / 4;
     let decoded = decode_within::<ConsumerProtocolSubscription>(metadata, room);
     *bytes_used += match &decoded {
@@ -44,7 +45,7 @@ fn decode_within<M: Message>(bytes: &Bytes, bytes_max: usize) -> Result<M, Decod
     M::decode(&mut reader, version)
 }
 
-/// Partitions by topic, so that a topic's name is stored once. No topic is without partitions.
+/// Partitions by topic, so that each topic name is stored once. Every topic has at least one partition.
 #[derive(Debug, Default)]
 pub(crate) struct Assignment(BTreeMap<String, Vec<i32>>);
 
@@ -59,7 +60,7 @@ impl Assignment {
         Self(all)
     }
 
-    /// That of a classic member; empty if the member is no consumer.
+    /// Decodes a classic member's assignment. It is empty if the member is not a consumer.
     pub(crate) fn decode(bytes: &Bytes, limit: MemoryLimit) -> Result<Self> {
         let decoded = decode_within::<ConsumerProtocolAssignment>(bytes, limit.bytes);
         let bytes = match &decoded {
@@ -69,7 +70,9 @@ impl Assignment {
         };
         limit.check("a member's assignment", bytes)?;
         let topics = decoded.unwrap_or_default().assigned_partitions.into_iter();
-        Ok(Self::new(topics.map(|it| (it.topic, it.partitions))))
+        Ok(Self::new(
+            topics.map(|topic| (topic.topic, topic.partitions)),
+        ))
     }
 
     pub(crate) fn topics(&self) -> impl Iterator<Item = (&String, &Vec<i32>)> {

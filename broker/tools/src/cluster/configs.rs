@@ -1,4 +1,4 @@
-//! Settings of topics, brokers and groups, and quotas. Shell.
+//! Config requests for topics, brokers and groups, and client quota requests. Shell.
 
 use anyhow::{Context as _, Result};
 use protocol::messages::describe_client_quotas_request::{
@@ -13,11 +13,11 @@ use protocol::messages::incremental_alter_configs_request::IncrementalAlterConfi
 use protocol::messages::list_config_resources_request::ListConfigResourcesRequest;
 use serde::Deserialize;
 
-use crate::cluster::refused::{check, check_told};
+use crate::cluster::refused::{check, check_with_message};
 use crate::cluster::{ANY, Cluster};
 use crate::text::number;
 
-/// What has settings, by Kafka's numbers.
+/// A config resource type, with Kafka's codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
@@ -28,7 +28,7 @@ pub enum Kind {
     Group = 32,
 }
 
-/// Where a value comes from, by Kafka's numbers.
+/// The name of a config source code.
 pub(crate) fn source_name(source: i8) -> &'static str {
     match source {
         1 => "DYNAMIC_TOPIC_CONFIG",
@@ -46,7 +46,7 @@ pub(crate) fn source_name(source: i8) -> &'static str {
 pub(crate) const DEFAULT_SOURCE: i8 = 5;
 
 impl Kind {
-    /// The source of the values that were set for this one itself.
+    /// The config source of values that were set on this resource itself.
     pub(crate) fn own_source(self, name: &str) -> i8 {
         match self {
             Self::Topic => 1,
@@ -58,7 +58,7 @@ impl Kind {
         }
     }
 
-    /// A broker is asked about itself.
+    /// The node to send the request to. A broker's configs are handled by that broker.
     fn node(self, name: &str) -> Result<i32> {
         if matches!(self, Self::Broker | Self::BrokerLogger) && !name.is_empty() {
             number(name)
@@ -68,7 +68,7 @@ impl Kind {
     }
 }
 
-/// A name with its new value; none takes the value away.
+/// A config name and its new value; `None` deletes the value.
 pub type Change = (String, Option<String>);
 
 impl Cluster {
@@ -88,11 +88,11 @@ impl Cluster {
             include_documentation: false,
         };
         let mut result = self
-            .ask(kind.node(name)?, &request)?
+            .call(kind.node(name)?, &request)?
             .results
             .pop()
-            .context("no answer")?;
-        check_told(result.error_code, result.error_message)?;
+            .context("the response has no result")?;
+        check_with_message(result.error_code, result.error_message)?;
         result
             .configs
             .sort_by(|one, other| one.name.cmp(&other.name));
@@ -118,20 +118,20 @@ impl Cluster {
             resource_name: name.to_owned(),
             configs: configs.collect(),
         }];
-        let answer = self.ask(
+        let response = self.call(
             kind.node(name)?,
             &IncrementalAlterConfigsRequest {
                 resources,
                 validate_only: false,
             },
         )?;
-        answer
+        response
             .responses
             .into_iter()
-            .try_for_each(|it| check_told(it.error_code, it.error_message))
+            .try_for_each(|result| check_with_message(result.error_code, result.error_message))
     }
 
-    /// Of all that there are of a kind.
+    /// The names of all resources of a type.
     pub(crate) fn names(&mut self, kind: Kind) -> Result<Vec<String>> {
         Ok(match kind {
             Kind::Topic => self.all_topics()?.into_keys().collect(),
@@ -139,35 +139,35 @@ impl Cluster {
                 self.brokers()?.keys().map(i32::to_string).collect()
             }
             Kind::ClientMetrics | Kind::Group => {
-                let answer = self.ask(
+                let response = self.call(
                     ANY,
                     &ListConfigResourcesRequest {
                         resource_types: vec![kind as i8],
                     },
                 )?;
-                check(answer.error_code)?;
-                answer
+                check(response.error_code)?;
+                response
                     .config_resources
                     .into_iter()
-                    .map(|it| it.resource_name)
+                    .map(|resource| resource.resource_name)
                     .collect()
             }
         })
     }
 
-    /// Those of exactly such entities; without components, all.
+    /// The quotas of the entities that match `components` exactly, or all quotas if it is empty.
     pub(crate) fn quotas(
         &mut self,
         components: Vec<ComponentData>,
     ) -> Result<Vec<describe_client_quotas_response::EntryData>> {
-        let answer = self.ask(
+        let response = self.call(
             ANY,
             &DescribeClientQuotasRequest {
                 strict: !components.is_empty(),
                 components,
             },
         )?;
-        check_told(answer.error_code, answer.error_message)?;
-        Ok(answer.entries.unwrap_or_default())
+        check_with_message(response.error_code, response.error_message)?;
+        Ok(response.entries.unwrap_or_default())
     }
 }

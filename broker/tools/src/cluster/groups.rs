@@ -20,14 +20,14 @@ use protocol::messages::offset_fetch_request::OffsetFetchRequest;
 use crate::cluster::assignment::Assignment;
 use crate::cluster::limits::{MemoryLimit, check_repetition};
 use crate::cluster::offsets::{LATEST, Offsets, Position};
-use crate::cluster::refused::{Refused, check, check_told};
+use crate::cluster::refused::{Refused, check, check_with_message};
 use crate::cluster::{ANY, Cluster, Place, by_topic};
 use crate::text::{escaped, numbers};
 
-/// What a group takes on its way into a list, beside the copies of its text.
+/// The memory that a listed group needs, apart from the copies of its text.
 const LISTED_GROUP_BYTES: usize = 384;
 const LISTED_TEXT_COPIES: usize = 3;
-/// What a partition of a group takes on its way into a table, beside its text.
+/// The memory that a table row for a group's partition needs, apart from its text.
 const PROGRESS_ROW_BYTES: usize = 768;
 /// Assigned partitions that the cluster does not show to the caller: deleted, unauthorized, or invented by the group's leader.
 const UNKNOWN_PARTITIONS_MAX: usize = 20_000;
@@ -36,7 +36,7 @@ const UNKNOWN_PARTITIONS_MAX: usize = 20_000;
 pub(crate) struct Group {
     pub(crate) state: String,
     pub(crate) assignor: String,
-    /// Its own and that of its assignment; a classic group has none.
+    /// The group epoch and the assignment epoch; `None` for a classic group.
     pub(crate) epochs: Option<(i32, i32)>,
     pub(crate) members: Vec<GroupMember>,
 }
@@ -52,7 +52,7 @@ pub(crate) struct GroupMember {
     pub(crate) target: Assignment,
 }
 
-/// Where a group stands in one partition.
+/// A group's progress in one partition.
 #[derive(Debug, Default)]
 pub(crate) struct Progress<'a> {
     pub(crate) committed: Option<i64>,
@@ -85,20 +85,20 @@ impl Cluster {
         if let Some(known) = self.coordinators.get(group) {
             return Ok(*known);
         }
-        let answer = self.ask(
+        let response = self.call(
             ANY,
             &FindCoordinatorRequest {
                 key: group.to_owned(),
                 ..Default::default()
             },
         )?;
-        check_told(answer.error_code, answer.error_message)?;
-        self.coordinators.insert(group.to_owned(), answer.node_id);
-        Ok(answer.node_id)
+        check_with_message(response.error_code, response.error_message)?;
+        self.coordinators.insert(group.to_owned(), response.node_id);
+        Ok(response.node_id)
     }
 
-    /// Asks again while `read` fails for what may pass.
-    pub(crate) fn ask_coordinator<R: Request, T>(
+    /// Sends a request to a group's coordinator, and retries while it or `read` fails with a retriable error.
+    pub(crate) fn call_coordinator<R: Request, T>(
         &mut self,
         group: &str,
         request: &R,
@@ -106,7 +106,7 @@ impl Cluster {
     ) -> Result<T> {
         self.retrying(|cluster| {
             let node = cluster.coordinator(group)?;
-            read(cluster.ask(node, request)?)
+            read(cluster.call(node, request)?)
         })
     }
 
@@ -115,24 +115,27 @@ impl Cluster {
             let mut groups = Vec::new();
             let mut bytes = 0;
             for node in cluster.brokers()?.into_keys() {
-                let answer = cluster.ask(node, &ListGroupsRequest::default())?;
-                check(answer.error_code)?;
-                for group in &answer.groups {
+                let response = cluster.call(node, &ListGroupsRequest::default())?;
+                check(response.error_code)?;
+                for group in &response.groups {
                     let text = group.group_id.len() + group.protocol_type.len();
                     bytes += LISTED_GROUP_BYTES + LISTED_TEXT_COPIES * text;
                 }
                 cluster.memory.check("the list of groups", bytes)?;
-                cluster
-                    .coordinators
-                    .extend(answer.groups.iter().map(|it| (it.group_id.clone(), node)));
-                groups.extend(answer.groups);
+                cluster.coordinators.extend(
+                    response
+                        .groups
+                        .iter()
+                        .map(|group| (group.group_id.clone(), node)),
+                );
+                groups.extend(response.groups);
             }
             groups.sort_by(|one, other| one.group_id.cmp(&other.group_id));
             Ok(groups)
         })
     }
 
-    /// `None`: there is no such consumer group.
+    /// Describes a consumer group of either protocol. Returns `None` if there is no such group.
     pub(crate) fn group(&mut self, group: &str) -> Result<Option<Group>> {
         let is_other = |error: &anyhow::Error| {
             matches!(
@@ -140,7 +143,7 @@ impl Cluster {
                 Some(ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion)
             )
         };
-        if self.speaks::<ConsumerGroupDescribeRequest>(ANY)? {
+        if self.supports::<ConsumerGroupDescribeRequest>(ANY)? {
             match self.consumer_group(group) {
                 Err(error) if is_other(&error) => {}
                 described => return described.map(Some),
@@ -148,7 +151,7 @@ impl Cluster {
         }
         match self.classic_group(group) {
             Err(error) if is_other(&error) => Ok(None),
-            described => Ok(Some(described?).filter(|it| it.state != "Dead")),
+            described => Ok(Some(described?).filter(|group| group.state != "Dead")),
         }
     }
 
@@ -159,24 +162,24 @@ impl Cluster {
         };
         let places = |of: consumer_group_describe_response::Assignment| {
             let topics = of.topic_partitions.into_iter();
-            Assignment::new(topics.map(|it| (it.topic_name, it.partitions)))
+            Assignment::new(topics.map(|topic| (topic.topic_name, topic.partitions)))
         };
-        self.ask_coordinator(group, &request, |mut answer| {
-            let it = answer.groups.pop().context("no answer")?;
-            check_told(it.error_code, it.error_message)?;
-            let members = it.members.into_iter().map(|it| GroupMember {
-                id: it.member_id,
-                instance_id: it.instance_id,
-                client_id: it.client_id,
-                host: it.client_host,
-                epoch: Some(it.member_epoch),
-                assigned: places(it.assignment),
-                target: places(it.target_assignment),
+        self.call_coordinator(group, &request, |mut response| {
+            let described = response.groups.pop().context("the response has no group")?;
+            check_with_message(described.error_code, described.error_message)?;
+            let members = described.members.into_iter().map(|member| GroupMember {
+                id: member.member_id,
+                instance_id: member.instance_id,
+                client_id: member.client_id,
+                host: member.client_host,
+                epoch: Some(member.member_epoch),
+                assigned: places(member.assignment),
+                target: places(member.target_assignment),
             });
             Ok(Group {
-                state: it.group_state,
-                assignor: it.assignor_name,
-                epochs: Some((it.group_epoch, it.assignment_epoch)),
+                state: described.group_state,
+                assignor: described.assignor_name,
+                epochs: Some((described.group_epoch, described.assignment_epoch)),
                 members: members.collect(),
             })
         })
@@ -188,12 +191,12 @@ impl Cluster {
             ..Default::default()
         };
         let memory = self.memory;
-        self.ask_coordinator(group, &request, |mut answer| {
-            let it = answer.groups.pop().context("no answer")?;
-            check_told(it.error_code, it.error_message)?;
+        self.call_coordinator(group, &request, |mut response| {
+            let described = response.groups.pop().context("the response has no group")?;
+            check_with_message(described.error_code, described.error_message)?;
             let mut members = Vec::new();
             let mut bytes = 0;
-            for member in it.members {
+            for member in described.members {
                 let assigned = Assignment::decode(&member.member_assignment, memory)?;
                 bytes += assigned.memory_bytes();
                 memory.check("the group's assignments", bytes)?;
@@ -207,8 +210,8 @@ impl Cluster {
                 });
             }
             Ok(Group {
-                state: it.group_state,
-                assignor: it.protocol_data,
+                state: described.group_state,
+                assignor: described.protocol_data,
                 epochs: None,
                 members,
             })
@@ -222,23 +225,24 @@ impl Cluster {
             ..Default::default()
         };
         let memory = self.memory;
-        self.ask_coordinator(group, &request, |answer| {
-            check(answer.error_code)?;
-            let topics = answer.topics.iter();
-            let rows = topics.map(|it| (it.partitions.len(), group.len() + it.name.len()));
+        self.call_coordinator(group, &request, |response| {
+            check(response.error_code)?;
+            let topics = response.topics.iter();
+            let rows = topics.map(|topic| (topic.partitions.len(), group.len() + topic.name.len()));
             check_progress_rows(rows, memory)?;
             let mut all = BTreeMap::new();
-            for topic in answer.topics {
-                for it in topic
+            for topic in response.topics {
+                for partition in topic
                     .partitions
                     .iter()
-                    .filter(|it| it.committed_offset >= 0)
+                    .filter(|partition| partition.committed_offset >= 0)
                 {
-                    let leader_epoch = Some(it.committed_leader_epoch).filter(|it| *it >= 0);
+                    let leader_epoch =
+                        Some(partition.committed_leader_epoch).filter(|epoch| *epoch >= 0);
                     all.insert(
-                        (topic.name.clone(), it.partition_index),
+                        (topic.name.clone(), partition.partition_index),
                         Progress {
-                            committed: Some(it.committed_offset),
+                            committed: Some(partition.committed_offset),
                             leader_epoch,
                             ..Default::default()
                         },
@@ -253,11 +257,11 @@ impl Cluster {
         Ok(self
             .commits(group)?
             .into_iter()
-            .filter_map(|(place, it)| Some((place, it.committed?)))
+            .filter_map(|(place, progress)| Some((place, progress.committed?)))
             .collect())
     }
 
-    /// Of the partitions that have an offset or one of these members.
+    /// The progress in each partition that has a committed offset or is assigned to one of `members`.
     pub(crate) fn progress<'a>(
         &mut self,
         group: &str,
@@ -300,7 +304,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// `member`: its id and its epoch; without one the group must be empty.
+    /// Commits offsets. `member` is the member id and epoch; without it, the group must be empty.
     pub fn commit(
         &mut self,
         group: &str,
@@ -330,16 +334,16 @@ impl Cluster {
             topics,
             ..Default::default()
         };
-        self.ask_coordinator(group, &request, |answer| {
-            answer
+        self.call_coordinator(group, &request, |response| {
+            response
                 .topics
                 .iter()
-                .flat_map(|it| &it.partitions)
-                .try_for_each(|it| check(it.error_code))
+                .flat_map(|topic| &topic.partitions)
+                .try_for_each(|partition| check(partition.error_code))
         })
     }
 
-    /// Each name is `topic` or `topic:0,1`.
+    /// Expands names of the form `topic` or `topic:0,1` into partitions.
     pub(crate) fn named_places(&mut self, names: &[String]) -> Result<Vec<Place>> {
         let mut places = Vec::new();
         for name in names {
@@ -347,7 +351,7 @@ impl Cluster {
                 Some((topic, list)) => places.extend(
                     numbers(list, ',')?
                         .into_iter()
-                        .map(|it| (topic.to_owned(), it)),
+                        .map(|index| (topic.to_owned(), index)),
                 ),
                 None => places.extend(self.places(name)?),
             }
@@ -355,7 +359,8 @@ impl Cluster {
         Ok(places)
     }
 
-    /// Where a group without members would go on, in these topics or else in all that it has offsets of.
+    /// Computes the offsets of a reset for an inactive group: for `topics`, or if that is empty, for all partitions
+    /// with a committed offset.
     pub fn plan_reset(
         &mut self,
         group: &str,
@@ -382,11 +387,11 @@ impl Cluster {
         let request = DeleteGroupsRequest {
             groups_names: vec![group.to_owned()],
         };
-        self.ask_coordinator(group, &request, |answer| {
-            answer
+        self.call_coordinator(group, &request, |response| {
+            response
                 .results
                 .iter()
-                .try_for_each(|it| check(it.error_code))
+                .try_for_each(|result| check(result.error_code))
         })
     }
 }

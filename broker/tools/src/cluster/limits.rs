@@ -1,4 +1,4 @@
-//! Limits on the memory that responses, and the rows made of them, may take. Pure.
+//! Memory limits for responses and for the rows that are built from them. Pure.
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
@@ -23,7 +23,7 @@ impl MemoryLimit {
     /// For the console, whose concurrent calls use the broker's memory.
     pub const CONSOLE: Self = Self { bytes: 32 * MIB };
 
-    /// Refuses `what` if it takes more.
+    /// Fails with an error that names `what` if `bytes` exceeds the limit.
     pub(crate) fn check(self, what: &str, bytes: usize) -> Result<()> {
         ensure!(
             bytes <= self.bytes,
@@ -34,7 +34,7 @@ impl MemoryLimit {
     }
 }
 
-/// About the memory that a table's row takes.
+/// The approximate memory of a table row.
 pub(crate) fn row_bytes(value: &Value) -> usize {
     let own = match value {
         Value::Null | Value::Bool(_) | Value::Number(_) => 0,

@@ -1,5 +1,5 @@
-//! A cluster as a client asks it: a connection to each broker, made when it is needed. The other files add the requests of
-//! one subject each. Shell.
+//! A blocking client for a cluster, which connects to each broker on demand. Each submodule adds the requests for one
+//! subject. Shell.
 
 pub(crate) mod acls;
 pub(crate) mod assignment;
@@ -31,23 +31,24 @@ use crate::cluster::refused::Refused;
 use crate::target::Properties;
 use crate::text::number;
 
-/// In the place of a broker's id: whichever answers.
+/// Used instead of a broker id when any broker will do.
 pub(crate) const ANY: i32 = -1;
-/// What a broker is given for a change; less than a connection waits for the answer.
+/// The timeout sent in requests. It is shorter than the connection's own wait for a response.
 pub(crate) const TIMEOUT_MS: i32 = 25_000;
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const TIMED_OUT: &str = "the call timed out; use the command line";
 
-/// A topic and one of its partitions.
+/// A topic name and a partition index.
 pub type Place = (String, i32);
 
-/// The way to a cluster.
+/// How to connect to a cluster.
 #[derive(Debug, Clone)]
 pub struct Route {
     pub servers: Vec<(String, u16)>,
     pub security: Security,
     pub client_id: String,
-    /// The addresses at which the first server may listen, if known. From within a container its advertised address may lead nowhere.
+    /// The addresses on which the first server listens, if known. Inside a container, its advertised address may be
+    /// unreachable.
     pub shortcut: Vec<SocketAddr>,
 }
 
@@ -55,7 +56,7 @@ pub struct Route {
 pub struct Cluster {
     ring: Ring,
     route: Route,
-    pub(crate) patience: Duration,
+    pub(crate) retry_timeout: Duration,
     pub memory: MemoryLimit,
     /// On the monotonic clock. Every request fails from then on. Commands have none.
     pub deadline: Option<Duration>,
@@ -67,9 +68,9 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// `patience`: for how long what may pass is tried again.
-    pub fn new(route: Route, patience: Duration) -> Result<Self> {
-        // an io_uring would take longer to make and to end than most commands
+    /// Creates a client without connecting. `retry_timeout` is how long retriable errors are retried.
+    pub fn new(route: Route, retry_timeout: Duration) -> Result<Self> {
+        // setting up and tearing down an io_uring would take longer than most commands run
         let ring = Ring::new(&RingOptions {
             fallback: Fallback::EPOLL,
             ..RingOptions::default()
@@ -77,7 +78,7 @@ impl Cluster {
         Ok(Self {
             ring,
             route,
-            patience,
+            retry_timeout,
             memory: MemoryLimit::COMMAND,
             deadline: None,
             properties: Properties::new(),
@@ -89,7 +90,7 @@ impl Cluster {
     }
 
     pub(crate) fn property(&self, name: &str) -> Option<&str> {
-        self.properties.get(name).map(|it| it.trim())
+        self.properties.get(name).map(|value| value.trim())
     }
 
     pub(crate) fn number<T: FromStr>(&self, name: &str, default: T) -> Result<T> {
@@ -98,14 +99,14 @@ impl Cluster {
             .context(name.to_owned())
     }
 
-    /// An option of a command stands for a property.
+    /// Overrides a property with a command-line option, if that was given.
     pub(crate) fn set_property(&mut self, name: &str, value: Option<&str>) {
         self.properties
-            .extend(value.map(|it| (name.to_owned(), it.to_owned())));
+            .extend(value.map(|value| (name.to_owned(), value.to_owned())));
     }
 
-    pub(crate) fn ask<R: Request>(&mut self, mut node: i32, request: &R) -> Result<R::Response> {
-        // with ZooKeeper a broker hands nothing on
+    pub(crate) fn call<R: Request>(&mut self, mut node: i32, request: &R) -> Result<R::Response> {
+        // a broker in ZooKeeper mode does not forward requests to the controller
         if node == ANY
             && R::KEY.is_forwarded()
             && !self
@@ -116,13 +117,13 @@ impl Cluster {
         {
             node = self.metadata(Some(&[]), false)?.controller_id;
         }
-        self.ask_all(&[(node, request.clone())])?
+        self.call_all(&[(node, request.clone())])?
             .pop()
-            .context("no answer")
+            .context("no response")
     }
 
-    /// Sends all before it waits for the first answer.
-    pub(crate) fn ask_all<R: Request>(
+    /// Sends all requests before it waits for the first response.
+    pub(crate) fn call_all<R: Request>(
         &mut self,
         requests: &[(i32, R)],
     ) -> Result<Vec<R::Response>> {
@@ -130,27 +131,27 @@ impl Cluster {
         for (node, _) in requests {
             run_until(&ring, deadline, self.connection(*node)?.renew_login())??;
         }
-        // after a failure none is kept: answers are still under way on them
+        // After a failure all connections are dropped, because they may still have responses in flight.
         let mut connections = mem::take(&mut self.connections);
         let exchanging = exchange(&mut connections, requests, self.memory);
-        let answers = run_until(&ring, deadline, exchanging)??;
+        let responses = run_until(&ring, deadline, exchanging)??;
         self.connections = connections;
-        Ok(answers)
+        Ok(responses)
     }
 
-    pub(crate) fn speaks<R: Request>(&mut self, node: i32) -> Result<bool> {
+    pub(crate) fn supports<R: Request>(&mut self, node: i32) -> Result<bool> {
         Ok(self.connection(node)?.versions().newest::<R>().is_some())
     }
 
-    /// Does it again, with leaders and coordinators looked up anew, while it fails for what may pass.
+    /// Retries `attempt` while it fails with a retriable error, looking up leaders and coordinators again each time.
     pub(crate) fn retrying<T>(
         &mut self,
         mut attempt: impl FnMut(&mut Self) -> Result<T>,
     ) -> Result<T> {
-        let deadline = clock::monotonic() + self.patience;
+        let deadline = clock::monotonic() + self.retry_timeout;
         loop {
             match attempt(self) {
-                Err(error) if may_pass(&error) && clock::monotonic() < deadline => {
+                Err(error) if is_retriable(&error) && clock::monotonic() < deadline => {
                     self.topics.clear();
                     self.coordinators.clear();
                     self.pause(RETRY_PAUSE);
@@ -164,7 +165,7 @@ impl Cluster {
         tasks::block_on(&self.ring, tasks::sleep_until(clock::monotonic() + time));
     }
 
-    /// Connects and logs in, unless that is done.
+    /// Connects and authenticates, unless already connected.
     pub fn log_in(&mut self) -> Result<()> {
         self.connection(ANY).map(drop)
     }
@@ -172,7 +173,9 @@ impl Cluster {
     fn connection(&mut self, node: i32) -> Result<&mut Connection> {
         let connection = match self.connections.remove(&node) {
             Some(connection) => connection,
-            None if node == ANY => self.retrying(|it| it.connect(&it.route.servers))?,
+            None if node == ANY => {
+                self.retrying(|cluster| cluster.connect(&cluster.route.servers))?
+            }
             None => {
                 let address = self.address_of(node)?;
                 self.connect(&[address])?
@@ -188,12 +191,12 @@ impl Cluster {
         let broker = self
             .brokers
             .get(&node)
-            .with_context(|| format!("broker {node} is not in service"))?;
+            .with_context(|| format!("broker {node} is not available"))?;
         Ok((broker.host.clone(), broker.port.try_into()?))
     }
 
     fn connect(&self, servers: &[(String, u16)]) -> Result<Connection> {
-        let (route, mut failure) = (&self.route, anyhow!("no broker is named"));
+        let (route, mut failure) = (&self.route, anyhow!("no bootstrap server is configured"));
         for server in servers {
             let addresses = if !route.shortcut.is_empty() && route.servers.first() == Some(server) {
                 Ok(route.shortcut.clone().into_iter())
@@ -232,7 +235,7 @@ async fn exchange<R: Request>(
     requests: &[(i32, R)],
     memory: MemoryLimit,
 ) -> Result<Vec<R::Response>> {
-    // the last versions that name topics, and one group
+    // the last versions that identify topics by name and carry a single group
     const NEWEST: [(ApiKey, i16); 6] = [
         (ApiKey::Produce, 12),
         (ApiKey::Fetch, 12),
@@ -243,15 +246,15 @@ async fn exchange<R: Request>(
     ];
     let newest = NEWEST
         .iter()
-        .find(|it| it.0 == R::KEY)
-        .map_or(i16::MAX, |it| it.1);
+        .find(|(key, _)| *key == R::KEY)
+        .map_or(i16::MAX, |(_, version)| *version);
     for (node, request) in requests {
         let outlet = &mut connections.get_mut(node).context("not connected")?.outlet;
         outlet
             .send(request, outlet.version::<R>()?.min(newest))
             .await?;
     }
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     let mut frame_bytes_left = memory.bytes;
     for (node, _) in requests {
         let Connection { outlet, inlet, .. } =
@@ -259,17 +262,17 @@ async fn exchange<R: Request>(
         let version = outlet.version::<R>()?.min(newest);
         let decoded_bytes_max = memory.bytes / requests.len();
         let response = inlet.receive_within::<R>(version, &mut frame_bytes_left, decoded_bytes_max);
-        answers.push(response.await?);
+        responses.push(response.await?);
     }
-    Ok(answers)
+    Ok(responses)
 }
 
-fn may_pass(error: &anyhow::Error) -> bool {
+fn is_retriable(error: &anyhow::Error) -> bool {
     error.downcast_ref().is_some_and(ConnectionError::may_pass)
         || Refused::code_of(error).is_some_and(ErrorCode::is_retriable)
 }
 
-/// Entries of partitions, put together as a request has them.
+/// Groups per-partition entries by topic, as requests need them.
 pub(crate) fn by_topic<'a, P, T>(
     entries: impl IntoIterator<Item = (&'a String, P)>,
     topic: impl Fn(String, Vec<P>) -> T,

@@ -1,4 +1,4 @@
-//! Offsets of partitions: by time, and where a group is to go on. Shell.
+//! Offset lookups by timestamp, and the resolution of reset positions. Shell.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -13,7 +13,7 @@ use crate::cluster::refused::check;
 use crate::cluster::{Cluster, Place, TIMEOUT_MS, by_topic};
 use crate::text::time_ms;
 
-/// Kafka's timestamps for the two ends of a log.
+/// The special timestamps of `ListOffsets` for the end and the start of a log.
 pub const LATEST: i64 = -1;
 pub const EARLIEST: i64 = -2;
 
@@ -23,13 +23,13 @@ const TOPIC_NAME_COPIES: usize = 4;
 
 pub type Offsets = BTreeMap<Place, i64>;
 
-/// A position in each of some partitions.
+/// A position that is resolved to an offset in each partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Position {
     Offset(i64),
-    /// The first record of this time or a later one.
+    /// The first record at or after this timestamp.
     Time(i64),
-    /// From where a group is, or else from the end.
+    /// Relative to the group's committed offset, or to the end if there is none.
     Shift(i64),
 }
 
@@ -50,7 +50,7 @@ impl FromStr for Position {
 }
 
 impl Cluster {
-    /// A partition that has nothing of this time is left out.
+    /// Looks up offsets by timestamp. A partition with no record at or after it is omitted.
     pub fn offsets_at(&mut self, places: &[Place], timestamp: i64) -> Result<Offsets> {
         let bytes = places
             .iter()
@@ -78,14 +78,17 @@ impl Cluster {
                 timeout_ms: TIMEOUT_MS,
             })?;
             let mut offsets = Offsets::new();
-            let responses = cluster.ask_all(&requests)?;
-            let topics = responses.iter().flat_map(|it| &it.topics);
-            check_repetition(topics.map(|it| (it.partitions.len(), it.name.len())))?;
-            for topic in responses.into_iter().flat_map(|it| it.topics) {
-                for it in topic.partitions {
-                    check(it.error_code)?;
-                    if it.offset >= 0 {
-                        offsets.insert((topic.name.clone(), it.partition_index), it.offset);
+            let responses = cluster.call_all(&requests)?;
+            let topics = responses.iter().flat_map(|response| &response.topics);
+            check_repetition(topics.map(|topic| (topic.partitions.len(), topic.name.len())))?;
+            for topic in responses.into_iter().flat_map(|response| response.topics) {
+                for partition in topic.partitions {
+                    check(partition.error_code)?;
+                    if partition.offset >= 0 {
+                        offsets.insert(
+                            (topic.name.clone(), partition.partition_index),
+                            partition.offset,
+                        );
                     }
                 }
             }
@@ -93,7 +96,7 @@ impl Cluster {
         })
     }
 
-    /// The nearest offsets that the logs have.
+    /// Resolves a position in each partition, clamped to the log's start and end offsets.
     pub fn locate(
         &mut self,
         places: &[Place],

@@ -1,4 +1,4 @@
-//! A broker's error code with its text, as an error. Pure.
+//! An error code and message from a broker, as a Rust error. Pure.
 
 use anyhow::Result;
 use protocol::error_code::ErrorCode;
@@ -13,26 +13,26 @@ pub(crate) struct Refused {
 }
 
 pub(crate) fn check(code: i16) -> Result<()> {
-    check_told(code, None)
+    check_with_message(code, None)
 }
 
-pub(crate) fn check_told(code: i16, message: Option<String>) -> Result<()> {
+pub(crate) fn check_with_message(code: i16, message: Option<String>) -> Result<()> {
     let code = ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError);
     if code.is_none() {
         return Ok(());
     }
     let message = message
-        .filter(|it| !it.is_empty())
-        .map_or_else(|| code.message().to_owned(), |it| escaped(&it));
+        .filter(|text| !text.is_empty())
+        .map_or_else(|| code.message().to_owned(), |text| escaped(&text));
     Err(Refused { code, message }.into())
 }
 
 impl Refused {
     pub(crate) fn code_of(error: &anyhow::Error) -> Option<ErrorCode> {
-        error.downcast_ref::<Self>().map(|it| it.code)
+        error.downcast_ref::<Self>().map(|refused| refused.code)
     }
 
-    /// With the name of Java's exception, for which people's scripts search.
+    /// Formats an error with the name of the Java exception, which users' scripts search for.
     pub(crate) fn in_java(error: &anyhow::Error) -> String {
         let Some(code) = Self::code_of(error) else {
             return format!("{error:#}");

@@ -1,4 +1,4 @@
-//! Brokers, topics and where their partitions are. Shell.
+//! Metadata and admin requests for brokers, topics and partitions. Shell.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -22,17 +22,18 @@ use protocol::messages::metadata_response::{
 };
 
 use crate::cluster::limits::check_repetition;
-use crate::cluster::refused::{check, check_told};
+use crate::cluster::refused::{check, check_with_message};
 use crate::cluster::{ANY, Cluster, Place, TIMEOUT_MS};
 
 /// Kafka has no topic with a longer name.
 const TOPIC_NAME_BYTES_MAX: usize = 249;
 const TOPICS_PER_REQUEST: usize = 500;
-/// What the cache of topics takes for a partition.
+/// The memory of one partition in the topic cache.
 const CACHED_PARTITION_BYTES: usize = 192;
 
 impl Cluster {
-    /// `None` asks for all topics. The described topics go to the cache; the result keeps only those with an error.
+    /// Requests metadata; `None` means all topics. Described topics are moved to the cache, so the result has only
+    /// those with an error.
     pub(crate) fn metadata(
         &mut self,
         topics: Option<&[&str]>,
@@ -43,28 +44,33 @@ impl Cluster {
             ..Default::default()
         };
         let request = MetadataRequest {
-            topics: topics.map(|it| it.iter().map(named).collect()),
+            topics: topics.map(|names| names.iter().map(named).collect()),
             allow_auto_topic_creation: creates,
             ..Default::default()
         };
-        let mut answer = self.ask(ANY, &request)?;
-        check_repetition(answer.topics.iter().map(|topic| {
+        let mut response = self.call(ANY, &request)?;
+        check_repetition(response.topics.iter().map(|topic| {
             (
                 topic.partitions.len(),
                 topic.name.as_ref().map_or(0, String::len),
             )
         }))?;
-        self.brokers = answer
+        self.brokers = response
             .brokers
             .iter()
-            .map(|it| (it.node_id, it.clone()))
+            .map(|broker| (broker.node_id, broker.clone()))
             .collect();
-        for mut topic in answer.topics.extract_if(.., |it| it.error_code == 0) {
-            topic.partitions.sort_by_key(|it| it.partition_index);
+        for mut topic in response
+            .topics
+            .extract_if(.., |topic| topic.error_code == 0)
+        {
+            topic
+                .partitions
+                .sort_by_key(|partition| partition.partition_index);
             let name = topic.name.clone().unwrap_or_default();
             self.topics.insert(name, Rc::new(topic));
         }
-        Ok(answer)
+        Ok(response)
     }
 
     pub(crate) fn brokers(&mut self) -> Result<BTreeMap<i32, MetadataResponseBroker>> {
@@ -80,10 +86,10 @@ impl Cluster {
 
     pub(crate) fn topic(&mut self, name: &str) -> Result<Rc<MetadataResponseTopic>> {
         if !self.topics.contains_key(name) {
-            let answer = self.metadata(Some(&[name]), false)?;
-            let codes = answer.topics.iter().map(|it| it.error_code);
+            let response = self.metadata(Some(&[name]), false)?;
+            let codes = response.topics.iter().map(|topic| topic.error_code);
             codes
-                .filter(|it| *it != ErrorCode::UnknownTopicOrPartition.code())
+                .filter(|code| *code != ErrorCode::UnknownTopicOrPartition.code())
                 .try_for_each(check)?;
         }
         self.topics
@@ -92,13 +98,14 @@ impl Cluster {
             .with_context(|| format!("there is no topic {name:?}"))
     }
 
-    /// Has it made where the cluster does that for who asks.
+    /// Waits until a topic exists, and has it auto-created if the cluster allows that.
     pub(crate) fn await_topic(&mut self, name: &str) -> Result<()> {
-        let found = self.retrying(|it| {
-            it.metadata(Some(&[name]), true)?
+        let found = self.retrying(|cluster| {
+            cluster
+                .metadata(Some(&[name]), true)?
                 .topics
                 .iter()
-                .try_for_each(|it| check(it.error_code))
+                .try_for_each(|topic| check(topic.error_code))
         });
         found.with_context(|| format!("topic {name}"))
     }
@@ -108,7 +115,7 @@ impl Cluster {
             .topic(topic)?
             .partitions
             .iter()
-            .map(|it| (topic.to_owned(), it.partition_index))
+            .map(|partition| (topic.to_owned(), partition.partition_index))
             .collect())
     }
 
@@ -131,7 +138,11 @@ impl Cluster {
             .collect();
         for names in Vec::from_iter(missing).chunks(TOPICS_PER_REQUEST) {
             self.metadata(Some(names), false)?;
-            let cached: usize = self.topics.values().map(|it| it.partitions.len()).sum();
+            let cached: usize = self
+                .topics
+                .values()
+                .map(|topic| topic.partitions.len())
+                .sum();
             let bytes = cached * CACHED_PARTITION_BYTES;
             self.memory.check("the metadata of the topics", bytes)?;
         }
@@ -140,20 +151,24 @@ impl Cluster {
 
     /// 0 for a topic that is not in the cache.
     pub(crate) fn cached_partition_count(&self, topic: &str) -> usize {
-        self.topics.get(topic).map_or(0, |it| it.partitions.len())
+        self.topics
+            .get(topic)
+            .map_or(0, |topic| topic.partitions.len())
     }
 
-    /// Those of them that have a leader now.
+    /// Keeps only the partitions that currently have a leader.
     pub fn in_service(&mut self, mut places: Vec<Place>) -> Result<Vec<Place>> {
         self.load_topics(places.iter().map(|(topic, _)| topic.as_str()))?;
         places.retain(|place| {
             self.topics.contains_key(&place.0)
-                && self.partition(place).is_ok_and(|it| it.leader_id >= 0)
+                && self
+                    .partition(place)
+                    .is_ok_and(|partition| partition.leader_id >= 0)
         });
         Ok(places)
     }
 
-    /// A request for each leader, made of the entries of its partitions.
+    /// Builds one request for each leader from the entries of its partitions.
     pub(crate) fn for_leaders<'a, P, R>(
         &mut self,
         entries: impl Iterator<Item = (&'a Place, P)>,
@@ -173,7 +188,7 @@ impl Cluster {
             .collect())
     }
 
-    /// What is not said is as the cluster's defaults have it.
+    /// Creates a topic. Values that are not given use the cluster's defaults.
     pub fn create_topic(
         &mut self,
         name: &str,
@@ -196,7 +211,7 @@ impl Cluster {
             assignments: (0..).zip(assignment).map(assigned).collect(),
             configs: configs.iter().map(config).collect(),
         };
-        let answer = self.ask(
+        let response = self.call(
             ANY,
             &CreateTopicsRequest {
                 topics: vec![topic],
@@ -204,28 +219,30 @@ impl Cluster {
                 validate_only: false,
             },
         )?;
-        answer
+        response
             .topics
             .into_iter()
-            .try_for_each(|it| check_told(it.error_code, it.error_message))
+            .try_for_each(|result| check_with_message(result.error_code, result.error_message))
     }
 
-    /// `assignment` is that of the new partitions, or empty.
+    /// Adds partitions. `assignment` has the replicas of the new partitions, or is empty.
     pub(crate) fn grow_topic(
         &mut self,
         name: &str,
         count: i32,
         assignment: &[Vec<i32>],
     ) -> Result<()> {
-        let assigned = assignment.iter().map(|it| CreatePartitionsAssignment {
-            broker_ids: it.clone(),
-        });
+        let assigned = assignment
+            .iter()
+            .map(|replicas| CreatePartitionsAssignment {
+                broker_ids: replicas.clone(),
+            });
         let topic = CreatePartitionsTopic {
             name: name.to_owned(),
             count,
             assignments: (!assignment.is_empty()).then(|| assigned.collect()),
         };
-        let answer = self.ask(
+        let response = self.call(
             ANY,
             &CreatePartitionsRequest {
                 topics: vec![topic],
@@ -233,14 +250,14 @@ impl Cluster {
                 validate_only: false,
             },
         )?;
-        answer
+        response
             .results
             .into_iter()
-            .try_for_each(|it| check_told(it.error_code, it.error_message))
+            .try_for_each(|result| check_with_message(result.error_code, result.error_message))
     }
 
     pub fn delete_topics(&mut self, topic_names: Vec<String>) -> Result<()> {
-        let answer = self.ask(
+        let response = self.call(
             ANY,
             &DeleteTopicsRequest {
                 topic_names,
@@ -248,44 +265,43 @@ impl Cluster {
                 ..Default::default()
             },
         )?;
-        answer
+        response
             .responses
             .into_iter()
-            .try_for_each(|it| check_told(it.error_code, it.error_message))
+            .try_for_each(|result| check_with_message(result.error_code, result.error_message))
     }
 
     pub(crate) fn log_dirs(&mut self, broker: i32) -> Result<Vec<DescribeLogDirsResult>> {
-        let answer = self.ask(broker, &DescribeLogDirsRequest { topics: None })?;
-        let topics = answer.results.iter().flat_map(|it| &it.topics);
-        check_repetition(topics.map(|it| (it.partitions.len(), it.name.len())))?;
-        check(answer.error_code).map(|()| answer.results)
+        let response = self.call(broker, &DescribeLogDirsRequest { topics: None })?;
+        let topics = response.results.iter().flat_map(|dir| &dir.topics);
+        check_repetition(topics.map(|topic| (topic.partitions.len(), topic.name.len())))?;
+        check(response.error_code).map(|()| response.results)
     }
 
     pub(crate) fn reassignments(
         &mut self,
     ) -> Result<BTreeMap<Place, OngoingPartitionReassignment>> {
-        let answer = self.ask(
+        let response = self.call(
             ANY,
             &ListPartitionReassignmentsRequest {
                 timeout_ms: TIMEOUT_MS,
                 topics: None,
             },
         )?;
-        check_told(answer.error_code, answer.error_message)?;
+        check_with_message(response.error_code, response.error_message)?;
         check_repetition(
-            answer
+            response
                 .topics
                 .iter()
-                .map(|it| (it.partitions.len(), it.name.len())),
+                .map(|topic| (topic.partitions.len(), topic.name.len())),
         )?;
-        Ok(answer
+        Ok(response
             .topics
             .into_iter()
             .flat_map(|topic| {
-                topic
-                    .partitions
-                    .into_iter()
-                    .map(move |it| ((topic.name.clone(), it.partition_index), it))
+                topic.partitions.into_iter().map(move |partition| {
+                    ((topic.name.clone(), partition.partition_index), partition)
+                })
             })
             .collect())
     }

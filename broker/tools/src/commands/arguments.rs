@@ -1,4 +1,4 @@
-//! The grammar of our own commands. Pure.
+//! The arguments of Millrace's own commands. Pure.
 
 use clap::{Args, Subcommand};
 
@@ -9,59 +9,59 @@ use crate::text::pair;
 
 #[derive(Debug, Subcommand)]
 pub enum ClientCommand {
-    /// List, make, grow and delete topics
-    Topic(Asked<Several<TopicAction>>),
-    /// Show consumer groups with their lag, and reset their offsets
-    Group(Asked<Several<GroupAction>>),
-    /// Show and change who may do what
-    Acl(Asked<Several<AclAction>>),
-    /// Write each line of standard input as a record
-    Produce(Asked<ProduceArguments>),
-    /// Print the records of a topic
-    Consume(Asked<ConsumeArguments>),
-    /// Watch the busiest topics and the lag of groups
-    Top(Asked<TopArguments>),
+    /// List, describe, create and delete topics, and add partitions
+    Topic(CommandArguments<Subcommands<TopicAction>>),
+    /// List and describe consumer groups with their lag, and reset their offsets
+    Group(CommandArguments<Subcommands<GroupAction>>),
+    /// List, add and remove ACLs
+    Acl(CommandArguments<Subcommands<AclAction>>),
+    /// Produce each line of standard input as a record
+    Produce(CommandArguments<ProduceArguments>),
+    /// Consume a topic and print its records
+    Consume(CommandArguments<ConsumeArguments>),
+    /// Monitor the busiest topics and consumer lag
+    Top(CommandArguments<TopArguments>),
 }
 
 #[derive(Args, Debug, Clone)]
-pub struct Asked<T: Args> {
+pub struct CommandArguments<T: Args> {
     #[command(flatten)]
     pub(super) what: T,
     #[command(flatten)]
     pub(super) target: Target,
-    /// One JSON object a line
+    /// Print one JSON object per line
     #[arg(long, global = true)]
     pub(super) json: bool,
 }
 
 #[derive(Args, Debug)]
-pub struct Several<T: Subcommand> {
+pub struct Subcommands<T: Subcommand> {
     #[command(subcommand)]
     pub(super) action: T,
 }
 
 #[derive(Debug, Subcommand)]
 pub enum TopicAction {
-    /// All topics
+    /// List all topics
     List,
-    /// The partitions of one
+    /// Show a topic's partitions with their leader, ISR and offsets
     Describe { topic: String },
-    /// Make one
+    /// Create a topic
     Create {
         topic: String,
-        /// [default: the cluster's]
+        /// Number of partitions [default: the cluster's]
         #[arg(short, long)]
         partitions: Option<i32>,
-        /// [default: the cluster's]
+        /// Replication factor [default: the cluster's]
         #[arg(short, long)]
         replicas: Option<i16>,
-        /// A setting; may be repeated
+        /// A topic config; may be repeated
         #[arg(short, long, value_name = "NAME=VALUE", value_parser = pair)]
         config: Vec<(String, String)>,
     },
-    /// Give one more partitions; keys go to other partitions than before
+    /// Increase a topic's partition count; this changes which partition a key maps to
     Grow { topic: String, partitions: i32 },
-    /// Delete topics with their records
+    /// Delete topics and their records
     Delete {
         #[arg(required = true)]
         topics: Vec<String>,
@@ -70,50 +70,50 @@ pub enum TopicAction {
 
 #[derive(Debug, Subcommand)]
 pub enum GroupAction {
-    /// All groups
+    /// List all groups
     List,
-    /// Where one stands in each partition
+    /// Show a group's committed offset and lag for each partition
     Describe { group: String },
-    /// Set the offsets of one that has no members
+    /// Reset the offsets of a group that has no active members
     Reset {
         group: String,
-        /// start, end, an offset, -N or +N from where it is, or a time such as 2026-01-31T12:00:00
+        /// start, end, an offset, -N or +N from the committed offset, or a time such as 2026-01-31T12:00:00
         #[arg(long, allow_negative_numbers = true)]
         to: Position,
-        /// TOPIC or TOPIC:0,1; may be repeated [default: all that it has offsets of]
+        /// TOPIC or TOPIC:0,1; may be repeated [default: all partitions with a committed offset]
         #[arg(short, long)]
         topic: Vec<String>,
-        /// Do it, and not only show it
+        /// Apply the reset instead of only showing it
         #[arg(long)]
         execute: bool,
     },
-    /// Delete one with its offsets
+    /// Delete a group and its offsets
     Delete { group: String },
 }
 
 #[derive(Debug, Subcommand)]
 pub enum AclAction {
-    /// All rules
+    /// List all ACLs
     List,
-    /// Add a rule: millrace acl add User:alice read,describe topic orders
+    /// Add an ACL: millrace acl add User:alice read,describe topic orders
     Add(Rule),
-    /// Take one away
+    /// Remove an ACL
     Remove(Rule),
 }
 
 #[derive(Args, Debug)]
 pub struct Rule {
     pub(super) principal: String,
-    /// read, write, create, delete, alter, describe, all and others, with commas between
+    /// Comma-separated operations: read, write, create, delete, alter, describe, all and others
     pub(super) operations: String,
     /// topic, group, cluster, transactional-id, delegation-token or user
     pub(super) resource: String,
-    /// A name, or * for all; the cluster's is kafka-cluster
+    /// The resource name, or * for all; the cluster's name is kafka-cluster
     pub(super) name: String,
-    /// For all names that begin so
+    /// Match all resource names with this prefix
     #[arg(long)]
     pub(super) prefixed: bool,
-    /// The rule forbids
+    /// Deny the operations instead of allowing them
     #[arg(long)]
     pub(super) deny: bool,
     /// The client's address
@@ -123,18 +123,18 @@ pub struct Rule {
 
 #[derive(Debug, Clone, Subcommand)]
 pub enum ConfigCommand {
-    /// Show the settings of a topic, broker or group of a running cluster
-    Get(Asked<GetArguments>),
-    /// Change them: millrace config set topic orders retention.ms=60000
-    Set(Asked<SetArguments>),
+    /// Show the configs of a topic, broker or group in a running cluster
+    Get(CommandArguments<GetArguments>),
+    /// Change configs in a running cluster: millrace config set topic orders retention.ms=60000
+    Set(CommandArguments<SetArguments>),
 }
 
 #[derive(Args, Debug, Clone)]
 pub struct GetArguments {
     pub(super) kind: Kind,
-    /// Its name; for all brokers ""
+    /// The resource name; "" for the defaults of all brokers
     pub(super) name: String,
-    /// Defaults too
+    /// Include default values
     #[arg(long)]
     pub(super) all: bool,
 }
@@ -142,11 +142,11 @@ pub struct GetArguments {
 #[derive(Args, Debug, Clone)]
 pub struct SetArguments {
     pub(super) kind: Kind,
-    /// Its name; for all brokers ""
+    /// The resource name; "" for the defaults of all brokers
     pub(super) name: String,
     #[arg(value_name = "NAME=VALUE", value_parser = pair, required_unless_present = "unset")]
     pub(super) values: Vec<(String, String)>,
-    /// Give a setting its default again; may be repeated
+    /// Reset a config to its default; may be repeated
     #[arg(long, value_name = "NAME")]
     pub(super) unset: Vec<String>,
 }
@@ -154,10 +154,10 @@ pub struct SetArguments {
 #[derive(Args, Debug)]
 pub struct ProduceArguments {
     pub(super) topic: String,
-    /// Each line has a key before this text
+    /// Split each line into key and value at this text
     #[arg(short, long, value_name = "TEXT")]
     pub(super) key_separator: Option<String>,
-    /// A header of every record; may be repeated
+    /// Add a header to every record; may be repeated
     #[arg(short = 'H', long, value_name = "NAME=VALUE", value_parser = pair)]
     pub(super) header: Vec<(String, String)>,
     /// gzip, snappy, lz4 or zstd
@@ -171,26 +171,26 @@ pub struct ConsumeArguments {
     /// start, end, an offset, -N from the end, or a time such as 2026-01-31T12:00:00
     #[arg(long, default_value = "start", allow_negative_numbers = true)]
     pub(super) from: Position,
-    /// Only this one
+    /// Consume only this partition
     #[arg(short, long, conflicts_with = "group")]
     pub(super) partition: Option<i32>,
-    /// Read as a member of this group, and commit
+    /// Consume as a member of this group, and commit offsets
     #[arg(short, long)]
     pub(super) group: Option<String>,
-    /// End after so many records
+    /// Exit after this many records
     #[arg(short = 'n', long)]
     pub(super) count: Option<u64>,
-    /// End when no record has come for so long
+    /// Exit when no record has arrived for this long
     #[arg(long, value_name = "SECONDS")]
     pub(super) idle: Option<u32>,
 }
 
 #[derive(Args, Debug)]
 pub struct TopArguments {
-    /// Between two looks
+    /// Time between refreshes
     #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..))]
     pub(super) interval: u32,
-    /// End after so many
+    /// Exit after this many refreshes
     #[arg(short = 'n', long)]
     pub(super) count: Option<u64>,
 }

@@ -19,8 +19,8 @@ use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES};
 use crate::cluster::configs::Kind;
 use crate::cluster::offsets::{LATEST, Offsets};
 use crate::commands::arguments::{
-    AclAction, Asked, ClientCommand, ConfigCommand, ConsumeArguments, GroupAction, TopArguments,
-    TopicAction,
+    AclAction, ClientCommand, CommandArguments, ConfigCommand, ConsumeArguments, GroupAction,
+    TopArguments, TopicAction,
 };
 use crate::output::exit_code;
 use crate::records::consumer::{Consumer, Event, Source};
@@ -31,34 +31,37 @@ use crate::text::{escaped, escaped_where};
 use crate::views;
 use crate::views::Table;
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 const BUSIEST: usize = 20;
-/// What a header, which may have two bytes, takes at most as a JSON value beside its text.
+/// The maximum size of a header as a JSON value, apart from its text. On the wire, a header can be as small as two
+/// bytes.
 const JSON_HEADER_BYTES: usize = 2048;
 const CLEAR_SCREEN: &[u8] = b"\x1b[H\x1b[2J\n";
 
 impl ClientCommand {
     pub fn run(self, reader: PropertyReader) -> ExitCode {
         match self {
-            Self::Topic(asked) => {
-                asked.run(reader, |cluster, it, json| topic(cluster, it.action, json))
-            }
-            Self::Group(asked) => {
-                asked.run(reader, |cluster, it, json| group(cluster, it.action, json))
-            }
-            Self::Acl(asked) => {
-                asked.run(reader, |cluster, it, json| acl(cluster, &it.action, json))
-            }
-            Self::Consume(asked) => asked.run(reader, consume),
-            Self::Top(asked) => asked.run(reader, |cluster, it, json| top(cluster, &it, json)),
-            Self::Produce(asked) => asked.run(reader, |cluster, it, _| {
-                cluster.set_property("compression.type", it.compression.as_deref());
+            Self::Topic(command) => command.run(reader, |cluster, arguments, json| {
+                topic(cluster, arguments.action, json)
+            }),
+            Self::Group(command) => command.run(reader, |cluster, arguments, json| {
+                group(cluster, arguments.action, json)
+            }),
+            Self::Acl(command) => command.run(reader, |cluster, arguments, json| {
+                acl(cluster, &arguments.action, json)
+            }),
+            Self::Consume(command) => command.run(reader, consume),
+            Self::Top(command) => command.run(reader, |cluster, arguments, json| {
+                top(cluster, &arguments, json)
+            }),
+            Self::Produce(command) => command.run(reader, |cluster, arguments, _| {
+                cluster.set_property("compression.type", arguments.compression.as_deref());
                 LineForm {
-                    key_separator: it.key_separator,
-                    headers: it.header,
+                    key_separator: arguments.key_separator,
+                    headers: arguments.header,
                     ..Default::default()
                 }
-                .produce(cluster, &it.topic)
+                .produce(cluster, &arguments.topic)
             }),
         }
     }
@@ -67,25 +70,25 @@ impl ClientCommand {
 impl ConfigCommand {
     pub fn run(self, reader: PropertyReader) -> ExitCode {
         match self {
-            Self::Get(asked) => asked.run(reader, |cluster, it, json| {
-                views::configs(cluster, it.kind, &it.name, it.all)?.print(json)
+            Self::Get(command) => command.run(reader, |cluster, arguments, json| {
+                views::configs(cluster, arguments.kind, &arguments.name, arguments.all)?.print(json)
             }),
-            Self::Set(asked) => asked.run(reader, |cluster, it, _| {
-                let set = it
+            Self::Set(command) => command.run(reader, |cluster, arguments, _| {
+                let set = arguments
                     .values
                     .into_iter()
                     .map(|(name, value)| (name, Some(value)));
                 cluster.alter_configs(
-                    it.kind,
-                    &it.name,
-                    set.chain(it.unset.into_iter().map(|name| (name, None))),
+                    arguments.kind,
+                    &arguments.name,
+                    set.chain(arguments.unset.into_iter().map(|name| (name, None))),
                 )
             }),
         }
     }
 }
 
-impl<T: Args> Asked<T> {
+impl<T: Args> CommandArguments<T> {
     fn run(
         self,
         reader: PropertyReader,
@@ -95,8 +98,8 @@ impl<T: Args> Asked<T> {
             .target
             .open(reader, "millrace", Duration::ZERO)
             .and_then(|mut cluster| {
-                cluster.log_in()?; // a wrong address is told at once
-                cluster.patience = PATIENCE;
+                cluster.log_in()?; // report a wrong address without retrying
+                cluster.retry_timeout = RETRY_TIMEOUT;
                 command(&mut cluster, self.what, self.json)
             });
         exit_code(done, |error| {
@@ -175,9 +178,9 @@ fn acl(cluster: &mut Cluster, action: &AclAction, json: bool) -> Result<()> {
     }
     let removed = entries
         .iter()
-        .map(|it| cluster.delete_acls(&pattern, Some(it)))
+        .map(|entry| cluster.delete_acls(&pattern, Some(entry)))
         .sum::<Result<usize>>()?;
-    ensure!(removed > 0, "there is no such rule");
+    ensure!(removed > 0, "there is no such ACL");
     Ok(())
 }
 
@@ -189,22 +192,24 @@ fn consume(cluster: &mut Cluster, arguments: ConsumeArguments, json: bool) -> Re
     };
     let mut consumer = Consumer::new(source, arguments.from);
     consumer.count_max = arguments.count;
-    consumer.silence_max = arguments.idle.map(|it| Duration::from_secs(it.into()));
+    consumer.silence_max = arguments
+        .idle
+        .map(|seconds| Duration::from_secs(seconds.into()));
     let memory = cluster.memory;
-    print_records(cluster, &mut consumer, |it| {
+    print_records(cluster, &mut consumer, |consumed| {
         let mut line = if json {
-            let bytes = it.record.headers.len() * JSON_HEADER_BYTES;
+            let bytes = consumed.record.headers.len() * JSON_HEADER_BYTES;
             memory.check("the headers of a record", bytes)?;
-            it.json(usize::MAX).to_string().into_bytes()
+            consumed.json(usize::MAX).to_string().into_bytes()
         } else {
-            it.record.value.unwrap_or_default().to_vec()
+            consumed.record.value.unwrap_or_default().to_vec()
         };
         line.push(b'\n');
         Ok(line)
     })
 }
 
-/// Into a pipe or a file the bytes go as they are; a terminal gets none that it would carry out.
+/// Consumes and prints records. A pipe or file gets the raw bytes; on a terminal, control characters are escaped.
 pub(crate) fn print_records(
     cluster: &mut Cluster,
     consumer: &mut Consumer,
@@ -220,7 +225,8 @@ pub(crate) fn print_records(
         };
         let mut line = line(record)?;
         if is_terminal {
-            let is_escaped = |it: char| it.is_control() && !matches!(it, '\t' | '\n');
+            let is_escaped =
+                |character: char| character.is_control() && !matches!(character, '\t' | '\n');
             line = escaped_where(&String::from_utf8_lossy(&line), is_escaped).into_bytes();
         }
         Ok(out.write_all(&line)?)
@@ -228,10 +234,10 @@ pub(crate) fn print_records(
 }
 
 fn top(cluster: &mut Cluster, arguments: &TopArguments, json: bool) -> Result<()> {
-    let (mut before, mut then) = (written(cluster)?, clock::monotonic());
+    let (mut before, mut then) = (end_offsets(cluster)?, clock::monotonic());
     for _ in 0..arguments.count.unwrap_or(u64::MAX) {
         cluster.pause(Duration::from_secs(arguments.interval.into()));
-        let (ends, now) = (written(cluster)?, clock::monotonic());
+        let (ends, now) = (end_offsets(cluster)?, clock::monotonic());
         let mut topics: BTreeMap<&str, (i64, i64)> = BTreeMap::new();
         for (place, end) in &ends {
             let (added, all) = topics.entry(&place.0).or_default();
@@ -242,11 +248,11 @@ fn top(cluster: &mut Cluster, arguments: &TopArguments, json: bool) -> Result<()
             Vec::from_iter(topics),
             i64::try_from((now - then).as_millis())?,
         );
-        topics.sort_by_key(|it| Reverse(it.1));
+        topics.sort_by_key(|(_, counts)| Reverse(*counts));
         let rows = topics
             .iter()
             .take(BUSIEST)
-            .map(|(name, it)| json!([name, it.0 * 1000 / millis, it.1]));
+            .map(|(name, (added, total))| json!([name, added * 1000 / millis, total]));
         let tables = [
             Table::new(&["topic", "records_per_second", "records"], rows),
             views::groups(cluster)?,
@@ -265,8 +271,8 @@ fn top(cluster: &mut Cluster, arguments: &TopArguments, json: bool) -> Result<()
     Ok(())
 }
 
-/// The end of every partition that has a leader.
-fn written(cluster: &mut Cluster) -> Result<Offsets> {
+/// The end offset of every partition that has a leader.
+fn end_offsets(cluster: &mut Cluster) -> Result<Offsets> {
     let names = cluster.names(Kind::Topic)?;
     let places = cluster.named_places(&names)?;
     let places = cluster.in_service(places)?;

@@ -1,4 +1,5 @@
-//! Reads topics until it has enough or is interrupted, alone or in the group of the property `group.id`. Shell.
+//! A consumer that reads until it reaches a limit or is interrupted, standalone or in the group named by `group.id`.
+//! Shell.
 
 use std::time::Duration;
 
@@ -12,8 +13,8 @@ use crate::output::interruption;
 use crate::records::membership::{Membership, is_rebalance};
 use crate::records::reader::{Consumed, Reader};
 
-/// Between two heartbeats, commits and looks for new partitions.
-const BEAT: Duration = Duration::from_secs(1);
+/// The interval of heartbeats, commits and checks for new partitions.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 const WAIT_MS: u16 = 200;
 
 #[derive(Debug)]
@@ -26,7 +27,7 @@ pub(crate) enum Source {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Event<'a> {
     Record(&'a Consumed<'a>),
-    /// The records of a fetch have been told, and are about to be committed.
+    /// The records of a fetch have been delivered, and are about to be committed.
     Fetched,
     Revoked(&'a Offsets),
     Assigned(&'a Offsets),
@@ -38,7 +39,7 @@ type Listener<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<()>;
 #[derive(Debug)]
 pub(crate) struct Consumer {
     source: Source,
-    /// Where the group has no offset.
+    /// Where to start if the group has no committed offset.
     from: Position,
     pub(crate) count_max: Option<u64>,
     pub(crate) silence_max: Option<Duration>,
@@ -62,44 +63,44 @@ impl Consumer {
         }
     }
 
-    pub(crate) fn run(&mut self, cluster: &mut Cluster, tell: Listener<'_>) -> Result<()> {
+    pub(crate) fn run(&mut self, cluster: &mut Cluster, listener: Listener<'_>) -> Result<()> {
         let is_classic = !cluster
             .property("group.protocol")
-            .is_some_and(|it| it.eq_ignore_ascii_case("consumer"));
+            .is_some_and(|protocol| protocol.eq_ignore_ascii_case("consumer"));
         let group = cluster
             .property("group.id")
             .filter(|_| !matches!(self.source, Source::Partition(_)));
-        self.membership = group.map(|it| Membership::new(it, is_classic));
+        self.membership = group.map(|group| Membership::new(group, is_classic));
         let read = self
-            .read(cluster, tell)
-            .and_then(|()| self.commit(cluster, tell));
+            .read(cluster, listener)
+            .and_then(|()| self.commit(cluster, listener));
         read.and(
             self.membership
                 .as_ref()
-                .map_or(Ok(()), |it| it.leave(cluster)),
+                .map_or(Ok(()), |member| member.leave(cluster)),
         )
     }
 
-    fn read(&mut self, cluster: &mut Cluster, tell: Listener<'_>) -> Result<()> {
+    fn read(&mut self, cluster: &mut Cluster, listener: Listener<'_>) -> Result<()> {
         let is_interrupted = interruption()?;
         let (mut beat_at, mut heard_at) = (Duration::ZERO, clock::monotonic());
         while self.count_max != Some(self.count) && !is_interrupted() {
             if clock::monotonic() >= beat_at || self.reader.positions.is_empty() {
-                self.beat(cluster, tell)?;
-                beat_at = clock::monotonic() + BEAT;
+                self.beat(cluster, listener)?;
+                beat_at = clock::monotonic() + HEARTBEAT_INTERVAL;
             }
             let before = self.count;
             self.reader.poll(cluster, WAIT_MS, &mut |record| {
-                tell(Event::Record(record))?;
+                listener(Event::Record(record))?;
                 self.count += 1;
                 Ok(self.count_max != Some(self.count))
             })?;
             if self.count > before {
-                tell(Event::Fetched)?;
+                listener(Event::Fetched)?;
                 heard_at = clock::monotonic();
             } else if self
                 .silence_max
-                .is_some_and(|it| clock::monotonic() > heard_at + it)
+                .is_some_and(|limit| clock::monotonic() > heard_at + limit)
             {
                 break;
             }
@@ -107,9 +108,9 @@ impl Consumer {
         Ok(())
     }
 
-    fn beat(&mut self, cluster: &mut Cluster, tell: Listener<'_>) -> Result<()> {
-        self.commit(cluster, tell)?;
-        let all = cluster.retrying(|it| self.source.places(it))?;
+    fn beat(&mut self, cluster: &mut Cluster, listener: Listener<'_>) -> Result<()> {
+        self.commit(cluster, listener)?;
+        let all = cluster.retrying(|cluster| self.source.places(cluster))?;
         let positions = &mut self.reader.positions;
         let assigned = match &mut self.membership {
             Some(member) => member.beat(cluster, &all, positions)?,
@@ -120,12 +121,14 @@ impl Consumer {
         };
         assigned.sort_unstable();
         let revoked: Offsets = positions
-            .extract_if(.., |it, _| assigned.binary_search(it).is_err())
+            .extract_if(.., |partition, _| {
+                assigned.binary_search(partition).is_err()
+            })
             .collect();
         if !revoked.is_empty() {
-            tell(Event::Revoked(&revoked))?;
+            listener(Event::Revoked(&revoked))?;
         }
-        assigned.retain(|it| !positions.contains_key(it));
+        assigned.retain(|partition| !positions.contains_key(partition));
         if assigned.is_empty() {
             return Ok(());
         }
@@ -135,15 +138,15 @@ impl Consumer {
                 cluster
                     .committed(&member.group)?
                     .into_iter()
-                    .filter(|it| assigned.binary_search(&it.0).is_ok()),
+                    .filter(|(partition, _)| assigned.binary_search(partition).is_ok()),
             );
         }
-        tell(Event::Assigned(&added))?;
+        listener(Event::Assigned(&added))?;
         positions.append(&mut added);
         Ok(())
     }
 
-    fn commit(&mut self, cluster: &mut Cluster, tell: Listener<'_>) -> Result<()> {
+    fn commit(&mut self, cluster: &mut Cluster, listener: Listener<'_>) -> Result<()> {
         let positions = &self.reader.positions;
         let is_wanted = !positions.is_empty()
             && *positions != self.committed
@@ -156,7 +159,7 @@ impl Consumer {
             committed => committed?,
         }
         self.committed.clone_from(positions);
-        tell(Event::Committed(positions))
+        listener(Event::Committed(positions))
     }
 }
 
@@ -172,8 +175,8 @@ impl Source {
                 let topics = cluster
                     .all_topics()?
                     .into_iter()
-                    .filter(|(name, it)| !it.is_internal && pattern.is_match(name));
-                cluster.named_places(&topics.map(|it| it.0).collect::<Vec<_>>())
+                    .filter(|(name, topic)| !topic.is_internal && pattern.is_match(name));
+                cluster.named_places(&topics.map(|(name, _)| name).collect::<Vec<_>>())
             }
         }
     }

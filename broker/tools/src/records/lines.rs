@@ -13,16 +13,16 @@ use crate::records::producer::Producer;
 
 const LINES_AHEAD_MAX: usize = 4096;
 
-/// What a line has before its value.
+/// The format of an input line: what precedes the value.
 #[derive(Debug, Default)]
 pub(crate) struct LineForm {
-    /// What stands behind all headers, between two, and between a name and its value.
+    /// The separators after all headers, between two headers, and between a header's name and value.
     pub(crate) header_separators: Option<[String; 3]>,
     pub(crate) key_separator: Option<String>,
     pub(crate) null_marker: Option<String>,
-    /// A line that lacks a separator lacks that part, and is no error.
+    /// If set, a missing separator means that the part is absent, instead of being an error.
     pub(crate) is_lenient: bool,
-    /// Of every record.
+    /// Headers that are added to every record.
     pub(crate) headers: Vec<(String, String)>,
 }
 
@@ -51,9 +51,9 @@ impl LineForm {
         let mut headers: Vec<_> = self
             .headers
             .iter()
-            .map(|it| Header {
-                key: it.0.as_bytes(),
-                value: Some(it.1.as_bytes()),
+            .map(|(name, value)| Header {
+                key: name.as_bytes(),
+                value: Some(value.as_bytes()),
             })
             .collect();
         if let Some([behind, between, within]) = &self.header_separators {
@@ -70,7 +70,7 @@ impl LineForm {
         let key = self
             .key_separator
             .as_ref()
-            .map_or(Ok(None), |it| self.take(&mut line, it))?;
+            .map_or(Ok(None), |separator| self.take(&mut line, separator))?;
         producer.add(key, self.unless_null(line), &headers);
         Ok(())
     }
@@ -81,7 +81,7 @@ impl LineForm {
             part.is_some() || self.is_lenient,
             "the separator {separator:?} is missing"
         );
-        Ok(part.and_then(|it| self.unless_null(it)))
+        Ok(part.and_then(|part| self.unless_null(part)))
     }
 
     fn unless_null<'a>(&self, part: &'a [u8]) -> Option<&'a [u8]> {
@@ -89,11 +89,11 @@ impl LineForm {
     }
 }
 
-/// Takes off what stands before the separator, and that.
+/// Removes the text up to and including the separator from `line`, and returns the part before the separator.
 fn cut<'a>(line: &mut &'a [u8], separator: &str) -> Option<&'a [u8]> {
     let at = line
         .windows(separator.len().max(1))
-        .position(|it| it == separator.as_bytes())?;
+        .position(|window| window == separator.as_bytes())?;
     let (part, rest) = line.split_at(at);
     *line = &rest[separator.len()..];
     Some(part)

@@ -1,4 +1,4 @@
-//! A member of a group, by the classic protocol with the range assignor or by that of KIP-848. Shell.
+//! Group membership, with the classic protocol and the range assignor, or with the consumer protocol of KIP-848. Shell.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ use protocol::types::Uuid;
 use crate::cluster::assignment::{Assignment, subscribed_topics};
 use crate::cluster::limits::MemoryLimit;
 use crate::cluster::offsets::Offsets;
-use crate::cluster::refused::{Refused, check, check_told};
+use crate::cluster::refused::{Refused, check, check_with_message};
 use crate::cluster::{Cluster, Place, by_topic};
 
 const REBALANCE_TIMEOUT_MS: i32 = 300_000;
@@ -31,14 +31,14 @@ const ASSIGNED_PARTITION_BYTES: usize = 2048;
 pub(super) struct Membership {
     pub(super) group: String,
     pub(super) id: String,
-    /// 0 while it is none of the group.
+    /// The generation or member epoch; 0 while it is not a member.
     pub(super) epoch: i32,
     is_classic: bool,
     /// All partitions of its topics, when it joined a classic group.
     joined_for: Vec<Place>,
 }
 
-/// Whether the group has gone on without the member, or is about to.
+/// Whether the error means that the group is rebalancing, or has rebalanced without this member.
 pub(super) fn is_rebalance(error: &anyhow::Error) -> bool {
     matches!(
         Refused::code_of(error),
@@ -69,14 +69,15 @@ impl Membership {
         }
     }
 
-    /// Tells that it lives and wants its part of `all`; what it is to read from now on, if that is new.
+    /// Sends a heartbeat, or joins the group, subscribing to the topics of `all`. Returns the new assignment, if there
+    /// is one.
     pub(super) fn beat(
         &mut self,
         cluster: &mut Cluster,
         all: &[Place],
         owned: &Offsets,
     ) -> Result<Option<Vec<Place>>> {
-        let topics = by_topic(all.iter().map(|it| (&it.0, ())), |name, _| name);
+        let topics = by_topic(all.iter().map(|(topic, _)| (topic, ())), |name, _| name);
         let assigned = if !self.is_classic {
             self.reconcile(cluster, &topics, owned)
         } else if self.epoch == 0 || self.joined_for != all {
@@ -89,8 +90,8 @@ impl Membership {
                 member_id: self.id.clone(),
                 group_instance_id: None,
             };
-            cluster.ask_coordinator(&self.group, &request, |it| {
-                check(it.error_code).map(|()| None)
+            cluster.call_coordinator(&self.group, &request, |response| {
+                check(response.error_code).map(|()| None)
             })
         };
         match assigned {
@@ -113,7 +114,7 @@ impl Membership {
     ) -> Result<Option<Vec<Place>>> {
         let ids: BTreeMap<_, _> = topics
             .iter()
-            .map(|it| Ok((cluster.topic(it)?.topic_id, it)))
+            .map(|name| Ok((cluster.topic(name)?.topic_id, name)))
             .collect::<Result<_>>()?;
         let owned =
             ids.iter().map(
@@ -128,20 +129,21 @@ impl Membership {
         let request = ConsumerGroupHeartbeatRequest {
             rebalance_timeout_ms: REBALANCE_TIMEOUT_MS,
             subscribed_topic_names: Some(topics.to_vec()),
-            topic_partitions: Some(owned.filter(|it| !it.partitions.is_empty()).collect()),
+            topic_partitions: Some(owned.filter(|topic| !topic.partitions.is_empty()).collect()),
             ..self.heartbeat(self.epoch)
         };
-        let answer = cluster.ask_coordinator(&self.group, &request, |it| {
-            check_told(it.error_code, it.error_message.clone()).map(|()| it)
+        let response = cluster.call_coordinator(&self.group, &request, |response| {
+            check_with_message(response.error_code, response.error_message.clone())
+                .map(|()| response)
         })?;
-        self.epoch = answer.member_epoch;
-        Ok(answer.assignment.map(|assignment| {
+        self.epoch = response.member_epoch;
+        Ok(response.assignment.map(|assignment| {
             let known = assignment
                 .topic_partitions
                 .iter()
-                .filter_map(|it| Some((*ids.get(&it.topic_id)?, &it.partitions)));
+                .filter_map(|topic| Some((*ids.get(&topic.topic_id)?, &topic.partitions)));
             known
-                .flat_map(|(name, indexes)| indexes.iter().map(|it| (name.clone(), *it)))
+                .flat_map(|(name, indexes)| indexes.iter().map(|index| (name.clone(), *index)))
                 .collect()
         }))
     }
@@ -175,9 +177,9 @@ impl Membership {
             }],
             ..Default::default()
         };
-        let joined = cluster.ask_coordinator(&self.group, &request, |it| {
-            self.id.clone_from(&it.member_id);
-            check(it.error_code).map(|()| it)
+        let joined = cluster.call_coordinator(&self.group, &request, |response| {
+            self.id.clone_from(&response.member_id);
+            check(response.error_code).map(|()| response)
         })?;
         self.epoch = joined.generation_id;
         let subscribers = subscribers(&joined.members, cluster.memory)?;
@@ -194,8 +196,8 @@ impl Membership {
             protocol_name: joined.protocol_name,
             assignments,
         };
-        let synced = cluster.ask_coordinator(&self.group, &request, |it| {
-            check(it.error_code).map(|()| it.assignment)
+        let synced = cluster.call_coordinator(&self.group, &request, |response| {
+            check(response.error_code).map(|()| response.assignment)
         })?;
         let assignment = Assignment::decode(&synced, cluster.memory)?;
         let bytes = assignment.partition_count() * ASSIGNED_PARTITION_BYTES;
@@ -204,10 +206,10 @@ impl Membership {
         Ok(places.into_iter().collect())
     }
 
-    /// Whatever the group answers, the member is gone.
+    /// Leaves the group. An error code in the response is ignored.
     pub(super) fn leave(&self, cluster: &mut Cluster) -> Result<()> {
         if !self.is_classic {
-            return cluster.ask_coordinator(&self.group, &self.heartbeat(-1), |_| Ok(()));
+            return cluster.call_coordinator(&self.group, &self.heartbeat(-1), |_| Ok(()));
         }
         let members = vec![MemberIdentity {
             member_id: self.id.clone(),
@@ -218,7 +220,7 @@ impl Membership {
             member_id: self.id.clone(),
             members,
         };
-        cluster.ask_coordinator(&self.group, &request, |_| Ok(()))
+        cluster.call_coordinator(&self.group, &request, |_| Ok(()))
     }
 }
 
@@ -236,7 +238,7 @@ fn subscribers(members: &[JoinGroupResponseMember], limit: MemoryLimit) -> Resul
     Ok(subscribers)
 }
 
-/// Each topic is cut into as many ranges as it has subscribers.
+/// The range assignor: splits each topic into one range per subscriber.
 fn ranges(
     members: &[JoinGroupResponseMember],
     subscribers: Subscribers<'_>,

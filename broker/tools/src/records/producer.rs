@@ -1,4 +1,4 @@
-//! Writes records to one topic, each once where `acks` is all. Shell.
+//! A producer for one topic. It is idempotent with `acks=all`. Shell.
 
 use std::collections::VecDeque;
 
@@ -10,11 +10,11 @@ use protocol::partitioner::partition_of;
 use protocol::records::{BatchBuilder, BatchHeader, BatchOptions, Compression, Header};
 use runtime::clock;
 
-use crate::cluster::refused::{check, check_told};
+use crate::cluster::refused::{check, check_with_message};
 use crate::cluster::{ANY, Cluster, TIMEOUT_MS, by_topic};
 
-/// Batches of a partition that a broker remembers, so that they may be sent again.
-const UNDER_WAY_MAX: usize = 5;
+/// The maximum number of in-flight batches per partition. A broker remembers this many to detect duplicates.
+const IN_FLIGHT_MAX: usize = 5;
 
 #[derive(Debug, Default)]
 struct Lane {
@@ -27,7 +27,7 @@ struct Lane {
 pub struct Producer {
     topic: String,
     lanes: Vec<Lane>,
-    /// Where records without a key go, until its batch is full.
+    /// The partition for records without a key, until its batch is full.
     sticky: usize,
     options: BatchOptions,
     acks: i16,
@@ -39,10 +39,13 @@ impl Producer {
     /// Follows the properties `acks` (0 counts as 1), `batch.size`, `compression.type` and `enable.idempotence`.
     pub fn new(cluster: &mut Cluster, topic: &str) -> Result<Self> {
         let codec = cluster.property("compression.type").unwrap_or("none");
-        let named = Compression::ALL.into_iter().find(|it| it.name() == codec);
+        let named = Compression::ALL
+            .into_iter()
+            .find(|known| known.name() == codec);
         let compression = named.or_else(|| (codec == "none").then_some(Compression::None));
         let mut options = BatchOptions {
-            compression: compression.with_context(|| format!("{codec:?} is no compression"))?,
+            compression: compression
+                .with_context(|| format!("{codec:?} is not a compression type"))?,
             ..Default::default()
         };
         cluster.await_topic(topic)?;
@@ -53,14 +56,14 @@ impl Producer {
         };
         if acks == -1 && cluster.property("enable.idempotence") != Some("false") {
             (options.producer_id, options.producer_epoch) = cluster.retrying(|cluster| {
-                let answer = cluster.ask(
+                let response = cluster.call(
                     ANY,
                     &InitProducerIdRequest {
                         transactional_id: None,
                         ..Default::default()
                     },
                 )?;
-                check(answer.error_code).map(|()| (answer.producer_id, answer.producer_epoch))
+                check(response.error_code).map(|()| (response.producer_id, response.producer_epoch))
             })?;
         }
         let lanes: Vec<_> = cluster
@@ -80,14 +83,14 @@ impl Producer {
         })
     }
 
-    /// Keeps a record for the next flush.
+    /// Buffers a record until the next flush.
     pub fn add(&mut self, key: Option<&[u8]>, value: Option<&[u8]>, headers: &[Header<'_>]) {
         let index = key.map_or(self.sticky, |key| partition_of(key, self.lanes.len()));
         let bytes = key.map_or(0, <[u8]>::len) + value.map_or(0, <[u8]>::len);
         if self.lanes[index]
             .open
             .as_ref()
-            .is_some_and(|it| it.size_bytes() + bytes > self.batch_bytes)
+            .is_some_and(|batch| batch.size_bytes() + bytes > self.batch_bytes)
         {
             self.close(index);
             self.sticky = (self.sticky + 1) % self.lanes.len();
@@ -117,15 +120,15 @@ impl Producer {
         let lane = &mut self.lanes[index];
         lane.closed
             .extend(lane.open.take().map(BatchBuilder::build));
-        self.is_full |= lane.closed.len() + 1 >= UNDER_WAY_MAX;
+        self.is_full |= lane.closed.len() + 1 >= IN_FLIGHT_MAX;
     }
 
-    /// Returns when all is acknowledged, with the partition and the offset of the last batch.
+    /// Sends everything and waits for the acknowledgements. Returns the partition and offset of the last batch.
     pub fn flush(&mut self, cluster: &mut Cluster) -> Result<Option<(i32, i64)>> {
         (0..self.lanes.len()).for_each(|index| self.close(index));
         self.is_full = false;
         let mut last = None;
-        while self.lanes.iter().any(|it| !it.closed.is_empty()) {
+        while self.lanes.iter().any(|lane| !lane.closed.is_empty()) {
             last = cluster.retrying(|cluster| self.send(cluster))?;
         }
         Ok(last)
@@ -133,7 +136,7 @@ impl Producer {
 
     fn send(&mut self, cluster: &mut Cluster) -> Result<Option<(i32, i64)>> {
         let (mut requests, mut last) = (Vec::new(), None);
-        for depth in 0..UNDER_WAY_MAX {
+        for depth in 0..IN_FLIGHT_MAX {
             let batches = (0..).zip(&self.lanes).filter_map(|(index, lane)| {
                 Some(((self.topic.clone(), index), lane.closed.get(depth)?))
             });
@@ -158,27 +161,26 @@ impl Producer {
                 timeout_ms: TIMEOUT_MS,
                 topic_data: by_topic(entries, topic),
             })?);
-            // behind a first batch that fails a broker would take the second for the first
-            if batches
-                .iter()
-                .any(|it| BatchHeader::parse(it.1).is_ok_and(|it| it.base_sequence == 0))
-            {
+            // Send a producer's first batch alone: if it failed, a broker would accept the second as the first.
+            if batches.iter().any(|(_, batch)| {
+                BatchHeader::parse(batch).is_ok_and(|header| header.base_sequence == 0)
+            }) {
                 break;
             }
         }
-        for it in cluster
-            .ask_all(&requests)?
+        for partition in cluster
+            .call_all(&requests)?
             .into_iter()
-            .flat_map(|it| it.responses)
-            .flat_map(|it| it.partition_responses)
+            .flat_map(|response| response.responses)
+            .flat_map(|topic| topic.partition_responses)
         {
-            check_told(it.error_code, it.error_message)?;
+            check_with_message(partition.error_code, partition.error_message)?;
             self.lanes
-                .get_mut(usize::try_from(it.index)?)
-                .context("an answer about another partition")?
+                .get_mut(usize::try_from(partition.index)?)
+                .context("the response names an unknown partition")?
                 .closed
                 .pop_front();
-            last = Some((it.index, it.base_offset));
+            last = Some((partition.index, partition.base_offset));
         }
         Ok(last)
     }

@@ -36,18 +36,18 @@ pub struct Consumed<'a> {
 }
 
 impl Consumed<'_> {
-    /// Bytes that are no text stand as `{"base64": ...}`.
-    /// Of a key, a value and all headers it has about `bytes_max` each.
+    /// The record as JSON. Bytes that are not UTF-8 appear as `{"base64": ...}`. The key, the value and the headers
+    /// together are each limited to about `bytes_max`.
     pub fn json(&self, bytes_max: usize) -> Value {
         const HEADER_BYTES: usize = 128;
         let shown = |bytes: &[u8]| match str::from_utf8(bytes) {
             Ok(text) => text[..text.floor_char_boundary(bytes_max)].into(),
             Err(_) => json!({"base64": STANDARD.encode(&bytes[..bytes.len().min(bytes_max)])}),
         };
-        let headers = self.record.headers.into_iter().scan(0, |taken, it| {
+        let headers = self.record.headers.into_iter().scan(0, |taken, header| {
             let has_room = *taken < bytes_max;
-            *taken += HEADER_BYTES + it.key.len() + it.value.map_or(0, <[u8]>::len);
-            has_room.then(|| json!([shown(it.key), it.value.map(shown)]))
+            *taken += HEADER_BYTES + header.key.len() + header.value.map_or(0, <[u8]>::len);
+            has_room.then(|| json!([shown(header.key), header.value.map(shown)]))
         });
         let headers: Vec<_> = headers.collect();
         json!({
@@ -57,18 +57,18 @@ impl Consumed<'_> {
     }
 }
 
-/// Takes a record, and says whether it wants more.
+/// A callback that receives a record and returns whether it wants more.
 pub type Taker<'a> = &'a mut dyn FnMut(&Consumed<'_>) -> Result<bool>;
 
 #[derive(Debug)]
 pub struct Reader {
     /// The next offset of each partition.
     pub positions: Offsets,
-    /// What a batch may unpack to.
+    /// The maximum decompressed size of a batch.
     pub batch_bytes_max: usize,
     /// How many leaders one poll fetches from, chosen at random.
     pub leaders_max: usize,
-    /// A leader with nothing must not hold up one with much.
+    /// The last poll found records, so the next does not wait: an idle leader must not delay a busy one.
     has_found: bool,
 }
 
@@ -82,7 +82,7 @@ impl Reader {
         }
     }
 
-    /// Fetches once; false when the taker wants no more. Follows the property `isolation.level`.
+    /// Fetches once. Returns false if the callback wants no more. Honors the property `isolation.level`.
     pub fn poll(&mut self, cluster: &mut Cluster, wait_ms: u16, take: Taker<'_>) -> Result<bool> {
         if self.positions.is_empty() {
             cluster.pause(Duration::from_millis(wait_ms.into()));
@@ -107,7 +107,7 @@ impl Reader {
         Ok(true)
     }
 
-    /// The only error that is left in them is an offset out of range.
+    /// Fetches from the leaders. The only error code that can remain in the result is `OFFSET_OUT_OF_RANGE`.
     fn fetch(
         &self,
         cluster: &mut Cluster,
@@ -127,7 +127,7 @@ impl Reader {
             )
         });
         let mut requests = cluster.for_leaders(entries, |mut entries| {
-            fastrand::shuffle(&mut entries); // the first ones fill the answer
+            fastrand::shuffle(&mut entries); // the first partitions may fill the response
             let mut topics = by_topic(entries, |topic, partitions| FetchTopic {
                 topic,
                 partitions,
@@ -146,15 +146,15 @@ impl Reader {
         fastrand::shuffle(&mut requests);
         requests.truncate(self.leaders_max);
         let mut found = Vec::new();
-        for answer in cluster.ask_all(&requests)? {
-            check(answer.error_code)?;
+        for response in cluster.call_all(&requests)? {
+            check(response.error_code)?;
             check_repetition(
-                answer
+                response
                     .responses
                     .iter()
-                    .map(|it| (it.partitions.len(), it.topic.len())),
+                    .map(|topic| (topic.partitions.len(), topic.topic.len())),
             )?;
-            for topic in answer.responses {
+            for topic in response.responses {
                 for data in topic.partitions {
                     if data.error_code != ErrorCode::OffsetOutOfRange.code() {
                         check(data.error_code)?;
@@ -181,12 +181,12 @@ impl Reader {
         for (_, header, batch) in BatchIter::new(&records) {
             self.has_found = true;
             check_crc(batch, &header)?;
-            let has_it = |it: &fetch_response::AbortedTransaction| {
-                it.producer_id == header.producer_id && it.first_offset <= header.last_offset()
+            let covers_batch = |txn: &fetch_response::AbortedTransaction| {
+                txn.producer_id == header.producer_id && txn.first_offset <= header.last_offset()
             };
             if header.is_control() {
-                aborted.retain(|it| !has_it(it));
-            } else if !(header.is_transactional() && aborted.iter().any(has_it)) {
+                aborted.retain(|txn| !covers_batch(txn));
+            } else if !(header.is_transactional() && aborted.iter().any(covers_batch)) {
                 let payload =
                     records_of(batch, &header, self.batch_bytes_max).with_context(|| {
                         let (index, first, last) =

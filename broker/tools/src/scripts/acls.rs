@@ -91,7 +91,7 @@ impl Script for Acls {
             } else if has_principals && self.may_remove(pattern, &entries_text(&entries))? {
                 entries
                     .iter()
-                    .try_for_each(|it| cluster.delete_acls(pattern, Some(it)).map(drop))?;
+                    .try_for_each(|entry| cluster.delete_acls(pattern, Some(entry)).map(drop))?;
             }
         }
         Ok(())
@@ -137,17 +137,20 @@ impl Acls {
         let operations: BTreeSet<_> = match self.producer || self.consumer {
             true => roles
                 .iter()
-                .filter(|it| it.0 && it.1 == resource)
-                .flat_map(|it| it.2.split(' '))
+                .filter(|(is_selected, kind, _)| *is_selected && *kind == resource)
+                .flat_map(|(_, _, names)| names.split(' '))
                 .collect(),
-            false => self.operation.iter().map(|it| it.trim()).collect(),
+            false => self.operation.iter().map(|name| name.trim()).collect(),
         };
         let mut all = Vec::new();
         for (permission, principals, hosts) in [
             ("allow", &self.allow_principal, &self.allow_host),
             ("deny", &self.deny_principal, &self.deny_host),
         ] {
-            for (principal, host) in principals.iter().flat_map(|it| iter::repeat(it).zip(hosts)) {
+            for (principal, host) in principals
+                .iter()
+                .flat_map(|principal| iter::repeat(principal).zip(hosts))
+            {
                 for operation in &operations {
                     all.push(AclDescription {
                         principal: principal.trim().to_owned(),
@@ -169,11 +172,11 @@ impl Acls {
             "{which}\nRemove these ACLs of `{}`? (y/n)",
             pattern_text(pattern)
         );
-        let answer = io::stdin()
+        let reply = io::stdin()
             .lines()
             .next()
-            .context("nobody answers: use --force")??;
-        Ok(answer.trim().eq_ignore_ascii_case("y"))
+            .context("no confirmation on standard input: use --force")??;
+        Ok(reply.trim().eq_ignore_ascii_case("y"))
     }
 
     fn print(&self, cluster: &mut Cluster, pattern: Option<&Pattern>) -> Result<()> {
@@ -183,14 +186,19 @@ impl Acls {
             if let Some(principal) = principal {
                 say!("ACLs for principal `{}`", escaped(principal));
             }
-            for mut it in resources.iter().cloned() {
-                it.acls
-                    .retain(|it| principal.is_none_or(|wanted| *wanted == it.principal));
-                if !it.acls.is_empty() {
+            for mut resource in resources.iter().cloned() {
+                resource
+                    .acls
+                    .retain(|acl| principal.is_none_or(|wanted| *wanted == acl.principal));
+                if !resource.acls.is_empty() {
                     say!(
                         "Current ACLs for resource `{}`:\n{}\n",
-                        pattern_text(&(it.resource_type, it.resource_name, it.pattern_type)),
-                        entries_text(&it.acls)
+                        pattern_text(&(
+                            resource.resource_type,
+                            resource.resource_name,
+                            resource.pattern_type
+                        )),
+                        entries_text(&resource.acls)
                     );
                 }
             }
@@ -209,13 +217,13 @@ fn pattern_text((kind, name, pattern): &Pattern) -> String {
 }
 
 fn entries_text(entries: &[AclDescription]) -> String {
-    let line = |it: &AclDescription| {
+    let line = |acl: &AclDescription| {
         format!(
             "\t(principal={}, host={}, operation={}, permissionType={})",
-            escaped(&it.principal),
-            escaped(&it.host),
-            OPERATIONS.name(it.operation),
-            PERMISSIONS.name(it.permission_type)
+            escaped(&acl.principal),
+            escaped(&acl.host),
+            OPERATIONS.name(acl.operation),
+            PERMISSIONS.name(acl.permission_type)
         )
     };
     join(entries.iter().map(line), "\n")

@@ -39,20 +39,24 @@ impl Script for ClientMetrics {
     fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
         let kind = Kind::ClientMetrics;
         if self.list {
-            let names: Vec<_> = cluster.names(kind)?.iter().map(|it| escaped(it)).collect();
+            let names: Vec<_> = cluster
+                .names(kind)?
+                .iter()
+                .map(|name| escaped(name))
+                .collect();
             say!("{}", names.join("\n"));
         } else if self.describe {
             for name in cluster
                 .names(kind)?
                 .iter()
-                .filter(|it| self.name.as_ref().is_none_or(|name| name == *it))
+                .filter(|listed| self.name.as_ref().is_none_or(|name| name == *listed))
             {
                 say!("Client metrics configs for {} are:", escaped(name));
-                for it in cluster.configs(kind, name)? {
+                for config in cluster.configs(kind, name)? {
                     say!(
                         "  {}={}",
-                        escaped(&it.name),
-                        escaped(&it.value.unwrap_or_default())
+                        escaped(&config.name),
+                        escaped(&config.value.unwrap_or_default())
                     );
                 }
             }
@@ -71,11 +75,11 @@ impl Script for ClientMetrics {
             ];
             let given = given
                 .into_iter()
-                .filter(|it| self.delete || !it.1.is_empty());
+                .filter(|(_, values)| self.delete || !values.is_empty());
             let changes = given.map(|(name, values)| {
                 (
                     name.to_owned(),
-                    Some(values.join(",")).filter(|it| self.alter && !it.is_empty()),
+                    Some(values.join(",")).filter(|value| self.alter && !value.is_empty()),
                 )
             });
             cluster.alter_configs(kind, &name, changes)?;

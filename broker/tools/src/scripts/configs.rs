@@ -20,7 +20,7 @@ use sasl::Mechanism;
 use sasl::scram::{self, Scram};
 
 use crate::cluster::configs::{Change, Kind, source_name};
-use crate::cluster::refused::check_told;
+use crate::cluster::refused::check_with_message;
 use crate::cluster::{ANY, Cluster};
 use crate::scripts::Script;
 use crate::target::PropertyReader;
@@ -71,7 +71,7 @@ pub(super) struct Configs {
     ip_defaults: bool,
 }
 
-/// A type and a name: empty for the default, none for all.
+/// An entity type and name. The name is empty for the default entity, and `None` for all entities.
 type Entity<'a> = (&'a str, Option<&'a str>);
 
 impl Script for Configs {
@@ -88,7 +88,7 @@ impl Script for Configs {
         };
         ensure!(
             kind.is_none() || entities.len() == 1,
-            "only users and clients go together"
+            "only the entity types users and clients can be combined"
         );
         if self.describe {
             return match kind {
@@ -97,7 +97,7 @@ impl Script for Configs {
             };
         }
         let name = name
-            .filter(|_| entities.iter().all(|it| it.1.is_some()))
+            .filter(|_| entities.iter().all(|(_, name)| name.is_some()))
             .context("--alter needs --entity-name or --entity-default")?;
         let mut set = self
             .add_config_file
@@ -115,7 +115,7 @@ impl Script for Configs {
         let deleted = self
             .delete_config
             .iter()
-            .map(|it| (it.trim().to_owned(), None));
+            .map(|name| (name.trim().to_owned(), None));
         let changes: Vec<_> = set
             .into_iter()
             .map(|(name, value)| (name, Some(value)))
@@ -147,12 +147,16 @@ impl Script for Configs {
 
 impl Configs {
     fn entities(&self) -> Result<Vec<Entity<'_>>> {
-        // a name that a script has left empty must not come to mean everybody
+        // An empty name, such as an unset shell variable, must not be mistaken for the default entity.
         let defaults = std::env::args_os()
-            .filter(|it| it == "--entity-default")
+            .filter(|argument| argument == "--entity-default")
             .count();
         ensure!(
-            self.entity_name.iter().filter(|it| it.is_empty()).count() == defaults,
+            self.entity_name
+                .iter()
+                .filter(|name| name.is_empty())
+                .count()
+                == defaults,
             "--entity-name needs a name"
         );
         ensure!(
@@ -163,7 +167,7 @@ impl Configs {
         let mut all: Vec<_> = self
             .entity_type
             .iter()
-            .map(|it| (it.as_str(), names.next()))
+            .map(|entity_type| (entity_type.as_str(), names.next()))
             .collect();
         for (types, name, is_default) in [
             ("topics", &self.topic, false),
@@ -197,12 +201,12 @@ impl Configs {
             names.push(String::new());
         }
         if kind == Kind::Group {
-            names.extend(cluster.groups()?.into_iter().map(|it| it.group_id));
+            names.extend(cluster.groups()?.into_iter().map(|group| group.group_id));
             names.sort();
             names.dedup();
         }
         if let Some(name) = name {
-            names.retain(|it| it == name);
+            names.retain(|listed| listed == name);
             if names.is_empty() {
                 say!(
                     "The {one} '{}' doesn't exist and doesn't have dynamic config.",
@@ -220,24 +224,24 @@ impl Configs {
                     escaped(&name)
                 );
             }
-            for it in cluster
+            for config in cluster
                 .configs(kind, &name)?
                 .iter()
-                .filter(|it| self.all || it.config_source == kind.own_source(&name))
+                .filter(|config| self.all || config.config_source == kind.own_source(&name))
             {
-                let synonyms = it.synonyms.iter().map(|it| {
+                let synonyms = config.synonyms.iter().map(|synonym| {
                     format!(
                         "{}:{}={}",
-                        source_name(it.source),
-                        it.name,
-                        it.value.as_deref().unwrap_or("null")
+                        source_name(synonym.source),
+                        synonym.name,
+                        synonym.value.as_deref().unwrap_or("null")
                     )
                 });
                 say!(
                     "  {}={} sensitive={} synonyms={{{}}}",
-                    escaped(&it.name),
-                    escaped(it.value.as_deref().unwrap_or("null")),
-                    it.is_sensitive,
+                    escaped(&config.name),
+                    escaped(config.value.as_deref().unwrap_or("null")),
+                    config.is_sensitive,
                     escaped(&join(synonyms, ", "))
                 );
             }
@@ -251,11 +255,11 @@ fn quota_entity(&(types, name): &Entity<'_>) -> Result<EntityData> {
         "users" => "user",
         "clients" => "client-id",
         "ips" => "ip",
-        _ => bail!("{types:?} is no type of entity that fits here"),
+        _ => bail!("{types:?} is not a valid entity type here"),
     };
     Ok(EntityData {
         entity_type: entity_type.into(),
-        entity_name: name.filter(|it| !it.is_empty()).map(str::to_owned),
+        entity_name: name.filter(|name| !name.is_empty()).map(str::to_owned),
     })
 }
 
@@ -275,33 +279,35 @@ fn alter_quotas(
         entity: entities.iter().map(quota_entity).collect::<Result<_>>()?,
         ops: ops.collect::<Result<_>>()?,
     };
-    let answer = cluster.ask(
+    let response = cluster.call(
         ANY,
         &AlterClientQuotasRequest {
             entries: vec![entry],
             validate_only: false,
         },
     )?;
-    answer
+    response
         .entries
         .into_iter()
-        .try_for_each(|it| check_told(it.error_code, it.error_message))
+        .try_for_each(|result| check_with_message(result.error_code, result.error_message))
 }
 
 fn print_quotas(cluster: &mut Cluster, entities: &[Entity<'_>]) -> Result<()> {
     let component = |entity: &Entity<'_>| {
         let match_type = entity.1.map_or(2, |name| name.is_empty().into()); // 0 by name, 1 the default, 2 all
-        quota_entity(entity).map(|it| ComponentData {
-            entity_type: it.entity_type,
+        quota_entity(entity).map(|entity| ComponentData {
+            entity_type: entity.entity_type,
             match_type,
-            r#match: it.entity_name,
+            r#match: entity.entity_name,
         })
     };
     for mut entry in cluster.quotas(entities.iter().map(component).collect::<Result<_>>()?)? {
-        entry.entity.sort_by_key(|it| it.entity_type != "user");
-        let whose = entry.entity.iter().map(|it| {
-            let kind = it.entity_type.replace("user", "user-principal");
-            it.entity_name.as_ref().map_or_else(
+        entry
+            .entity
+            .sort_by_key(|entity| entity.entity_type != "user");
+        let whose = entry.entity.iter().map(|entity| {
+            let kind = entity.entity_type.replace("user", "user-principal");
+            entity.entity_name.as_ref().map_or_else(
                 || format!("the default {kind}"),
                 |name| format!("{kind} '{name}'"),
             )
@@ -313,7 +319,7 @@ fn print_quotas(cluster: &mut Cluster, entities: &[Entity<'_>]) -> Result<()> {
                 entry
                     .values
                     .iter()
-                    .map(|it| format!("{}={:?}", it.key, it.value)),
+                    .map(|quota| format!("{}={:?}", quota.key, quota.value)),
                 ", "
             )
         );
@@ -325,39 +331,43 @@ fn print_quotas(cluster: &mut Cluster, entities: &[Entity<'_>]) -> Result<()> {
 }
 
 fn print_credentials(cluster: &mut Cluster, user: Option<&str>) -> Result<()> {
-    let answer = cluster.ask(
+    let response = cluster.call(
         ANY,
         &DescribeUserScramCredentialsRequest {
-            users: user.map(|it| {
+            users: user.map(|user| {
                 vec![UserName {
-                    name: it.to_owned(),
+                    name: user.to_owned(),
                 }]
             }),
         },
     )?;
-    check_told(answer.error_code, answer.error_message)?;
-    for it in answer.results.iter().filter(|it| it.error_code == 0) {
-        let shown = |it: &CredentialInfo| {
+    check_with_message(response.error_code, response.error_message)?;
+    for result in response
+        .results
+        .iter()
+        .filter(|result| result.error_code == 0)
+    {
+        let shown = |info: &CredentialInfo| {
             Some(format!(
                 "{}=iterations={}",
-                Mechanism::Scram(Scram::from_code(it.mechanism)?).name(),
-                it.iterations
+                Mechanism::Scram(Scram::from_code(info.mechanism)?).name(),
+                info.iterations
             ))
         };
         say!(
             "SCRAM credential configs for user-principal '{}' are {}",
-            escaped(&it.user),
-            join(it.credential_infos.iter().filter_map(shown), ", ")
+            escaped(&result.user),
+            join(result.credential_infos.iter().filter_map(shown), ", ")
         );
     }
     Ok(())
 }
 
-/// One by one: a request may name a user only once.
+/// Sends one request per change, because a request may name a user only once.
 fn alter_credentials(cluster: &mut Cluster, user: &str, changes: Vec<Change>) -> Result<()> {
     for (name, value) in changes {
         let Some(Mechanism::Scram(scram)) = Mechanism::named(&name) else {
-            bail!("{name} is no mechanism of SCRAM")
+            bail!("{name} is not a SCRAM mechanism")
         };
         let (mut request, name, mechanism) = (
             AlterUserScramCredentialsRequest::default(),
@@ -379,7 +389,7 @@ fn alter_credentials(cluster: &mut Cluster, user: &str, changes: Vec<Change>) ->
             };
             ensure!(
                 scram::ITERATIONS.contains(&iterations),
-                "the iterations are not within {:?}",
+                "the iteration count must be in {:?}",
                 scram::ITERATIONS
             );
             let salt = Bytes::from(scram::nonce());
@@ -397,10 +407,10 @@ fn alter_credentials(cluster: &mut Cluster, user: &str, changes: Vec<Change>) ->
                 .push(ScramCredentialDeletion { name, mechanism });
         }
         cluster
-            .ask(ANY, &request)?
+            .call(ANY, &request)?
             .results
             .into_iter()
-            .try_for_each(|it| check_told(it.error_code, it.error_message))?;
+            .try_for_each(|result| check_with_message(result.error_code, result.error_message))?;
     }
     Ok(())
 }

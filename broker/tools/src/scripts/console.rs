@@ -30,7 +30,10 @@ pub(super) struct ConsoleProducer {
     reader_property: Vec<(String, String)>,
     #[arg(long)]
     reader_config: Option<PathBuf>,
-    #[arg(long = "sync", help = "Is always so: a failure ends the command")]
+    #[arg(
+        long = "sync",
+        help = "Has no effect: a failed send always ends the command"
+    )]
     _sync: bool,
 }
 
@@ -80,12 +83,12 @@ impl Form {
     }
 
     fn has(&self, name: &str) -> bool {
-        self.0.get(name).map_or(name == "print.value", |it| {
-            it.trim().eq_ignore_ascii_case("true")
+        self.0.get(name).map_or(name == "print.value", |value| {
+            value.trim().eq_ignore_ascii_case("true")
         })
     }
 
-    /// As the deserializer of this name gives it.
+    /// Formats bytes like the deserializer that the property `deserializer` names.
     fn shown(&self, bytes: Option<&[u8]>, deserializer: &str) -> Vec<u8> {
         let Some(bytes) = bytes else {
             return self.text("null.literal", "null").into();
@@ -93,28 +96,28 @@ impl Form {
         let number = match self.text(deserializer, "").rsplit('.').next() {
             Some("LongDeserializer") => bytes
                 .try_into()
-                .map(|it| i64::from_be_bytes(it).to_string())
+                .map(|array| i64::from_be_bytes(array).to_string())
                 .ok(),
             Some("IntegerDeserializer") => bytes
                 .try_into()
-                .map(|it| i32::from_be_bytes(it).to_string())
+                .map(|array| i32::from_be_bytes(array).to_string())
                 .ok(),
             Some("DoubleDeserializer") => bytes
                 .try_into()
-                .map(|it| format!("{:?}", f64::from_be_bytes(it)))
+                .map(|array| format!("{:?}", f64::from_be_bytes(array)))
                 .ok(),
             Some(_) | None => None,
         };
         number.map_or_else(|| bytes.to_vec(), String::into_bytes)
     }
 
-    fn line(&self, it: &Consumed<'_>) -> Vec<u8> {
+    fn line(&self, consumed: &Consumed<'_>) -> Vec<u8> {
         let headers = || {
-            if it.record.headers.is_empty() {
+            if consumed.record.headers.is_empty() {
                 return "NO_HEADERS".into();
             }
             let (mut all, separator) = (Vec::new(), self.text("headers.separator", ","));
-            for header in it.record.headers {
+            for header in consumed.record.headers {
                 if !all.is_empty() {
                     all.extend_from_slice(separator.as_bytes());
                 }
@@ -125,19 +128,25 @@ impl Form {
             all
         };
         let parts = [
-            self.has("print.timestamp")
-                .then(|| format!("{:?}:{}", it.batch.timestamp_type(), it.timestamp).into()),
+            self.has("print.timestamp").then(|| {
+                format!(
+                    "{:?}:{}",
+                    consumed.batch.timestamp_type(),
+                    consumed.timestamp
+                )
+                .into()
+            }),
             self.has("print.partition")
-                .then(|| format!("Partition:{}", it.place.1).into()),
+                .then(|| format!("Partition:{}", consumed.place.1).into()),
             self.has("print.offset")
-                .then(|| format!("Offset:{}", it.offset).into()),
+                .then(|| format!("Offset:{}", consumed.offset).into()),
             self.has("print.epoch")
-                .then(|| format!("Epoch:{}", it.batch.partition_leader_epoch).into()),
+                .then(|| format!("Epoch:{}", consumed.batch.partition_leader_epoch).into()),
             self.has("print.headers").then(headers),
             self.has("print.key")
-                .then(|| self.shown(it.record.key, "key.deserializer")),
+                .then(|| self.shown(consumed.record.key, "key.deserializer")),
             self.has("print.value")
-                .then(|| self.shown(it.record.value, "value.deserializer")),
+                .then(|| self.shown(consumed.record.value, "value.deserializer")),
         ];
         let mut line = parts
             .into_iter()
@@ -163,7 +172,7 @@ impl Script for ConsoleProducer {
         let lines = LineForm {
             header_separators: form
                 .has("parse.headers")
-                .then(|| separators.map(|it| form.text(it.0, it.1).to_owned())),
+                .then(|| separators.map(|(name, default)| form.text(name, default).to_owned())),
             key_separator: form
                 .has("parse.key")
                 .then(|| form.text("key.separator", "\t").to_owned()),
@@ -186,7 +195,7 @@ impl Script for ConsoleConsumer {
         )?;
         self.topic
             .iter()
-            .try_for_each(|it| cluster.await_topic(it))?;
+            .try_for_each(|topic| cluster.await_topic(topic))?;
         let source = match (self.topic, self.partition) {
             (Some(topic), Some(index)) => Source::Partition((topic, index)),
             (Some(topic), None) => Source::Topic(topic),
@@ -200,7 +209,7 @@ impl Script for ConsoleConsumer {
         let mut consumer = Consumer::new(source, self.offset.map_or_else(|| reset.parse(), Ok)?);
         consumer.count_max = self.max_messages;
         consumer.silence_max = self.timeout_ms.map(Duration::from_millis);
-        let read = print_records(cluster, &mut consumer, |it| Ok(form.line(it)));
+        let read = print_records(cluster, &mut consumer, |consumed| Ok(form.line(consumed)));
         remark!("Processed a total of {} messages", consumer.count);
         read
     }

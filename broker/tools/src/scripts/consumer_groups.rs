@@ -100,7 +100,9 @@ impl Script for ConsumerGroups {
     const FAILURE: Option<&str> = Some("\nError: ");
 
     fn run(mut self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
-        cluster.patience = self.timeout.map_or(cluster.patience, Duration::from_millis);
+        cluster.retry_timeout = self
+            .timeout
+            .map_or(cluster.retry_timeout, Duration::from_millis);
         if self.list {
             return self.print_list(cluster);
         }
@@ -113,7 +115,7 @@ impl Script for ConsumerGroups {
                 .groups()?
                 .into_iter()
                 .filter(is_of_consumers)
-                .map(|it| it.group_id)
+                .map(|group| group.group_id)
                 .collect();
         }
         if self.reset_offsets {
@@ -123,20 +125,20 @@ impl Script for ConsumerGroups {
             return self
                 .group
                 .iter()
-                .try_for_each(|it| self.print_group(cluster, it));
+                .try_for_each(|group| self.print_group(cluster, group));
         }
         if self.delete_offsets {
             return self
                 .group
                 .iter()
-                .try_for_each(|it| self.forget_offsets(cluster, it));
+                .try_for_each(|group| self.forget_offsets(cluster, group));
         }
         let failure = |name: &String| {
-            cluster.delete_group(name).err().map(|it| {
+            cluster.delete_group(name).err().map(|error| {
                 format!(
                     "* Group '{}' could not be deleted due to: {}",
                     escaped(name),
-                    Refused::in_java(&it)
+                    Refused::in_java(&error)
                 )
             })
         };
@@ -157,33 +159,40 @@ impl ConsumerGroups {
     fn print_list(&self, cluster: &mut Cluster) -> Result<()> {
         let admits = |wanted: Option<&Vec<String>>, name: &str| {
             wanted.is_none_or(|all| {
-                all.is_empty() || all.iter().any(|it| it.eq_ignore_ascii_case(name))
+                all.is_empty() || all.iter().any(|value| value.eq_ignore_ascii_case(name))
             })
         };
         let mut groups = cluster.groups()?;
-        groups.retain(|it| {
-            is_of_consumers(it)
-                && admits(self.state.as_ref(), &it.group_state)
-                && admits(self.r#type.as_ref(), &it.group_type)
+        groups.retain(|group| {
+            is_of_consumers(group)
+                && admits(self.state.as_ref(), &group.group_state)
+                && admits(self.r#type.as_ref(), &group.group_type)
         });
         if self.state.is_none() && self.r#type.is_none() {
-            for it in groups {
-                say!("{}", escaped(&it.group_id));
+            for group in groups {
+                say!("{}", escaped(&group.group_id));
             }
             return Ok(());
         }
         let width = groups
             .iter()
-            .map(|it| it.group_id.len())
+            .map(|group| group.group_id.len())
             .fold(15, usize::max)
             + 10;
-        let rows = groups
-            .into_iter()
-            .map(|it| vec![it.group_id, capitalized(&it.group_type), it.group_state]);
+        let rows = groups.into_iter().map(|group| {
+            vec![
+                group.group_id,
+                capitalized(&group.group_type),
+                group.group_state,
+            ]
+        });
         group_tables::print(
             &[("GROUP", width), ("TYPE", 20), ("STATE", 20)],
             rows,
-            |it| (it == "TYPE" && self.r#type.is_none()) || (it == "STATE" && self.state.is_none()),
+            |column| {
+                (column == "TYPE" && self.r#type.is_none())
+                    || (column == "STATE" && self.state.is_none())
+            },
         )
     }
 
@@ -227,8 +236,12 @@ impl ConsumerGroups {
         }
         if self.export {
             let first = usize::from(self.group.len() == 1);
-            let line =
-                |row: &Vec<String>| join(row[first..].iter().map(|it| offsets_csv::field(it)), ",");
+            let line = |row: &Vec<String>| {
+                join(
+                    row[first..].iter().map(|cell| offsets_csv::field(cell)),
+                    ",",
+                )
+            };
             say!("{}\n", join(rows.iter().map(line), "\n"));
         } else {
             say!(
@@ -262,7 +275,7 @@ impl ConsumerGroups {
                 self.shift_by.map(Position::Shift),
                 self.to_datetime.map(Position::Time),
                 self.by_duration
-                    .map(|it| Position::Time(clock::now_ms() - it)),
+                    .map(|duration_ms| Position::Time(clock::now_ms() - duration_ms)),
             ];
             return cluster.plan_reset(
                 group,
@@ -274,7 +287,7 @@ impl ConsumerGroups {
         for line in fs::read_to_string(file)?
             .trim_start_matches('\u{feff}')
             .lines()
-            .filter(|it| !it.trim().is_empty())
+            .filter(|line| !line.trim().is_empty())
         {
             let row = offsets_csv::Row::parse(line)?;
             if row.applies_to(group) {
@@ -290,11 +303,11 @@ impl ConsumerGroups {
 
     fn forget_offsets(&self, cluster: &mut Cluster, group: &str) -> Result<()> {
         let places = cluster.named_places(&self.topic)?;
-        let entries = places.iter().map(|it| {
+        let entries = places.iter().map(|(topic, index)| {
             (
-                &it.0,
+                topic,
                 OffsetDeleteRequestPartition {
-                    partition_index: it.1,
+                    partition_index: *index,
                 },
             )
         });
@@ -305,8 +318,8 @@ impl ConsumerGroups {
                 partitions,
             }),
         };
-        let topics = cluster.ask_coordinator(group, &request, |it| {
-            check(it.error_code).map(|()| it.topics)
+        let topics = cluster.call_coordinator(group, &request, |response| {
+            check(response.error_code).map(|()| response.topics)
         })?;
         let status = |code| match check(code) {
             Ok(()) => "Successful".to_owned(),
@@ -318,9 +331,9 @@ impl ConsumerGroups {
         let all = || {
             topics
                 .iter()
-                .flat_map(|it| iter::repeat(&it.name).zip(&it.partitions))
+                .flat_map(|topic| iter::repeat(&topic.name).zip(&topic.partitions))
         };
-        if all().all(|it| it.1.error_code == 0) {
+        if all().all(|(_, partition)| partition.error_code == 0) {
             say!(
                 "Request succeeded for deleting offsets from group {}.",
                 escaped(group)
@@ -329,11 +342,11 @@ impl ConsumerGroups {
             say!("\nError: some offsets stay.");
         }
         let rows: Vec<_> = all()
-            .map(|(name, it)| {
+            .map(|(name, partition)| {
                 vec![
                     name.clone(),
-                    it.partition_index.to_string(),
-                    status(it.error_code),
+                    partition.partition_index.to_string(),
+                    status(partition.error_code),
                 ]
             })
             .collect();
@@ -357,23 +370,29 @@ impl Script for Groups {
             self.streams.then_some("streams"),
         ];
         let mut groups = cluster.groups()?;
-        groups.retain(|it| {
+        groups.retain(|group| {
             types
                 .iter()
                 .flatten()
-                .all(|name| name.eq_ignore_ascii_case(&it.group_type))
+                .all(|name| name.eq_ignore_ascii_case(&group.group_type))
         });
-        groups.retain(|it| {
-            self.protocol.iter().all(|name| *name == it.protocol_type)
-                && (!self.consumer || is_of_consumers(it))
+        groups.retain(|group| {
+            self.protocol
+                .iter()
+                .all(|name| *name == group.protocol_type)
+                && (!self.consumer || is_of_consumers(group))
         });
         let width = groups
             .iter()
-            .map(|it| it.group_id.len())
+            .map(|group| group.group_id.len())
             .fold(20, usize::max);
-        let rows = groups
-            .into_iter()
-            .map(|it| vec![it.group_id, capitalized(&it.group_type), it.protocol_type]);
+        let rows = groups.into_iter().map(|group| {
+            vec![
+                group.group_id,
+                capitalized(&group.group_type),
+                group.protocol_type,
+            ]
+        });
         group_tables::print(
             &[("GROUP", width), ("TYPE", width), ("PROTOCOL", 0)],
             rows,

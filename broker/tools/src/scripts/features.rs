@@ -9,7 +9,7 @@ use protocol::messages::api_versions_response::ApiVersionsResponse;
 use protocol::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 use protocol::releases::{level_of, name_of};
 
-use crate::cluster::refused::{check, check_told};
+use crate::cluster::refused::{check, check_with_message};
 use crate::cluster::{ANY, Cluster, TIMEOUT_MS};
 use crate::scripts::Script;
 use crate::target::PropertyReader;
@@ -47,20 +47,24 @@ impl Script for Features {
     fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
         let (verb, update) = match self.action {
             FeatureAction::Describe => return describe(cluster),
-            FeatureAction::Upgrade(it) => ("upgrade", it),
-            FeatureAction::Downgrade(it) => ("downgrade", it),
-            FeatureAction::Disable(it) => ("disable", it),
+            FeatureAction::Upgrade(update) => ("upgrade", update),
+            FeatureAction::Downgrade(update) => ("downgrade", update),
+            FeatureAction::Disable(update) => ("disable", update),
         };
         let level = |text: &String| {
             if verb == "disable" {
                 Ok((text.clone(), 0))
             } else {
-                pair(text).and_then(|it| Ok((it.0, number(&it.1)?)))
+                pair(text).and_then(|(name, level)| Ok((name, number(&level)?)))
             }
         };
         let mut levels: BTreeMap<String, i16> =
             update.feature.iter().map(level).collect::<Result<_>>()?;
-        levels.extend(update.metadata.map(|it| (METADATA_VERSION.into(), it)));
+        levels.extend(
+            update
+                .metadata
+                .map(|level| (METADATA_VERSION.into(), level)),
+        );
         let upgrade_type = match (verb, update.r#unsafe) {
             ("upgrade", _) => 1,
             (_, false) => 2,
@@ -72,7 +76,7 @@ impl Script for Features {
             allow_downgrade: false,
             upgrade_type,
         });
-        let answer = cluster.ask(
+        let response = cluster.call(
             ANY,
             &UpdateFeaturesRequest {
                 timeout_ms: TIMEOUT_MS,
@@ -80,11 +84,11 @@ impl Script for Features {
                 validate_only: update.dry_run,
             },
         )?;
-        let of_each = answer
+        let of_each = response
             .results
             .into_iter()
-            .try_for_each(|it| check_told(it.error_code, it.error_message));
-        check_told(answer.error_code, answer.error_message)
+            .try_for_each(|result| check_with_message(result.error_code, result.error_message));
+        check_with_message(response.error_code, response.error_message)
             .and(of_each)
             .with_context(|| format!("Could not {verb} {}", join(levels.keys(), ", ")))?;
         for (name, level) in levels {
@@ -107,27 +111,27 @@ pub(super) fn api_versions(cluster: &mut Cluster, node: i32) -> Result<ApiVersio
         client_software_name: env!("CARGO_PKG_NAME").into(),
         client_software_version: env!("CARGO_PKG_VERSION").into(),
     };
-    let answer = cluster.ask(node, &request)?;
-    check(answer.error_code).map(|()| answer)
+    let response = cluster.call(node, &request)?;
+    check(response.error_code).map(|()| response)
 }
 
 fn describe(cluster: &mut Cluster) -> Result<()> {
-    let mut answer = api_versions(cluster, ANY)?;
-    answer
+    let mut response = api_versions(cluster, ANY)?;
+    response
         .supported_features
         .sort_by(|one, other| one.name.cmp(&other.name));
-    for it in &answer.supported_features {
-        let (name, epoch) = (&it.name, answer.finalized_features_epoch);
-        let level = answer
+    for feature in &response.supported_features {
+        let (name, epoch) = (&feature.name, response.finalized_features_epoch);
+        let level = response
             .finalized_features
             .iter()
-            .find(|it| it.name == *name)
-            .map_or(0, |it| it.max_version_level);
-        let [min, max, level] = [it.min_version, it.max_version, level].map(|it| {
+            .find(|finalized| finalized.name == *name)
+            .map_or(0, |finalized| finalized.max_version_level);
+        let [min, max, level] = [feature.min_version, feature.max_version, level].map(|version| {
             if name == METADATA_VERSION {
-                name_of(it).into()
+                name_of(version).into()
             } else {
-                it.to_string()
+                version.to_string()
             }
         });
         say!(

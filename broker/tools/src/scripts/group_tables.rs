@@ -10,7 +10,7 @@ use crate::cluster::groups::Group;
 use crate::cluster::limits::check_repetition;
 use crate::text::{columns, join, or_dash};
 
-/// Without the columns of these names.
+/// Prints a table without the columns for which `left_out` is true.
 pub(super) fn print(
     head: &[(&str, usize)],
     rows: impl Iterator<Item = Vec<String>>,
@@ -19,12 +19,16 @@ pub(super) fn print(
     let kept = |row: Vec<String>| {
         row.into_iter()
             .zip(head)
-            .filter(|it| !left_out(it.1.0))
-            .map(|it| it.0)
+            .filter(|(_, (name, _))| !left_out(name))
+            .map(|(cell, _)| cell)
             .collect()
     };
     let rows: Vec<_> = rows.map(kept).collect();
-    let head: Vec<_> = head.iter().copied().filter(|it| !left_out(it.0)).collect();
+    let head: Vec<_> = head
+        .iter()
+        .copied()
+        .filter(|(name, _)| !left_out(name))
+        .collect();
     say!("{}", columns(&head, &rows, " "));
     Ok(())
 }
@@ -47,25 +51,31 @@ pub(super) fn offsets(
         ("HOST", 15),
         ("CLIENT-ID", 0),
     ];
-    let rows = cluster
-        .progress(name, &group.members)?
-        .into_iter()
-        .map(|((topic, index), it)| {
-            let mut row = vec![
-                name.into(),
-                topic,
-                index.to_string(),
-                or_dash(it.leader_epoch),
-            ];
-            row.extend([it.committed, it.end, it.lag()].map(or_dash));
-            row.extend(
-                it.member
-                    .map_or([None; 3], |it| [&it.id, &it.host, &it.client_id].map(Some))
-                    .map(or_dash),
-            );
-            row
-        });
-    print(&head, rows, |it| !is_verbose && it == "LEADER-EPOCH")
+    let rows =
+        cluster
+            .progress(name, &group.members)?
+            .into_iter()
+            .map(|((topic, index), progress)| {
+                let mut row = vec![
+                    name.into(),
+                    topic,
+                    index.to_string(),
+                    or_dash(progress.leader_epoch),
+                ];
+                row.extend([progress.committed, progress.end, progress.lag()].map(or_dash));
+                row.extend(
+                    progress
+                        .member
+                        .map_or([None; 3], |member| {
+                            [&member.id, &member.host, &member.client_id].map(Some)
+                        })
+                        .map(or_dash),
+                );
+                row
+            });
+    print(&head, rows, |column| {
+        !is_verbose && column == "LEADER-EPOCH"
+    })
 }
 
 pub(super) fn members(name: &str, group: &Group, is_verbose: bool) -> Result<()> {
@@ -86,26 +96,29 @@ pub(super) fn members(name: &str, group: &Group, is_verbose: bool) -> Result<()>
         let topics = assignment
             .topics()
             .map(|(topic, indexes)| format!("{topic}:{}", join(indexes, ",")));
-        or_dash(Some(join(topics, ";")).filter(|it| !it.is_empty()))
+        or_dash(Some(join(topics, ";")).filter(|text| !text.is_empty()))
     };
-    let rows = group.members.iter().map(|it| {
+    let rows = group.members.iter().map(|member| {
         vec![
             name.into(),
-            it.id.clone(),
-            it.instance_id.clone().unwrap_or_default(),
-            it.host.clone(),
-            it.client_id.clone(),
-            it.assigned.partition_count().to_string(),
-            or_dash(it.epoch),
-            places(&it.assigned),
-            or_dash(group.epochs.map(|it| it.1)),
-            places(&it.target),
+            member.id.clone(),
+            member.instance_id.clone().unwrap_or_default(),
+            member.host.clone(),
+            member.client_id.clone(),
+            member.assigned.partition_count().to_string(),
+            or_dash(member.epoch),
+            places(&member.assigned),
+            or_dash(group.epochs.map(|(_, assignment_epoch)| assignment_epoch)),
+            places(&member.target),
         ]
     });
-    let has_static = group.members.iter().any(|it| it.instance_id.is_some());
-    print(&head, rows, |it| {
-        (!has_static && it == "GROUP-INSTANCE-ID")
-            || (!is_verbose && (it.starts_with("CURRENT") || it.starts_with("TARGET")))
+    let has_static = group
+        .members
+        .iter()
+        .any(|member| member.instance_id.is_some());
+    print(&head, rows, |column| {
+        (!has_static && column == "GROUP-INSTANCE-ID")
+            || (!is_verbose && (column.starts_with("CURRENT") || column.starts_with("TARGET")))
     })
 }
 
@@ -129,13 +142,13 @@ pub(super) fn state(
     let row = vec![
         name.into(),
         format!("{host}:{port}  ({node})"),
-        or_dash(Some(&group.assignor).filter(|it| !it.is_empty())),
+        or_dash(Some(&group.assignor).filter(|assignor| !assignor.is_empty())),
         group.state.clone(),
         or_dash(epochs.0),
         or_dash(epochs.1),
         group.members.len().to_string(),
     ];
-    print(&head, iter::once(row), |it| {
-        !is_verbose && it.ends_with("EPOCH")
+    print(&head, iter::once(row), |column| {
+        !is_verbose && column.ends_with("EPOCH")
     })
 }

@@ -1,4 +1,5 @@
-//! Kafka's scripts, such as `kafka-topics.sh`: their options and what they print. An option that is not here is refused. Shell.
+//! Replacements for Kafka's scripts, such as `kafka-topics.sh`, with the same options and output. Unsupported options
+//! are rejected. Shell.
 #![expect(clippy::struct_excessive_bools, reason = "the options are Kafka's")]
 
 mod acls;
@@ -32,8 +33,8 @@ use crate::cluster::refused::Refused;
 use crate::output::exit_code;
 use crate::target::{PropertyReader, Target};
 
-/// Containers that make topics count on this while their broker starts.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Init containers that create topics rely on this timeout while their broker starts.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs a script with its command line.
 pub type Runner = fn(&'static str, &[OsString], PropertyReader) -> ExitCode;
@@ -79,7 +80,7 @@ pub const SCRIPTS: [(&str, Runner); 22] = [
 ];
 
 pub(crate) trait Script: Args {
-    /// Some tell a failure on standard output too, behind these words.
+    /// Some scripts also print a failure on standard output, after this prefix.
     const FAILURE: Option<&str> = None;
 
     fn run(self, cluster: &mut Cluster, reader: PropertyReader) -> Result<()>;
@@ -91,13 +92,16 @@ fn run<S: Script>(name: &'static str, line: &[OsString], reader: PropertyReader)
         .about("Millrace's stand-in for Kafka's script of this name; the options mean the same.")
         .version(env!("CARGO_PKG_VERSION"))
         .infer_long_args(true);
-    let grammar = grammar.mut_args(|it| {
-        let takes_values = it.get_action().takes_values();
-        it.allow_negative_numbers(takes_values)
+    let grammar = grammar.mut_args(|argument| {
+        let takes_values = argument.get_action().takes_values();
+        argument.allow_negative_numbers(takes_values)
     });
-    let parsed = grammar
-        .try_get_matches_from(line)
-        .and_then(|it| Ok((S::from_arg_matches(&it)?, Target::from_arg_matches(&it)?)));
+    let parsed = grammar.try_get_matches_from(line).and_then(|matches| {
+        Ok((
+            S::from_arg_matches(&matches)?,
+            Target::from_arg_matches(&matches)?,
+        ))
+    });
     let (script, target) = match parsed {
         Ok(parsed) => parsed,
         Err(error) => {
@@ -105,9 +109,9 @@ fn run<S: Script>(name: &'static str, line: &[OsString], reader: PropertyReader)
             return ExitCode::from(u8::from(error.use_stderr()));
         }
     };
-    let cluster = target.open(reader, name.trim_start_matches("kafka-"), PATIENCE);
+    let cluster = target.open(reader, name.trim_start_matches("kafka-"), RETRY_TIMEOUT);
     exit_code(
-        cluster.and_then(|mut it| script.run(&mut it, reader)),
+        cluster.and_then(|mut cluster| script.run(&mut cluster, reader)),
         |error| {
             if let Some(words) = S::FAILURE {
                 say!("{words}{error:#}");

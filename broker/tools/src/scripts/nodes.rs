@@ -14,7 +14,7 @@ use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
 
 use super::features::api_versions;
 use super::voters::{AddController, RemoveController};
-use crate::cluster::refused::check_told;
+use crate::cluster::refused::check_with_message;
 use crate::cluster::{ANY, Cluster};
 use crate::scripts::Script;
 use crate::target::PropertyReader;
@@ -65,11 +65,11 @@ impl Script for ApiVersions {
         for (id, broker) in cluster.brokers()? {
             let offered = api_versions(cluster, id)?.api_keys;
             let line = |key: &ApiKey| {
-                let range = match offered.iter().find(|it| it.api_key == key.code()) {
-                    Some(it) => format!(
+                let range = match offered.iter().find(|api| api.api_key == key.code()) {
+                    Some(api) => format!(
                         "{} [usable: {}]",
-                        join(BTreeSet::from([it.min_version, it.max_version]), " to "),
-                        it.max_version.min(key.versions().max)
+                        join(BTreeSet::from([api.min_version, api.max_version]), " to "),
+                        api.max_version.min(key.versions().max)
                     ),
                     None if key.listeners().broker => "UNSUPPORTED".into(),
                     None => return None,
@@ -102,28 +102,33 @@ impl Script for ClusterTool {
         match self.action {
             ClusterAction::ClusterId => say!("Cluster ID: {}", cluster_id(cluster)?),
             ClusterAction::Unregister { id } => {
-                let answer = cluster.ask(ANY, &UnregisterBrokerRequest { broker_id: id })?;
-                check_told(answer.error_code, answer.error_message)?;
+                let response = cluster.call(ANY, &UnregisterBrokerRequest { broker_id: id })?;
+                check_with_message(response.error_code, response.error_message)?;
                 say!("Broker {id} is no longer registered.");
             }
             ClusterAction::ListEndpoints {
                 include_fenced_brokers,
             } => {
-                let answer = cluster.ask(
+                let response = cluster.call(
                     ANY,
                     &DescribeClusterRequest {
                         include_fenced_brokers,
                         ..Default::default()
                     },
                 )?;
-                check_told(answer.error_code, answer.error_message)?;
-                let rows = answer.brokers.into_iter().map(|it| {
+                check_with_message(response.error_code, response.error_message)?;
+                let rows = response.brokers.into_iter().map(|broker| {
                     vec![
-                        it.broker_id.to_string(),
-                        it.host,
-                        it.port.to_string(),
-                        it.rack.unwrap_or_else(|| "null".into()),
-                        if it.is_fenced { "fenced" } else { "unfenced" }.into(),
+                        broker.broker_id.to_string(),
+                        broker.host,
+                        broker.port.to_string(),
+                        broker.rack.unwrap_or_else(|| "null".into()),
+                        if broker.is_fenced {
+                            "fenced"
+                        } else {
+                            "unfenced"
+                        }
+                        .into(),
                         "broker".into(),
                     ]
                 });
@@ -156,22 +161,22 @@ impl Script for MetadataQuorum {
             topic_name: "__cluster_metadata".into(),
             partitions: vec![Default::default()],
         }];
-        let answer = cluster.ask(ANY, &DescribeQuorumRequest { topics })?;
-        check_told(answer.error_code, answer.error_message)?;
-        let mut quorum = answer
+        let response = cluster.call(ANY, &DescribeQuorumRequest { topics })?;
+        check_with_message(response.error_code, response.error_message)?;
+        let mut quorum = response
             .topics
             .into_iter()
-            .flat_map(|it| it.partitions)
+            .flat_map(|topic| topic.partitions)
             .next()
-            .context("no answer")?;
-        check_told(quorum.error_code, quorum.error_message.take())?;
+            .context("the response has no partition")?;
+        check_with_message(quorum.error_code, quorum.error_message.take())?;
         let leader = quorum
             .current_voters
             .iter()
-            .find(|it| it.replica_id == quorum.leader_id)
+            .find(|voter| voter.replica_id == quorum.leader_id)
             .context("the quorum has no leader")?;
         if status {
-            print_status(cluster_id(cluster)?, &quorum, leader, &answer.nodes)?;
+            print_status(cluster_id(cluster)?, &quorum, leader, &response.nodes)?;
         }
         if replication {
             print_replication(&quorum, leader)?;
@@ -189,24 +194,31 @@ fn print_status(
     let behind = quorum
         .current_voters
         .iter()
-        .filter(|it| it.log_end_offset < leader.log_end_offset);
-    let slowest = behind.min_by_key(|it| it.log_end_offset).unwrap_or(leader);
+        .filter(|voter| voter.log_end_offset < leader.log_end_offset);
+    let slowest = behind
+        .min_by_key(|voter| voter.log_end_offset)
+        .unwrap_or(leader);
     let lag_ms = match slowest.last_caught_up_timestamp {
         -1 => -1,
         time => leader.last_caught_up_timestamp - time,
     };
-    let replica = |it: &ReplicaState| {
+    let replica = |state: &ReplicaState| {
         let listeners = nodes
             .iter()
-            .filter(|node| node.node_id == it.replica_id)
-            .flat_map(|it| &it.listeners);
+            .filter(|node| node.node_id == state.replica_id)
+            .flat_map(|node| &node.listeners);
         let endpoints = join(
-            listeners.map(|it| format!("\"{}://{}:{}\"", it.name, it.host, it.port)),
+            listeners.map(|listener| {
+                format!(
+                    "\"{}://{}:{}\"",
+                    listener.name, listener.host, listener.port
+                )
+            }),
             ", ",
         );
-        let directory = it.replica_directory_id;
+        let directory = state.replica_directory_id;
         let parts = [
-            Some(format!("\"id\": {}", it.replica_id)),
+            Some(format!("\"id\": {}", state.replica_id)),
             (!directory.is_zero()).then(|| format!("\"directoryId\": \"{directory}\"")),
             (!endpoints.is_empty()).then(|| format!("\"endpoints\": [{endpoints}]")),
         ];
@@ -235,19 +247,19 @@ fn print_replication(quorum: &PartitionData, leader: &ReplicaState) -> Result<()
     let followers = quorum
         .current_voters
         .iter()
-        .filter(|it| *it != leader)
-        .map(|it| (it, "Follower"));
+        .filter(|replica| *replica != leader)
+        .map(|replica| (replica, "Follower"));
     let all = iter::once((leader, "Leader"))
         .chain(followers)
-        .chain(quorum.observers.iter().map(|it| (it, "Observer")));
-    let rows = all.map(|(it, role)| {
+        .chain(quorum.observers.iter().map(|replica| (replica, "Observer")));
+    let rows = all.map(|(replica, role)| {
         let cells: [&dyn Display; 7] = [
-            &it.replica_id,
-            &it.replica_directory_id,
-            &it.log_end_offset,
-            &(leader.log_end_offset - it.log_end_offset),
-            &it.last_fetch_timestamp,
-            &it.last_caught_up_timestamp,
+            &replica.replica_id,
+            &replica.replica_directory_id,
+            &replica.log_end_offset,
+            &(leader.log_end_offset - replica.log_end_offset),
+            &replica.last_fetch_timestamp,
+            &replica.last_caught_up_timestamp,
             &role,
         ];
         cells.map(ToString::to_string).to_vec()
@@ -263,7 +275,7 @@ fn print_replication(quorum: &PartitionData, leader: &ReplicaState) -> Result<()
     ];
     say!(
         "{}",
-        columns(&head.map(|it| (it, 0)), &rows.collect::<Vec<_>>(), "\t")
+        columns(&head.map(|name| (name, 0)), &rows.collect::<Vec<_>>(), "\t")
     );
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! The CSV that `kafka-consumer-groups` writes with `--export` and reads with `--from-file`. Pure.
 //!
-//! A row is always one line, and no two names have the same field.
+//! A row is always one line, and distinct names are never written as the same field.
 
 use anyhow::{Result, bail, ensure};
 
@@ -9,7 +9,7 @@ use crate::text::{needs_escape, number};
 /// A line of the file.
 #[derive(Debug)]
 pub(super) struct Row<'a> {
-    /// As written; a file for one group has none.
+    /// The group field as written. A file for a single group has none.
     group: Option<&'a str>,
     pub(super) topic: String,
     pub(super) partition: i32,
@@ -45,8 +45,9 @@ impl<'a> Row<'a> {
     }
 }
 
-/// An ordinary name as it is; one with commas, quotes or outer spaces quoted as in RFC 4180; one with control characters as
-/// `e"..."`, with escapes for those and for commas, quotes and backslashes.
+/// Formats a name as a field. An ordinary name is unchanged. One with commas, quotes or outer spaces is quoted as in
+/// RFC 4180. One with control characters becomes `e"..."`, with escapes for those and for commas, quotes and
+/// backslashes.
 pub(super) fn field(name: &str) -> String {
     if name.contains(needs_escape) {
         let mut field = String::from("e\"");
@@ -66,8 +67,8 @@ pub(super) fn field(name: &str) -> String {
 }
 
 fn unquoted(field: &str) -> String {
-    let inner = field.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
-    inner.map_or_else(|| field.to_owned(), |it| it.replace("\"\"", "\""))
+    let inner = field.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    inner.map_or_else(|| field.to_owned(), |text| text.replace("\"\"", "\""))
 }
 
 #[cfg(test)]

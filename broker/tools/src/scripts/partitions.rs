@@ -19,7 +19,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use crate::cluster::offsets::Offsets;
-use crate::cluster::refused::{Refused, check, check_told};
+use crate::cluster::refused::{Refused, check, check_with_message};
 use crate::cluster::{ANY, Cluster, TIMEOUT_MS, by_topic};
 use crate::scripts::{Script, read_json};
 use crate::target::PropertyReader;
@@ -94,24 +94,24 @@ impl Script for GetOffsets {
         ];
         let time = (1..)
             .zip(TIMES)
-            .find(|it| it.1 == self.time)
-            .map_or_else(|| number(&self.time), |it: (i64, _)| Ok(-it.0))?;
+            .find(|(_, name)| *name == self.time)
+            .map_or_else(|| number(&self.time), |(code, _): (i64, _)| Ok(-code))?;
         let ranges = self
             .topic_partitions
             .iter()
-            .map(|it| range(it))
+            .map(|text| range(text))
             .collect::<Result<Vec<_>>>()?;
         let wanted = pattern(self.topic.as_deref().unwrap_or(".*"))?;
-        let topics = cluster.all_topics()?.into_iter().filter(|(name, it)| {
-            wanted.is_match(name) && !(it.is_internal && self.exclude_internal_topics)
+        let topics = cluster.all_topics()?.into_iter().filter(|(name, topic)| {
+            wanted.is_match(name) && !(topic.is_internal && self.exclude_internal_topics)
         });
-        let mut places = cluster.named_places(&topics.map(|it| it.0).collect::<Vec<_>>())?;
-        places.retain(|it| self.partitions.is_empty() || self.partitions.contains(&it.1));
+        let mut places = cluster.named_places(&topics.map(|(name, _)| name).collect::<Vec<_>>())?;
+        places.retain(|(_, index)| self.partitions.is_empty() || self.partitions.contains(index));
         places.retain(|(topic, index)| {
             ranges.is_empty()
                 || ranges
                     .iter()
-                    .any(|it| it.0.is_match(topic) && it.1.contains(index))
+                    .any(|(names, indexes)| names.is_match(topic) && indexes.contains(index))
         });
         ensure!(!places.is_empty(), "no partition matches");
         for ((topic, index), offset) in cluster.offsets_at(&places, time)? {
@@ -121,7 +121,7 @@ impl Script for GetOffsets {
     }
 }
 
-/// `topic`, `topic:1` or `topic:1-4`; what is left out is open.
+/// Parses `topic`, `topic:1` or `topic:1-4`. An omitted part matches everything.
 fn range(text: &str) -> Result<(Regex, Range<i32>)> {
     let (topic, indexes) = text.split_once(':').unwrap_or((text, "-"));
     let bound = |text: &str, open: i32| {
@@ -146,11 +146,11 @@ impl Script for DeleteRecords {
         let listed = read_json::<Listed>(&self.offset_json_file)?.partitions;
         let offsets: Offsets = listed
             .iter()
-            .filter_map(|it| Some(((it.topic.clone(), it.partition), it.offset?)))
+            .filter_map(|entry| Some(((entry.topic.clone(), entry.partition), entry.offset?)))
             .collect();
         ensure!(
             offsets.len() == listed.len(),
-            "each partition has to stand once, with an offset"
+            "each partition must be listed once, with an offset"
         );
         say!("Executing records delete operation\nRecords delete operation completed:");
         for (place @ (topic, index), offset) in &offsets {
@@ -170,14 +170,14 @@ impl Script for DeleteRecords {
                         }),
                         timeout_ms: TIMEOUT_MS,
                     })?;
-                let it = cluster
-                    .ask_all(&requests)?
+                let result = cluster
+                    .call_all(&requests)?
                     .into_iter()
-                    .flat_map(|it| it.topics)
-                    .flat_map(|it| it.partitions)
+                    .flat_map(|response| response.topics)
+                    .flat_map(|topic| topic.partitions)
                     .next()
-                    .context("no answer")?;
-                check(it.error_code).map(|()| it.low_watermark)
+                    .context("the response has no partition")?;
+                check(result.error_code).map(|()| result.low_watermark)
             });
             match deleted {
                 Ok(start) => say!("partition: {topic}-{index}\tlow_watermark: {start}"),
@@ -200,14 +200,14 @@ impl Script for LeaderElection {
             .transpose()?;
         let listed = listed
             .iter()
-            .flat_map(|it| &it.partitions)
-            .map(|it| (&it.topic, it.partition));
+            .flat_map(|file| &file.partitions)
+            .map(|entry| (&entry.topic, entry.partition));
         let topics = by_topic(
             listed.chain(self.topic.as_ref().zip(self.partition)),
             |topic, partitions| elect_leaders_request::TopicPartitions { topic, partitions },
         );
         let kind = self.election_type.to_uppercase();
-        let answer = cluster.ask(
+        let response = cluster.call(
             ANY,
             &ElectLeadersRequest {
                 election_type: (kind == "UNCLEAN").into(),
@@ -215,14 +215,14 @@ impl Script for LeaderElection {
                 timeout_ms: TIMEOUT_MS,
             },
         )?;
-        check(answer.error_code)?;
+        check(response.error_code)?;
         let (mut elected, mut needless, mut failed) = (Vec::new(), Vec::new(), 0);
-        for topic in answer.replica_election_results {
-            for it in topic.partition_result {
-                let name = format!("{}-{}", topic.topic, it.partition_id);
-                match check_told(it.error_code, it.error_message) {
+        for topic in response.replica_election_results {
+            for result in topic.partition_result {
+                let name = format!("{}-{}", topic.topic, result.partition_id);
+                match check_with_message(result.error_code, result.error_message) {
                     Ok(()) => elected.push(name),
-                    Err(_) if it.error_code == ErrorCode::ElectionNotNeeded.code() => {
+                    Err(_) if result.error_code == ErrorCode::ElectionNotNeeded.code() => {
                         needless.push(name)
                     }
                     Err(error) => {
@@ -256,21 +256,20 @@ impl Script for LogDirs {
         } else {
             self.broker_list
         };
-        let directory = |of: &DescribeLogDirsResult| {
-            let topics = of
-                .topics
-                .iter()
-                .filter(|it| self.topic_list.is_empty() || self.topic_list.contains(&it.name));
-            let partition = |(topic, it): (&String, &DescribeLogDirsPartition)| {
-                let name = format!("{topic}-{}", it.partition_index);
-                json!({"partition": name, "size": it.partition_size, "offsetLag": it.offset_lag, "isFuture": it.is_future_key})
+        let directory = |dir: &DescribeLogDirsResult| {
+            let topics = dir.topics.iter().filter(|topic| {
+                self.topic_list.is_empty() || self.topic_list.contains(&topic.name)
+            });
+            let partition = |(topic, replica): (&String, &DescribeLogDirsPartition)| {
+                let name = format!("{topic}-{}", replica.partition_index);
+                json!({"partition": name, "size": replica.partition_size, "offsetLag": replica.offset_lag, "isFuture": replica.is_future_key})
             };
             let partitions: Vec<_> = topics
-                .flat_map(|it| iter::repeat(&it.name).zip(&it.partitions))
+                .flat_map(|topic| iter::repeat(&topic.name).zip(&topic.partitions))
                 .map(partition)
                 .collect();
-            let error = check(of.error_code).err().as_ref().map(Refused::in_java);
-            json!({"logDir": of.log_dir, "error": error, "partitions": partitions})
+            let error = check(dir.error_code).err().as_ref().map(Refused::in_java);
+            json!({"logDir": dir.log_dir, "error": error, "partitions": partitions})
         };
         say!("Querying brokers for log directories information");
         let mut brokers = Vec::new();

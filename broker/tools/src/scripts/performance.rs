@@ -1,5 +1,5 @@
-//! `kafka-producer-perf-test`, `kafka-consumer-perf-test` and `kafka-e2e-latency`. For figures that are to be compared
-//! there is `millrace-bench`: these do one thing at a time. Shell.
+//! `kafka-producer-perf-test`, `kafka-consumer-perf-test` and `kafka-e2e-latency`. They do one thing at a time, so use
+//! `millrace-bench` for comparable figures. Shell.
 
 use std::iter;
 use std::time::Duration;
@@ -60,7 +60,7 @@ pub(super) struct EndToEndLatency {
     record_size: usize,
 }
 
-/// How long record `index` has to wait, at so many a second since `begun`.
+/// How long to wait before sending record `index`, at `rate` records per second since `begun`.
 pub(super) fn until_due(begun: Duration, index: u64, rate: f64) -> Duration {
     Duration::try_from_secs_f64(index as f64 / rate)
         .unwrap_or_default()
@@ -73,7 +73,7 @@ fn letters(count: usize) -> Vec<u8> {
         .collect()
 }
 
-fn note(latencies: &mut Histogram<u64>, since: Duration) -> Result<()> {
+fn record_latency(latencies: &mut Histogram<u64>, since: Duration) -> Result<()> {
     Ok(latencies.record((clock::monotonic() - since).as_micros().try_into()?)?)
 }
 
@@ -95,7 +95,7 @@ impl Script for ProducerPerformance {
                 producer.flush(cluster)?;
                 waiting
                     .drain(..)
-                    .try_for_each(|it| note(&mut latencies, it))?;
+                    .try_for_each(|added_at| record_latency(&mut latencies, added_at))?;
                 cluster.pause(until_due(begun, added, self.throughput));
             }
         }
@@ -106,7 +106,12 @@ impl Script for ProducerPerformance {
             latencies.max() as f64 / 1e3,
         );
         let percentiles = [50.0, 95.0, 99.0, 99.9]
-            .map(|it| format!("{} ms {it}th", latencies.value_at_percentile(it) / 1000))
+            .map(|percentile| {
+                format!(
+                    "{} ms {percentile}th",
+                    latencies.value_at_percentile(percentile) / 1000
+                )
+            })
             .join(", ");
         say!(
             "{count} records sent, {rate:.6} records/sec ({volume:.2} MB/sec), {mean:.2} ms avg latency, {max:.2} ms max latency, {percentiles}."
@@ -129,9 +134,9 @@ impl Script for ConsumerPerformance {
         let (begun, mut joined, mut bytes) = (clock::now_ms(), None, 0);
         consumer.run(cluster, &mut |event| {
             joined.get_or_insert_with(clock::now_ms);
-            if let Event::Record(it) = event {
-                bytes +=
-                    it.record.key.map_or(0, <[u8]>::len) + it.record.value.map_or(0, <[u8]>::len);
+            if let Event::Record(consumed) = event {
+                bytes += consumed.record.key.map_or(0, <[u8]>::len)
+                    + consumed.record.value.map_or(0, <[u8]>::len);
             }
             Ok(())
         })?;
@@ -149,13 +154,14 @@ impl Script for ConsumerPerformance {
                 "start.time, end.time, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec"
             );
         }
-        let [from, to] = [begun, ended].map(|it| {
-            DateTime::from_timestamp_millis(it)
+        let [from, to] = [begun, ended].map(|ms| {
+            DateTime::from_timestamp_millis(ms)
                 .unwrap_or_default()
                 .format("%F %T:%3f")
         });
-        let [whole, fetching] = [begun, joined]
-            .map(|since| [volume, count as f64].map(|it| it * 1e3 / (ended - since).max(1) as f64));
+        let [whole, fetching] = [begun, joined].map(|since| {
+            [volume, count as f64].map(|amount| amount * 1e3 / (ended - since).max(1) as f64)
+        });
         say!(
             "{from}, {to}, {volume:.4}, {:.4}, {count}, {:.4}, {}, {}, {:.4}, {:.4}",
             whole[0],
@@ -182,13 +188,15 @@ impl Script for EndToEndLatency {
             let (value, begun) = (letters(self.record_size), clock::monotonic());
             producer.add(None, Some(&value), &[]);
             producer.flush(cluster)?;
-            while reader.poll(cluster, 0, &mut |it| Ok(it.record.value != Some(&value)))? {
+            while reader.poll(cluster, 0, &mut |consumed| {
+                Ok(consumed.record.value != Some(&value))
+            })? {
                 ensure!(
-                    clock::monotonic() < begun + cluster.patience,
-                    "record {index} does not come back"
+                    clock::monotonic() < begun + cluster.retry_timeout,
+                    "timed out waiting to consume record {index}"
                 );
             }
-            note(&mut latencies, begun)?;
+            record_latency(&mut latencies, begun)?;
             if index % 1000 == 0 {
                 say!(
                     "{index}\t{:.6}",
@@ -196,8 +204,12 @@ impl Script for EndToEndLatency {
                 );
             }
         }
-        let percentiles = [50.0, 99.0, 99.9]
-            .map(|it| format!("{it}th = {}", latencies.value_at_percentile(it) / 1000));
+        let percentiles = [50.0, 99.0, 99.9].map(|percentile| {
+            format!(
+                "{percentile}th = {}",
+                latencies.value_at_percentile(percentile) / 1000
+            )
+        });
         say!(
             "Avg latency: {:.4} ms\nPercentiles: {}",
             latencies.mean() / 1e3,

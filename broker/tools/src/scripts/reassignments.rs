@@ -15,7 +15,7 @@ use protocol::messages::describe_log_dirs_response::DescribeLogDirsTopic;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::configs::Kind;
-use crate::cluster::refused::{check, check_told};
+use crate::cluster::refused::{check, check_with_message};
 use crate::cluster::{ANY, Cluster, Place, TIMEOUT_MS, by_topic};
 use crate::scripts::{Script, read_json};
 use crate::target::PropertyReader;
@@ -69,11 +69,11 @@ pub(super) struct Reassign {
 struct Plan {
     #[serde(default)]
     version: i32,
-    partitions: Vec<Placed>,
+    partitions: Vec<PartitionPlan>,
 }
 
 #[derive(Serialize, Deserialize)]
-struct Placed {
+struct PartitionPlan {
     topic: String,
     partition: i32,
     replicas: Vec<i32>,
@@ -91,7 +91,7 @@ struct WantedTopic {
     topic: String,
 }
 
-impl Placed {
+impl PartitionPlan {
     fn place(&self) -> Place {
         (self.topic.clone(), self.partition)
     }
@@ -100,29 +100,28 @@ impl Placed {
         format!("{}-{}", self.topic, self.partition)
     }
 
-    /// The brokers for which a directory is named.
+    /// The brokers for which the plan names a log directory, with that directory.
     fn directories(&self) -> impl Iterator<Item = (i32, &String)> {
         self.replicas
             .iter()
             .copied()
             .zip(&self.log_dirs)
-            .filter(|it| it.1 != ANY_DIRECTORY)
+            .filter(|(_, path)| *path != ANY_DIRECTORY)
     }
 
-    /// Where a broker has it now.
+    /// The log directory in which a broker currently has the replica.
     fn directory_at(&self, cluster: &mut Cluster, broker: i32) -> Result<Option<String>> {
-        let has_it = |of: &DescribeLogDirsTopic| {
-            of.name == self.topic
-                && of
-                    .partitions
-                    .iter()
-                    .any(|it| it.partition_index == self.partition && !it.is_future_key)
+        let has_it = |topic: &DescribeLogDirsTopic| {
+            topic.name == self.topic
+                && topic.partitions.iter().any(|partition| {
+                    partition.partition_index == self.partition && !partition.is_future_key
+                })
         };
         Ok(cluster
             .log_dirs(broker)?
             .into_iter()
-            .find(|it| it.topics.iter().any(has_it))
-            .map(|it| it.log_dir))
+            .find(|dir| dir.topics.iter().any(has_it))
+            .map(|dir| dir.log_dir))
     }
 
     fn move_to(&self, cluster: &mut Cluster, broker: i32, path: &str) -> Result<()> {
@@ -136,12 +135,13 @@ impl Placed {
                 topics,
             }],
         };
-        cluster.retrying(|it| {
-            it.ask(broker, &request)?
+        cluster.retrying(|cluster| {
+            cluster
+                .call(broker, &request)?
                 .results
                 .iter()
-                .flat_map(|it| &it.partitions)
-                .try_for_each(|it| check(it.error_code))
+                .flat_map(|topic| &topic.partitions)
+                .try_for_each(|partition| check(partition.error_code))
         })
     }
 }
@@ -160,15 +160,15 @@ impl Script for Reassign {
                     "Current partition reassignments:"
                 }
             );
-            for ((topic, index), it) in moves {
+            for ((topic, index), ongoing) in moves {
                 let lists = [
-                    ("replicas", it.replicas),
-                    ("adding", it.adding_replicas),
-                    ("removing", it.removing_replicas),
+                    ("replicas", ongoing.replicas),
+                    ("adding", ongoing.adding_replicas),
+                    ("removing", ongoing.removing_replicas),
                 ];
                 let lists = lists
                     .iter()
-                    .filter(|it| !it.1.is_empty())
+                    .filter(|(_, ids)| !ids.is_empty())
                     .map(|(name, ids)| format!("{name}: {}.", join(ids, ",")));
                 say!("{topic}-{index}: {}", join(lists, " "));
             }
@@ -187,7 +187,7 @@ impl Script for Reassign {
                 .context("name a --reassignment-json-file")?,
         )?
         .partitions;
-        plan.sort_by_key(Placed::place);
+        plan.sort_by_key(PartitionPlan::place);
         if self.execute {
             ensure!(
                 self.additional || moves.is_empty(),
@@ -197,9 +197,12 @@ impl Script for Reassign {
         }
         let is_over = match self.cancel {
             true => self
-                .give_up(cluster, &plan, |it| moves.contains_key(it))
+                .cancel_moves(cluster, &plan, |partition| moves.contains_key(partition))
                 .map(|()| true)?,
-            false => print_status(cluster, &plan, |it| moves.contains_key(it))? && moves.is_empty(),
+            false => {
+                print_status(cluster, &plan, |partition| moves.contains_key(partition))?
+                    && moves.is_empty()
+            }
         };
         if is_over && !self.preserve_throttles {
             clear_throttles(cluster, &plan)?;
@@ -214,7 +217,7 @@ impl Reassign {
             &wanted
                 .topics
                 .into_iter()
-                .map(|it| it.topic)
+                .map(|entry| entry.topic)
                 .collect::<Vec<_>>(),
         )?;
         let (mut plan, known) = (print_present(cluster, places, "\n")?, cluster.brokers()?);
@@ -228,7 +231,7 @@ impl Reassign {
         };
         let ids = BTreeSet::from_iter(self.broker_list.iter().copied());
         let brokers: Vec<_> = ids.into_iter().map(broker).collect();
-        // Each topic is even by itself, since topics differ in load.
+        // Balance each topic separately, because topics differ in load.
         for partitions in plan
             .partitions
             .chunk_by_mut(|one, other| one.topic == other.topic)
@@ -248,16 +251,20 @@ impl Reassign {
         Ok(())
     }
 
-    fn begin(&self, cluster: &mut Cluster, plan: &[Placed]) -> Result<()> {
+    fn begin(&self, cluster: &mut Cluster, plan: &[PartitionPlan]) -> Result<()> {
         let known = cluster.brokers()?;
         if let Some(id) = plan
             .iter()
-            .flat_map(|it| &it.replicas)
-            .find(|it| !known.contains_key(it))
+            .flat_map(|planned| &planned.replicas)
+            .find(|id| !known.contains_key(id))
         {
             bail!("Unknown broker id {id}");
         }
-        let present = print_present(cluster, plan.iter().map(Placed::place).collect(), "\n\n")?;
+        let present = print_present(
+            cluster,
+            plan.iter().map(PartitionPlan::place).collect(),
+            "\n\n",
+        )?;
         say!("Save this to use as the --reassignment-json-file option during rollback");
         let rates = RATES.iter().zip([
             self.throttle,
@@ -278,34 +285,37 @@ impl Reassign {
         say!(
             "Successfully started partition reassignment{} for {}",
             plural(plan),
-            join(plan.iter().map(Placed::name), ",")
+            join(plan.iter().map(PartitionPlan::name), ",")
         );
-        for placed in plan {
-            for (broker, path) in placed.directories() {
-                placed.move_to(cluster, broker, path)?;
+        for planned in plan {
+            for (broker, path) in planned.directories() {
+                planned.move_to(cluster, broker, path)?;
                 say!(
                     "Successfully started moving log directory to {path} for replica {} with broker {broker} ",
-                    placed.name()
+                    planned.name()
                 );
             }
         }
         Ok(())
     }
 
-    fn give_up(
+    fn cancel_moves(
         &self,
         cluster: &mut Cluster,
-        plan: &[Placed],
+        plan: &[PartitionPlan],
         is_moving: impl Fn(&Place) -> bool,
     ) -> Result<()> {
-        for placed in plan {
-            for (broker, _) in placed.directories() {
-                if let Some(present) = placed.directory_at(cluster, broker)? {
-                    placed.move_to(cluster, broker, &present)?;
+        for planned in plan {
+            for (broker, _) in planned.directories() {
+                if let Some(present) = planned.directory_at(cluster, broker)? {
+                    planned.move_to(cluster, broker, &present)?;
                 }
             }
         }
-        let moving: Vec<_> = plan.iter().filter(|it| is_moving(&it.place())).collect();
+        let moving: Vec<_> = plan
+            .iter()
+            .filter(|planned| is_moving(&planned.place()))
+            .collect();
         if moving.is_empty() {
             say!("None of the specified partition reassignments are active.");
             return Ok(());
@@ -314,7 +324,7 @@ impl Reassign {
         say!(
             "Successfully cancelled partition reassignment{} for: {}",
             plural(&moving),
-            join(moving.iter().map(|it| it.name()), ",")
+            join(moving.iter().map(|planned| planned.name()), ",")
         );
         Ok(())
     }
@@ -322,14 +332,14 @@ impl Reassign {
     fn submit<'a>(
         &self,
         cluster: &mut Cluster,
-        plan: impl Iterator<Item = &'a Placed>,
+        plan: impl Iterator<Item = &'a PartitionPlan>,
     ) -> Result<()> {
-        let entries = plan.map(|it| {
+        let entries = plan.map(|planned| {
             (
-                &it.topic,
+                &planned.topic,
                 ReassignablePartition {
-                    partition_index: it.partition,
-                    replicas: self.execute.then(|| it.replicas.clone()),
+                    partition_index: planned.partition,
+                    replicas: self.execute.then(|| planned.replicas.clone()),
                 },
             )
         });
@@ -341,31 +351,38 @@ impl Reassign {
                 partitions,
             }),
         };
-        let answer = cluster.ask(ANY, &request)?;
-        check_told(answer.error_code, answer.error_message)?;
-        answer
+        let response = cluster.call(ANY, &request)?;
+        check_with_message(response.error_code, response.error_message)?;
+        response
             .responses
             .into_iter()
-            .flat_map(|it| it.partitions)
-            .try_for_each(|it| check_told(it.error_code, it.error_message))
+            .flat_map(|topic| topic.partitions)
+            .try_for_each(|partition| {
+                check_with_message(partition.error_code, partition.error_message)
+            })
     }
 }
 
-/// The present replicas send, the new ones fetch; those of other moves stay throttled.
-fn mark_throttled(cluster: &mut Cluster, present: &[Placed], plan: &[Placed]) -> Result<()> {
+/// Throttles the current replicas as leaders and the new ones as followers. Replicas of other reassignments stay
+/// throttled.
+fn mark_throttled(
+    cluster: &mut Cluster,
+    present: &[PartitionPlan],
+    plan: &[PartitionPlan],
+) -> Result<()> {
     for (topic, moves) in by_topic(
-        present.iter().zip(plan).map(|it| (&it.0.topic, it)),
+        present.iter().zip(plan).map(|pair| (&pair.0.topic, pair)),
         |topic, moves| (topic, moves),
     ) {
         let configs = cluster.configs(Kind::Topic, &topic)?;
         let mut lists = THROTTLED.map(|name| {
             let before = configs
                 .iter()
-                .filter(|it| it.name == name)
-                .flat_map(|it| &it.value)
-                .flat_map(|it| it.split(','));
+                .filter(|config| config.name == name)
+                .flat_map(|config| &config.value)
+                .flat_map(|value| value.split(','));
             before
-                .filter(|it| it.contains(':'))
+                .filter(|entry| entry.contains(':'))
                 .map(str::to_owned)
                 .collect::<BTreeSet<_>>()
         });
@@ -381,7 +398,7 @@ fn mark_throttled(cluster: &mut Cluster, present: &[Placed], plan: &[Placed]) ->
             THROTTLED
                 .map(str::to_owned)
                 .into_iter()
-                .zip(lists.map(|it| Some(join(it, ",")))),
+                .zip(lists.map(|list| Some(join(list, ",")))),
         )?;
     }
     Ok(())
@@ -394,7 +411,7 @@ fn print_present(cluster: &mut Cluster, places: Vec<Place>, gap: &str) -> Result
     };
     for place in places {
         let replicas = cluster.partition(&place)?.replica_nodes;
-        plan.partitions.push(Placed {
+        plan.partitions.push(PartitionPlan {
             topic: place.0,
             partition: place.1,
             log_dirs: vec![ANY_DIRECTORY.into(); replicas.len()],
@@ -408,10 +425,10 @@ fn print_present(cluster: &mut Cluster, places: Vec<Place>, gap: &str) -> Result
     Ok(plan)
 }
 
-/// Whether every replica is in its directory.
+/// Prints the status of each reassignment. Returns whether every replica is in its planned log directory.
 fn print_status(
     cluster: &mut Cluster,
-    plan: &[Placed],
+    plan: &[PartitionPlan],
     is_moving: impl Fn(&Place) -> bool,
 ) -> Result<bool> {
     let (word, mut are_there) = (
@@ -425,20 +442,20 @@ fn print_status(
         true,
     );
     say!("Status of partition reassignment:");
-    for placed in plan {
+    for planned in plan {
         let (name, replicas) = (
-            placed.name(),
-            cluster.partition(&placed.place())?.replica_nodes,
+            planned.name(),
+            cluster.partition(&planned.place())?.replica_nodes,
         );
-        match is_moving(&placed.place()) {
-            false if replicas != placed.replicas => say!(
+        match is_moving(&planned.place()) {
+            false if replicas != planned.replicas => say!(
                 "There is no active reassignment of partition {name}: its replicas are {}.",
                 join(replicas, ",")
             ),
             is_moving => say!("Reassignment of partition {name} {}.", word(!is_moving)),
         }
-        for (broker, path) in placed.directories() {
-            let is_there = placed.directory_at(cluster, broker)?.as_ref() == Some(path);
+        for (broker, path) in planned.directories() {
+            let is_there = planned.directory_at(cluster, broker)?.as_ref() == Some(path);
             say!(
                 "Reassignment of replica {name}-{broker} {}.",
                 if is_there {
@@ -458,8 +475,11 @@ fn plural<T>(items: &[T]) -> &'static str {
     if items.len() == 1 { "" } else { "s" }
 }
 
-fn clear_throttles(cluster: &mut Cluster, plan: &[Placed]) -> Result<()> {
-    let topics = by_topic(plan.iter().map(|it| (&it.topic, ())), |name, _| name);
+fn clear_throttles(cluster: &mut Cluster, plan: &[PartitionPlan]) -> Result<()> {
+    let topics = by_topic(
+        plan.iter().map(|planned| (&planned.topic, ())),
+        |name, _| name,
+    );
     for (kind, word, names, settings) in [
         (
             Kind::Broker,
@@ -478,7 +498,7 @@ fn clear_throttles(cluster: &mut Cluster, plan: &[Placed]) -> Result<()> {
             cluster.alter_configs(
                 kind,
                 &name,
-                settings.iter().map(|it| ((*it).to_owned(), None)),
+                settings.iter().map(|setting| ((*setting).to_owned(), None)),
             )?;
         }
     }

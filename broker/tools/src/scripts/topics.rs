@@ -74,8 +74,8 @@ impl Script for Topics {
         let assignment = self
             .replica_assignment
             .iter()
-            .flat_map(|it| it.split(','))
-            .map(|it| numbers(it, ':'));
+            .flat_map(|text| text.split(','))
+            .map(|text| numbers(text, ':'));
         let assignment = assignment.collect::<Result<Vec<_>>>()?;
         if self.create {
             match cluster.create_topic(
@@ -93,10 +93,10 @@ impl Script for Topics {
             return Ok(());
         }
         let (wanted, mut topics) = (pattern(name)?, cluster.all_topics()?);
-        topics.retain(|name, it| {
+        topics.retain(|name, topic| {
             wanted.is_match(name)
-                && !(self.exclude_internal && it.is_internal)
-                && self.topic_id.is_none_or(|id| id == it.topic_id)
+                && !(self.exclude_internal && topic.is_internal)
+                && self.topic_id.is_none_or(|id| id == topic.topic_id)
         });
         if self.list {
             say!("{}", join(topics.keys(), "\n"));
@@ -105,17 +105,17 @@ impl Script for Topics {
         if topics.is_empty() {
             let named = self
                 .topic_id
-                .map(|it| it.to_string())
+                .map(|id| id.to_string())
                 .or(self.topic)
                 .filter(|_| !self.if_exists);
-            return named.map_or(Ok(()), |it| {
-                bail!("Topic '{it}' does not exist as expected")
+            return named.map_or(Ok(()), |topic| {
+                bail!("Topic '{topic}' does not exist as expected")
             });
         }
         if self.delete {
             return cluster.delete_topics(topics.into_keys().collect());
         }
-        let moves = cluster.reassignments().unwrap_or_default(); // not everybody has the right to them
+        let moves = cluster.reassignments().unwrap_or_default(); // the client may not be authorized to list them
         topics.iter().try_for_each(
             |(name, topic)| match self.partitions.filter(|_| self.alter) {
                 Some(count) => cluster.grow_topic(
@@ -143,14 +143,15 @@ impl Topics {
         );
         let in_sync_min = configs
             .iter()
-            .find(|it| it.name == "min.insync.replicas")
-            .and_then(|it| it.value.as_deref());
+            .find(|config| config.name == "min.insync.replicas")
+            .and_then(|config| config.value.as_deref());
         let in_sync_min: usize = in_sync_min.map_or(Ok(1), number)?;
-        configs.retain(|it| it.config_source != DEFAULT_SOURCE);
-        let move_of = |it: &Partition| moves.get(&(name.to_owned(), it.partition_index));
-        let factor = |it: &Partition| {
-            move_of(it).map_or(it.replica_nodes.len(), |it| {
-                it.replicas.len() - it.adding_replicas.len()
+        configs.retain(|config| config.config_source != DEFAULT_SOURCE);
+        let move_of =
+            |partition: &Partition| moves.get(&(name.to_owned(), partition.partition_index));
+        let factor = |partition: &Partition| {
+            move_of(partition).map_or(partition.replica_nodes.len(), |ongoing| {
+                ongoing.replicas.len() - ongoing.adding_replicas.len()
             })
         };
         let filters = [
@@ -162,9 +163,13 @@ impl Topics {
         let shows_all = !filters.contains(&true);
         if shows_all && !(self.topics_with_overrides && configs.is_empty()) {
             let configs = join(
-                configs
-                    .iter()
-                    .map(|it| format!("{}={}", it.name, it.value.as_deref().unwrap_or("null"))),
+                configs.iter().map(|config| {
+                    format!(
+                        "{}={}",
+                        config.name,
+                        config.value.as_deref().unwrap_or("null")
+                    )
+                }),
                 ",",
             );
             let (id, count, factor) = (
@@ -177,10 +182,10 @@ impl Topics {
                 escaped(&configs)
             );
         }
-        for it in partitions.iter().filter(|_| !self.topics_with_overrides) {
-            let (in_sync, is_offline) = (it.isr_nodes.len(), it.leader_id < 0);
+        for partition in partitions.iter().filter(|_| !self.topics_with_overrides) {
+            let (in_sync, is_offline) = (partition.isr_nodes.len(), partition.leader_id < 0);
             let holds = [
-                in_sync < factor(it),
+                in_sync < factor(partition),
                 is_offline,
                 is_offline || in_sync < in_sync_min,
                 in_sync == in_sync_min,
@@ -191,7 +196,10 @@ impl Topics {
                     .zip(holds)
                     .any(|both| both == (true, true))
             {
-                say!("\tTopic: {name}\t{}", partition_line(it, move_of(it)));
+                say!(
+                    "\tTopic: {name}\t{}",
+                    partition_line(partition, move_of(partition))
+                );
             }
         }
         Ok(())
@@ -203,12 +211,12 @@ impl Topics {
         name: &str,
         topic: &MetadataResponseTopic,
     ) -> Result<Vec<Partition>> {
-        if !cluster.speaks::<DescribeTopicPartitionsRequest>(ANY)? {
-            let all = topic.partitions.iter().cloned().map(|it| Partition {
-                partition_index: it.partition_index,
-                leader_id: it.leader_id,
-                replica_nodes: it.replica_nodes,
-                isr_nodes: it.isr_nodes,
+        if !cluster.supports::<DescribeTopicPartitionsRequest>(ANY)? {
+            let all = topic.partitions.iter().cloned().map(|partition| Partition {
+                partition_index: partition.partition_index,
+                leader_id: partition.leader_id,
+                replica_nodes: partition.replica_nodes,
+                isr_nodes: partition.isr_nodes,
                 ..Default::default()
             });
             return Ok(all.collect());
@@ -222,9 +230,14 @@ impl Topics {
         };
         let mut all = Vec::new();
         loop {
-            let answer = cluster.ask(ANY, &request)?;
-            all.extend(answer.topics.into_iter().flat_map(|it| it.partitions));
-            let Some(next) = answer.next_cursor else {
+            let response = cluster.call(ANY, &request)?;
+            all.extend(
+                response
+                    .topics
+                    .into_iter()
+                    .flat_map(|topic| topic.partitions),
+            );
+            let Some(next) = response.next_cursor else {
                 return Ok(all);
             };
             request.cursor = Some(describe_topic_partitions_request::Cursor {
@@ -235,35 +248,35 @@ impl Topics {
     }
 }
 
-fn partition_line(it: &Partition, moving: Option<&OngoingPartitionReassignment>) -> String {
-    let leader = if it.leader_id < 0 {
+fn partition_line(partition: &Partition, moving: Option<&OngoingPartitionReassignment>) -> String {
+    let leader = if partition.leader_id < 0 {
         "none".into()
     } else {
-        it.leader_id.to_string()
+        partition.leader_id.to_string()
     };
     let mut lists = vec![
-        ("Replicas", Some(&it.replica_nodes)),
-        ("Isr", Some(&it.isr_nodes)),
+        ("Replicas", Some(&partition.replica_nodes)),
+        ("Isr", Some(&partition.isr_nodes)),
     ];
-    if let Some(it) = moving {
+    if let Some(ongoing) = moving {
         lists.extend([
-            ("Adding Replicas", Some(&it.adding_replicas)),
-            ("Removing Replicas", Some(&it.removing_replicas)),
+            ("Adding Replicas", Some(&ongoing.adding_replicas)),
+            ("Removing Replicas", Some(&ongoing.removing_replicas)),
         ]);
     }
     lists.extend([
-        ("Elr", it.eligible_leader_replicas.as_ref()),
-        ("LastKnownElr", it.last_known_elr.as_ref()),
+        ("Elr", partition.eligible_leader_replicas.as_ref()),
+        ("LastKnownElr", partition.last_known_elr.as_ref()),
     ]);
     let lists = lists.iter().map(|(name, ids)| {
         format!(
             "{name}: {}",
-            ids.map_or_else(|| "N/A".into(), |it| join(it, ","))
+            ids.map_or_else(|| "N/A".into(), |ids| join(ids, ","))
         )
     });
     format!(
         "Partition: {}\tLeader: {leader}\t{}",
-        it.partition_index,
+        partition.partition_index,
         join(lists, "\t")
     )
 }

@@ -1,4 +1,4 @@
-//! `kafka-verifiable-producer` and `kafka-verifiable-consumer`, which tell each step as a line of JSON. Shell.
+//! `kafka-verifiable-producer` and `kafka-verifiable-consumer`, which print each event as a line of JSON. Shell.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -51,7 +51,7 @@ pub(super) struct VerifiableConsumer {
     verbose: bool,
 }
 
-fn tell(name: &str, mut event: Value) -> Result<()> {
+fn print_event(name: &str, mut event: Value) -> Result<()> {
     event["name"] = name.into();
     event["timestamp"] = clock::now_ms().into();
     say!("{event}");
@@ -66,32 +66,32 @@ impl Script for VerifiableProducer {
             interruption()?,
             clock::monotonic(),
         );
-        tell("startup_complete", json!({}))?;
+        print_event("startup_complete", json!({}))?;
         let mut sent = 0;
         while u64::try_from(self.max_messages) != Ok(sent) && !is_interrupted() {
             let key = self
                 .repeating_keys
-                .and_then(|it| sent.checked_rem(it))
-                .map(|it| it.to_string());
+                .and_then(|count| sent.checked_rem(count))
+                .map(|key| key.to_string());
             let value = self
                 .value_prefix
-                .map_or_else(|| sent.to_string(), |it| format!("{it}.{sent}"));
+                .map_or_else(|| sent.to_string(), |prefix| format!("{prefix}.{sent}"));
             producer.add(
                 key.as_ref().map(String::as_bytes),
                 Some(value.as_bytes()),
                 &[],
             );
             let (partition, offset) = producer.flush(cluster)?.unzip();
-            tell(
+            print_event(
                 "producer_send_success",
                 json!({"key": key, "value": value, "topic": self.topic, "partition": partition, "offset": offset}),
             )?;
             sent += 1;
             cluster.pause(until_due(begun, sent, self.throughput.into()));
         }
-        tell("shutdown_complete", json!({}))?;
+        print_event("shutdown_complete", json!({}))?;
         let rate = sent as f64 / (clock::monotonic() - begun).as_secs_f64();
-        tell(
+        print_event(
             "tool_data",
             json!({"sent": sent, "acked": sent, "target_throughput": self.throughput, "avg_throughput": rate}),
         )
@@ -107,26 +107,33 @@ impl Script for VerifiableConsumer {
         consumer.count_max = self.max_messages.try_into().ok();
         let listed = |all: &Offsets| {
             all.iter()
-                .map(|(it, offset)| json!({"topic": it.0, "partition": it.1, "offset": offset}))
+                .map(|((topic, index), offset)| json!({"topic": topic, "partition": index, "offset": offset}))
                 .collect::<Value>()
         };
-        let summed = |(index, it): (i32, Vec<i64>)| {
-            let (first, last) = (it.first(), it.last());
-            json!({"topic": self.topic, "partition": index, "count": it.len(), "minOffset": first, "maxOffset": last})
+        let summed = |(index, offsets): (i32, Vec<i64>)| {
+            let (first, last) = (offsets.first(), offsets.last());
+            json!({"topic": self.topic, "partition": index, "count": offsets.len(), "minOffset": first, "maxOffset": last})
         };
         let mut fetched: BTreeMap<i32, Vec<i64>> = BTreeMap::new();
-        tell("startup_complete", json!({}))?;
+        print_event("startup_complete", json!({}))?;
         consumer.run(cluster, &mut |event| match event {
-            Event::Assigned(all) => tell("partitions_assigned", json!({"partitions": listed(all)})),
-            Event::Revoked(all) => tell("partitions_revoked", json!({"partitions": listed(all)})),
-            Event::Committed(all) => tell(
+            Event::Assigned(all) => {
+                print_event("partitions_assigned", json!({"partitions": listed(all)}))
+            }
+            Event::Revoked(all) => {
+                print_event("partitions_revoked", json!({"partitions": listed(all)}))
+            }
+            Event::Committed(all) => print_event(
                 "offsets_committed",
                 json!({"offsets": listed(all), "success": true}),
             ),
-            Event::Record(it) => {
-                fetched.entry(it.place.1).or_default().push(it.offset);
+            Event::Record(consumed) => {
+                fetched
+                    .entry(consumed.place.1)
+                    .or_default()
+                    .push(consumed.offset);
                 if self.verbose {
-                    tell("record_data", it.json(usize::MAX))
+                    print_event("record_data", consumed.json(usize::MAX))
                 } else {
                     Ok(())
                 }
@@ -134,12 +141,12 @@ impl Script for VerifiableConsumer {
             Event::Fetched => {
                 let count: usize = fetched.values().map(Vec::len).sum();
                 let partitions: Value = mem::take(&mut fetched).into_iter().map(summed).collect();
-                tell(
+                print_event(
                     "records_consumed",
                     json!({"count": count, "partitions": partitions}),
                 )
             }
         })?;
-        tell("shutdown_complete", json!({}))
+        print_event("shutdown_complete", json!({}))
     }
 }

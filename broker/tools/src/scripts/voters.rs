@@ -8,7 +8,7 @@ use protocol::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use protocol::types::Uuid;
 
-use crate::cluster::refused::check_told;
+use crate::cluster::refused::check_with_message;
 use crate::cluster::{ANY, Cluster};
 use crate::target::PropertyReader;
 use crate::text::{address, join, number};
@@ -54,8 +54,8 @@ impl AddController {
                 listeners,
                 ack_when_committed: true,
             };
-            let response = cluster.ask(ANY, &request)?;
-            check_told(response.error_code, response.error_message)?;
+            let response = cluster.call(ANY, &request)?;
+            check_with_message(response.error_code, response.error_message)?;
         }
         let action = if self.dry_run {
             "DRY RUN of adding"
@@ -79,8 +79,8 @@ impl RemoveController {
                 voter_id,
                 voter_directory_id,
             };
-            let response = cluster.ask(ANY, &request)?;
-            check_told(response.error_code, response.error_message)?;
+            let response = cluster.call(ANY, &request)?;
+            check_with_message(response.error_code, response.error_message)?;
         }
         let action = if self.dry_run {
             "DRY RUN of removing"
