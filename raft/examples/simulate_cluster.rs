@@ -1,4 +1,4 @@
-//! Runs the simulation over a range of seeds: `simulate_cluster --seeds 0..10000 [--trace]`. Prints what happened in all.
+//! Runs the simulation over a range of seeds, and prints the totals: `simulate_cluster --seeds 0..10000 [--trace]`.
 
 #![expect(clippy::print_stdout, reason = "a command-line program")]
 

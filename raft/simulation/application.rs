@@ -1,4 +1,4 @@
-//! The application on top: it remembers what it was given, in its order, and who the quorum is.
+//! The simulated application. It keeps a digest of the batches that it has applied, in order, and the current quorum.
 
 use std::sync::Arc;
 
@@ -10,12 +10,12 @@ use raft::{
 
 use super::stored::change;
 
-/// The state behind the last batch that was applied.
+/// The state after the last applied batch.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Application {
     pub(crate) end: Position,
     digest: u64,
-    /// As the log names it, if it does.
+    /// The quorum from the log, if the log has one.
     quorum: Option<Quorum>,
 }
 
@@ -90,7 +90,7 @@ fn voter(bytes: &mut &[u8]) -> Option<Voter> {
     Some(member(key, versions, bytes.try_get_u16().ok()?))
 }
 
-/// A voter as the others shall know it.
+/// Creates a voter with its advertised endpoint.
 pub(crate) fn member(key: ReplicaKey, kraft_versions: (i16, i16), port: u16) -> Voter {
     let endpoint = Endpoint {
         listener: "CONTROLLER".into(),
@@ -104,10 +104,10 @@ pub(crate) fn member(key: ReplicaKey, kraft_versions: (i16, i16), port: u16) -> 
     }
 }
 
-/// Control records as text, and snapshots as the application makes them.
+/// Encodes control records as text, and decodes the application's snapshots.
 #[derive(Clone, Debug)]
 pub(crate) struct Records {
-    /// For a snapshot that names none.
+    /// The quorum for a snapshot that has none.
     pub(crate) configured: Quorum,
 }
 
@@ -122,7 +122,7 @@ impl ControlRecords for Records {
     }
 }
 
-/// What tells a batch from any other.
+/// A digest that identifies a batch.
 pub(crate) fn digest(batch: &Batch) -> u64 {
     let bytes = batch.bytes.iter().fold(0x811C_9DC5, |hash: u64, byte| {
         (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01B3)

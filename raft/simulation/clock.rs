@@ -1,4 +1,4 @@
-//! One machine's monotonic clock as it really is: too fast or too slow, and sometimes it jumps.
+//! One machine's monotonic clock, which drifts and sometimes jumps.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
-//! A disk that is slow, loses what was not synced, tears it, returns errors and fills up.
+//! A simulated disk that is slow, loses or tears unsynced writes, returns errors and fills up.
 //!
-//! It knows records, not their meaning: writes become durable in order; a crash keeps the durable ones and any prefix of the
-//! records behind them (a torn record is one that is cut).
+//! Records are opaque to it. Writes become durable in order. A crash keeps the durable ones and any prefix of the
+//! records after them; a torn record counts as truncated.
 
 use std::collections::VecDeque;
 
@@ -10,11 +10,11 @@ use super::random::Random;
 #[derive(Debug)]
 pub(crate) struct Disk<R> {
     /// Writes that are not durable, oldest first.
-    under_way: VecDeque<(u64, Vec<R>)>,
+    in_flight: VecDeque<(u64, Vec<R>)>,
     next_write: u64,
     busy_until: u64,
     pub(crate) latency: (u64, u64),
-    /// Writes are not taken up before this time (full, or very slow).
+    /// No write starts before this time (the disk is full, or very slow).
     pub(crate) stalled_until: u64,
     random: Random,
 }
@@ -22,7 +22,7 @@ pub(crate) struct Disk<R> {
 impl<R> Disk<R> {
     pub(crate) fn new(latency: (u64, u64), random: Random) -> Self {
         Self {
-            under_way: VecDeque::new(),
+            in_flight: VecDeque::new(),
             next_write: 0,
             busy_until: 0,
             latency,
@@ -34,34 +34,35 @@ impl<R> Disk<R> {
     /// Starts a write; returns its number and when it will be durable.
     pub(crate) fn write(&mut self, now: u64, records: Vec<R>) -> (u64, u64) {
         self.next_write += 1;
-        self.under_way.push_back((self.next_write, records));
+        self.in_flight.push_back((self.next_write, records));
         let start = now.max(self.busy_until).max(self.stalled_until);
         self.busy_until = start + self.random.between(self.latency);
         (self.next_write, self.busy_until)
     }
 
-    /// When everything that is under way will be durable.
+    /// When all in-flight writes will be durable.
     pub(crate) fn busy_until(&self) -> u64 {
         self.busy_until
     }
 
-    /// No stall lasts longer; whatever is under way will soon be durable.
+    /// Ends any stall, so that in-flight writes are durable soon.
     pub(crate) fn recover(&mut self, now: u64) {
         self.stalled_until = now;
         self.busy_until = now + 1_000;
     }
 
-    /// The oldest write is durable: its records.
+    /// Completes the oldest write and returns its records.
     pub(crate) fn complete(&mut self, write: u64) -> Vec<R> {
-        let (number, records) = self.under_way.pop_front().unwrap();
+        let (number, records) = self.in_flight.pop_front().unwrap();
         assert_eq!(number, write, "writes complete in order");
         records
     }
 
-    /// The power goes: the records that survive beyond the durable ones. All do when only the process ends.
+    /// Simulates a power loss, and returns the unsynced records that survive. With `keeps_all`, only the process exits
+    /// and all survive.
     pub(crate) fn crash(&mut self, keeps_all: bool) -> Vec<R> {
         let records: Vec<R> = self
-            .under_way
+            .in_flight
             .drain(..)
             .flat_map(|(_, records)| records)
             .collect();

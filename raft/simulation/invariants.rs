@@ -9,10 +9,10 @@
 //! | leader-completeness | a new leader holds every committed batch |
 //! | state-machine-safety | every node applies the same batch at an offset, and a snapshot is the state it says |
 //! | committed-durable | a committed batch is durable on a majority of the voters when it is first applied |
-//! | persist-before-send | what a question or an answer promises is durable where it comes from |
-//! | contract | writes have no gaps, epochs and high watermarks never fall, each question is answered once, nothing honest is a fault |
-//! | linearizable | writes have an order that respects real time: who was answered comes before who began later |
-//! | kafka-lives | nothing that a node says ends the process of a Kafka voter |
+//! | persist-before-send | what a request or response promises is durable on its sender |
+//! | contract | writes have no gaps, epochs and high watermarks never fall, each request gets one response, no correct message is reported as a fault |
+//! | linearizable | writes have an order that respects real time: an acknowledged write comes before any that began later |
+//! | kafka-lives | no message from a node terminates the process of a Kafka voter |
 //! | progress | once the faults stop: a leader that commits, within three times the longest election timeout, the fetch timeout counted in; then writes, then equal logs |
 //! | stability | once the faults stop and a leader is there, it stays |
 
@@ -39,20 +39,20 @@ pub(crate) fn broken(name: &'static str, detail: impl Into<String>) -> Violation
     }
 }
 
-/// What has been seen in the whole world so far.
+/// The history of the whole simulation, against which the invariants are checked.
 #[derive(Debug, Default)]
 pub(crate) struct Invariants {
     leaders: HashMap<i32, i32>,
     votes: HashMap<(ReplicaKey, i32), ReplicaKey>,
-    /// By offset and epoch: the batch's digest, and the point before it.
+    /// By offset and epoch: the batch's digest, and the position before it.
     batches: HashMap<(i64, i32), (u64, Position)>,
-    /// The digests of committed batches, by their offsets, and the state behind each, by its offset.
+    /// The digests of committed batches by base offset, and the state after each by end offset.
     committed: HashMap<i64, u64>,
     states: HashMap<i64, Application>,
     committed_end: Position,
     /// Clients' writes that were committed.
     done: HashSet<u64>,
-    /// Clients' writes that cannot be any more.
+    /// Client writes that must never be committed.
     void: HashSet<u64>,
     pub(crate) voter_changes: u64,
 }
@@ -80,7 +80,7 @@ impl Invariants {
         Err(broken("leader-completeness", detail))
     }
 
-    /// Checks a part of a write before it is done.
+    /// Checks one part of a write before it is performed.
     pub(crate) fn on_record(
         &mut self,
         server: &Server,
@@ -112,7 +112,7 @@ impl Invariants {
         }
     }
 
-    /// Checks what is handed to an application. `is_durable` is asked when the batch is news.
+    /// Checks a batch that is handed to an application. `is_durable` is called if no node has applied the batch before.
     pub(crate) fn on_apply(
         &mut self,
         server: i32,
@@ -149,7 +149,7 @@ impl Invariants {
         Ok(())
     }
 
-    /// A write that was refused, or whose place another one has.
+    /// Records a write that was rejected, or whose offset another batch has taken.
     pub(crate) fn on_void(&mut self, operation: u64) -> Result<(), Violation> {
         self.void.insert(operation);
         match self.done.contains(&operation) {
@@ -181,7 +181,7 @@ impl Invariants {
         }
     }
 
-    /// Checks what a question promises against the disk that it comes from.
+    /// Checks a request against the durable state of its sender.
     pub(crate) fn on_call(&mut self, from: &Server, call: &Call) -> Result<(), Violation> {
         let (vote, key) = (from.durable.vote, from.key());
         let (epoch, is_kept) = match &call.request {
@@ -211,7 +211,7 @@ impl Invariants {
         Err(broken("persist-before-send", detail))
     }
 
-    /// The same for an answer, which goes to a candidate if it is about a vote.
+    /// Checks a response against the durable state of its sender.
     pub(crate) fn on_reply(
         &mut self,
         from: &Server,

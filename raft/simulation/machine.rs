@@ -1,4 +1,4 @@
-//! The two kinds of nodes behind one face: ours, and a model of Kafka's.
+//! A common interface for the two kinds of nodes: Millrace's, and the model of Kafka's.
 
 use std::time::Duration;
 
@@ -7,11 +7,11 @@ use raft::{Input, Node, Output, Reply, Standing};
 use super::kafka::KafkaVoter;
 use super::stored::{Record, records};
 
-/// What a machine does after something has happened to it.
+/// The result of one input to a machine.
 #[derive(Debug, Default)]
 pub(crate) struct Step {
     pub(crate) records: Vec<Record>,
-    /// Answers that do not wait until the records are durable. Only Kafka's leaders have such.
+    /// Responses that are sent before the records are durable. Only Kafka's leaders send these.
     pub(crate) early: Vec<Reply>,
     pub(crate) output: Output,
 }
@@ -23,7 +23,7 @@ pub(crate) enum Machine {
 }
 
 impl Machine {
-    /// An error is the reason why a Kafka process ends.
+    /// An error means that a Kafka process would terminate, and gives the reason.
     pub(crate) fn step(
         &mut self,
         now: Duration,

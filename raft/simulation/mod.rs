@@ -1,4 +1,5 @@
-//! A seeded world for state machines without I/O: network, disks and clocks that fail, and the quorum that lives in it.
+//! A deterministic simulation for state machines without I/O: a faulty network, disks and clocks, and a quorum that
+//! runs on them.
 //!
 //! `random`, `queue`, `network`, `disk` and `clock` know nothing of raft. `kafka` is a second kind of voter: a model of
 //! Apache Kafka's own. One thread, no real time: a seed and a plan replay exactly. Included by tests and examples with

@@ -1,4 +1,5 @@
-//! A network that drops, repeats, delays (and so reorders) and cuts, also in one direction only.
+//! A simulated network that drops, duplicates, delays (and so reorders) messages, and has partitions, including one-way
+//! ones.
 
 use super::random::Random;
 
@@ -57,7 +58,7 @@ impl Network {
             .any(|cut| (cut.0, cut.1) == (from, to) && now < cut.2)
     }
 
-    /// When the copies of a message that is sent now arrive: none, one or two.
+    /// The arrival times of a message that is sent now: none, one or two.
     pub(crate) fn arrivals(&mut self, from: i32, to: i32, now: u64) -> Vec<u64> {
         let mut arrivals = Vec::new();
         if self.is_cut(from, to, now) || self.random.chance(self.weather.loss) {

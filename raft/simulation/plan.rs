@@ -1,17 +1,18 @@
-//! What goes wrong in one simulation: drawn from a seed, and a plain list, so that a failing one can be shrunk.
+//! The faults of one simulation. They are drawn from a seed and kept as a plain list, so that a failing plan can be
+//! shrunk.
 
 use super::network::Weather;
 use super::random::Random;
 
-/// At an output, where the machine stops.
+/// The point at which a machine crashes while it processes an output.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Boundary {
     /// Nothing of the output is done.
     Before,
     /// The write is started, nothing is sent or applied.
     AfterWrite,
-    /// Some of the questions and answers are sent, nothing is applied.
-    AmongWords,
+    /// Some of the requests and responses are sent, nothing is applied.
+    DuringSend,
     /// Everything is done.
     After,
 }
@@ -35,10 +36,10 @@ pub(crate) enum Operation {
     Resign,
 }
 
-/// One thing that goes wrong, or that an operator does.
+/// A fault, or an operator's action.
 #[derive(Clone, Debug)]
 pub(crate) enum Fault {
-    /// Only the process is gone, or the whole machine.
+    /// Either the process exits, or the whole machine goes down.
     Crash {
         server: i32,
         down: u64,
@@ -57,7 +58,7 @@ pub(crate) enum Fault {
         boundary: Boundary,
         down: u64,
     },
-    /// It comes back with an empty disk, where the quorum can bear that.
+    /// The server restarts with an empty disk, if the quorum can tolerate that.
     LoseDisk {
         server: i32,
         down: u64,
@@ -90,7 +91,7 @@ pub(crate) enum Fault {
     Operate(Operation),
 }
 
-/// A world and its misfortunes.
+/// The configuration and the faults of one simulation.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     pub(crate) seed: u64,
@@ -98,7 +99,7 @@ pub(crate) struct Plan {
     pub(crate) spares: i32,
     /// A bit for each server that is a Kafka voter: with every other seed the first, and any of the rest.
     pub(crate) kafka: u64,
-    /// 0: the voters stand in the configuration, at the beginning.
+    /// The initial `kraft.version`; 0 means static voters.
     pub(crate) kraft_version: i16,
     pub(crate) clients: u64,
     pub(crate) weather: Weather,
@@ -107,7 +108,8 @@ pub(crate) struct Plan {
     /// Records between two snapshots.
     pub(crate) snapshot_every: u64,
     pub(crate) part_bytes: u64,
-    /// A new disk gets the name of the lost one, and nobody asks whether the quorum can bear it: what nobody may do.
+    /// A replacement disk reuses the lost one's directory id, whether or not the quorum can tolerate the loss. This is
+    /// an operator error.
     pub(crate) is_careless: bool,
     /// When the faults end, in microseconds.
     pub(crate) end: u64,
@@ -194,7 +196,7 @@ impl Plan {
                 boundary: r.choose(&[
                     Boundary::Before,
                     Boundary::AfterWrite,
-                    Boundary::AmongWords,
+                    Boundary::DuringSend,
                     Boundary::After,
                 ]),
                 down,

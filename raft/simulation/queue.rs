@@ -1,4 +1,4 @@
-//! What will happen, in the order of time; what is for the same instant happens in the order it was planned.
+//! The event queue, ordered by time. Events for the same instant run in the order they were scheduled.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -59,7 +59,7 @@ impl<E> Queue<E> {
             .map(|Reverse(planned)| (planned.at, planned.event))
     }
 
-    /// What is meant happens at `latest`, if not before.
+    /// Moves matching events forward to `latest`, unless they are already earlier.
     pub(crate) fn hurry(&mut self, latest: u64, is_meant: impl Fn(&E) -> bool) {
         let all = std::mem::take(&mut self.heap).into_iter();
         self.heap = all
@@ -72,7 +72,7 @@ impl<E> Queue<E> {
             .collect();
     }
 
-    /// Drops what `keep` refuses.
+    /// Drops the events that `keep` rejects.
     pub(crate) fn retain(&mut self, keep: impl Fn(u64, &E) -> bool) {
         self.heap
             .retain(|Reverse(planned)| keep(planned.at, &planned.event));

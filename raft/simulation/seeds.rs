@@ -1,4 +1,4 @@
-//! The seeds that a run is asked for, as a command line or a variable of the environment gives them.
+//! Parses the seeds of a run, from the command line or an environment variable.
 
 use std::ops::Range;
 

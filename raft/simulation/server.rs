@@ -30,11 +30,11 @@ pub(crate) enum AfterWrite {
 #[derive(Debug)]
 pub(crate) struct Server {
     pub(crate) id: i32,
-    /// Another one after each lost disk.
+    /// Changes after each lost disk.
     pub(crate) directory: DirectoryId,
     pub(crate) is_kafka: bool,
     pub(crate) machine: Option<Machine>,
-    /// Counts restarts: what was planned for an earlier life does not happen.
+    /// Counts restarts. Events that were scheduled before a restart are dropped.
     pub(crate) life: u64,
     /// While it is down: its machine runs and refuses connections.
     pub(crate) refuses: bool,
@@ -43,17 +43,17 @@ pub(crate) struct Server {
     /// What its disk was formatted or configured with.
     pub(crate) formatted: Quorum,
     pub(crate) durable: Stored,
-    /// The disk as the node has it, from its writes alone.
+    /// The contents of the disk as the node sees it, including writes that are not durable yet.
     pub(crate) believed: Stored,
     /// Disks that it had before.
     pub(crate) lost: Vec<(ReplicaKey, Stored)>,
     pub(crate) writes: VecDeque<(u64, AfterWrite)>,
     pub(crate) application: Application,
-    /// Clients' batches that this leader took, by their offsets: epoch and operation.
+    /// The client batches that this leader accepted, by offset, each with its epoch and operation.
     pub(crate) waiting: BTreeMap<i64, (i32, u64)>,
     pub(crate) tick_planned: u64,
     pub(crate) crash_at: Option<(u64, Boundary, u64)>,
-    /// Of its endpoint: a change of it must be told to the others.
+    /// The port of its endpoint. The other voters must learn of a change.
     pub(crate) port: u16,
 }
 
@@ -92,7 +92,7 @@ impl Server {
         member(self.key(), (0, 1), self.port)
     }
 
-    /// As the first quorum knows it: before version 1 without its directory.
+    /// This server as a member of the initial quorum. Before version 1 it has no directory id.
     pub(crate) fn founder(&self, kraft_version: i16) -> Voter {
         let mut voter = self.voter();
         if kraft_version == 0 {
@@ -125,7 +125,8 @@ impl Server {
             return Ok(());
         }
         let records = Records { configured: first };
-        let named = newest.and_then(|it| raft::ControlRecords::quorum_of(&records, &it.data));
+        let named =
+            newest.and_then(|snapshot| raft::ControlRecords::quorum_of(&records, &snapshot.data));
         let recovered = RecoveredState {
             vote: self.durable.vote,
             snapshot: self.durable.snapshot(),
@@ -139,8 +140,8 @@ impl Server {
         Ok(())
     }
 
-    /// Power off: memory is gone, of the disk's unsynced records some survive. A Kafka voter that decides alone tells of
-    /// its records before they are durable, so there only the process ends.
+    /// Simulates a power loss: memory is lost, and some unsynced records survive. A Kafka node that is the only voter
+    /// exposes its records before they are durable, so for it only the process exits.
     pub(crate) fn crash(&mut self) -> Result<(), String> {
         let quorums = self.believed.quorums_from(i64::MAX, &self.formatted);
         let decides_alone = quorums
@@ -169,8 +170,8 @@ impl Server {
         };
     }
 
-    /// Whether everything before a point is, or was, durable on the disk of this voter of `quorum`. A Kafka voter that
-    /// decides alone does not wait for it.
+    /// Whether everything before a position is, or was, durable on the disk of this voter of `quorum`. A Kafka node
+    /// that is the only voter does not wait for durability.
     pub(crate) fn holds(&self, quorum: &Quorum, voter: &Voter, end: raft::Position) -> bool {
         let mut lost = self.lost.iter();
         let waits = !(self.is_kafka && quorum.voters.len() == 1);

@@ -11,7 +11,7 @@ fn breaks(plan: &Plan, name: &str) -> bool {
         .is_some_and(|violation| violation.name == name)
 }
 
-/// Removes faults in ever smaller pieces, then calms what can be calmed. At most `runs_max` runs.
+/// Simplifies the environment, then removes faults in ever smaller chunks. Uses at most `runs_max` runs.
 pub(crate) fn shrink(plan: &Plan, name: &str, runs_max: usize) -> Plan {
     let mut best = plan.clone();
     let mut runs = 0;

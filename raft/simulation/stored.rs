@@ -9,14 +9,14 @@ use super::application::Records;
 /// One part of a write: what a crash keeps or loses.
 #[derive(Clone, Debug)]
 pub(crate) enum Record {
-    /// Epoch and vote. A Kafka voter writes down the leader too.
+    /// Epoch and vote. A Kafka voter also stores the leader.
     Vote(Vote, Option<i32>),
     Snapshot(Snapshot),
     Truncate(i64),
-    /// Nothing of the log is left: it begins behind the newest snapshot.
+    /// The whole log is discarded, and restarts after the latest snapshot.
     Replace,
     Batch(Batch),
-    /// What lies before the offset may go. This many batches of it stay for now.
+    /// The log before the offset may be deleted. This many of its batches are kept for now.
     Compact(i64, usize),
 }
 
@@ -46,7 +46,7 @@ pub(crate) struct Stored {
 }
 
 impl Stored {
-    /// Does what a record says; an error is a broken contract.
+    /// Applies a record. An error is a contract violation.
     pub(crate) fn apply(&mut self, record: Record) -> Result<(), String> {
         match record {
             Record::Vote(vote, leader) => {
@@ -107,7 +107,7 @@ impl Stored {
         self.batches.last().map_or(self.log_start, Batch::end)
     }
 
-    /// The end of everything. A log that does not reach behind the snapshot does not count.
+    /// The end of the log, or of the snapshot if the log does not extend past it.
     pub(crate) fn end(&self) -> Position {
         let (log, snapshot) = (self.log_end(), self.snapshot());
         if log.offset > snapshot.offset {
@@ -117,7 +117,7 @@ impl Stored {
         }
     }
 
-    /// Whether everything before this point is there, or in the snapshot.
+    /// Whether everything before this position is in the log or the snapshot.
     pub(crate) fn holds(&self, end: Position) -> bool {
         end.offset <= self.snapshot().offset || self.batches.iter().any(|batch| batch.end() == end)
     }
@@ -139,11 +139,11 @@ impl Stored {
         before.map_or(self.log_start, Batch::end)
     }
 
-    /// The quorum that is in force where the batches of `from` begin, and all later ones.
+    /// The quorum in effect at offset `from`, and all later ones.
     pub(crate) fn quorums_from(&self, from: i64, formatted: &Quorum) -> Vec<Quorum> {
         let configured = formatted.clone();
         let snapshot = self.snapshots.last();
-        let named = snapshot.and_then(|it| Records { configured }.quorum_of(&it.data));
+        let named = snapshot.and_then(|snapshot| Records { configured }.quorum_of(&snapshot.data));
         let mut quorums = vec![named.unwrap_or_else(|| formatted.clone())];
         for batch in &self.batches {
             let mut quorum = quorums[quorums.len() - 1].clone();
@@ -158,7 +158,7 @@ impl Stored {
     }
 }
 
-/// Whether a batch brings another quorum, and which.
+/// Applies a batch's control records to `quorum`. Returns whether it had any.
 pub(crate) fn change(quorum: &mut Quorum, batch: &Batch) -> bool {
     quorum.kraft_version = batch.kraft_version.unwrap_or(quorum.kraft_version);
     let voters: Option<&Arc<VoterSet>> = batch.voters.as_ref();

@@ -1,11 +1,12 @@
-//! Questions and answers on their way: lost, late, twice, in another order, or refused because nobody is there.
+//! Delivery of requests and responses, which may be lost, delayed, duplicated, reordered, or refused by a stopped
+//! server.
 
 use raft::{Answer, Call, Input, Outcome, Peer, Refusal, Reply, Request, Snapshot};
 
 use super::super::invariants::{Violation, broken};
 use super::{Cluster, Event, REQUEST_TIMEOUT};
 
-/// A question on its way.
+/// A request in flight.
 #[derive(Clone, Debug)]
 pub(crate) struct Question {
     from: i32,
@@ -14,7 +15,7 @@ pub(crate) struct Question {
     request: Request,
 }
 
-/// A question that has arrived.
+/// A request that has arrived and has no response yet.
 #[derive(Clone, Debug)]
 pub(super) struct Asked {
     question: Question,
@@ -54,7 +55,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Some shells notice that nothing comes any more, others leave that to the node, until the network is whole again.
+    /// Fails a lost request. Half of the time the shell notices; otherwise the node has to time out, until the faults
+    /// end.
     fn fail_late(&mut self, question: &Question) {
         let at = match self.random.chance(500) {
             true => self.now + self.random.below(REQUEST_TIMEOUT),
@@ -106,7 +108,7 @@ impl Cluster {
         self.step(to, Input::Asked { context, request })
     }
 
-    /// Nobody is there. A machine that runs says so.
+    /// The server is down. If its machine is running, it refuses the connection.
     fn refuse(&mut self, to: i32, question: &Question) {
         let back = self.network.arrivals(to, question.from, self.now);
         match back.first() {
@@ -159,7 +161,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// A leader's answer says only from where on; here is what the disk holds there.
+    /// Adds the records or snapshot bytes from disk to a leader's response, which has only their position.
     fn add_data(&mut self, from: i32, answer: &mut Answer) {
         let count = usize::try_from(self.random.between((1, 4))).unwrap();
         let server = self.server(from);

@@ -1,17 +1,17 @@
-//! After the last fault: whether there is a leader in time, whether it stays, and whether all logs become equal.
+//! Liveness checks after the last fault: a leader is elected in time, it stays leader, and all logs converge.
 
 use super::super::invariants::{Violation, broken};
 use super::super::machine::Machine;
 use super::super::server::Server;
 use super::{Cluster, ELECTION_TIMEOUT, Event, FETCH_WAIT};
 
-/// The longest that an election may take to begin anew.
+/// The longest election timeout.
 const LONGEST_TIMEOUT: u64 = 2 * ELECTION_TIMEOUT;
 /// Until there is a leader that has committed something, or whose followers are still copying what they have missed.
 const LEADER_WITHIN: u64 = 3 * LONGEST_TIMEOUT;
-/// Then the clients write on,
+/// How long the clients keep writing after that.
 const WRITES_LAST: u64 = 600_000;
-/// and then nobody does, so that the logs can become equal.
+/// How long the writes then pause, so that the logs can converge.
 const SILENCE_LASTS: u64 = 300_000;
 
 #[derive(Debug)]
@@ -71,7 +71,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Notes the last leader that came to office in calm weather, and when it could serve.
+    /// Records the latest leader that was elected after the faults ended, and when it could serve.
     pub(super) fn watch_calm(&mut self, id: i32) {
         let (now, committed) = (self.now, self.invariants.committed());
         let Some(machine) = &self.server(id).machine else {
@@ -112,13 +112,14 @@ impl Cluster {
         }
     }
 
-    /// The epoch of a leader that has a follower whose log has not reached that epoch. How long that takes depends on the
-    /// length of the log, not on a timeout; that it ends, and in this epoch, is checked at the end.
+    /// The leader's epoch, if it has a follower whose log has not reached that epoch. Catching up takes time in
+    /// proportion to the log, not to a timeout. The final check verifies that it finishes within this epoch.
     fn epoch_of_catching_up(&self, leader: i32) -> Option<i32> {
         let epoch = self.server(leader).machine.as_ref()?.standing().epoch;
         let catches_up = |server: &Server| {
             let standing = server.machine.as_ref().map(Machine::standing);
-            standing.is_some_and(|it| (it.epoch, it.leader) == (epoch, Some(leader)))
+            standing
+                .is_some_and(|standing| (standing.epoch, standing.leader) == (epoch, Some(leader)))
                 && server.believed.end().epoch < epoch
         };
         self.servers.iter().any(catches_up).then_some(epoch)

@@ -1,4 +1,4 @@
-//! Clients that write, one write at a time each, and what they may conclude from the answers.
+//! Simulated clients, each with one write in flight, and the checks on their results.
 
 use bytes::{BufMut, BytesMut};
 use raft::{Batch, Input};
@@ -7,8 +7,8 @@ use super::super::invariants::{Violation, broken};
 use super::super::random::Random;
 use super::{Cluster, Event};
 
-/// Then a client tries something new.
-const PATIENCE: u64 = 200_000;
+/// After this time, a client abandons its write and starts another.
+const WRITE_TIMEOUT: u64 = 200_000;
 const MARK: &[u8] = b"write ";
 
 #[derive(Debug)]
@@ -17,7 +17,7 @@ pub(super) struct Client {
     server: i32,
     /// The write that it waits for, and the end of the last finished write when it began.
     pending: Option<(u64, i64)>,
-    /// Counts what it plans, so that an earlier plan is void.
+    /// Counts its timers, so that a new one cancels the previous one.
     number: u64,
 }
 
@@ -32,14 +32,14 @@ impl Client {
     }
 }
 
-/// The number of the client's write that a batch is, if it is one.
+/// The number of the client write in a batch, if it is one.
 pub(crate) fn operation_of(batch: &Batch) -> Option<u64> {
     let number = batch.bytes.strip_prefix(MARK)?.first_chunk()?;
     Some(u64::from_be_bytes(*number))
 }
 
 impl Cluster {
-    /// A client's time has come: it gives up what it waits for, or begins something new.
+    /// A client's timer has fired: it abandons its pending write, or starts a new one.
     pub(super) fn on_client(&mut self, client: usize, number: u64) -> Result<(), Violation> {
         let (servers, floor) = (self.plan.servers(), self.shown);
         let Some(state) = self.clients.get_mut(client) else {
@@ -71,7 +71,7 @@ impl Cluster {
         state.pending = Some((operation, floor));
         let batch = write(operation, end, epoch, &mut state.random);
         self.server_mut(id).waiting.insert(end, (epoch, operation));
-        self.plan_client(client, PATIENCE);
+        self.plan_client(client, WRITE_TIMEOUT);
         let (context, batches) = (operation, vec![batch]);
         self.step(id, Input::Append { context, batches })
     }
@@ -96,7 +96,7 @@ impl Cluster {
         })
     }
 
-    /// A write that was not taken never happens.
+    /// A rejected write must never be committed.
     pub(super) fn on_refused(&mut self, operation: u64) -> Result<(), Violation> {
         for server in &mut self.servers {
             server
@@ -117,7 +117,7 @@ impl Cluster {
         self.invariants.on_void(operation)
     }
 
-    /// A batch is applied on a server: whoever waits there for that offset has an answer.
+    /// Completes the client write, if any, that waits for this batch's offset on this server.
     pub(super) fn complete_write(&mut self, id: i32, batch: &Batch) -> Result<(), Violation> {
         let waiting = self.server_mut(id).waiting.remove(&batch.base_offset);
         let Some((epoch, operation)) = waiting else {

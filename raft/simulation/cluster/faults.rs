@@ -1,4 +1,4 @@
-//! What goes wrong, and what an operator does meanwhile.
+//! Injects faults and operator actions.
 
 use raft::{Input, Voter, VoterChange};
 
@@ -84,8 +84,9 @@ impl Cluster {
         }
     }
 
-    /// Whether the others can go on without this disk: in each quorum that any node knows a majority is left, and it has
-    /// everything that was committed. Before version 1 a replica is known by its id alone, so it must keep its disk.
+    /// Whether the quorum can tolerate the loss of this disk: every quorum that any node knows keeps a majority, which
+    /// has everything that was committed. Before version 1 a replica is identified by its id alone, so it must keep its
+    /// disk.
     fn can_lose_disk(&self, victim: i32) -> bool {
         let committed = self.invariants.committed();
         let of_server =
@@ -102,7 +103,7 @@ impl Cluster {
             let has_all = |voter: &&&Voter| {
                 self.servers
                     .iter()
-                    .any(|it| voter.is(it.key()) && it.durable.holds(committed))
+                    .any(|server| voter.is(server.key()) && server.durable.holds(committed))
             };
             let holding = left.iter().filter(has_all).count();
             quorum.voters.is_empty()
@@ -117,7 +118,7 @@ impl Cluster {
         self.servers.iter().any(|server| voter.is(server.key()))
     }
 
-    /// An operator asks whoever leads. What is refused was worth asking all the same.
+    /// Sends an operator's request to the current leader. Rejected requests are useful tests too.
     fn operate(&mut self, operation: &Operation) -> Result<(), Violation> {
         let Some(leader) = self.leader() else {
             return Ok(());
@@ -130,13 +131,13 @@ impl Cluster {
                 voter: self.server(server).voter(),
                 is_answered_early,
             },
-            // Kafka's quorum may stop for ever there: what the removed leader alone has, it cannot hand on.
+            // Kafka's quorum may stall forever here: a removed leader cannot replicate records that only it has.
             Operation::Remove { server } if server == leader && self.server(leader).is_kafka => {
                 return Ok(());
             }
             Operation::Remove { server } => {
-                let it = self.server(leader);
-                let quorums = it.believed.quorums_from(i64::MAX, &it.formatted);
+                let leading = self.server(leader);
+                let quorums = leading.believed.quorums_from(i64::MAX, &leading.formatted);
                 let voter = quorums.iter().find_map(|quorum| quorum.voters.get(server));
                 let voters = quorums[0].voters.without(server);
                 let left = voters.iter().filter(|voter| self.has_disk(voter)).count();

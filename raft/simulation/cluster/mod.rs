@@ -1,4 +1,5 @@
-//! The world: servers, clients and an operator, run event by event until the plan is over and calm has returned.
+//! The simulated cluster: servers, clients and an operator, run event by event until the faults have ended and it has
+//! recovered.
 
 mod calls;
 mod calm;
@@ -25,17 +26,17 @@ use super::queue::Queue;
 use super::random::Random;
 use super::server::Server;
 
-/// Kafka's numbers, 20 times as fast. An election takes less than twice its timeout.
+/// Kafka's defaults, 20 times as fast. An election takes less than twice its timeout.
 const ELECTION_TIMEOUT: u64 = 50_000;
 const FETCH_TIMEOUT: u64 = 2 * ELECTION_TIMEOUT;
 const REQUEST_TIMEOUT: u64 = 2 * ELECTION_TIMEOUT;
 const FETCH_WAIT: u64 = ELECTION_TIMEOUT / 2;
 const RETRY_BACKOFF: u64 = ELECTION_TIMEOUT / 50;
-/// Far more than an honest run needs.
+/// Far more than a correct run needs.
 const EVENTS_MAX: u64 = 400_000;
 const TRACE_LINES: usize = 100;
 
-/// What happens.
+/// An event of the simulation.
 #[derive(Debug)]
 pub(crate) enum Event {
     Ask {
@@ -83,12 +84,12 @@ pub(crate) enum Event {
     End,
 }
 
-/// What a run came to.
+/// The results of a run.
 #[derive(Debug, Default)]
 pub(crate) struct Report {
     pub(crate) events: u64,
     pub(crate) committed: u64,
-    /// When each leader came to office.
+    /// The time of each leader's election.
     pub(crate) elections: Vec<u64>,
     pub(crate) crashes: u64,
     pub(crate) lost_disks: u64,
@@ -107,18 +108,18 @@ pub(crate) struct Cluster {
     queue: Queue<Event>,
     network: Network,
     servers: Vec<Server>,
-    /// Questions that were put to a node, by their contexts.
+    /// Requests that were delivered and have no response yet, by context.
     asked: BTreeMap<u64, Asked>,
     next_context: u64,
     clients: Vec<Client>,
     next_operation: u64,
-    /// The end of the last write that a client knows to be done.
+    /// The end offset of the last write that was acknowledged to a client.
     shown: i64,
     invariants: Invariants,
     random: Random,
     calm: Option<Calm>,
     report: Report,
-    /// Collects the last lines of what happened, when asked to.
+    /// Whether to collect the last lines of a trace.
     traced: bool,
 }
 
@@ -160,7 +161,7 @@ impl Cluster {
             )),
         };
         for server in &mut servers {
-            // before version 1 everybody is configured with the voters
+            // before version 1, every server is configured with the voters
             if server.id < plan.voters || plan.kraft_version == 0 {
                 server.formatted = quorum.clone();
             }
@@ -272,7 +273,7 @@ impl Cluster {
         }
     }
 
-    /// Whatever is for a Kafka voter that waits for its disk comes later.
+    /// Events for a Kafka voter are delayed while it waits for its disk.
     fn blocked_until(&self, event: &Event) -> Option<u64> {
         let server = match event {
             Event::Ask { to: server, .. }
@@ -346,7 +347,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// The server that leads the latest epoch, as far as servers know themselves.
+    /// The server that considers itself leader in the highest epoch.
     fn leader(&self) -> Option<i32> {
         let leads = |server: &Server| {
             let standing = server.machine.as_ref()?.standing();

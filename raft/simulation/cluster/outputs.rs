@@ -1,4 +1,4 @@
-//! The shell's part: one input in, and everything that the output asks for, with the crashes among it.
+//! The simulated shell: passes one input to a node and performs its output, with crashes injected in between.
 
 use std::collections::VecDeque;
 
@@ -12,14 +12,14 @@ use super::super::server::AfterWrite;
 use super::super::stored::Record;
 use super::{Cluster, Event};
 
-/// Questions and answers in the order in which they go out.
-enum Word {
+/// An outgoing request or response.
+enum Message {
     Call(Call),
     Reply(Reply),
 }
 
 impl Cluster {
-    /// Steps one server, and does what it says.
+    /// Steps one server and performs its output.
     pub(super) fn step(&mut self, id: i32, input: Input) -> Result<(), Violation> {
         let (now, lazily) = (self.now, usize::try_from(self.random.below(3)).unwrap());
         self.trace(|_| format!("{id} <- {input:?}"));
@@ -142,22 +142,22 @@ impl Cluster {
     ) -> Result<(), Violation> {
         let calls = std::mem::take(&mut output.calls)
             .into_iter()
-            .map(Word::Call);
+            .map(Message::Call);
         let replies = std::mem::take(&mut output.replies)
             .into_iter()
-            .map(Word::Reply);
-        let mut words: VecDeque<Word> = replies.chain(calls).collect();
-        if let Some((Boundary::AmongWords, _)) = boundary {
-            let some = self.random.below(words.len() as u64 + 1);
-            words.truncate(usize::try_from(some).unwrap());
+            .map(Message::Reply);
+        let mut messages: VecDeque<Message> = replies.chain(calls).collect();
+        if let Some((Boundary::DuringSend, _)) = boundary {
+            let some = self.random.below(messages.len() as u64 + 1);
+            messages.truncate(usize::try_from(some).unwrap());
         }
-        for word in words {
-            match word {
-                Word::Call(call) => self.send(id, call)?,
-                Word::Reply(reply) => self.reply(id, reply)?,
+        for message in messages {
+            match message {
+                Message::Call(call) => self.send(id, call)?,
+                Message::Reply(reply) => self.reply(id, reply)?,
             }
         }
-        if let Some((Boundary::AmongWords, down)) = boundary {
+        if let Some((Boundary::DuringSend, down)) = boundary {
             return self.crash(id, down, true);
         }
         self.hand_to_application(id, &output)?;
@@ -200,7 +200,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// The application begins a snapshot now; it is made a little later.
+    /// Starts a snapshot of the application, which completes a little later.
     fn make_snapshot(&mut self, id: i32) {
         let every = i64::try_from(self.plan.snapshot_every).unwrap();
         let at = self.now + self.random.below(20_000);
@@ -276,7 +276,7 @@ fn check_step(
 }
 
 impl super::Server {
-    /// Up to where a leader serves its log.
+    /// The offset up to which a leader serves its log.
     pub(super) fn durable_end(&self) -> i64 {
         match &self.machine {
             Some(Machine::Ours(node)) => node.status().durable_end,

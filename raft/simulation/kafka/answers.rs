@@ -1,4 +1,4 @@
-//! What it makes of the answers of others. An error ends the process.
+//! How the Kafka model handles responses. An error terminates the process.
 
 use raft::{Answer, Outcome, Peer, Position, Refusal, Snapshot};
 

@@ -1,4 +1,4 @@
-//! What only a leader does: it counts, greets, keeps fetches that wait, and changes the voters.
+//! The leader role of the Kafka model: it commits, announces its epoch, holds fetches, and changes the voters.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,14 +15,14 @@ use super::{KafkaVoter, State};
 #[derive(Debug)]
 pub(super) struct Leader {
     start: i64,
-    /// It has written nothing yet: first its file must say that it leads.
+    /// It has appended nothing yet, because its election state must be written first.
     is_new: bool,
-    /// Of each replica that fetches: the end of its log, and when it said so.
+    /// For each replica that fetches: its log end offset, and when it reported that.
     ends: BTreeMap<ReplicaKey, (i64, Duration)>,
     caught_up: BTreeSet<ReplicaKey>,
     heard: BTreeSet<i32>,
     resigns_at: Duration,
-    greets_at: Duration,
+    announces_at: Duration,
     parked: Vec<(u64, FetchRequest, Duration)>,
     pub(super) is_resigning: bool,
 }
@@ -34,12 +34,12 @@ impl Leader {
             true => Duration::MAX,
             false => self.resigns_at,
         };
-        parked.fold(self.greets_at.min(quorum), Duration::min)
+        parked.fold(self.announces_at.min(quorum), Duration::min)
     }
 }
 
 impl KafkaVoter {
-    fn patience(&self) -> Duration {
+    fn check_quorum_deadline(&self) -> Duration {
         self.now + self.config.fetch_timeout * 3 / 2
     }
 
@@ -52,8 +52,8 @@ impl KafkaVoter {
             ends: BTreeMap::new(),
             caught_up: BTreeSet::new(),
             heard: BTreeSet::new(),
-            resigns_at: self.patience(),
-            greets_at: self.now,
+            resigns_at: self.check_quorum_deadline(),
+            announces_at: self.now,
             parked: Vec::new(),
             is_resigning: false,
         };
@@ -101,7 +101,7 @@ impl KafkaVoter {
         });
     }
 
-    /// Appends, counts the batch here, and answers waiting fetches, all before the disk has it.
+    /// Appends a batch, counts it towards the high watermark, and responds to held fetches, all before it is durable.
     fn append(&mut self, batch: Batch) {
         self.write(Record::Batch(batch));
         self.advance();
@@ -120,7 +120,7 @@ impl KafkaVoter {
         batches.into_iter().for_each(|batch| self.append(batch));
     }
 
-    /// A replica's log agrees with this one up to there.
+    /// Records that a replica's log matches this one up to `log_end`.
     pub(super) fn note_fetch(&mut self, replica: ReplicaKey, log_end: i64) {
         let (now, end) = (self.now, self.disk.end().offset);
         if let State::Leader(leader) = &mut self.state {
@@ -135,7 +135,11 @@ impl KafkaVoter {
 
     /// Check quorum: a majority must fetch, or the leader resigns.
     pub(super) fn note_heard(&mut self, replica: ReplicaKey) {
-        let (voters, own, patience) = (self.quorum().voters, self.key(), self.patience());
+        let (voters, own, check_quorum_deadline) = (
+            self.quorum().voters,
+            self.key(),
+            self.check_quorum_deadline(),
+        );
         let needed = voters.len() / 2 + 1 - usize::from(voters.has(own));
         if let State::Leader(leader) = &mut self.state {
             if voters.has(replica) {
@@ -143,7 +147,7 @@ impl KafkaVoter {
             }
             if leader.heard.len() >= needed {
                 leader.heard.clear();
-                leader.resigns_at = patience;
+                leader.resigns_at = check_quorum_deadline;
             }
         }
     }
@@ -179,7 +183,7 @@ impl KafkaVoter {
         }
     }
 
-    /// Answers the waiting fetches for which there is something, or whose time is over.
+    /// Responds to the held fetches that have new data or have timed out.
     pub(super) fn answer_parked(&mut self, is_early: bool) {
         let (now, end) = (self.now, self.disk.end().offset);
         let high_watermark = self.high_watermark.unwrap_or(-1);
@@ -247,8 +251,8 @@ impl KafkaVoter {
             });
             return true;
         }
-        if now >= leader.greets_at {
-            leader.greets_at = now + self.config.fetch_timeout / 2;
+        if now >= leader.announces_at {
+            leader.announces_at = now + self.config.fetch_timeout / 2;
             let epoch = self.epoch();
             for voter in voters.iter().filter(|voter| voter.key.id != own.id) {
                 let is_known = voter.key.directory != raft::DirectoryId::NONE;

@@ -1,14 +1,15 @@
-//! A model of Apache Kafka's own voter: a small state machine apart from ours, with the manners of Kafka 4.3.
+//! A model of Apache Kafka's voter: a small state machine, independent of Millrace's, that behaves like Kafka 4.3.
 //!
-//! * One thread does everything and waits for the disk. Only answers to fetches leave a leader before its log is synced.
+//! * One thread does everything and waits for the disk. Only fetch responses leave a leader before its log is synced.
 //! * A leader counts its own records before they are synced.
-//! * A leader that starts again is Resigned, a candidate is Candidate again, and a follower follows.
-//! * What it takes for impossible ends its process: each such place returns an error.
+//! * A leader that restarts is Resigned, a candidate is Candidate again, and a follower follows.
+//! * A state that it considers impossible terminates its process; the model returns an error there.
 //!
-//! It is kinder than Kafka in two answers that would end another Kafka process, so that only ours are judged: it refuses
-//! the vote of a candidate whose log has the epoch already, and tells nobody that it leads.
+//! It softens two responses that would terminate another Kafka process, so that only Millrace's responses are under
+//! test: it denies the vote to a candidate whose log already has the epoch, and never tells a node that it is the
+//! leader.
 //!
-//! `questions` answers others, `answers` takes theirs, `leader` is what only a leader does.
+//! `questions` handles requests, `answers` handles responses, and `leader` has the leader role.
 
 mod answers;
 mod leader;
@@ -35,7 +36,7 @@ pub(crate) struct KafkaVoter {
     /// What it was formatted or configured with.
     formatted: Quorum,
     disk: Stored,
-    /// As it told its state machine, or was told by a leader.
+    /// The high watermark that it reported to its state machine, or received from a leader.
     high_watermark: Option<i64>,
     /// The state machine has everything before it.
     handed_out: i64,
@@ -43,7 +44,7 @@ pub(crate) struct KafkaVoter {
     last_call: u64,
     open: BTreeMap<u64, (Peer, Duration)>,
     pauses: BTreeMap<Peer, Duration>,
-    /// Who asked what is being answered.
+    /// The sender of the request that is being handled.
     asker: Option<i32>,
     done: Step,
 }
@@ -78,7 +79,7 @@ struct Election {
 }
 
 impl KafkaVoter {
-    /// Starts in the state that its files name.
+    /// Starts in the state that its files record.
     pub(crate) fn new(
         config: Config,
         formatted: Quorum,
@@ -101,7 +102,7 @@ impl KafkaVoter {
             asker: None,
             done: Step::default(),
         };
-        // a crash may have come between a leader's snapshot and the end of the old log
+        // it may have crashed after storing a leader's snapshot and before discarding the old log
         let snapshot = voter.disk.snapshot();
         if voter.disk.log_end() < snapshot {
             voter.write(Record::Replace);
@@ -114,7 +115,7 @@ impl KafkaVoter {
                 told: BTreeSet::new(),
                 successors: Vec::new(),
             },
-            // one that was removed since has no vote to give itself
+            // a voter that has since been removed cannot vote for itself
             (_, Some(voted)) if voted == own && voter.is_voter() => {
                 State::Candidate(voter.election(until, 1))
             }
@@ -286,7 +287,7 @@ impl KafkaVoter {
         self.change_to(State::Prospective(election));
     }
 
-    /// Somebody names an epoch, and perhaps its leader.
+    /// Processes the epoch and leader that another node reports.
     fn meet(&mut self, epoch: i32, leader: Option<i32>) -> Result<(), String> {
         let own = self.key().id;
         let (is_leader, known) = (matches!(self.state, State::Leader(_)), self.disk.leader);
@@ -421,7 +422,7 @@ impl KafkaVoter {
         false
     }
 
-    /// A lost candidate tries again after a random time that grows.
+    /// A candidate that has lost retries after a random, growing backoff.
     fn back_off(&mut self, retries: u32) {
         let most = self.config.election_backoff_max;
         let wait = self.below(most / 5 * 2_u32.pow(retries.min(10))).min(most);

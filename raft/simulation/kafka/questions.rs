@@ -1,4 +1,4 @@
-//! What it answers to others.
+//! How the Kafka model handles requests.
 
 use bytes::Bytes;
 use raft::{
@@ -148,16 +148,17 @@ impl KafkaVoter {
         Ok(Outcome::Vote { granted })
     }
 
-    /// The leader resigns: this follower's fetch timeout is over when its turn comes.
+    /// Handles a leader's resignation: shortens the fetch timeout according to this follower's rank among the
+    /// successors.
     fn stand_soon(&mut self, leader: i32, successors: &[ReplicaKey]) {
         let own = self.key();
         let (most, now) = (self.config.election_backoff_max, self.now);
-        let place = successors.iter().position(|key| *key == own);
-        let wait = match (place, successors.len()) {
+        let rank = successors.iter().position(|key| *key == own);
+        let wait = match (rank, successors.len()) {
             (Some(0), _) => std::time::Duration::ZERO,
-            (Some(place), count) => {
+            (Some(rank), count) => {
                 let first = most / 2_u32.pow(u32::try_from(count - 1).unwrap());
-                most.min(first * 2_u32.pow(u32::try_from(place - 1).unwrap()))
+                most.min(first * 2_u32.pow(u32::try_from(rank - 1).unwrap()))
             }
             (None, _) => most,
         };
@@ -180,7 +181,7 @@ impl KafkaVoter {
         }
     }
 
-    /// `None`: the answer comes when there is something new.
+    /// Returns `None` if the fetch is held, and gets its response when there is new data.
     fn on_fetch(
         &mut self,
         context: u64,
@@ -210,7 +211,7 @@ impl KafkaVoter {
         None
     }
 
-    /// The bytes are added where the disk is at hand.
+    /// The simulated shell adds the bytes from disk.
     fn on_fetch_snapshot(
         &mut self,
         replica: ReplicaKey,
