@@ -1,4 +1,4 @@
-//! What the configuration says of rights, delegation tokens and quotas. Pure.
+//! Settings for authorization, delegation tokens and quotas. Pure.
 
 use std::time::Duration;
 
@@ -14,9 +14,9 @@ const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.Standard
 
 #[derive(Clone, Debug)]
 pub(crate) struct AccessSettings {
-    /// Without one everybody may do everything.
+    /// If `None`, every operation is allowed.
     pub(crate) authorizer: Option<Authorizer>,
-    /// None without a secret key.
+    /// `None` if no secret key is configured.
     pub(crate) tokens: Option<TokenSettings>,
     pub(crate) client_quotas: QuotaWindows,
     pub(crate) mutation_quotas: QuotaWindows,
@@ -25,7 +25,7 @@ pub(crate) struct AccessSettings {
 #[derive(Clone, Debug)]
 pub(crate) struct Authorizer {
     pub(crate) super_users: Vec<String>,
-    /// A resource without any entry is open to all.
+    /// Whether every principal may access a resource that has no ACLs.
     pub(crate) allows_by_default: bool,
 }
 
@@ -33,12 +33,12 @@ pub(crate) struct Authorizer {
 pub(crate) struct TokenSettings {
     pub(crate) secret_key: Secret,
     pub(crate) lifetime_ms_max: i64,
-    /// Until a token has to be renewed.
+    /// How long a token is valid before it must be renewed.
     pub(crate) expiry_ms: i64,
     pub(crate) check_interval: Duration,
 }
 
-/// The time over which a rate is measured.
+/// The sample windows over which a rate is measured.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct QuotaWindows {
     pub(crate) one: Duration,
@@ -46,7 +46,8 @@ pub(crate) struct QuotaWindows {
 }
 
 impl QuotaWindows {
-    /// All but the one that has just begun: so much of a quota may be used at once.
+    /// The span of all windows but the current one. A client may use this much of its quota in a
+    /// burst.
     pub(crate) fn whole(self) -> Duration {
         self.one.saturating_mul(self.count.max(2) - 1)
     }
@@ -89,7 +90,7 @@ fn super_users(layers: &Layers) -> impl Iterator<Item = &str> {
     users.map(str::trim).filter(|user| !user.is_empty())
 }
 
-/// What would leave a broker more open than its owner believes.
+/// Rejects settings that would leave the broker less protected than its operator expects.
 pub(super) fn check(layers: &Layers) -> Option<Problem> {
     match (Reader { layers }).text(AUTHORIZER) {
         "" => None,

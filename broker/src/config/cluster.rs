@@ -1,4 +1,4 @@
-//! This process's part in its cluster: its roles, where the controllers are, how it registers. Pure.
+//! This node's roles, the addresses of the controllers, and the registration timeouts. Pure.
 
 use std::time::Duration;
 
@@ -10,22 +10,22 @@ use super::setting::list_elements;
 
 const VOTERS: &str = "controller.quorum.voters";
 const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
-/// Controllers are spared a broker that does nothing but send these.
+/// Keeps a broker from flooding the controllers with heartbeats.
 const HEARTBEAT_INTERVAL_MIN: Duration = Duration::from_millis(100);
-/// With less an election would not end.
+/// With a shorter timeout, elections would never complete.
 const QUORUM_TIMEOUT_MIN: Duration = Duration::from_millis(50);
 const RETRY_BACKOFF_MIN: Duration = Duration::from_millis(5);
 
-/// Where a controller of the quorum is found.
+/// The address of a controller in the quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ControllerAddress {
-    /// Known of voters; whoever answers at a bootstrap server may have any.
+    /// Set for a static voter. The id of a bootstrap server is not known in advance.
     pub(crate) id: Option<i32>,
     pub(crate) host: String,
     pub(crate) port: u16,
 }
 
-/// How long the controllers wait for each other: `controller.quorum.*`.
+/// The timeouts of the metadata quorum: `controller.quorum.*`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct QuorumTimeouts {
     pub(crate) election: Duration,
@@ -50,20 +50,20 @@ impl QuorumTimeouts {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ClusterSettings {
-    /// This process has clients and partitions; otherwise it is a controller alone.
+    /// Whether the node has the broker role. Otherwise it is a dedicated controller.
     pub(crate) has_broker: bool,
-    /// This process is a controller too; otherwise it joins the cluster of `controllers`.
+    /// Whether the node has the controller role. Otherwise it joins the cluster of `controllers`.
     pub(crate) has_controller: bool,
     pub(crate) controllers: Vec<ControllerAddress>,
     /// The first of `controller.listener.names`.
     pub(crate) controller_listener: String,
     pub(crate) quorum: QuorumTimeouts,
-    /// A controller that is no voter becomes one by itself.
+    /// Whether a controller that is not a voter adds itself to the voters.
     pub(crate) joins_quorum: bool,
     pub(crate) heartbeat_interval: Duration,
-    /// How long a broker may be silent before it is fenced.
+    /// How long a broker may go without a heartbeat before it is fenced.
     pub(crate) session_timeout: Duration,
-    /// From the start of a broker to its registration.
+    /// How long a starting broker tries to register.
     pub(crate) registration_timeout: Duration,
 }
 
@@ -91,9 +91,11 @@ impl ClusterSettings {
         !self.has_broker || !self.has_controller || self.controllers.len() > 1
     }
 
-    /// The voters are those that the configuration of each node names.
+    /// Whether the voters come from `controller.quorum.voters`.
     pub(crate) fn has_static_voters(&self) -> bool {
-        self.controllers.iter().any(|it| it.id.is_some())
+        self.controllers
+            .iter()
+            .any(|controller| controller.id.is_some())
     }
 }
 
@@ -109,7 +111,8 @@ pub(super) fn has_controller(read: &Reader<'_>) -> bool {
     has_role(read, "controller")
 }
 
-/// Whether other brokers may be in this process's cluster: it is in theirs, or its controller listens to them.
+/// Whether the cluster can have other brokers: this node either joins a cluster or has a controller
+/// listener.
 pub(super) fn has_others(layers: &Layers) -> bool {
     let read = Reader { layers };
     let names = controller_names(layers);
@@ -144,7 +147,7 @@ fn address_of(id: Option<i32>, text: &str) -> Option<ControllerAddress> {
     (!host.is_empty()).then_some(ControllerAddress { id, host, port })
 }
 
-/// What does not fit the role of this process.
+/// Validates the quorum settings against this node's roles.
 pub(super) fn check(layers: &Layers) -> Option<Problem> {
     let read = Reader { layers };
     let controllers = match controllers(&read) {
@@ -169,13 +172,14 @@ pub(super) fn check(layers: &Layers) -> Option<Problem> {
         return Some(problem(layers, BOOTSTRAP_SERVERS, reason));
     }
     if voters().any(|voter| voter == node_id) {
-        let reason = format!("{node_id} is the id of this node, which is no controller");
+        let reason = format!("{node_id} is the id of this node, which is not a controller");
         return Some(problem(layers, VOTERS, reason));
     }
     controller_listener(layers)
 }
 
-/// A broker speaks to the controllers as the first of their listeners says.
+/// A broker without the controller role needs a controller listener name. It connects with the
+/// settings of the first one.
 fn controller_listener(layers: &Layers) -> Option<Problem> {
     let name = "controller.listener.names";
     let reason = "a broker without a controller needs the name of the controllers' listener";

@@ -1,5 +1,5 @@
-//! The settings of consumer groups: the broker's, and those of single groups within the bounds that
-//! the broker sets. Pure.
+//! Consumer group settings: the broker's defaults, and per-group overrides within the broker's
+//! bounds. Pure.
 
 use super::effective::Reader;
 use super::of_group::{MembershipSettings, count};
@@ -7,7 +7,7 @@ use crate::group::consumer::assignor::Assignor;
 use crate::group::consumer::step::{MigrationPolicy, Settings};
 use crate::metadata::image::ClusterImage;
 
-/// See the module.
+/// The broker's settings for consumer groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ConsumerGroupSettings {
     membership: MembershipSettings,
@@ -58,7 +58,7 @@ impl ConsumerGroupSettings {
         }
     }
 
-    /// The assignor of groups whose members ask for none.
+    /// The assignor that is used when no member requests one.
     pub(crate) fn default_assignor(&self) -> Assignor {
         self.assignors.first().copied().unwrap_or(Assignor::Uniform)
     }
@@ -66,7 +66,7 @@ impl ConsumerGroupSettings {
 
 #[cfg(test)]
 impl Default for ConsumerGroupSettings {
-    /// The defaults, but with sessions that tests can wait for.
+    /// The defaults, with lower bounds that let tests use short timeouts.
     fn default() -> Self {
         let own = [
             ("group.consumer.min.session.timeout.ms", "0"),

@@ -1,5 +1,5 @@
-//! What `DescribeConfigs` tells of brokers, topics and groups: every setting with its value, its
-//! source and its synonyms, strongest first. Pure.
+//! Builds the `DescribeConfigs` entries of brokers, topics and groups: every setting with its
+//! value, its source and its synonyms in order of precedence. Pure.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -14,14 +14,14 @@ use super::topic;
 /// One setting of a resource.
 #[derive(Clone, Debug)]
 pub(crate) struct Entry {
-    /// That of the setting, or that under which one listener has it.
+    /// The name of the setting, with its listener prefix if it has one.
     pub(crate) name: Cow<'static, str>,
     pub(crate) setting: &'static Setting,
     /// None when there is no value, or when it must not be shown.
     pub(crate) value: Option<String>,
     pub(crate) source: Source,
     pub(crate) read_only: bool,
-    /// Everything that has a say in the value, the one that counts first.
+    /// Every source of a value, highest precedence first.
     pub(crate) synonyms: Vec<Synonym>,
 }
 
@@ -33,7 +33,7 @@ pub(crate) struct Synonym {
     pub(crate) source: Source,
 }
 
-/// All settings of this broker, also those of single listeners that were given.
+/// Describes all settings of this broker, including those set with a listener prefix.
 pub(crate) fn broker(layers: &Layers) -> impl Iterator<Item = Entry> {
     let of_listeners = layers.iter().filter_map(|(name, given)| {
         let setting = table::find_broker(name).filter(|_| name.starts_with(LISTENER_PREFIX))?;
@@ -82,8 +82,7 @@ fn of_table(layers: &Layers) -> impl Iterator<Item = Entry> {
     })
 }
 
-/// Settings that were given at run time for all brokers: what a description of the cluster's
-/// defaults (a broker resource with an empty name) lists.
+/// Describes the cluster-wide dynamic configs, which are the broker resource with an empty name.
 pub(crate) fn cluster_defaults(layers: &Layers) -> impl Iterator<Item = Entry> {
     table::broker().filter_map(|setting| {
         let given = layers.given(setting.name).iter();
@@ -108,7 +107,7 @@ pub(crate) fn cluster_defaults(layers: &Layers) -> impl Iterator<Item = Entry> {
     })
 }
 
-/// All settings of a topic with these settings of its own.
+/// Describes all settings of a topic that has these overrides.
 pub(crate) fn topic<'a>(
     overrides: &'a BTreeMap<String, String>,
     layers: &'a Layers,
@@ -146,8 +145,8 @@ pub(crate) fn topic<'a>(
     })
 }
 
-/// All settings of a group with these of its own; what it does not set, the broker's setting of the
-/// same name behind `group.` gives.
+/// Describes all settings of a group that has these overrides. The others default to the broker
+/// setting of the same name with the prefix `group.`.
 pub(crate) fn group<'a>(
     overrides: &'a BTreeMap<String, String>,
     layers: &'a Layers,
@@ -174,7 +173,7 @@ pub(crate) fn group<'a>(
     })
 }
 
-/// All settings of a client-metrics subscription with these of its own; defaults are no synonyms.
+/// Describes all settings of a client metrics subscription. Defaults are not listed as synonyms.
 pub(crate) fn client_metrics(overrides: &BTreeMap<String, String>) -> impl Iterator<Item = Entry> {
     table::client_metrics().map(move |setting| {
         let own = overrides.get(setting.name);
@@ -209,7 +208,7 @@ fn defaults(setting: &'static Setting) -> Vec<Synonym> {
         .collect()
 }
 
-/// Source by source, and within a source name by name.
+/// Lists the synonyms ordered by source, and then by name.
 fn synonyms(setting: &Setting, names: &[&'static str], layers: &Layers) -> Vec<Synonym> {
     let mut found = Vec::new();
     for source in [
@@ -232,7 +231,8 @@ fn synonyms(setting: &Setting, names: &[&'static str], layers: &Layers) -> Vec<S
             }
         }
     }
-    // as in Kafka, only the setting itself tells its default, or the first name of another's
+    // As in Kafka, only one default is listed: that of the setting itself, or else that of its
+    // first synonym.
     let itself = names.iter().find(|name| **name == setting.name);
     if let Some(name) = itself.or_else(|| names.first()) {
         let given = layers.given(name).iter();
@@ -335,7 +335,9 @@ mod tests {
         );
         let of_listener = layers_of_listener();
         let entries: Vec<_> = broker(&of_listener).take(2).collect();
-        let shown = entries.iter().map(|it| (&*it.name, it.value.as_deref()));
+        let shown = entries
+            .iter()
+            .map(|entry| (&*entry.name, entry.value.as_deref()));
         assert_eq!(
             shown.collect::<Vec<_>>(),
             [

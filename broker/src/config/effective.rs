@@ -1,4 +1,4 @@
-//! The effective configuration: typed values, checked one by one and against each other. Pure.
+//! The effective configuration: typed values, validated individually and against each other. Pure.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -29,10 +29,10 @@ use super::transactions::TransactionSettings;
 pub(crate) struct Machine {
     /// Cores that this process may use; at least 1.
     pub(crate) cores: u32,
-    /// What this process may use at most; None when that is not known.
+    /// The memory limit of this process, if known.
     pub(crate) memory_bytes: Option<u64>,
-    /// What clients are told when a listener is on every interface and no host is advertised. Only
-    /// asked for then: the name may come from a server that takes its time.
+    /// Returns the host name to advertise for a wildcard listener without an advertised host. It is
+    /// called only then, because the DNS lookup may be slow.
     pub(crate) host_name: fn() -> String,
 }
 
@@ -64,23 +64,23 @@ pub(crate) enum LogFormat {
 pub(crate) struct Listener {
     pub(crate) endpoint: Endpoint,
     pub(crate) protocol: SecurityProtocol,
-    /// Serves the controller's requests, not clients'.
+    /// Whether this is a controller listener rather than a client listener.
     pub(crate) controller: bool,
-    /// What clients are told to connect to; port 0 stands for the port that was bound.
+    /// The advertised address. Port 0 stands for the port that was bound.
     pub(crate) advertised_host: String,
     pub(crate) advertised_port: u16,
 }
 
-/// Bounds; every one is a row of the table.
+/// Resource limits. Each has a row in the settings table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Limits {
     pub(crate) request_bytes_max: u32,
-    /// Over all shards, as the next two.
+    /// Total over all shards, like the next two fields.
     pub(crate) request_memory_bytes: u64,
     pub(crate) tail_bytes: u64,
     pub(crate) tail_bytes_max: u64,
     pub(crate) producers_max: u64,
-    /// Of each shard.
+    /// Journal size per shard.
     pub(crate) journal_bytes: u64,
     pub(crate) mailbox_messages: u32,
     pub(crate) connections_max: u32,
@@ -88,12 +88,12 @@ pub(crate) struct Limits {
     pub(crate) connections_per_ip_max: u32,
     pub(crate) connections_per_ip_overrides: Vec<(String, u32)>,
     pub(crate) connection_requests_max: u32,
-    /// None never closes a silent connection.
+    /// `None` disables the idle timeout.
     pub(crate) connection_idle_max: Option<Duration>,
     pub(crate) fetch_bytes_max: u32,
     pub(crate) fetch_sessions_max: u32,
     pub(crate) describe_partitions_max: u32,
-    /// Of one message of client metrics.
+    /// Maximum size of one client metrics push.
     pub(crate) telemetry_bytes_max: u32,
     pub(crate) decompressed_bytes_max: u32,
     pub(crate) topics_max: u32,
@@ -104,20 +104,20 @@ pub(crate) struct Limits {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SocketSettings {
-    /// None leaves it to the kernel.
+    /// `None` leaves the size to the kernel.
     pub(crate) send_buffer_bytes: Option<u32>,
     pub(crate) receive_buffer_bytes: Option<u32>,
     pub(crate) backlog: i32,
 }
 
-/// What is done for topics, beyond the settings of single ones.
+/// Broker-wide settings for topics.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct TopicSettings {
     pub(crate) auto_create: bool,
     pub(crate) delete_enabled: bool,
     pub(crate) partitions_default: i32,
     pub(crate) replication_factor_default: i16,
-    /// Of a topic that sets nothing itself.
+    /// The configuration of a topic without overrides.
     pub(crate) defaults: TopicConfig,
 }
 
@@ -125,19 +125,19 @@ pub(crate) struct TopicSettings {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct CleanerSettings {
     pub(crate) enabled: bool,
-    /// Wait when no log is due.
+    /// How long the cleaner sleeps when no log needs compaction.
     pub(crate) backoff: Duration,
     pub(crate) key_bytes_max: usize,
     pub(crate) key_load_factor: f64,
     pub(crate) bytes_per_second: f64,
 }
 
-/// How sealed segments are checked for bit rot.
+/// Settings of the background check of sealed segments for corruption.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct ScrubSettings {
-    /// 0 switches it off.
+    /// 0 disables scrubbing.
     pub(crate) bytes_per_second: f64,
-    /// From the beginning of a look at everything to that of the next.
+    /// Time between the starts of two full scrubs.
     pub(crate) interval: Duration,
 }
 
@@ -146,14 +146,14 @@ pub(crate) struct MetadataLogSettings {
     pub(crate) snapshot_after_bytes: u64,
 }
 
-/// Everything the program reads. `layers` has the texts and where they came from.
+/// All settings of the node, parsed. `layers` keeps the raw values and their origins.
 #[derive(Clone, Debug)]
 pub(crate) struct Settings {
     pub(crate) node_id: i32,
     pub(crate) cluster_id: Option<String>,
     pub(crate) rack: Option<String>,
     pub(crate) listeners: Vec<Listener>,
-    /// The first of `log_dirs`: it has the node's identity.
+    /// The first of `log_dirs`, which holds the node's identity.
     pub(crate) data_dir: PathBuf,
     pub(crate) log_dirs: Vec<PathBuf>,
     pub(crate) tiering: TieringSettings,
@@ -178,7 +178,7 @@ pub(crate) struct Settings {
     pub(crate) replication: ReplicationSettings,
     pub(crate) producer_id_expiration: Duration,
     pub(crate) retention_check_interval: Duration,
-    /// Before the first look at retention.
+    /// Delay before the first retention check.
     pub(crate) initial_task_delay: Duration,
     pub(crate) shutdown_timeout: Duration,
     pub(crate) tls_files_check_interval: Duration,
@@ -189,7 +189,7 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// Checks all values and reads them.
+    /// Validates and parses all values.
     ///
     /// # Errors
     /// Every problem found, in the order of names.
@@ -204,7 +204,7 @@ impl Settings {
             relations::check(&layers, &mut problems);
         }
         if !problems.is_empty() {
-            // one of these may be the name that was meant
+            // An unknown name may be a misspelling that explains one of the problems.
             problems.extend(notices::unknown_names(&layers));
             return Err(problems);
         }
@@ -225,12 +225,12 @@ impl Settings {
         Self::resolve(layers, &self.machine).map(|(settings, _)| settings)
     }
 
-    /// The text of a broker setting that counts, its source and its place.
+    /// Returns the effective value of a broker setting, with its source and origin.
     pub(crate) fn value_of(&self, name: &str) -> Option<Value<'_>> {
         self.layers.value_of(name)
     }
 
-    /// Names that were given a value and that nobody knows.
+    /// Returns the configured names that match no setting.
     pub(crate) fn unknown_names(&self) -> Vec<Problem> {
         notices::unknown_names(&self.layers)
     }
@@ -246,22 +246,23 @@ impl Settings {
             .filter(|listener| !listener.controller)
     }
 
-    /// Listeners that whoever started this process will connect to: for clients, or of a controller alone.
+    /// The listeners shown at startup: the client listeners, or the controller listeners of a
+    /// dedicated controller.
     pub(crate) fn shown_listeners(&self) -> impl Iterator<Item = &Listener> {
         self.listeners
             .iter()
             .filter(|listener| listener.controller != self.cluster.has_broker)
     }
 
-    /// Whether a listener is for other nodes, whom the limits of the whole broker must not shut out: one for controllers, or
-    /// the one between brokers where clients have another.
+    /// Whether a listener is for other nodes, which broker-wide limits must not lock out. That is a
+    /// controller listener, or the inter-broker listener if clients have another one.
     pub(crate) fn is_for_nodes(&self, listener: &Listener) -> bool {
         listener.controller
             || (listener.endpoint.name == self.replication.listener
                 && self.client_listeners().count() > 1)
     }
 
-    /// A limit that a listener has for itself.
+    /// Returns a limit that is set with this listener's prefix.
     pub(crate) fn limit_of(&self, listener: &Listener, name: &str) -> Option<u32> {
         OfListener::new(&self.layers, &listener.endpoint.name)
             .own(name)?
@@ -269,7 +270,7 @@ impl Settings {
             .ok()
     }
 
-    /// The data directories beside the first.
+    /// The data directories other than the first.
     pub(crate) fn further_dirs(&self) -> &[PathBuf] {
         if self.cluster.has_broker {
             &self.log_dirs[1..]
@@ -278,17 +279,18 @@ impl Settings {
         }
     }
 
-    /// Whether a directory, by its absolute path, is to get no new partitions.
+    /// Whether the directory with this absolute path is cordoned, and so gets no new partitions.
     pub(crate) fn is_cordoned(&self, path: &Path) -> bool {
         let named = Reader {
             layers: &self.layers,
         }
         .text("cordoned.log.dirs");
-        list_elements(named)
-            .any(|it| it == "*" || std::path::absolute(it).is_ok_and(|it| it == path))
+        list_elements(named).any(|dir| {
+            dir == "*" || std::path::absolute(dir).is_ok_and(|absolute| absolute == path)
+        })
     }
 
-    /// The part that each shard has of an amount for the whole broker.
+    /// Divides a broker-wide amount among the shards.
     pub(crate) fn per_shard(&self, amount: u64) -> usize {
         usize::try_from(amount / u64::from(self.shards)).unwrap_or(usize::MAX)
     }
@@ -298,7 +300,7 @@ impl Settings {
         let log_dirs: Vec<_> = list_elements(read.data_dir()).map(PathBuf::from).collect();
         let data_dir = log_dirs.first().cloned().unwrap_or_default();
         let shards = match read.u32("millrace.shards") {
-            0 if !cluster::has_broker(&read) => 1, // which has next to nothing to do
+            0 if !cluster::has_broker(&read) => 1, // a dedicated controller barely uses its shard
             0 => machine.cores.max(1),
             count => count,
         };
@@ -309,7 +311,7 @@ impl Settings {
             listeners,
             metadata_dir: read
                 .optional("metadata.log.dir")
-                .filter(|_| cluster::has_controller(&read)) // others keep no metadata log
+                .filter(|_| cluster::has_controller(&read)) // only controllers keep a metadata log
                 .map_or_else(|| data_dir.clone(), PathBuf::from),
             data_dir,
             log_dirs,
@@ -357,7 +359,7 @@ impl Settings {
     }
 }
 
-/// Reads checked texts; a text that has passed its check always reads.
+/// Parses validated values. Parsing cannot fail for a value that has passed validation.
 pub(crate) struct Reader<'a> {
     pub(crate) layers: &'a Layers,
 }
@@ -382,7 +384,7 @@ impl<'a> Reader<'a> {
         number.unwrap_or(0)
     }
 
-    /// The data directories: log.dirs goes before log.dir.
+    /// The data directories. `log.dirs` takes precedence over `log.dir`.
     pub(crate) fn data_dir(&self) -> &'a str {
         match self.text("log.dirs") {
             "" => self.text("log.dir"),

@@ -2,18 +2,18 @@
 //! `KAFKA_CFG_`), then `_` is a dot, `__` an underscore and `___` a dash. `MILLRACE_X` is
 //! `millrace.x`. Pure; the variables are a parameter.
 //!
-//! Unlike a file, the environment also carries what others put there (service links, JVM options),
-//! so an unknown `KAFKA_` name is told, not refused (`notices`).
+//! Unlike a file, the environment also contains unrelated variables (service links, JVM options),
+//! so an unknown `KAFKA_` name causes a warning, not an error (`notices`).
 
 use super::problem::{Notice, Place, Weight};
 use crate::logging::loggers::AUDIT;
 
-/// The identity for a new data directory, in Bitnami's images.
+/// The cluster id for a new data directory, in Bitnami's images.
 pub(crate) const IDENTITY_OF_NEW_DATA: &str = "KAFKA_KRAFT_CLUSTER_ID";
-/// These become a filter of ours.
+/// These variables are translated into a Millrace log filter.
 const LOG_VARIABLES: [&str; 2] = ["KAFKA_LOG4J_ROOT_LOGLEVEL", "KAFKA_LOG4J_LOGGERS"];
 
-/// What one variable says.
+/// A setting taken from one environment variable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Assignment {
     pub(crate) name: String,
@@ -21,7 +21,8 @@ pub(crate) struct Assignment {
     pub(crate) variable: String,
 }
 
-/// The settings in the environment, weaker ones first: `KAFKA_CFG_`, `KAFKA_`, `MILLRACE_`.
+/// Returns the settings in the environment, lowest precedence first: `KAFKA_CFG_`, `KAFKA_`,
+/// `MILLRACE_`.
 pub(crate) fn assignments(variables: &[(String, String)]) -> Vec<Assignment> {
     let mut found: Vec<(u8, Assignment)> = Vec::new();
     let mut add = |rank: u8, name: String, value: &str, variable: &str| {
@@ -44,7 +45,7 @@ pub(crate) fn assignments(variables: &[(String, String)]) -> Vec<Assignment> {
             add(5, "millrace.log.level".to_owned(), value, variable);
         } else if let ("KAFKA_OPTS", Some(path)) = (variable.as_str(), jaas_file(value)) {
             add(3, "millrace.jaas.file".to_owned(), path, variable);
-        } else if is_for_java(variable) || is_set_by_nobody(variable, value) {
+        } else if is_for_java(variable) || is_set_by_platform(variable, value) {
         } else if let Some(rest) = variable.strip_prefix("KAFKA_CFG_") {
             add(2, property_name(rest), value, variable);
         } else if let Some(rest) = variable.strip_prefix("KAFKA_") {
@@ -124,9 +125,9 @@ fn is_for_java(variable: &str) -> bool {
     is_options || parts.iter().any(|part| variable.starts_with(part)) || OTHERS.contains(&variable)
 }
 
-/// What images say of themselves, and the links that Kubernetes sets in every pod for a service
-/// whose name begins with kafka or millrace.
-fn is_set_by_nobody(variable: &str, value: &str) -> bool {
+/// Whether the variable was set by the platform: image metadata, or the service links that
+/// Kubernetes adds to every pod for a service whose name starts with kafka or millrace.
+fn is_set_by_platform(variable: &str, value: &str) -> bool {
     matches!(variable, "KAFKA_HOME" | "KAFKA_VERSION")
         || variable.ends_with("_SERVICE_HOST")
         || variable.contains("_SERVICE_PORT")
@@ -134,7 +135,8 @@ fn is_set_by_nobody(variable: &str, value: &str) -> bool {
         || variable.ends_with("_PORT") && value.contains("://")
 }
 
-/// The variables that have a value: an empty one is as good as none, but for the check of names, which it switches off.
+/// Drops empty variables, except for the endpoint identification algorithm, where an empty value
+/// disables host name verification.
 pub(crate) fn without_empty(variables: &[(String, String)]) -> Vec<(String, String)> {
     let given = variables.iter().filter(|(name, value)| {
         !value.trim().is_empty() || name.ends_with("SSL_ENDPOINT_IDENTIFICATION_ALGORITHM")
@@ -142,7 +144,7 @@ pub(crate) fn without_empty(variables: &[(String, String)]) -> Vec<(String, Stri
     given.cloned().collect()
 }
 
-/// Names the variables that only a Java broker would read.
+/// Warns about variables that only a Java broker would read.
 pub(crate) fn notice(variables: &[(String, String)]) -> Option<Notice> {
     let is_log_filter = log_filter(variables).is_some();
     let unused = variables
@@ -163,7 +165,7 @@ pub(crate) fn notice(variables: &[(String, String)]) -> Option<Notice> {
     })
 }
 
-/// The listeners to open when nothing names any: those that are advertised, on every interface.
+/// Derives default listeners from the advertised ones, bound to every interface.
 pub(crate) fn advertised_listeners(assignments: &[Assignment]) -> Option<Assignment> {
     let mut advertised = assignments.iter().rev();
     let advertised = advertised.find(|a| a.name == "advertised.listeners")?;
@@ -182,7 +184,7 @@ fn on_every_interface(advertised: &str) -> String {
     }
 }
 
-/// Log4j's levels as a filter of ours. Loggers that have no counterpart here are left out.
+/// Translates Log4j levels into a log filter. Loggers without a counterpart are skipped.
 fn log_filter(variables: &[(String, String)]) -> Option<String> {
     let value = |wanted: &str| {
         variables

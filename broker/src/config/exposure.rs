@@ -167,7 +167,7 @@ fn trusts_anonymous(authorizer: &Authorizer) -> bool {
     authorizer.super_users.iter().any(|user| user == ANONYMOUS)
 }
 
-/// A listener by which anonymous clients get around the security of another one.
+/// Returns a warning if this listener lets anonymous clients bypass the security of another one.
 fn authentication_bypass(settings: &Settings, listener: &Listener) -> Option<String> {
     let admits_anonymous =
         |other: &Listener| Authentication::of(settings, other).admits_anonymous();

@@ -1,4 +1,4 @@
-//! What the group coordinator's rules take from the configuration. Pure.
+//! The settings of the group coordinator. Pure.
 
 use std::time::Duration;
 
@@ -15,14 +15,14 @@ pub(crate) struct GroupSettings {
     pub(crate) session_timeout_ms_min: i32,
     pub(crate) session_timeout_ms_max: i32,
     pub(crate) initial_rebalance_delay: Duration,
-    /// Of one partition of the offsets topic.
+    /// Maximum number of groups per partition of the offsets topic.
     pub(crate) groups_max: usize,
     pub(crate) consumer: ConsumerGroupSettings,
     pub(crate) share: ShareGroupSettings,
     pub(crate) streams: StreamsGroupSettings,
-    /// Members of a classic group.
+    /// Maximum number of members in a classic group.
     pub(crate) members_max: usize,
-    /// Of a coordinator's partition; `max.message.bytes` of the offsets topic.
+    /// The `max.message.bytes` of the offsets topic.
     pub(crate) record_bytes_max: usize,
 }
 

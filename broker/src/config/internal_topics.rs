@@ -1,10 +1,10 @@
-//! The internal topics as they are made when they are first needed. Pure.
+//! The configuration with which internal topics are created on first use. Pure.
 
 use super::effective::Reader;
 use super::tiering;
 use crate::metadata::image::{GROUP_OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC};
 
-/// How an internal topic is made.
+/// The parameters for creating an internal topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct InternalTopic {
     pub(crate) name: &'static str,
@@ -45,7 +45,7 @@ impl InternalTopic {
 
     pub(super) fn remote_log_metadata(read: &Reader<'_>) -> Self {
         let given = |setting| {
-            tiering::of_metadata_topic(read, setting).and_then(|it| it.1.parse::<i16>().ok())
+            tiering::of_metadata_topic(read, setting).and_then(|entry| entry.1.parse::<i16>().ok())
         };
         let configs = [
             ("cleanup.policy", "delete"),

@@ -1,17 +1,18 @@
-//! All values as they were given, layer over layer, with their places: what `DescribeConfigs` tells.
-//! Pure.
+//! The raw configured values in layers of precedence, each with its origin, as `DescribeConfigs`
+//! reports them. Pure.
 
 use std::collections::BTreeMap;
 
 use super::problem::Place;
 use super::table;
 
-/// Where a value comes from, weakest first.
+/// The source of a value, lowest precedence first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Layer {
     /// A default that depends on the machine.
     Machine,
-    /// For what nobody gives a value: `--default`, and listeners that follow the advertised ones.
+    /// Applies if no other source has a value: `--default`, and listeners derived from the
+    /// advertised ones.
     Fallback,
     MountedFile,
     File,
@@ -36,7 +37,7 @@ pub(crate) enum Source {
 }
 
 impl Source {
-    /// The number that `DescribeConfigs` answers carry.
+    /// The code used in `DescribeConfigs` responses.
     pub(crate) fn wire_code(self) -> i8 {
         self as i8
     }
@@ -57,7 +58,7 @@ impl Layer {
     }
 }
 
-/// A value that somebody gave.
+/// A configured value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Given {
     pub(crate) layer: Layer,
@@ -65,7 +66,7 @@ pub(crate) struct Given {
     pub(crate) place: Place,
 }
 
-/// A value that counts.
+/// An effective value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Value<'a> {
     pub(crate) text: &'a str,
@@ -74,7 +75,7 @@ pub(crate) struct Value<'a> {
     pub(crate) place: Option<&'a Place>,
 }
 
-/// All given values by name; each list is strongest first.
+/// All configured values by name. Each list has the highest precedence first.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Layers {
     given: BTreeMap<String, Vec<Given>>,
@@ -104,7 +105,7 @@ impl Layers {
         layers
     }
 
-    /// Adds a value above those of weaker layers and above an earlier one of its own layer.
+    /// Adds a value. It overrides lower layers and replaces an earlier value of the same layer.
     pub(crate) fn add(&mut self, name: &str, given: Given) {
         let list = self.given.entry(name.to_owned()).or_default();
         list.retain(|other| other.layer != given.layer);
@@ -144,7 +145,8 @@ impl Layers {
         layers
     }
 
-    /// The value of a broker setting that counts; None when it has none and no default.
+    /// Returns the effective value of a broker setting, or `None` if it is unset and has no
+    /// default.
     pub(crate) fn value_of(&self, name: &str) -> Option<Value<'_>> {
         if let Some(given) = self.given(name).first() {
             let (source, place) = (given.layer.source(), Some(&given.place));
@@ -162,7 +164,7 @@ impl Layers {
         })
     }
 
-    /// Everything that was given for a name, strongest first.
+    /// Returns every configured value of a name, highest precedence first.
     pub(crate) fn given(&self, name: &str) -> &[Given] {
         self.given.get(name).map_or(&[], Vec::as_slice)
     }

@@ -1,4 +1,5 @@
-//! Listener texts: `NAME://host:port` lists and the map of names to security protocols. Pure.
+//! Parses listener lists (`NAME://host:port`) and the map of listener names to security protocols.
+//! Pure.
 
 use std::fmt;
 
@@ -58,7 +59,7 @@ pub(crate) struct Endpoint {
 
 impl Endpoint {
     /// # Errors
-    /// What is wrong with the text.
+    /// Fails if the text is not a valid `NAME://host:port`.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let wrong = || format!("{text:?} is not NAME://host:port");
         let (name, address) = text.split_once("://").ok_or_else(wrong)?;
@@ -85,7 +86,7 @@ impl Endpoint {
     }
 
     /// # Errors
-    /// What is wrong with the first element that is, or which name stands twice.
+    /// Fails at the first invalid element or duplicate name.
     pub(crate) fn parse_list(text: &str) -> Result<Vec<Self>, String> {
         let mut endpoints: Vec<Self> = Vec::new();
         for element in list_elements(text) {
@@ -130,7 +131,7 @@ impl fmt::Display for HostPort<'_> {
 /// `NAME:PROTOCOL` pairs; names in upper case.
 ///
 /// # Errors
-/// Which element is not such a pair, names no security protocol, or contradicts an earlier one.
+/// Fails if an element is malformed, names an unknown protocol, or contradicts an earlier one.
 pub(crate) fn parse_protocol_map(text: &str) -> Result<Vec<(String, SecurityProtocol)>, String> {
     let mut pairs: Vec<(String, SecurityProtocol)> = Vec::new();
     for element in list_elements(text) {

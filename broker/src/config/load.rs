@@ -1,4 +1,4 @@
-//! Reads the configuration from where it is: files, environment, command line. Shell: files.
+//! Loads the configuration from files, the environment and the command line. Shell: files.
 
 use std::fs;
 use std::io;
@@ -20,10 +20,10 @@ use crate::host::log_dir::FURTHER_MARK;
 /// Where container images of Kafka mount a file.
 pub(crate) const MOUNTED_FILE: &str = "/mnt/shared/config/server.properties";
 
-/// A configuration is text by hand; more is another file by mistake.
+/// Configuration files are small. A larger file was named by mistake.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// One value from the command line, later ones first to count.
+/// A value from the command line. Later ones take precedence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Override {
     pub(crate) name: String,
@@ -31,7 +31,7 @@ pub(crate) struct Override {
     pub(crate) flag: &'static str,
 }
 
-/// What the configuration is made of.
+/// The sources of the configuration.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Inputs {
     pub(crate) file: Option<PathBuf>,
@@ -39,12 +39,13 @@ pub(crate) struct Inputs {
     pub(crate) mounted_file: PathBuf,
     pub(crate) environment: Vec<(String, String)>,
     pub(crate) overrides: Vec<Override>,
-    /// For what none of the others gives a value.
+    /// Values that apply if no other source has one.
     pub(crate) defaults: Vec<Override>,
 }
 
-/// Reads, checks and resolves: command line over environment over the file given over the mounted
-/// file over the command line's defaults over those of the machine and the table.
+/// Reads, validates and resolves the configuration. Precedence, highest first: command line,
+/// environment, the given file, the mounted file, `--default`, machine-dependent defaults, table
+/// defaults.
 ///
 /// # Errors
 /// A file that cannot be read, or every problem with its values.
@@ -95,7 +96,8 @@ pub(crate) fn load(
     Ok((settings, notices))
 }
 
-/// With the key stores and trust stores that configuration providers have now: mounted secrets are renewed in place.
+/// Resolves the config provider references of key stores and trust stores again, because mounted
+/// secrets are renewed in place.
 pub(crate) fn with_current_stores(layers: &Layers) -> Layers {
     providers::resolve_stores_again(layers, &provider_sources(&process_environment()))
 }
@@ -114,7 +116,8 @@ pub(super) fn provider_sources(variables: &[(String, String)]) -> Sources<'_> {
     }
 }
 
-/// The directory that has been the first stays so, whatever the order in which they are named: it has the node's identity.
+/// Moves the directory that was first on earlier runs to the front, whatever the configured order,
+/// because it holds the node's identity.
 fn ordered_directories(layers: &Layers) -> Option<(&'static str, Given)> {
     let of = |name| {
         let given = layers.given(name).first()?;

@@ -1,12 +1,12 @@
-//! Defaults that follow the memory this process may use: a container of 300 MB gets less than a
-//! machine of 64 GB. Pure.
+//! Defaults that scale with the memory available to the process, so that a 300 MB container uses
+//! less than a 64 GB machine. Pure.
 
 use super::layers::{Given, Layer, Layers};
 use super::problem::Place;
 use super::table;
 
-/// Settings whose table default is for 4 GiB and more, or 24 GiB for the largest, with the part of
-/// the memory that each may have, and the least that the broker works with.
+/// Each entry has a setting, the divisor of the available memory that it may use, and its minimum.
+/// The table defaults apply from 4 GiB of memory, or from 24 GiB for the largest.
 const PARTS: [(&str, u64, u64); 7] = [
     ("millrace.remote.memory.bytes", 32, 1 << 20),
     ("millrace.tail.bytes", 16, 1 << 20),

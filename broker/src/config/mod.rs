@@ -1,8 +1,10 @@
-//! Configuration: one table of settings (`table`, rows in `rows/`), the places values come from
-//! (`properties`, `environment`, `load`), and what the program reads (`effective`, `topic`).
+//! Configuration: the table of settings (`table`, with its rows in `rows/`), the sources of values
+//! (`properties`, `environment`, `load`), and the typed settings that the broker reads
+//! (`effective`, `topic`).
 //!
-//! The way of a value: text with its place -> `layers` -> checked alone (`notices`) and with the
-//! others (`relations`) -> `Settings`. `DescribeConfigs` reads `describe`. All but `load` is pure.
+//! A value starts as text with its origin and is stored in `layers`. It is validated alone
+//! (`notices`) and against other values (`relations`), and then parsed into `Settings`.
+//! `DescribeConfigs` reads `describe`. All but `load` and `of_tool` is pure.
 
 pub(crate) mod access;
 pub(crate) mod cluster;

@@ -53,8 +53,8 @@ impl MonitoringSettings {
 
 fn endpoint(read: &Reader<'_>) -> Option<Result<Endpoint, String>> {
     read.optional(HTTP_LISTENER)
-        .filter(|it| it != "off")
-        .map(|it| Endpoint::parse(&format!("HTTP://{it}")))
+        .filter(|address| address != "off")
+        .map(|address| Endpoint::parse(&format!("HTTP://{address}")))
 }
 
 pub(super) fn check(layers: &Layers) -> Option<Problem> {

@@ -1,5 +1,5 @@
-//! Each given value against its row: what is unknown, wrong or refused, and what is accepted
-//! without its usual effect. Pure.
+//! Validates each configured value against its row. Reports unknown names, invalid and unsupported
+//! values, and values that are accepted without their usual effect. Pure.
 
 use super::access::has_authorizer;
 use super::cluster;
@@ -12,26 +12,28 @@ use super::replication::SELECTORS;
 use super::setting::{Kind, Setting, Treatment, parse_integer};
 use super::table;
 
-/// Everything that is wrong with single values, in the order of places as far as names allow.
+/// Returns the problems of individual values, ordered by name and then by precedence.
 pub(crate) fn problems(layers: &Layers) -> Vec<Problem> {
     problems_of(layers, |name, given| match table::find_broker(name) {
         Some(setting) => wrong_value(name, setting, given),
-        None => name.starts_with(OUR_OWN).then(|| unknown_name(name, given)),
+        None => name
+            .starts_with(OWN_PREFIX)
+            .then(|| unknown_name(name, given)),
     })
 }
 
-/// Names that nobody knows. As on Kafka they do not keep a broker from starting, unless they are
-/// [`OUR_OWN`]: files that were written for Kafka have none of those.
+/// Returns the unknown names. As in Kafka, they do not fail the startup, unless they start with
+/// [`OWN_PREFIX`], which no file written for Kafka contains.
 pub(crate) fn unknown_names(layers: &Layers) -> Vec<Problem> {
     problems_of(layers, |name, given| {
-        let is_unknown = table::find_broker(name).is_none() && !name.starts_with(OUR_OWN);
+        let is_unknown = table::find_broker(name).is_none() && !name.starts_with(OWN_PREFIX);
         is_unknown.then(|| unknown_name(name, given))
     })
 }
 
-const OUR_OWN: &str = "millrace.";
+const OWN_PREFIX: &str = "millrace.";
 
-/// Apache Kafka's own classes for what is done here in the same way.
+/// Apache Kafka's classes whose behaviour is built in.
 const BUILT_IN: [&str; 2] = [
     "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
     "org.apache.kafka.common.security.ssl.CommonNameLoggingSslEngineFactory",
@@ -74,7 +76,7 @@ fn wrong_value(name: &str, setting: &Setting, given: &Given) -> Option<Problem> 
     })
 }
 
-/// What is to be said of an unknown name, with the name that was probably meant.
+/// Returns the message for an unknown name, with a suggestion if there is a close match.
 pub(crate) fn unknown(name: &str) -> String {
     if table::topic().any(|setting| setting.name == name) {
         let synonym = super::rows::topic::broker_synonyms(name).first();
@@ -104,7 +106,7 @@ fn is_default(setting: &Setting, text: &str) -> bool {
     }
 }
 
-/// One notice a reason; names in their order.
+/// Returns the notices, one per reason, each with the names that it applies to.
 pub(crate) fn notices(layers: &Layers, listeners: &[Listener]) -> Vec<Notice> {
     let mut notices = Vec::new();
     let has_others = cluster::has_others(layers);
@@ -141,7 +143,7 @@ pub(crate) fn notices(layers: &Layers, listeners: &[Listener]) -> Vec<Notice> {
     notices
 }
 
-/// Why a setting secures nothing, if it does not.
+/// Returns why a security setting has no effect, if it has none.
 fn unused_security(
     name: &str,
     row: &Setting,
@@ -157,13 +159,13 @@ fn unused_security(
             Some("no listener has TLS")
         }
         own if own.starts_with("sasl.") && none_has(SecurityProtocol::has_logins) => {
-            Some("no listener has logins")
+            Some("no listener uses SASL")
         }
         "sasl.jaas.config" if name == row.name => {
-            Some("it counts only as listener.name.LISTENER.MECHANISM.sasl.jaas.config")
+            Some("it applies only as listener.name.LISTENER.MECHANISM.sasl.jaas.config")
         }
         "super.users" | "allow.everyone.if.no.acl.found" if !has_authorizer(layers) => {
-            Some("authorizer.class.name is not set: everybody may do everything")
+            Some("authorizer.class.name is not set: all operations are allowed")
         }
         _ => None,
     }
@@ -221,8 +223,7 @@ fn without_usual_effect(name: &str, given: &Given, has_others: bool) -> Option<(
 const MORE_BROKERS: &str = "this broker is alone, as it has no listener for a controller by which \
                             others could join, and a topic cannot have more replicas than there are \
                             brokers: the topics that this is for are not created; write 1";
-const UNKNOWN_SELECTOR: &str =
-    "Java classes cannot be loaded; consumers read from the leader, as without it";
+const UNKNOWN_SELECTOR: &str = "Java classes cannot be loaded; consumers fetch from the leader";
 
 fn is_unknown_selector(setting: &Setting, text: &str) -> bool {
     let text = text.trim();

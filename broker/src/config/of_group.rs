@@ -1,11 +1,11 @@
-//! Settings that single groups may have for themselves, within the bounds that the broker sets. Pure.
+//! Per-group overrides of settings, within the broker's bounds. Pure.
 
 use std::time::Duration;
 
 use super::effective::Reader;
 use crate::metadata::image::{ClusterImage, ConfigMap, ConfigResource, ResourceType};
 
-/// What is set for one group.
+/// The overrides of one group.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct OfGroup<'a>(Option<&'a ConfigMap>);
 
@@ -27,7 +27,8 @@ impl<'a> OfGroup<'a> {
     }
 }
 
-/// `KIND.NAME` of a group, `group.KIND.NAME` of the broker, between its `group.KIND.min.NAME` and `group.KIND.max.NAME`.
+/// A group's `KIND.NAME`. It defaults to the broker's `group.KIND.NAME`, and an override is clamped
+/// between `group.KIND.min.NAME` and `group.KIND.max.NAME`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Bounded {
     default: i32,
@@ -56,7 +57,7 @@ impl Bounded {
         value.map_or(self.default, |value| value.min(self.most).max(self.least))
     }
 
-    /// The same for a setting whose default can be changed at run time, for one broker or for all.
+    /// Like `of`, for a setting whose default is a dynamic per-broker or cluster-wide config.
     fn of_dynamic(&self, group: OfGroup<'_>, node_id: i32, image: &ClusterImage) -> i32 {
         let dynamic_default = |resource: ConfigResource| {
             let values = image.configs.of(&resource)?;
@@ -71,7 +72,7 @@ impl Bounded {
     }
 }
 
-/// What all groups have whose coordinator assigns.
+/// The settings common to the group types with server-side assignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct MembershipSettings {
     session_timeout: Bounded,
@@ -81,7 +82,7 @@ pub(crate) struct MembershipSettings {
     members_max: usize,
 }
 
-/// The same for one group.
+/// The effective membership settings of one group.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Membership {
     pub(crate) session_timeout_ms: i32,

@@ -1,5 +1,5 @@
-//! Settings as one listener has them: `listener.name.NAME.` before a setting gives that listener its own value, and
-//! `listener.name.NAME.MECHANISM.` one of its ways to log in. Pure.
+//! Per-listener settings. The prefix `listener.name.NAME.` overrides a setting for one listener,
+//! and `listener.name.NAME.MECHANISM.` for one of its SASL mechanisms. Pure.
 
 use std::str::FromStr;
 use std::time::Duration;
@@ -10,16 +10,16 @@ use super::listeners::SecurityProtocol;
 use super::relations::protocols;
 use super::setting::list_elements;
 
-/// What stands before the name of a listener.
+/// The prefix that precedes a listener's name.
 pub(crate) const LISTENER_PREFIX: &str = "listener.name.";
 
-/// Reads checked texts for one listener.
+/// Reads validated values for one listener.
 #[derive(Clone, Debug)]
 pub(crate) struct OfListener<'a> {
     layers: &'a Layers,
     /// In lower case.
     listener: String,
-    /// Each with the dot at its end, the strongest first; one at least.
+    /// Each ends with a dot. The most specific comes first, and there is at least one.
     prefixes: Vec<String>,
 }
 
@@ -34,7 +34,7 @@ impl<'a> OfListener<'a> {
         }
     }
 
-    /// A client has the same settings, without anything before them.
+    /// Reads a client's settings, which have the same names without a prefix.
     pub(crate) fn of_client(layers: &'a Layers) -> Self {
         Self {
             layers,
@@ -64,20 +64,20 @@ impl<'a> OfListener<'a> {
         own.map_or(SecurityProtocol::Plaintext, |(_, protocol)| protocol)
     }
 
-    /// The name under which a setting is given for this listener, or this mechanism, alone.
+    /// Returns the setting's name with the prefix of this listener or mechanism.
     pub(crate) fn own_name(&self, name: &str) -> String {
         format!("{}{name}", self.prefixes[0])
     }
 
-    /// The text that was given under that name, perhaps an empty one.
+    /// Returns the value set under the prefixed name, which may be empty.
     pub(crate) fn own(&self, name: &str) -> Option<&'a str> {
         self.layers
             .given(&self.own_name(name))
             .first()
-            .map(|it| it.text.trim())
+            .map(|given| given.text.trim())
     }
 
-    /// The value that counts for this listener: its own, or that of all. An empty text is no value.
+    /// Returns the listener's override or else the broker-wide value. An empty value is `None`.
     pub(crate) fn get(&self, name: &str) -> Option<&'a str> {
         Some(self.text(name)).filter(|text| !text.is_empty())
     }
@@ -91,7 +91,7 @@ impl<'a> OfListener<'a> {
         list_elements(self.text(name))
     }
 
-    /// 0 where the type has no such number.
+    /// Returns 0 if the value does not fit the type.
     pub(crate) fn number<T: FromStr + Default>(&self, name: &str) -> T {
         self.text(name).parse().unwrap_or_default()
     }
@@ -100,7 +100,7 @@ impl<'a> OfListener<'a> {
         Duration::from_millis(self.number(name))
     }
 
-    /// Of a message before the login; there are two names for it.
+    /// The maximum message size before authentication. Two settings can set it.
     pub(crate) fn login_bytes_max(&self) -> usize {
         let (layers, own) = (self.layers, "millrace.unauthenticated.request.bytes");
         match layers.is_given(own) {
@@ -109,7 +109,7 @@ impl<'a> OfListener<'a> {
         }
     }
 
-    /// The name under which the value that counts was given: what a message should name.
+    /// Returns the name under which the effective value was set, for use in messages.
     pub(crate) fn name_of(&self, name: &str) -> String {
         let mut names = self.prefixes.iter().map(|prefix| format!("{prefix}{name}"));
         names

@@ -1,4 +1,4 @@
-//! Where a value was given, and what is wrong with one or worth telling about it. Pure.
+//! The origin of a value, and the errors and notices about values. Pure.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
-/// Where a value was given.
+/// The origin of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Place {
     /// Lines count from 1.
@@ -15,7 +15,7 @@ pub(crate) enum Place {
     Environment(String),
     /// A flag, such as `--shards`.
     CommandLine(&'static str),
-    /// A default that follows the memory this process may use.
+    /// A default derived from the memory available to the process.
     Memory { bytes: u64 },
     /// Set at run time, kept in the metadata log.
     Dynamic,
@@ -33,10 +33,10 @@ impl fmt::Display for Place {
     }
 }
 
-/// One reason not to start: a line for the person who wrote the value.
+/// A configuration error that fails the startup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Problem {
-    /// None when the value is a default that does not fit another value.
+    /// `None` if the value is a default that conflicts with another value.
     pub(crate) place: Option<Place>,
     pub(crate) name: String,
     /// None when the name itself is wrong, or the value must not be shown.
@@ -59,13 +59,13 @@ impl fmt::Display for Problem {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Weight {
-    /// What was asked for happens in another way.
+    /// The setting takes effect in a different way.
     Remark,
-    /// Something that was asked for has no effect.
+    /// The setting has no effect.
     Warning,
 }
 
-/// Values that are accepted and have no effect, or another one, for one common reason.
+/// Accepted values that have no effect, or a different one, for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Notice {
     pub(crate) weight: Weight,
@@ -77,7 +77,8 @@ impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, (name, place)) in self.names.iter().enumerate() {
             let comma = if index == 0 { "" } else { ", " };
-            // a variable for another program is no setting with a place, but the place itself
+            // A variable meant for another program has no setting name, so only the origin is
+            // printed.
             if matches!(place, Place::Environment(variable) if variable == name) {
                 write!(f, "{comma}{place}")?;
             } else {
@@ -88,7 +89,7 @@ impl fmt::Display for Notice {
     }
 }
 
-/// Why there is no configuration to start with.
+/// Why the configuration could not be loaded.
 #[derive(Debug, Error)]
 pub(crate) enum ConfigError {
     #[error("cannot read {}: {source}", path.display())]

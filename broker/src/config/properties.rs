@@ -1,8 +1,8 @@
-//! Java's properties format: comments, continued lines, three kinds of separator, escapes; in the
-//! encodings and with the line ends and blanks that editors leave. Pure, total: any bytes parse.
-//! A name given twice counts with its last value, as in Java.
+//! Parses Java's properties format: comments, line continuations, three kinds of separator, and
+//! escapes. It accepts the encodings, line endings and whitespace that editors produce. Pure,
+//! total: any bytes parse. As in Java, the last value of a repeated name wins.
 
-/// One `name = value`, and the line on which its name stands (from 1).
+/// One `name = value`, with the line number of its name (from 1).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Property {
     pub(crate) name: String,
@@ -10,8 +10,8 @@ pub(crate) struct Property {
     pub(crate) line: u32,
 }
 
-/// The text of a file: UTF-16 where its byte-order mark says so; else each line is UTF-8 where it is
-/// valid, and Latin-1, which is what Java reads, where it is not.
+/// Decodes a file as UTF-16 if it has that byte-order mark. Otherwise each line is decoded as UTF-8
+/// if it is valid, and else as Latin-1, which Java uses.
 pub(crate) fn decode(bytes: &[u8]) -> String {
     let utf16 = |unit: fn([u8; 2]) -> u16| {
         let (units, _) = bytes[2..].as_chunks::<2>();
@@ -74,8 +74,8 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// What is skipped around names and before values: Java's three, no-break and other wide blanks
-/// that were pasted, and byte-order marks of files that were joined.
+/// Whitespace around names and before values: Java's three characters, pasted no-break and wide
+/// spaces, and byte-order marks from concatenated files.
 fn is_blank(c: char) -> bool {
     c.is_whitespace() || c == '\u{feff}'
 }
@@ -128,8 +128,9 @@ fn unescape(text: &str) -> String {
     plain
 }
 
-/// The code units of escapes that follow each other, `uD83D\uDE00`, and what is behind them: a
-/// character beyond the first 65,536 has two. One that is no number becomes a replacement character.
+/// Returns the code units of consecutive escapes such as `uD83D\uDE00`, and the remaining text. A
+/// character outside the Basic Multilingual Plane takes two. An invalid escape becomes the
+/// replacement character.
 fn utf16_escapes(text: &str) -> (Vec<u16>, &str) {
     const REPLACEMENT: u16 = 0xFFFD;
     let (mut units, mut rest) = (Vec::new(), text);

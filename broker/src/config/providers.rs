@@ -1,8 +1,9 @@
-//! Values that stand elsewhere: `${env:NAME}`, `${file:/path:name}` and `${dir:/path:file}`, as Kafka's
-//! own three configuration providers read them. Pure; variables and files are parameters.
+//! Resolves `${env:NAME}`, `${file:/path:name}` and `${dir:/path:file}` like Kafka's three built-in
+//! config providers. Pure; variables and files are parameters.
 //!
-//! As in Kafka, a reference that leads nowhere stays in the text, and the value's own check tells it. A password has no such
-//! check, and would be the reference itself: there it stops the start.
+//! As in Kafka, an unresolved reference stays in the text, and the validation of the value reports
+//! it. A password has no such validation and would silently become the reference itself, so there
+//! it fails the startup.
 
 use std::path::{Component, Path};
 
@@ -29,10 +30,10 @@ pub(crate) struct Sources<'a> {
     pub(crate) file: &'a dyn Fn(&Path) -> Option<String>,
 }
 
-/// Puts the values that references mean in their place.
+/// Replaces the references with their values.
 ///
 /// # Errors
-/// The values that refer to a provider which is not one of Kafka's own, and the passwords that are not found.
+/// Fails for references to a provider that is not built into Kafka, and for unresolved passwords.
 pub(crate) fn resolve(layers: &mut Layers, sources: &Sources<'_>) -> Result<(), Vec<Problem>> {
     let text = |name: &str| Some(layers.value_of(name)?.text.trim().to_owned());
     let names = text("config.providers").unwrap_or_default();
@@ -50,7 +51,7 @@ pub(crate) fn resolve(layers: &mut Layers, sources: &Sources<'_>) -> Result<(), 
         .collect();
     let (mut problems, mut store_references) = (Vec::new(), Vec::new());
     layers.for_each(|name, given| {
-        let is_secret = table::find_broker(name).is_some_and(|it| it.is_sensitive() && it.treatment == Treatment::Honoured);
+        let is_secret = table::find_broker(name).is_some_and(|setting| setting.is_sensitive() && setting.treatment == Treatment::Honoured);
         if is_of_store(name) && given.text.contains("${") {
             store_references.push((name.to_owned(), given.clone()));
         }
@@ -76,13 +77,15 @@ pub(crate) fn resolve(layers: &mut Layers, sources: &Sources<'_>) -> Result<(), 
     }
 }
 
-/// The same values, with the references of key stores and trust stores resolved again. One whose value has vanished stays
-/// in the text: the store then fails to load, and the listener keeps the one that it has.
+/// Resolves the references of key stores and trust stores again. A reference whose value has
+/// vanished stays in the text, so the store fails to load and the listener keeps its current one.
 pub(crate) fn resolve_stores_again(layers: &Layers, sources: &Sources<'_>) -> Layers {
     let mut written = Layers::default();
     for (name, values) in layers.iter() {
         if name.starts_with("config.providers")
-            && let Some(given) = values.iter().find(|it| it.layer < Layer::DynamicCluster)
+            && let Some(given) = values
+                .iter()
+                .find(|given| given.layer < Layer::DynamicCluster)
         {
             written.add(name, given.clone());
         }
@@ -96,7 +99,7 @@ pub(crate) fn resolve_stores_again(layers: &Layers, sources: &Sources<'_>) -> La
         let value_in = |layers: &Layers| {
             let mut values = layers.given(name).iter();
             values
-                .find(|it| it.layer == reference.layer && !it.text.trim().is_empty())
+                .find(|given| given.layer == reference.layer && !given.text.trim().is_empty())
                 .cloned()
         };
         // an emptied file must not read as "no trust store"
@@ -129,7 +132,7 @@ struct Reference<'a> {
     key: &'a str,
 }
 
-/// What a provider may read; everything where nothing is said.
+/// What a provider may read. `None` means no restriction.
 struct Allowed {
     paths: Option<String>,
     variables: Option<String>,
@@ -139,13 +142,15 @@ impl Allowed {
     fn has_path(&self, path: &Path) -> bool {
         let goes_up = path.components().any(|part| part == Component::ParentDir);
         let paths = self.paths.as_deref().filter(|paths| !paths.is_empty());
-        paths.is_none_or(|paths| !goes_up && list_elements(paths).any(|it| path.starts_with(it)))
+        paths.is_none_or(|paths| {
+            !goes_up && list_elements(paths).any(|allowed| path.starts_with(allowed))
+        })
     }
 
     fn has_variable(&self, name: &str) -> bool {
         self.variables
             .as_ref()
-            .is_none_or(|text| Pattern::compile(text).is_ok_and(|it| it.matches(name)))
+            .is_none_or(|text| Pattern::compile(text).is_ok_and(|pattern| pattern.matches(name)))
     }
 }
 
@@ -176,7 +181,7 @@ impl Sources<'_> {
     }
 }
 
-/// The text with its references replaced, as far as they have a value.
+/// Replaces each reference in the text that has a value.
 fn replaced<'a>(text: &'a str, mut value: impl FnMut(Reference<'a>) -> Option<String>) -> String {
     let (mut plain, mut rest) = (String::new(), text);
     while let Some((before, after)) = rest.split_once("${") {

@@ -1,4 +1,5 @@
-//! Values against each other: identity, directories, listeners; `cluster` has the quorum's. Pure.
+//! Validates values against each other: ids, directories and listeners. `cluster` validates the
+//! quorum settings. Pure.
 
 use super::access;
 use super::cluster;
@@ -11,7 +12,7 @@ use super::setting::list_elements;
 
 const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 
-/// A problem with the value of `name` that counts.
+/// Builds a problem for the effective value of `name`.
 pub(super) fn problem(layers: &Layers, name: &str, reason: impl Into<String>) -> Problem {
     let value = layers.value_of(name);
     Problem {
@@ -22,7 +23,7 @@ pub(super) fn problem(layers: &Layers, name: &str, reason: impl Into<String>) ->
     }
 }
 
-/// Everything but listeners.
+/// Runs all checks except those of the listeners.
 pub(crate) fn check(layers: &Layers, problems: &mut Vec<Problem>) {
     let found = [
         identity(layers),
@@ -75,8 +76,8 @@ fn directories(layers: &Layers) -> Option<Problem> {
     none.then(|| problem(layers, name, "names no directory"))
 }
 
-/// As in Kafka, a memory for requests that somebody chose has to hold the largest one. The default
-/// need not: a request beyond it is served alone.
+/// As in Kafka, a configured request memory must hold the largest request. The default need not,
+/// because a larger request is then served alone.
 fn request_memory(layers: &Layers) -> Option<Problem> {
     let read = Reader { layers };
     let largest = read.long("socket.request.max.bytes");
@@ -115,7 +116,8 @@ pub(crate) fn per_ip_overrides(text: &str) -> Result<Vec<(String, u32)>, String>
     pairs.collect()
 }
 
-/// A setting for a listener that there is not: whoever misspelt it believes that listener to be secured.
+/// Rejects settings for an unknown listener, because a misspelt name would silently leave the
+/// intended listener unsecured.
 fn of_unknown_listeners(layers: &Layers) -> Vec<Problem> {
     let (Ok(endpoints), Ok(protocols)) = (endpoints(layers), protocols(layers)) else {
         return Vec::new();
@@ -128,7 +130,7 @@ fn of_unknown_listeners(layers: &Layers) -> Vec<Problem> {
         let mut names = known.iter();
         names.any(|name| {
             own.strip_prefix(&**name)
-                .is_some_and(|it| it.starts_with('.'))
+                .is_some_and(|rest| rest.starts_with('.'))
         })
     };
     let unknown = layers.iter().filter_map(|(name, given)| {
@@ -194,7 +196,7 @@ pub(crate) fn listeners(
     }
 }
 
-/// As in Kafka, a broker that advertises an address listens on every interface unless told where.
+/// As in Kafka, a broker with advertised listeners but no `listeners` binds every interface.
 fn endpoints(layers: &Layers) -> Result<Vec<Endpoint>, Problem> {
     let name = "listeners";
     let text = match layers.is_given(name) || !layers.is_given("advertised.listeners") {
@@ -267,7 +269,7 @@ fn check_endpoints(
     let has_broker = cluster::has_broker(&Reader { layers });
     let mut of_clients = endpoints
         .iter()
-        .filter(|it| !controllers.contains(&it.name));
+        .filter(|endpoint| !controllers.contains(&endpoint.name));
     match (has_broker, of_clients.next()) {
         (true, None) => {
             refuse("no listener is left for clients besides controller.listener.names".to_owned());
@@ -373,7 +375,9 @@ fn check_inter_broker(layers: &Layers, listeners: &[Listener], problems: &mut Ve
     if !layers.is_given(name) {
         let protocol = "security.inter.broker.protocol";
         let wanted = read.text(protocol);
-        let is_there = listeners.iter().any(|it| it.endpoint.name == wanted);
+        let is_there = listeners
+            .iter()
+            .any(|listener| listener.endpoint.name == wanted);
         if wanted != "PLAINTEXT" && !is_there && cluster::has_broker(&read) {
             let reason = "no listener has this name; add one, or set inter.broker.listener.name";
             problems.push(problem(layers, protocol, reason));
@@ -385,7 +389,7 @@ fn check_inter_broker(layers: &Layers, listeners: &[Listener], problems: &mut Ve
         problems.push(problem(layers, name, reason));
     }
     if !cluster::has_broker(&read) {
-        return; // the brokers' name may stand there too
+        return; // a dedicated controller may be configured with the brokers' listener name
     }
     let wanted = read.text(name).to_ascii_uppercase();
     let served = |listener: &&Listener| !listener.controller && listener.endpoint.name == wanted;

@@ -1,4 +1,4 @@
-//! What followers and leaders of partitions take from the configuration. Pure.
+//! The replication settings of leaders and followers. Pure.
 
 use std::time::Duration;
 
@@ -9,28 +9,28 @@ use super::layers::Layers;
 pub(crate) struct ReplicationSettings {
     /// The listener by which brokers reach each other.
     pub(crate) listener: String,
-    /// How long a follower may lag before it leaves the in-sync replicas.
+    /// How long a follower may lag before it is removed from the ISR.
     pub(crate) lag_max: Duration,
     /// How long a follower's fetch waits at the leader.
     pub(crate) fetch_wait_max: Duration,
     pub(crate) fetch_bytes_min: i32,
-    /// Of one partition.
+    /// Maximum bytes per partition in a fetch.
     pub(crate) fetch_bytes_max: i32,
-    /// Of one answer.
+    /// Maximum bytes per fetch response.
     pub(crate) response_bytes_max: i32,
-    /// Before a partition whose fetch failed is fetched again.
+    /// Backoff before a partition is fetched again after an error.
     pub(crate) backoff: Duration,
-    /// Between two checkpoints of the high watermarks.
+    /// Interval between high watermark checkpoints.
     pub(crate) checkpoint_interval: Duration,
-    /// A leader sends consumers to a replica in their rack.
+    /// Whether a leader redirects consumers to a replica in their rack.
     pub(crate) finds_replica_in_rack: bool,
-    /// Bytes a second that this broker sends for the throttled replicas that it leads.
+    /// Bytes per second that this broker sends as leader of throttled replicas.
     pub(crate) leader_rate: u64,
-    /// Bytes a second that it fetches for the throttled replicas that follow.
+    /// Bytes per second that it fetches as follower of throttled replicas.
     pub(crate) follower_rate: u64,
-    /// For moves between this broker's directories.
+    /// Bytes per second for moves between this broker's log directories.
     pub(crate) move_rate: u64,
-    /// How much of an unused replication rate may be used at once.
+    /// The span of unused replication quota that may be used in a burst.
     pub(crate) quota_window: Duration,
     /// All windows together: how long the traffic of in-sync replicas counts against a replication rate.
     pub(crate) quota_span: Duration,
@@ -38,7 +38,8 @@ pub(crate) struct ReplicationSettings {
     pub(crate) move_quota_window: Duration,
 }
 
-/// The selectors that Apache Kafka brings along; without one consumers read from the leader, too.
+/// The replica selectors that ship with Apache Kafka. Without a selector, consumers fetch from the
+/// leader.
 pub(super) const RACK_AWARE: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 pub(super) const SELECTORS: [&str; 2] =
     [RACK_AWARE, "org.apache.kafka.common.replica.LeaderSelector"];

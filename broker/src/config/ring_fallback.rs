@@ -1,4 +1,4 @@
-//! Which io_uring features the settings tell rings to do without. Pure.
+//! Maps the settings to the io_uring features that rings must not use. Pure.
 
 use runtime::ring::{Fallback, Feature};
 
@@ -6,7 +6,8 @@ use super::effective::Settings;
 use super::setting::list_elements;
 
 impl Settings {
-    /// Features that rings do without: those of the kernel to imitate, or else those named.
+    /// Returns the disabled features: those that the emulated kernel lacks, or else those in
+    /// `millrace.io.without`.
     pub(crate) fn ring_fallback(&self) -> Fallback {
         let text = |name| self.value_of(name).map_or("", |value| value.text.trim());
         match text("millrace.io") {

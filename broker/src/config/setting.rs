@@ -1,6 +1,7 @@
-//! What the table says about one setting, and the rules for a single value. Pure.
+//! The definition of a setting, and the validation of a single value. Pure.
 //!
-//! A value is text until [`Setting::check`] has passed; the typed readers in `values` rely on it.
+//! A value is text until [`Setting::check`] has passed; the typed readers in `effective` rely on
+//! that check.
 
 use std::fmt;
 
@@ -19,7 +20,7 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    /// The number that `DescribeConfigs` answers carry.
+    /// The code used in `DescribeConfigs` responses.
     pub(crate) fn wire_code(self) -> i8 {
         self as i8
     }
@@ -70,7 +71,7 @@ impl fmt::Display for Range {
     }
 }
 
-/// Whether and where a running broker may be given another value, as Kafka classes it.
+/// Kafka's dynamic update mode: whether a setting can change at run time, and in which scope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Update {
     ReadOnly,
@@ -99,7 +100,7 @@ pub(crate) enum Treatment {
     Later(&'static str),
     /// Accepted and without effect, for the reason given.
     Ignored(&'static str),
-    /// Any value but the default stops the start, for the reason given.
+    /// Any value other than the default fails the startup, for the given reason.
     Refused(&'static str),
 }
 
@@ -147,7 +148,7 @@ impl Setting {
         self.update != Update::ReadOnly
     }
 
-    /// Our own settings take units (`64MiB`, `10s`); Kafka's keep plain numbers only.
+    /// Millrace's own settings accept units (`64MiB`, `10s`); Kafka's accept only plain numbers.
     pub(crate) fn takes_units(&self) -> bool {
         self.name.starts_with("millrace.")
     }
@@ -277,7 +278,7 @@ pub(crate) fn parse_integer(setting: &Setting, text: &str) -> Option<i64> {
     }
 }
 
-/// `64MiB` or `7d` as the number that a setting of this name counts in; the name says the unit.
+/// Converts a value such as `64MiB` or `7d` to the unit that the setting's name implies.
 fn number_with_unit(name: &str, text: &str) -> Option<i64> {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let (number, unit) = text.split_at(digits);

@@ -1,4 +1,4 @@
-//! The settings of share groups: the broker's, and those of single groups. Pure.
+//! Share group settings: the broker's defaults and per-group overrides. Pure.
 
 use std::time::Duration;
 
@@ -14,9 +14,9 @@ pub(crate) struct ShareGroupSettings {
     lock_time: Bounded,
     deliveries: Bounded,
     locks: Bounded,
-    /// Of the whole broker.
+    /// Maximum number of share sessions on the broker.
     pub(crate) sessions_max: usize,
-    /// After it a change of states that was begun and has not ended is given up.
+    /// Time after which an unfinished change of share group state is abandoned.
     pub(crate) initialize_retry: Duration,
     pub(crate) updates_per_snapshot: usize,
     pub(crate) prune_interval: Duration,
@@ -27,19 +27,19 @@ pub(crate) struct ShareGroupSettings {
 pub(crate) struct DeliveryRules {
     pub(crate) lock_time: Duration,
     pub(crate) deliveries_max: i16,
-    /// Offsets of a partition from the first that is not finished.
+    /// Maximum in-flight offsets per partition, counted from the first unfinished one.
     pub(crate) locks_max: i64,
     pub(crate) may_renew: bool,
     pub(crate) reads_committed: bool,
     pub(crate) reset: Reset,
 }
 
-/// Where a group begins in a partition.
+/// The initial offset of a group in a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reset {
     Earliest,
     Latest,
-    /// So many milliseconds before its first fetch.
+    /// This many milliseconds before the group's first fetch.
     Back(i64),
 }
 
@@ -58,7 +58,7 @@ impl Reset {
 fn duration_ms(text: &str) -> Option<i64> {
     let text = text
         .strip_prefix('P')
-        .filter(|it| !it.is_empty() && !it.ends_with('T'))?;
+        .filter(|rest| !rest.is_empty() && !rest.ends_with('T'))?;
     let (days, time) = text.split_once('T').unwrap_or((text, ""));
     let mut seconds = 0.0;
     for (mut rest, units) in [
@@ -107,7 +107,7 @@ impl ShareGroupSettings {
             locks_max: self.locks.of(group).into(),
             may_renew: group
                 .text("share.renew.acknowledge.enable")
-                .is_none_or(|it| it.eq_ignore_ascii_case("true")),
+                .is_none_or(|value| value.eq_ignore_ascii_case("true")),
             reads_committed: group.text("share.isolation.level") == Some("read_committed"),
             reset: group
                 .text(RESET)

@@ -1,4 +1,4 @@
-//! The settings of streams groups: the broker's, and those of single groups. Pure.
+//! Streams group settings: the broker's defaults and per-group overrides. Pure.
 
 use std::time::Duration;
 
@@ -25,11 +25,11 @@ impl StreamsGroupSettings {
             standbys_max: read.i32("group.streams.max.standby.replicas"),
             initial_delay_ms: read.i32("group.streams.initial.rebalance.delay.ms"),
             is_offered: list_elements(read.text("group.coordinator.rebalance.protocols"))
-                .any(|it| it == "streams"),
+                .any(|protocol| protocol == "streams"),
         }
     }
 
-    /// Of each task with a state.
+    /// The number of standby replicas of each stateful task.
     pub(crate) fn standbys(&self, group_id: &str, image: &ClusterImage) -> i32 {
         let own = OfGroup::new(group_id, image).number("streams.num.standby.replicas");
         own.map_or(self.standbys, |own| own.min(self.standbys_max))

@@ -1,5 +1,5 @@
-//! The one table of settings: look-up, synonyms among broker settings, and the nearest name to a
-//! misspelt one. Pure; the rows are in `rows/`.
+//! The table of settings: lookup, synonyms among broker settings, and suggestions for misspelt
+//! names. Pure; the rows are in `rows/`.
 
 use super::of_listener::LISTENER_PREFIX;
 use super::rows;
@@ -51,7 +51,7 @@ pub(crate) fn find_broker(name: &str) -> Option<&'static Setting> {
         })
 }
 
-/// The row of a setting that a listener has for itself: `listener.name.NAME.SETTING`, and for logins also
+/// Finds the row of a per-listener setting: `listener.name.NAME.SETTING`, or for SASL also
 /// `listener.name.NAME.MECHANISM.SETTING`.
 fn of_listener(name: &str) -> Option<&'static Setting> {
     let own = name.strip_prefix(LISTENER_PREFIX)?;
@@ -67,7 +67,7 @@ fn of_listener(name: &str) -> Option<&'static Setting> {
     is_of_listeners.then_some(found)
 }
 
-/// Beside those of TLS and SASL.
+/// The per-listener settings other than those of TLS and SASL.
 const OF_LISTENERS: [&str; 6] = [
     "connection.failed.authentication.delay.ms",
     "connections.max.reauth.ms",
@@ -89,7 +89,7 @@ pub(crate) fn find_topic(name: &str) -> Option<&'static Setting> {
         })
 }
 
-/// Settings of one broker that stand for the same thing, the strongest first.
+/// Returns the broker settings that are synonyms of `name`, highest precedence first.
 pub(crate) fn broker_synonyms(name: &'static str) -> &'static [&'static str] {
     match name {
         "log.roll.ms" | "log.roll.hours" => &["log.roll.ms", "log.roll.hours"],
@@ -109,7 +109,7 @@ pub(crate) fn broker_synonyms(name: &'static str) -> &'static [&'static str] {
 const JAVA_LOG: Treatment =
     Treatment::Ignored("sets up the Java broker's log; here it is millrace.log.level");
 
-/// Names that start like these are accepted whatever follows.
+/// Prefixes under which any name is recognized.
 const FAMILIES: &[Setting] = &[
     family(
         LISTENER_PREFIX,
@@ -127,7 +127,7 @@ const FAMILIES: &[Setting] = &[
     family("zookeeper.", Treatment::Ignored("removed in Kafka 4.0")),
 ];
 
-/// A password, so that whatever is in it is never shown.
+/// A family has the type of a password, so that its values are never shown.
 const fn family(prefix: &'static str, treatment: Treatment) -> Setting {
     Setting {
         name: prefix,
@@ -158,11 +158,10 @@ pub(crate) fn nearest<'a>(
         .map(|(_, name)| name)
 }
 
-/// Longer than any known name; bounds the work for a name from outside.
+/// Longer than any known name. It bounds the work for an untrusted name.
 const NAME_CHARS_MAX: usize = 96;
 
-/// Edits (insert, delete, replace, swap of neighbours) that make one text the other; a separator
-/// written as another one costs nothing.
+/// The edit distance (insert, delete, replace, transpose). `.`, `_` and `-` count as equal.
 fn distance(left: &str, right: &str) -> usize {
     let normal = |text: &str| -> Vec<char> {
         text.chars()

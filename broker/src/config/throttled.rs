@@ -1,9 +1,10 @@
-//! Replicas whose copying is held back, as `leader.` and `follower.replication.throttled.replicas` name them. Pure.
+//! Parses `leader.replication.throttled.replicas` and `follower.replication.throttled.replicas`.
+//! Pure.
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ThrottledReplicas {
     All,
-    /// Partitions, each with a broker.
+    /// Pairs of partition index and broker id.
     Some(Vec<(i32, i32)>),
 }
 

@@ -1,4 +1,4 @@
-//! The settings of tiered storage, and which of them a topic may have together. Pure.
+//! The settings of tiered storage, and the validation of a topic's tiering configs. Pure.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -33,7 +33,8 @@ pub(crate) struct TieringSettings {
     pub(crate) fetch_rate: u64,
     pub(crate) reads_max: u64,
     pub(crate) search_timeout: Duration,
-    /// A new replica begins behind all that is copied, not where its leader's disk does.
+    /// Whether a new replica starts after the last tiered offset instead of at the leader's local
+    /// log start.
     pub(crate) follows_last_tiered: bool,
 }
 
@@ -43,7 +44,7 @@ pub(crate) enum TierUse {
     Off,
     Copies,
     ReadOnly,
-    /// Off, and what it has there is deleted.
+    /// Disabled, and the topic's remote data is deleted.
     Deletes,
 }
 
@@ -71,7 +72,7 @@ impl TieringSettings {
     }
 }
 
-/// What Kafka would hand to the plugin. It has secrets.
+/// Returns the settings that Kafka would pass to the remote storage plugin. They contain secrets.
 pub(crate) fn of_store(layers: &Layers) -> BTreeMap<String, String> {
     let read = Reader { layers };
     let prefix = read.text("remote.log.storage.manager.impl.prefix");
@@ -85,7 +86,7 @@ pub(crate) fn of_store(layers: &Layers) -> BTreeMap<String, String> {
 pub(super) fn of_metadata_topic<'a>(read: &Reader<'a>, setting: &str) -> Option<(String, &'a str)> {
     let names = [read.text("remote.log.metadata.manager.impl.prefix"), ""]
         .map(|prefix| format!("{prefix}remote.log.metadata.topic.{setting}"));
-    let name = names.into_iter().find(|it| read.layers.is_given(it))?;
+    let name = names.into_iter().find(|name| read.layers.is_given(name))?;
     let value = read.text(&name);
     Some((name, value))
 }
@@ -95,10 +96,10 @@ pub(super) fn check(layers: &Layers) -> Option<Problem> {
     if !read.bool(ENABLED) {
         return None;
     }
-    if let Some((name, class)) = CLASSES
-        .iter()
-        .find(|(name, class)| read.optional(name).is_some_and(|it| it != *class))
-    {
+    if let Some((name, class)) = CLASSES.iter().find(|(name, class)| {
+        read.optional(name)
+            .is_some_and(|configured| configured != *class)
+    }) {
         return Some(problem(
             layers,
             name,
@@ -107,13 +108,13 @@ pub(super) fn check(layers: &Layers) -> Option<Problem> {
     }
     let mut numbers = ["num.partitions", "replication.factor", "min.isr"]
         .into_iter()
-        .filter_map(|it| of_metadata_topic(&read, it));
+        .filter_map(|setting| of_metadata_topic(&read, setting));
     numbers
-        .find(|it| !matches!(it.1.parse::<i16>(), Ok(1..)))
-        .map(|it| problem(layers, &it.0, "expected a number from 1 to 32767"))
+        .find(|entry| !matches!(entry.1.parse::<i16>(), Ok(1..)))
+        .map(|entry| problem(layers, &entry.0, "expected a number from 1 to 32767"))
 }
 
-/// Whether a topic may change its own settings so.
+/// Validates a change of a topic's configs.
 pub(crate) fn check_topic(
     before: Option<&BTreeMap<String, String>>,
     values: &BTreeMap<String, String>,
@@ -122,7 +123,7 @@ pub(crate) fn check_topic(
     let is_on = |values: &BTreeMap<String, String>| {
         values
             .get("remote.storage.enable")
-            .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+            .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
     };
     if !is_on(values) && !before.is_some_and(is_on) {
         return Ok(());
@@ -143,10 +144,10 @@ pub(crate) fn check_topic(
             "Tiered storage is off: the brokers and controllers need remote.log.storage.system.enable=true."
         }
         _ if topic.cleanup_policy.compact => "A compacted topic cannot have remote storage.",
-        _ if limits.iter().any(|it| it.is_gt()) => {
+        _ if limits.iter().any(|order| order.is_gt()) => {
             "local.retention.ms and local.retention.bytes must not exceed retention.ms and retention.bytes."
         }
-        TierUse::ReadOnly if limits.iter().any(|it| it.is_ne()) => {
+        TierUse::ReadOnly if limits.iter().any(|order| order.is_ne()) => {
             "With remote.log.copy.disable=true the local retention must be the total one, or -2."
         }
         TierUse::Copies | TierUse::ReadOnly => return Ok(()),

@@ -1,7 +1,7 @@
 //! The effective settings of one topic. Pure.
 //!
-//! Effective is the topic's own value, else the broker's synonyms in their order (dynamic before
-//! static), else the default.
+//! The effective value is the topic's override, else the first of the broker's synonyms that is set
+//! (dynamic before static), else the default.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +41,7 @@ pub(crate) enum CompressionType {
 pub(crate) struct TopicConfig {
     pub(crate) cleanup_policy: CleanupPolicy,
     pub(crate) compression_type: CompressionType,
-    /// For the codec of `compression_type`; none is the codec's own default.
+    /// The level for the codec of `compression_type`. `None` is the codec's default.
     pub(crate) compression_level: Option<i32>,
     pub(crate) delete_retention_ms: u64,
     pub(crate) file_delete_delay_ms: u64,
@@ -52,9 +52,9 @@ pub(crate) struct TopicConfig {
     pub(crate) min_compaction_lag_ms: u64,
     pub(crate) max_compaction_lag_ms: u64,
     pub(crate) min_insync_replicas: u32,
-    /// None keeps records whatever their size.
+    /// `None` means no size limit.
     pub(crate) retention_bytes: Option<u64>,
-    /// None keeps records for ever.
+    /// `None` means no time limit.
     pub(crate) retention_ms: Option<u64>,
     pub(crate) tier: TierUse,
     pub(crate) local_retention_bytes: Option<u64>,
@@ -73,7 +73,7 @@ pub(crate) struct TopicConfig {
 }
 
 impl TopicConfig {
-    /// The effective settings of a topic with these settings of its own.
+    /// Resolves the settings of a topic that has these overrides.
     pub(crate) fn from_layers(overrides: &BTreeMap<String, String>, layers: &Layers) -> Self {
         let read = Reader { overrides, layers };
         let cleanup_policy = read.text("cleanup.policy");
@@ -122,8 +122,8 @@ impl TopicConfig {
     }
 }
 
-/// Reads effective texts as numbers. Values in the metadata log were checked when they were set; one
-/// that no longer passes (written by another version) counts as not set.
+/// Parses effective values. Values in the metadata log were validated when they were set; one that
+/// is no longer valid (written by another version) is treated as unset.
 struct Reader<'a> {
     overrides: &'a BTreeMap<String, String>,
     layers: &'a Layers,
@@ -151,7 +151,7 @@ impl Reader<'_> {
         u32::try_from(self.long(name)).unwrap_or(0)
     }
 
-    /// Of the codec that batches are stored in, where it has levels; -1 of gzip is its default.
+    /// Returns the level of the topic's codec, if it has levels. For gzip, -1 means the default.
     fn compression_level(&self) -> Option<i32> {
         let level = match self.text("compression.type").as_str() {
             "gzip" => self.long("compression.gzip.level"),
@@ -198,7 +198,7 @@ impl Reader<'_> {
     }
 }
 
-/// What a topic without a value of its own gets: the broker's synonyms, then the default.
+/// Returns the value for a topic without an override: the broker's synonyms, then the default.
 pub(crate) fn default_text(setting: &Setting, layers: &Layers) -> Option<String> {
     let dynamic = [Layer::DynamicBroker, Layer::DynamicCluster];
     let synonyms = broker_synonyms(setting.name);
@@ -225,7 +225,7 @@ fn convert(text: &str, unit: Unit) -> Option<String> {
         Unit::HoursToMs => 3_600_000,
     };
     let number: i64 = text.trim().parse().ok()?;
-    // -1 hours is for ever, as -1 ms is.
+    // -1 means no limit in every unit.
     Some(
         if number < 0 {
             -1

@@ -1,4 +1,4 @@
-//! What the transaction coordinator takes from the configuration. Pure.
+//! The settings of the transaction coordinator. Pure.
 
 use std::time::Duration;
 
@@ -6,18 +6,18 @@ use super::effective::Reader;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TransactionSettings {
-    /// Longest time that a producer may ask for.
+    /// Maximum transaction timeout that a producer may request.
     pub(crate) timeout_ms_max: i32,
-    /// Most ids of one partition of the internal topic.
+    /// Maximum number of transactional ids per partition of the transaction state topic.
     pub(crate) ids_max: usize,
     pub(crate) id_expiration: Duration,
-    /// How often transactions that took too long are looked for.
+    /// Interval between checks for timed-out transactions.
     pub(crate) abort_interval: Duration,
-    /// How often unused ids are looked for.
+    /// Interval between checks for expired transactional ids.
     pub(crate) expire_interval: Duration,
-    /// How long an addition waits for the transaction before to be complete.
+    /// How long adding a partition waits for the previous transaction to complete.
     pub(crate) add_partitions_wait_max: Duration,
-    /// Older clients' writes are checked against their transaction.
+    /// Whether the writes of older clients are verified against their transaction.
     pub(crate) verifies_partitions: bool,
 }
 

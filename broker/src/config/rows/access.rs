@@ -3,7 +3,8 @@
 use super::{ANY, HONOURED, JVM_PLUGIN, ONE, settings};
 use crate::config::setting::Treatment;
 
-const PACED: Treatment = Treatment::Ignored("moves between log directories are throttled at an even rate");
+const PACED: Treatment =
+    Treatment::Ignored("moves between log directories are throttled at an even rate");
 const REMOVED: Treatment = Treatment::Ignored("removed in Kafka 4.0");
 const ONLY_LISTENERS: Treatment =
     Treatment::Ignored("removed in Kafka 3.0: write listeners and advertised.listeners");

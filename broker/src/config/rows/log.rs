@@ -7,8 +7,9 @@ use crate::config::setting::{Range, Treatment};
 const FLUSHED_ALREADY: Treatment = Treatment::Mapped(
     "records are on disk before they are acknowledged, unless millrace.durability=relaxed",
 );
-const CHECKPOINTS: Treatment =
-    Treatment::Ignored("there are no checkpoint files to write; the journal holds this information");
+const CHECKPOINTS: Treatment = Treatment::Ignored(
+    "there are no checkpoint files to write; the journal holds this information",
+);
 const BUFFERS: Treatment = Treatment::Ignored("compaction reads and writes pieces of 1 MiB");
 const LZ4_LEVEL: Treatment = Treatment::Ignored("the lz4 encoder has one level");
 const PREWRITTEN: Treatment =

@@ -5,8 +5,9 @@ use super::{
 };
 use crate::config::setting::{Range, Treatment};
 
-const PURGATORY: Treatment =
-    Treatment::Ignored("delayed requests are removed as soon as they complete, so there is nothing to purge");
+const PURGATORY: Treatment = Treatment::Ignored(
+    "delayed requests are removed as soon as they complete, so there is nothing to purge",
+);
 const PREVIEWS: Treatment = Treatment::Later("there are no preview versions to enable");
 const TIMING: Treatment = Treatment::Ignored("internal interval of the Java broker");
 

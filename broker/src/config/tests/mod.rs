@@ -316,7 +316,7 @@ fn a_broker_without_a_controller_knows_where_those_of_its_cluster_are() {
     let hosts: Vec<_> = cluster
         .controllers
         .iter()
-        .map(|it| it.host.as_str())
+        .map(|controller| controller.host.as_str())
         .collect();
     assert_eq!(hosts, ["a", "::1"]);
     assert_eq!(settings.metadata_dir, settings.data_dir);
