@@ -1,4 +1,5 @@
-//! The audit log, to the letter as Kafka writes it: denials at INFO, permissions at DEBUG. Shell.
+//! The audit log, in exactly Kafka's format: denied operations at INFO, allowed ones at DEBUG.
+//! Shell.
 
 use std::fmt::Display;
 
@@ -12,7 +13,7 @@ use crate::logging::line_limit::LineLimit;
 use crate::logging::loggers::AUDIT;
 use crate::metadata::acls::OPERATIONS;
 
-/// Of a name that a client has chosen.
+/// Maximum logged length of a name that a client has chosen.
 const CHARACTERS_MAX: usize = 1024;
 
 static DENIALS: LineLimit = LineLimit::new(200);
@@ -42,7 +43,7 @@ pub(crate) fn note(caller: &Caller, key: ApiKey, action: Action<'_>, rule: Rule<
     }
 }
 
-/// Tells how many denials had no line of their own.
+/// Logs the number of denials that the rate limit suppressed.
 pub(crate) fn sum_up() {
     let count = DENIALS.take_untold();
     if count > 0 {
@@ -50,7 +51,7 @@ pub(crate) fn sum_up() {
     }
 }
 
-/// A client's text, which cannot end a line of the log and begin another.
+/// Truncates and escapes text from a client, so that it cannot forge a log line.
 pub(crate) fn one_line(text: &dyn Display) -> String {
     let mut line = String::new();
     for character in text.to_string().chars().take(CHARACTERS_MAX) {

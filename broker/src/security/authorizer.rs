@@ -1,4 +1,4 @@
-//! Who may do what, as Kafka's `StandardAuthorizer` decides it. Pure.
+//! ACL authorization, with the semantics of Kafka's `StandardAuthorizer`. Pure.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use crate::metadata::acls::{
 };
 
 pub(crate) const EVERY_USER: &str = "User:*";
-/// The topic that Kafka asks about first when any will do.
+/// The placeholder topic that Kafka checks first when it authorizes by resource type.
 const SOME_TOPIC: &str = "hardcode";
 
 /// An operation on a resource.
@@ -21,7 +21,7 @@ pub(crate) struct Action<'a> {
     pub(crate) name: &'a str,
 }
 
-/// What has decided.
+/// The rule that decided an authorization.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Rule<'a> {
     SuperUser,
@@ -40,7 +40,7 @@ impl Rule<'_> {
     }
 }
 
-/// As Kafka's audit log has it.
+/// Formats the rule as in Kafka's audit log.
 impl fmt::Display for Rule<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self::Matching(acl) = self else {
@@ -68,7 +68,8 @@ impl Authorizer {
             .any(|user| **user == **caller.principal.text())
     }
 
-    /// A denial goes before a permission. One entry, of anybody, takes the default away from a resource.
+    /// Authorizes an action. A deny ACL takes precedence over an allow ACL. Any ACL on the
+    /// resource, for any principal, disables `allow.everyone.if.no.acl.found` for it.
     pub(crate) fn decide<'a>(
         &self,
         acls: &'a AclsImage,
@@ -81,7 +82,7 @@ impl Authorizer {
         let (mut is_open, mut allowing) = (self.allows_by_default, None);
         for acl in acls.of_resource(action.resource, action.name) {
             is_open = false;
-            if is_about(acl, caller, action.operation) {
+            if applies_to(acl, caller, action.operation) {
                 if acl.permission_type != ALLOW {
                     return Rule::Matching(acl);
                 }
@@ -95,15 +96,16 @@ impl Authorizer {
         }
     }
 
-    /// Whether there can be a topic that the caller may write to: a permission that no denial takes away as a whole.
+    /// Whether the caller may write to some topic: there is an allow ACL that no deny ACL covers
+    /// completely.
     pub(crate) fn may_write_somewhere(&self, acls: &AclsImage, caller: &Caller) -> bool {
         let (operation, resource) = (Operation::Write, Resource::Topic);
         let is_own = |acl: &Acl, permission: i8| {
             acl.permission_type == permission
                 && acl.resource_type == resource as i8
-                && is_about(acl, caller, operation)
+                && applies_to(acl, caller, operation)
         };
-        let is_taken_away = |allowed: &Acl| {
+        let is_overridden = |allowed: &Acl| {
             acls.of_resource(resource, &allowed.resource_name)
                 .any(|denied| {
                     let is_as_wide = allowed.pattern_type == LITERAL
@@ -124,14 +126,17 @@ impl Authorizer {
         .allows()
             || acls
                 .iter()
-                .any(|acl| is_own(acl, ALLOW) && !is_taken_away(acl))
+                .any(|acl| is_own(acl, ALLOW) && !is_overridden(acl))
     }
 }
 
-fn is_about(acl: &Acl, caller: &Caller, operation: Operation) -> bool {
+fn applies_to(acl: &Acl, caller: &Caller, operation: Operation) -> bool {
     use Operation::{All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
-    let is_one_of =
-        |operations: &[Operation]| operations.iter().any(|it| *it as i8 == acl.operation);
+    let is_one_of = |operations: &[Operation]| {
+        operations
+            .iter()
+            .any(|operation| *operation as i8 == acl.operation)
+    };
     let is_implied = (operation == Describe && is_one_of(&[Read, Write, Delete, Alter]))
         || (operation == DescribeConfigs && is_one_of(&[AlterConfigs]));
     (is_one_of(&[All, operation]) || (is_implied && acl.permission_type == ALLOW))
@@ -247,7 +252,7 @@ mod tests {
             let left = after(&image(&acls), &(kept as u128..20).map(removal).collect::<Vec<_>>()).unwrap().acls;
             prop_assert_eq!(&left, &image(&acls[..kept.min(acls.len())]).acls);
             for acl in left.iter() {
-                prop_assert_eq!(left.of_resource(Resource::Topic, &name).any(|it| it == acl), covers(acl, &name));
+                prop_assert_eq!(left.of_resource(Resource::Topic, &name).any(|found| found == acl), covers(acl, &name));
             }
         }
     }

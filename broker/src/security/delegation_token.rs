@@ -1,4 +1,5 @@
-//! What proves that somebody has a delegation token. It is never stored: every node computes it. Pure.
+//! The HMAC that proves possession of a delegation token. It is never stored: every node computes
+//! it. Pure.
 
 use aws_lc_rs::hmac;
 use base64::Engine as _;
@@ -16,7 +17,7 @@ impl TokenSettings {
         Bytes::copy_from_slice(hmac::sign(&self.key(), token_id.as_bytes()).as_ref())
     }
 
-    /// For a login by SCRAM.
+    /// The token's password for SCRAM authentication.
     pub(crate) fn password(&self, token_id: &str) -> Secret {
         Secret::new(STANDARD.encode(self.hmac(token_id)))
     }
@@ -36,7 +37,7 @@ impl TokenSettings {
     }
 }
 
-/// Its owner, who asked for it, and its renewers.
+/// The token's owner, requester and renewers.
 pub(crate) fn keepers(token: &DelegationTokenRecord) -> impl Iterator<Item = &String> {
     [&token.owner, &token.requester]
         .into_iter()

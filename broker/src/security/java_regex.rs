@@ -44,7 +44,7 @@ fn compile(written: &str, translated: &str) -> Result<Regex, String> {
     let compiled = RegexBuilder::new(translated).crlf(true).build();
     compiled.map_err(|_| {
         format!(
-            "{written:?} is no pattern that is known here; look-around and back references are not"
+            "{written:?} is not a supported pattern; look-around and back references are not supported"
         )
     })
 }

@@ -1,4 +1,4 @@
-//! Who may connect, what they may do, and how the bytes are protected. Shell: `load` reads the files that the settings name.
+//! Authentication, authorization and TLS. Shell: `load` reads the files that the settings name.
 
 pub(crate) mod audit;
 pub(crate) mod authorizer;
@@ -27,7 +27,7 @@ use crate::config::load::with_current_stores;
 use crate::config::of_listener::OfListener;
 use crate::config::{cluster, replication};
 
-/// What one listener asks of its connections.
+/// The TLS and SASL configuration of one listener.
 #[derive(Clone, Debug)]
 pub(crate) struct ListenerSecurity {
     pub(crate) tls: Option<Arc<TlsServer>>,
@@ -47,27 +47,29 @@ impl ListenerSecurity {
     }
 }
 
-/// What new connections get, in both directions.
+/// The security configuration for new connections, inbound and outbound.
 #[derive(Debug)]
 pub(crate) struct Security {
-    /// In the order of the settings.
+    /// In the order of `listeners` in the settings.
     pub(crate) listeners: Vec<ListenerSecurity>,
     pub(crate) to_brokers: Outbound,
     pub(crate) to_controllers: Outbound,
-    /// As they were just before the latest load, whether it succeeded or not.
+    /// The inputs as of just before the latest load, whether or not it succeeded.
     ingredients: Ingredients,
 }
 
-/// One for all threads, replaced as a whole.
+/// Shared by all threads and replaced atomically.
 pub(crate) type SharedSecurity = Arc<ArcSwap<Security>>;
 
-/// The security that a node starts with.
+/// Loads the security configuration at startup.
 ///
 /// # Errors
 /// As [`load_one`].
 pub(crate) fn load(listeners: &[Listener], layers: &Layers) -> anyhow::Result<SharedSecurity> {
-    let ingredients = Ingredients::look(layers);
-    let loaded = listeners.iter().map(|it| load_one(it, layers, None));
+    let ingredients = Ingredients::collect(layers);
+    let loaded = listeners
+        .iter()
+        .map(|listener| load_one(listener, layers, None));
     let security = Security::new(loaded.collect::<Result<_, _>>()?, layers, ingredients, None);
     for (listener, loaded) in listeners.iter().zip(&security.listeners) {
         if let Some(kerberos) = loaded.logins.as_deref().and_then(Logins::kerberos)
@@ -97,42 +99,43 @@ impl Security {
             to_brokers: outbound(
                 &brokers,
                 "sasl.mechanism.inter.broker.protocol",
-                before.map(|it| &it.to_brokers),
+                before.map(|security| &security.to_brokers),
             ),
             to_controllers: outbound(
                 &controllers,
                 "sasl.mechanism.controller.protocol",
-                before.map(|it| &it.to_controllers),
+                before.map(|security| &security.to_controllers),
             ),
         }
     }
 
-    /// With settings and files as they are now; what is of no use is logged, and stays as it was. `None` when
-    /// nothing has changed.
+    /// Reloads from the current settings and files. A listener that fails to load logs the error
+    /// and keeps its previous configuration. Returns `None` if nothing has changed.
     pub(crate) fn reloaded(&self, listeners: &[Listener], layers: &Layers) -> Option<Self> {
         let resolved = layers
             .has_store_references()
             .then(|| with_current_stores(layers));
         let layers = resolved.as_ref().unwrap_or(layers);
-        let ingredients = Ingredients::look(layers);
+        let ingredients = Ingredients::collect(layers);
         if ingredients == self.ingredients {
             return None;
         }
-        let mut is_whole = true;
+        let mut all_loaded = true;
         let loaded = listeners
             .iter()
             .zip(&self.listeners)
             .map(|(listener, before)| {
                 load_one(listener, layers, Some(before)).unwrap_or_else(|error| {
                     tracing::error!("changed keys and certificates are not taken up: {error:#}");
-                    is_whole = false;
+                    all_loaded = false;
                     before.with_current_users(&OfListener::new(layers, &listener.endpoint.name))
                 })
             });
         let listeners = loaded.collect();
-        Some(match is_whole {
+        Some(match all_loaded {
             true => Self::new(listeners, layers, ingredients, Some(self)),
-            // a certificate that is refused for its name would make this node another user
+            // Keep the outbound configuration too: a certificate that was rejected for its name
+            // would change this node's principal.
             false => Self {
                 listeners,
                 to_brokers: self.to_brokers.clone(),
@@ -143,11 +146,11 @@ impl Security {
     }
 }
 
-/// The security of one listener. `before`: what it has, when the broker runs already; it may get other keys then, but no
-/// other name.
+/// Loads the security configuration of one listener. On a reload, `before` is the current one: the
+/// keys may change, but the certificate's names are checked against it.
 ///
 /// # Errors
-/// Names the listener, the setting and what is wrong with it.
+/// The error names the listener, the setting and the problem.
 pub(crate) fn load_one(
     listener: &Listener,
     layers: &Layers,
@@ -183,34 +186,34 @@ fn load_listener(
     })
 }
 
-/// What the security of listeners is made of, to see whether it has changed.
+/// The settings and file metadata that listener security is loaded from, for detecting changes.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Ingredients(Vec<(String, String, Option<Stamp>)>);
 
-/// The values are secrets.
+/// Omits the values, which contain secrets.
 impl fmt::Debug for Ingredients {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Ingredients").finish_non_exhaustive()
     }
 }
 
-/// Of a file: when it was changed, its length, its number.
+/// A file's modification time (seconds and nanoseconds), length and inode number.
 type Stamp = (i64, i64, u64, u64);
 
 impl Ingredients {
-    /// Whether a setting is one of them.
+    /// Whether a setting is an input of listener security.
     pub(crate) fn has(name: &str) -> bool {
         name.contains("ssl.") || name.contains("sasl.")
     }
 
-    fn look(layers: &Layers) -> Self {
+    fn collect(layers: &Layers) -> Self {
         let of_security = layers.iter().filter(|(name, _)| Self::has(name));
         let ingredient = |(name, given): (&str, &[Given])| {
             let text = given.first()?.text.trim().to_owned();
             let file = name.ends_with(".location").then(|| fs::metadata(&text));
-            let stamp = file.and_then(Result::ok).map(|it| {
-                let (seconds, nanoseconds) = (it.mtime(), it.mtime_nsec());
-                (seconds, nanoseconds, it.len(), it.ino())
+            let stamp = file.and_then(Result::ok).map(|metadata| {
+                let (seconds, nanoseconds) = (metadata.mtime(), metadata.mtime_nsec());
+                (seconds, nanoseconds, metadata.len(), metadata.ino())
             });
             Some((name.to_owned(), text, stamp))
         };

@@ -1,4 +1,5 @@
-//! How this process connects to others: a node with the settings of the listener that it connects to, as in Kafka. Shell.
+//! The TLS and SASL configuration of outbound connections. As in Kafka, a node uses the settings of
+//! the listener that it connects to. Shell.
 
 use std::sync::Arc;
 
@@ -11,10 +12,12 @@ use crate::config::layers::Layers;
 use crate::config::listeners::SecurityProtocol;
 use crate::config::of_listener::OfListener;
 
-/// Or why no connection can be made, which does not matter as long as a node is alone.
+/// The configuration, or the reason why no connection can be made. The error is harmless for a
+/// standalone node.
 pub(crate) type Outbound = Result<client::Security, String>;
 
-/// `mechanism` is the setting that names one. `before`: of a node that runs; it keeps who it is.
+/// `mechanism` is the name of the setting that selects the SASL mechanism. On a reload, the node
+/// keeps the credentials in `before`.
 pub(super) fn of_node(
     layers: &Layers,
     listener: &str,
@@ -22,17 +25,17 @@ pub(super) fn of_node(
     before: Option<&Outbound>,
 ) -> Outbound {
     let settings = OfListener::new(layers, listener);
-    let kept = before.and_then(|it| it.as_ref().ok()?.credentials.clone());
+    let kept = before.and_then(|outbound| outbound.as_ref().ok()?.credentials.clone());
     let loaded = load(&settings, settings.protocol(), mechanism, kept);
     loaded.map_err(|error| {
         format!("this node cannot connect to the listener {listener} of others: {error:#}")
     })
 }
 
-/// By the properties of a Java client.
+/// Builds the configuration from the properties of a Java client.
 ///
 /// # Errors
-/// Names the property that is of no use.
+/// The error names the invalid property.
 pub(crate) fn of_tool(properties: &Layers) -> anyhow::Result<client::Security> {
     let settings = OfListener::of_client(properties);
     let name = settings.get("security.protocol").unwrap_or("PLAINTEXT");

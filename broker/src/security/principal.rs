@@ -1,18 +1,19 @@
-//! Who asks: the user that a connection belongs to, and where it comes from. Pure.
+//! The principal and the address of a connection. Pure.
 
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The only kind that a login gives.
+/// The only principal type that authentication produces.
 pub(crate) const USER: &str = "User";
 const ANONYMOUS: &str = "ANONYMOUS";
 
-/// A kind and a name, as ACLs have them: `User:alice`.
+/// A principal type and name, as in ACLs: `User:alice`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Principal {
     text: Arc<str>,
-    /// It logged in by a delegation token: such a user may not make another one.
+    /// Whether it authenticated with a delegation token. Such a principal may not create another
+    /// token.
     pub(crate) has_token: bool,
 }
 
@@ -28,7 +29,7 @@ impl Principal {
         Self::new(USER, name, false)
     }
 
-    /// Whoever has neither shown a certificate nor logged in.
+    /// The principal of a client that authenticated with neither a certificate nor SASL.
     pub(crate) fn anonymous() -> Self {
         Self::named(ANONYMOUS)
     }
@@ -52,12 +53,12 @@ impl fmt::Display for Principal {
     }
 }
 
-/// Of a principal as the metadata has it.
+/// Splits a principal from the metadata into its type and name.
 pub(crate) fn kind_and_name(principal: &str) -> (&str, &str) {
     principal.split_once(':').unwrap_or((USER, principal))
 }
 
-/// What rights depend on.
+/// The inputs of authorization: principal and host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Caller {
     pub(crate) principal: Principal,
@@ -76,14 +77,14 @@ impl Caller {
     }
 }
 
-/// The client for whom a broker asks the controller.
+/// The client on whose behalf a broker forwards a request to the controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Requester {
     pub(crate) caller: Caller,
     pub(crate) client_id: Option<String>,
 }
 
-/// An address as Java writes it: without the short form of IPv6.
+/// Formats an address like Java, which does not abbreviate IPv6 addresses.
 pub(crate) fn java_host(address: IpAddr) -> String {
     match address.to_canonical() {
         IpAddr::V4(address) => address.to_string(),

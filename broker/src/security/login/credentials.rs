@@ -1,4 +1,5 @@
-//! Who this process is where it logs in itself. Shell: a token may have to be fetched.
+//! The credentials with which this process authenticates as a SASL client. Shell: a token may have
+//! to be fetched.
 
 use anyhow::Context as _;
 use client::Credentials;

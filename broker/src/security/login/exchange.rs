@@ -1,4 +1,5 @@
-//! The messages of one mechanism, from a client's first to the user that it has proved to be. Pure but for nonces.
+//! The server side of a SASL exchange, from the client's first message to its authenticated
+//! principal. Pure but for nonces.
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -15,7 +16,7 @@ use crate::security::delegation_token::is_expired;
 use crate::security::kerberos::KerberosServer;
 use crate::security::principal::{Principal, kind_and_name};
 
-/// What a login depends on beside its listener.
+/// The state that authentication needs in addition to the listener's configuration.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Known<'a> {
     pub(crate) image: &'a ClusterImage,
@@ -28,17 +29,17 @@ pub(crate) struct Known<'a> {
 #[derive(Debug)]
 pub(super) struct Identity {
     pub(super) principal: Principal,
-    /// When what has proved it is of no more use.
+    /// When the credential expires, if it does.
     pub(super) expires_ms: Option<i64>,
 }
 
-/// What is awaited of the client.
+/// The message that the server expects next.
 #[derive(Debug)]
 pub(super) enum Exchange {
     First,
-    /// That it is who it has claimed to be.
+    /// The SCRAM proof of the claimed identity.
     Proof(Box<Challenge>, Identity),
-    /// That it has heard of its invalid token.
+    /// The client's acknowledgement that its token was rejected.
     Acknowledgement(&'static str),
     /// The messages that follow a verified Kerberos ticket.
     Kerberos(ServerExchange),
@@ -46,48 +47,48 @@ pub(super) enum Exchange {
 
 #[derive(Debug)]
 pub(super) enum Progress {
-    GoesOn(Exchange),
-    Proved(Identity),
+    Continue(Exchange),
+    Authenticated(Identity),
 }
 
 impl Exchange {
-    /// The answer to a message, and what has come of it.
+    /// Processes a client message. Returns the response and the new state.
     pub(super) fn take(
         self,
         check: &Check,
         message: &[u8],
         known: Known<'_>,
     ) -> Result<(Vec<u8>, Progress), Denied> {
-        let proved = |user: &str, expires_ms| {
+        let authenticated = |user: &str, expires_ms| {
             Ok((
                 Vec::new(),
-                Progress::Proved(Identity {
+                Progress::Authenticated(Identity {
                     principal: Principal::named(user),
                     expires_ms,
                 }),
             ))
         };
         match (self, check) {
-            (Self::First, Check::Plain(users)) => proved(users.check(message)?, None),
+            (Self::First, Check::Plain(users)) => authenticated(users.check(message)?, None),
             (Self::First, Check::Scram(scram)) => {
                 let greeting = Greeting::read(*scram, message)?;
                 let (credential, claimed) = credential(*scram, &greeting, known);
-                let (challenge, answer) = greeting.challenge(credential, &scram::nonce());
+                let (challenge, response) = greeting.challenge(credential, &scram::nonce());
                 Ok((
-                    answer.into_bytes(),
-                    Progress::GoesOn(Self::Proof(Box::new(challenge), claimed)),
+                    response.into_bytes(),
+                    Progress::Continue(Self::Proof(Box::new(challenge), claimed)),
                 ))
             }
             (Self::Proof(challenge, claimed), _) => Ok((
                 challenge.check(message)?.into_bytes(),
-                Progress::Proved(claimed),
+                Progress::Authenticated(claimed),
             )),
             (Self::First, Check::Bearer(source, expected)) => {
                 let (identity, token) = bearer::read(message)?;
                 let keys = source.as_ref().map(|source| source.get());
                 match expected.check(token, keys.as_deref(), known.wall_ms) {
                     Ok((subject, ends)) if identity.is_empty() || identity == subject => {
-                        proved(&subject, Some(ends))
+                        authenticated(&subject, Some(ends))
                     }
                     Ok((subject, _)) => Err(Denied {
                         told: format!(
@@ -101,7 +102,7 @@ impl Exchange {
                         }
                         Ok((
                             bearer::INVALID_TOKEN.into(),
-                            Progress::GoesOn(Self::Acknowledgement(cause)),
+                            Progress::Continue(Self::Acknowledgement(cause)),
                         ))
                     }
                 }
@@ -126,7 +127,7 @@ pub(super) fn kerberos_progress(
     let denied = |cause: String| Mechanism::Gssapi.denied(cause);
     match step.map_err(|error| denied(error.to_string()))? {
         ServerStep::Challenge(challenge, exchange) => {
-            Ok((challenge, Progress::GoesOn(Exchange::Kerberos(exchange))))
+            Ok((challenge, Progress::Continue(Exchange::Kerberos(exchange))))
         }
         ServerStep::Authenticated(principal) => {
             // as in Kafka, the session outlives the ticket
@@ -134,7 +135,7 @@ pub(super) fn kerberos_progress(
                 principal: Principal::named(&server.short_name(&principal).map_err(denied)?),
                 expires_ms: None,
             };
-            Ok((Vec::new(), Progress::Proved(identity)))
+            Ok((Vec::new(), Progress::Authenticated(identity)))
         }
     }
 }
@@ -150,7 +151,8 @@ fn decoy_secret(image: &ClusterImage) -> Secret {
     Secret::new(id.map_or_else(|| OF_PROCESS.clone(), ToString::to_string))
 }
 
-/// What the client has to know, and who it is then. Who is unknown gets a decoy, and fails as a wrong password does.
+/// Returns the SCRAM credential to verify against, and the resulting identity. An unknown user gets
+/// a decoy credential and fails like a wrong password.
 fn credential(scram: Scram, greeting: &Greeting<'_>, known: Known<'_>) -> (Credential, Identity) {
     let name = greeting.user.as_str();
     // with one decoy for both, only existing users would have a second salt when they are named as a token
@@ -165,14 +167,15 @@ fn credential(scram: Scram, greeting: &Greeting<'_>, known: Known<'_>) -> (Crede
     };
     if !greeting.is_token {
         let stored = known.image.scram_credentials.get(name, scram.code());
-        let stored = stored.filter(|it| it.iterations >= *scram::ITERATIONS.start());
+        let stored =
+            stored.filter(|credential| credential.iterations >= *scram::ITERATIONS.start());
         return (stored.cloned().unwrap_or(decoy), user);
     }
     let token = known
         .image
         .delegation_tokens
         .get(name)
-        .filter(|it| !is_expired(it, known.wall_ms));
+        .filter(|token| !is_expired(token, known.wall_ms));
     let Some((token, tokens)) = token.zip(known.tokens) else {
         return (decoy, user);
     };

@@ -163,7 +163,7 @@ impl Key {
         let operations = &jwk["key_ops"];
         let may_verify = operations
             .as_array()
-            .is_some_and(|all| all.iter().any(|it| it == "verify"));
+            .is_some_and(|all| all.iter().any(|operation| operation == "verify"));
         if !(jwk["use"].is_null() || jwk["use"] == "sig") || !(operations.is_null() || may_verify) {
             return Err("its use or key_ops excludes verifying signatures");
         }
@@ -193,7 +193,7 @@ impl Material {
         const MALFORMED: &str = "a number of the key is missing or malformed";
         let number = |name: &str| {
             bytes(&jwk[name])
-                .map(|it| magnitude(&it).to_vec())
+                .map(|raw| magnitude(&raw).to_vec())
                 .ok_or(MALFORMED)
         };
         let point = |width: usize| -> Result<Self, &'static str> {

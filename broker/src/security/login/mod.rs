@@ -1,4 +1,4 @@
-//! Logins by SASL as a listener's settings ask for them. Pure and shell; each file says which.
+//! SASL authentication, as configured per listener. Pure and shell; each file says which.
 
 pub(super) mod credentials;
 mod exchange;

@@ -1,6 +1,7 @@
 //! The JAAS module and the Java classes that a mechanism is configured with. Shell: it may read the JAAS file.
 //!
-//! A class that is not Apache Kafka's own stops the start: a check that is passed over is an open door.
+//! A class that is not Apache Kafka's own fails the startup, because skipping its checks could
+//! admit clients that it would reject.
 
 use anyhow::{Context as _, bail, ensure};
 use sasl::Mechanism;
@@ -86,7 +87,8 @@ fn no_kerberos_entry(settings: &OfListener<'_>) -> String {
     )
 }
 
-/// A command has no listener.
+/// Reads the JAAS section of a listener, or the client section if `listener` is empty, as it is for
+/// a command-line tool.
 fn section(path: &str, listener: &str) -> anyhow::Result<Vec<Module>> {
     if listener.is_empty() {
         let modules = jaas_file::section(path, &[CLIENT_SECTION])?;
@@ -107,7 +109,7 @@ pub(super) fn class<'a>(
     };
     let short = class
         .strip_prefix(PACKAGE)
-        .and_then(|it| it.rsplit('.').next());
+        .and_then(|rest| rest.rsplit('.').next());
     ensure!(
         short.is_some_and(|short| built_in.contains(&short)),
         "{}: {class} {NO_JAVA}",

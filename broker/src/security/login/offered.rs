@@ -1,4 +1,5 @@
-//! The mechanisms that a listener offers, with what each checks a client against. Shell: it reads files and fetches keys.
+//! The SASL mechanisms that a listener enables, and what each verifies credentials against. Shell:
+//! it reads files and fetches keys.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,13 +20,13 @@ use crate::security::kerberos::KerberosServer;
 
 pub(super) const HANDLER: &str = "sasl.server.callback.handler.class";
 
-/// How clients log in at one listener.
+/// The SASL configuration of one listener.
 #[derive(Debug)]
 pub(crate) struct Logins {
     pub(super) offered: Vec<Arc<Offered>>,
-    /// Of each message until a client is logged in.
+    /// Maximum message size until the client has authenticated.
     pub(crate) message_bytes_max: usize,
-    /// Before a client hears that it is refused.
+    /// Delay before a client is notified of a failed authentication.
     pub(crate) failure_delay: Duration,
 }
 
@@ -33,7 +34,7 @@ pub(crate) struct Logins {
 pub(super) struct Offered {
     pub(super) mechanism: Mechanism,
     pub(super) check: Check,
-    /// After which a client has to log in again.
+    /// The session lifetime, within which a client must re-authenticate.
     pub(super) lifetime: Option<Duration>,
 }
 
@@ -41,17 +42,17 @@ pub(super) struct Offered {
 pub(super) enum Check {
     Plain(Users),
     Scram(Scram),
-    /// Without keys tokens are not signed.
+    /// Without a key set, tokens are unsigned.
     Bearer(Option<Refreshed<KeySet>>, Expected),
     Kerberos(KerberosServer),
 }
 
 impl Logins {
-    /// `before`: what the listener has, when the broker runs already; only the users of PLAIN and the rules of GSSAPI can
-    /// change then.
+    /// On a reload, `before` is the current configuration. Only the users of PLAIN and the rules of
+    /// GSSAPI can change then.
     ///
     /// # Errors
-    /// Names the setting that is of no use.
+    /// The error names the invalid setting.
     pub(crate) fn load(settings: &OfListener<'_>, before: Option<&Self>) -> anyhow::Result<Self> {
         let enabled = "sasl.enabled.mechanisms";
         let mut offered = Vec::new();
@@ -153,7 +154,7 @@ impl Offered {
                 let users = modules
                     .iter()
                     .rev()
-                    .flat_map(|it| it.options_after("user_"));
+                    .flat_map(|module| module.options_after("user_"));
                 let users: BTreeMap<_, _> = users.collect();
                 Check::Plain(Users::new(users.into_iter()))
             }
@@ -167,8 +168,8 @@ impl Offered {
             }
             Mechanism::OAuthBearer => token_validation::load(settings, module)?,
         };
-        let lifetime =
-            Some(settings.millis("connections.max.reauth.ms")).filter(|it| !it.is_zero());
+        let lifetime = Some(settings.millis("connections.max.reauth.ms"))
+            .filter(|lifetime| !lifetime.is_zero());
         Ok(Some(Self {
             mechanism,
             check,

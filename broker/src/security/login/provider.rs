@@ -1,4 +1,5 @@
-//! What an identity provider gives by `https:`, `http:` or `file:`: its keys, and this node's own token. Shell.
+//! Fetches the JWKS and this node's own token from an identity provider, over `https:`, `http:` or
+//! `file:`. Shell.
 
 use std::cell::RefCell;
 use std::fs::File;
@@ -26,10 +27,10 @@ use crate::security::tls::trusted_or_system;
 
 pub(super) const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
-const ANSWER_BYTES_MAX: u64 = 1 << 20;
+const RESPONSE_BYTES_MAX: u64 = 1 << 20;
 const SKIPPED_KEYS_LOGGED: usize = 20;
-const ANSWER_LIMIT: Duration = Duration::from_secs(10);
-const FILE_READ_AGAIN: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const FILE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) fn key_set(
     settings: &OfListener<'_>,
@@ -41,7 +42,7 @@ pub(super) fn key_set(
     let logged = RefCell::new(Vec::new());
     Refreshed::start(settings.name_of(JWKS_URL), backoff, move || {
         let (text, next) = match &endpoint {
-            Endpoint::File(path) => (text_of(File::open(path)?)?, FILE_READ_AGAIN),
+            Endpoint::File(path) => (text_of(File::open(path)?)?, FILE_POLL_INTERVAL),
             Endpoint::Web(agent, url) => (
                 text_of(
                     agent
@@ -74,7 +75,7 @@ pub(super) fn key_set(
     })
 }
 
-/// By the grant of client credentials; another one is asked for when half of its time is over.
+/// Fetches a token with the client credentials grant, and refreshes it at half of its lifetime.
 pub(super) fn own_token(
     settings: &OfListener<'_>,
     module: &Module,
@@ -99,7 +100,7 @@ pub(super) fn own_token(
         move || match &endpoint {
             Endpoint::File(path) => Ok((
                 Secret::new(text_of(File::open(path)?)?.trim()),
-                FILE_READ_AGAIN,
+                FILE_POLL_INTERVAL,
             )),
             Endpoint::Web(agent, url) => {
                 let answer = agent
@@ -111,7 +112,7 @@ pub(super) fn own_token(
                     serde_json::from_str(&text_of(answer.into_body().into_reader())?)?;
                 let token = answer["access_token"]
                     .as_str()
-                    .context("its answer has no access_token")?;
+                    .context("its response has no access_token")?;
                 let left_ms = jwt::expires_ms(token)
                     .context("its token has no exp")?
                     .saturating_sub(clock::now_ms());
@@ -130,7 +131,8 @@ enum Endpoint {
 }
 
 impl Endpoint {
-    /// As in Kafka the `ssl.` options of the JAAS module say whom to trust; without them the system does.
+    /// As in Kafka, the `ssl.` options of the JAAS module set the trust store. The default is the
+    /// system's.
     fn new(settings: &OfListener<'_>, name: &str, module: &Module) -> anyhow::Result<Self> {
         let url = settings
             .get(name)
@@ -144,14 +146,14 @@ impl Endpoint {
         let trusted = trusted_or_system(&OfListener::of_client(&options))?;
         let trusted = trusted
             .iter()
-            .map(|it| Certificate::from_der(it).to_owned());
+            .map(|der| Certificate::from_der(der).to_owned());
         let tls = TlsConfig::builder()
             .unversioned_rustls_crypto_provider(Arc::new(aws_lc_rs::default_provider()))
             .root_certs(RootCerts::from(trusted));
         let config = Agent::config_builder()
             .tls_config(tls.build())
             .https_only(!url.starts_with("http:"))
-            .timeout_global(Some(ANSWER_LIMIT));
+            .timeout_global(Some(REQUEST_TIMEOUT));
         Ok(Self::Web(config.build().new_agent(), url.to_owned()))
     }
 }
@@ -170,7 +172,7 @@ fn route(agent: &Agent, url: &str) -> String {
 }
 
 fn text_of(source: impl Read) -> io::Result<String> {
-    io::read_to_string(source.take(ANSWER_BYTES_MAX))
+    io::read_to_string(source.take(RESPONSE_BYTES_MAX))
 }
 
 fn backoff(settings: &OfListener<'_>, prefix: &str) -> Backoff {

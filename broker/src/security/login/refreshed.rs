@@ -1,4 +1,4 @@
-//! A value from outside that a thread of its own keeps fresh, so that no shard ever waits for it. Shell.
+//! An external value that a dedicated thread refreshes, so that no shard ever waits for it. Shell.
 
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
@@ -9,18 +9,18 @@ use anyhow::Context as _;
 use arc_swap::ArcSwap;
 use runtime::clock;
 
-/// Clients can ask for an early refresh, so the source is asked for one no more often than this.
+/// Minimum interval between early refreshes, because clients can trigger them.
 const EARLY_INTERVAL: Duration = Duration::from_secs(60);
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 
-/// The waits after failures: each is twice the one before.
+/// Exponential backoff: each delay is twice the previous one.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Backoff {
     pub(super) first: Duration,
     pub(super) most: Duration,
 }
 
-/// See the module. The thread ends when this is dropped.
+/// A value that is refreshed in the background. The thread ends when this is dropped.
 #[derive(Debug)]
 pub(super) struct Refreshed<T> {
     value: Arc<ArcSwap<T>>,
@@ -28,27 +28,28 @@ pub(super) struct Refreshed<T> {
 }
 
 impl<T: Send + Sync + 'static> Refreshed<T> {
-    /// Waits for the first value. `fetch` gives one, and the time until the next; `name` is for messages.
+    /// Blocks until the first value arrives. `fetch` returns a value and the time until the next
+    /// refresh. `name` is used in messages.
     pub(super) fn start(
         name: String,
         backoff: Backoff,
         fetch: impl Fn() -> anyhow::Result<(T, Duration)> + Send + 'static,
     ) -> anyhow::Result<Self> {
-        let (first, mut pause) = patiently(backoff, &fetch).with_context(|| name.clone())?;
+        let (first, mut pause) = with_retries(backoff, &fetch).with_context(|| name.clone())?;
         let value = Arc::new(ArcSwap::from_pointee(first));
-        let (shared, (early, asked)) = (Arc::clone(&value), mpsc::sync_channel(1));
+        let (shared, (early, requests)) = (Arc::clone(&value), mpsc::sync_channel(1));
         thread::Builder::new()
             .name(String::from("refresh"))
             .spawn(move || {
                 let mut early_from = Duration::ZERO;
-                while wait(&asked, pause.max(PAUSE_MIN), &mut early_from) {
-                    match patiently(backoff, &fetch) {
+                while wait(&requests, pause.max(PAUSE_MIN), &mut early_from) {
+                    match with_retries(backoff, &fetch) {
                         Ok((fresh, next)) => {
                             shared.store(Arc::new(fresh));
                             pause = next;
                         }
                         Err(error) => {
-                            tracing::warn!("{name}: {error:#}; what it gave before stays in use");
+                            tracing::warn!("failed to refresh {name}: {error:#}; the previous value stays in use");
                             pause = backoff.most;
                         }
                     }
@@ -62,15 +63,15 @@ impl<T: Send + Sync + 'static> Refreshed<T> {
     }
 
     pub(super) fn refresh_early(&self) {
-        let _ = self.early.try_send(()); // or somebody has asked already
+        let _ = self.early.try_send(()); // fails if a request is already pending
     }
 }
 
-/// Until the next refresh is due; false when nobody wants one any more.
-fn wait(asked: &Receiver<()>, pause: Duration, early_from: &mut Duration) -> bool {
+/// Waits until the next refresh is due. Returns false if the owner was dropped.
+fn wait(requests: &Receiver<()>, pause: Duration, early_from: &mut Duration) -> bool {
     let (mut due, mut is_early) = (clock::monotonic() + pause, false);
     while let Some(left) = due.checked_sub(clock::monotonic()) {
-        match asked.recv_timeout(left) {
+        match requests.recv_timeout(left) {
             Ok(()) => (due, is_early) = (due.min(*early_from), true),
             Err(RecvTimeoutError::Timeout) => break,
             Err(RecvTimeoutError::Disconnected) => return false,
@@ -82,8 +83,8 @@ fn wait(asked: &Receiver<()>, pause: Duration, early_from: &mut Duration) -> boo
     true
 }
 
-/// Tries until `backoff.most` has passed.
-fn patiently<T>(backoff: Backoff, fetch: impl Fn() -> anyhow::Result<T>) -> anyhow::Result<T> {
+/// Retries until `backoff.most` has passed.
+fn with_retries<T>(backoff: Backoff, fetch: impl Fn() -> anyhow::Result<T>) -> anyhow::Result<T> {
     let (deadline, mut pause) = (
         clock::monotonic() + backoff.most,
         backoff.first.max(PAUSE_MIN),

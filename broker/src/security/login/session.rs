@@ -1,7 +1,8 @@
-//! Which frame may come when on a listener with logins: before the first one, within one, and when a session ends (KIP-368).
-//! Pure.
+//! The SASL state machine of a connection: which frames are allowed before and during
+//! authentication, and after the session expires (KIP-368). Pure.
 //!
-//! Every frame of such a connection passes here first. Until a login is complete only `ApiVersions` is let through.
+//! Every frame on a SASL listener passes through here first. Until authentication completes, only
+//! `ApiVersions` is served.
 
 use std::mem;
 use std::sync::Arc;
@@ -26,29 +27,31 @@ use super::offered::{Check, Logins, Offered};
 use crate::client_metrics::software::names_its_software;
 use crate::security::principal::Principal;
 
-/// A handshake that follows the last renewal sooner begins none.
-const RENEWALS_APART: Duration = Duration::from_secs(1);
+/// A handshake within this time of the last re-authentication does not start another one.
+const REAUTH_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
-/// What is done with a frame.
+/// The action to take for a frame.
 #[derive(Debug)]
 pub(crate) enum Step {
-    /// It is a request like any other.
+    /// Serve it as an ordinary request.
     Serve,
-    /// This is sent, and the login goes on.
+    /// Send this response. Authentication continues.
     Reply(Bytes),
-    /// This is sent, if the mechanism has a last response, and the connection is this user's.
+    /// Authentication succeeded as this principal. Send the mechanism's final response, if it has
+    /// one.
     Welcome(Option<Bytes>, Principal),
-    /// This Kerberos token is verified, which may block; [`Session::ticket_verified`] takes the result.
+    /// Verify this Kerberos token, which may block, and pass the result to
+    /// [`Session::ticket_verified`].
     VerifyTicket(Arc<Acceptor>, Bytes),
 }
 
-/// The end of a connection.
+/// An error that closes the connection.
 #[derive(Debug, thiserror::Error)]
 #[error("{reason}")]
 pub(crate) struct Failure {
     reason: String,
     pub(crate) reply: Option<Bytes>,
-    /// The client hears of it after `connection.failed.authentication.delay.ms`.
+    /// Whether the failure is delayed by `connection.failed.authentication.delay.ms`.
     pub(crate) is_delayed: bool,
 }
 
@@ -63,7 +66,7 @@ impl Failure {
 
     pub(crate) fn delayed(reason: &str, reply: Option<Bytes>) -> Self {
         Self {
-            reason: format!("its login failed: {reason}"),
+            reason: format!("authentication failed: {reason}"),
             reply,
             is_delayed: true,
         }
@@ -75,13 +78,13 @@ enum State {
     New {
         knows_versions: bool,
     },
-    /// `is_raw`: after a handshake of version 0 the messages come without requests around them.
-    LoggingIn {
+    /// `is_raw` is set after a version 0 handshake, when SASL tokens are not wrapped in requests.
+    Authenticating {
         offered: Arc<Offered>,
         exchange: Exchange,
         is_raw: bool,
     },
-    /// `header`: of the request with the ticket, unless it came raw.
+    /// `header` is that of the request with the ticket, or `None` for a raw token.
     VerifyingTicket {
         offered: Arc<Offered>,
         header: Option<RequestHeader>,
@@ -90,11 +93,12 @@ enum State {
     Failed,
 }
 
-/// Of one connection.
+/// The SASL state of one connection.
 #[derive(Debug)]
 pub(crate) struct Session {
     state: State,
-    /// Of the first login; later ones have to agree.
+    /// The mechanism and principal of the first authentication. A re-authentication must match
+    /// them.
     first: Option<(Mechanism, Principal)>,
     ends_at: Option<Duration>,
     renewable_from: Duration,
@@ -116,7 +120,7 @@ impl Session {
         matches!(self.state, State::Open)
     }
 
-    /// Whether a frame is served without further ado, as nearly all are.
+    /// The fast path: whether a frame can be served without a change of state.
     pub(crate) fn passes(&self, frame: &[u8], now: impl FnOnce() -> Duration) -> bool {
         let is_handshake = frame.starts_with(&ApiKey::SaslHandshake.code().to_be_bytes());
         self.is_open() && self.ends_at.is_none_or(|end| !is_handshake && now() < end)
@@ -138,14 +142,14 @@ impl Session {
             read::<SaslHandshakeRequest>(frame),
         ) {
             (
-                State::LoggingIn {
+                State::Authenticating {
                     offered,
                     exchange,
                     is_raw,
                 },
                 _,
             ) => self.authenticate(offered, exchange, is_raw, frame, known),
-            (State::New { .. }, Some(handshake)) => self.shake_hands(logins, &handshake),
+            (State::New { .. }, Some(handshake)) => self.handle_handshake(logins, &handshake),
             (
                 State::New {
                     knows_versions: false,
@@ -165,20 +169,20 @@ impl Session {
                 ))
             }
             (State::Open, Some(handshake)) if known.now >= self.renewable_from => {
-                self.renewable_from = known.now + RENEWALS_APART;
-                self.shake_hands(logins, &handshake)
+                self.renewable_from = known.now + REAUTH_INTERVAL_MIN;
+                self.handle_handshake(logins, &handshake)
             }
             (State::Open, _) if self.ends_at > Some(known.now) => {
                 self.state = State::Open;
                 Ok(Step::Serve)
             }
             (State::Open, _) => Err(Failure::at_once(
-                "its session has ended, and it has not logged in again",
+                "the SASL session expired without re-authentication",
             )),
         }
     }
 
-    fn shake_hands(
+    fn handle_handshake(
         &mut self,
         logins: &Logins,
         (header, request): &(RequestHeader, SaslHandshakeRequest),
@@ -187,7 +191,7 @@ impl Session {
             let mechanisms = logins
                 .offered
                 .iter()
-                .map(|it| it.mechanism.name().to_owned())
+                .map(|offered| offered.mechanism.name().to_owned())
                 .collect();
             framed::<SaslHandshakeRequest>(
                 header,
@@ -204,7 +208,7 @@ impl Session {
                 Some(reply),
             ));
         };
-        self.state = State::LoggingIn {
+        self.state = State::Authenticating {
             offered,
             exchange: Exchange::First,
             is_raw: header.api_version == 0,
@@ -225,15 +229,18 @@ impl Session {
             .as_ref()
             .is_some_and(|(first, _)| *first != offered.mechanism)
         {
-            return Err(Failure::delayed("another mechanism than at first", None));
+            return Err(Failure::delayed(
+                "the mechanism changed during re-authentication",
+                None,
+            ));
         }
         let (header, message) = match read::<SaslAuthenticateRequest>(frame) {
             _ if is_raw => (None, frame.clone()),
             Some((header, request)) => (Some(header), request.auth_bytes),
             None => {
                 return Err(Failure::delayed(
-                    "another request came within it",
-                    out_of_turn(frame),
+                    "unexpected request during SASL authentication",
+                    illegal_state_response(frame),
                 ));
             }
         };
@@ -267,7 +274,7 @@ impl Session {
         self.respond(offered, header.as_ref(), outcome, known)
     }
 
-    /// `header`: of the request, unless the message came raw.
+    /// `header` is that of the request, or `None` for a raw token.
     fn respond(
         &mut self,
         offered: Arc<Offered>,
@@ -288,27 +295,27 @@ impl Session {
             let reply = header.map(|header| framed::<SaslAuthenticateRequest>(header, &response));
             Failure::delayed(&denied.to_string(), reply)
         };
-        let (answer, progress) = outcome.map_err(refused)?;
+        let (token, progress) = outcome.map_err(refused)?;
         match progress {
-            Progress::GoesOn(exchange) => {
-                self.state = State::LoggingIn {
+            Progress::Continue(exchange) => {
+                self.state = State::Authenticating {
                     offered,
                     exchange,
                     is_raw: header.is_none(),
                 };
-                Ok(Step::Reply(reply(header, answer, None)))
+                Ok(Step::Reply(reply(header, token, None)))
             }
-            Progress::Proved(identity) => {
+            Progress::Authenticated(identity) => {
                 let lifetime = self.open(&offered, &identity, known).map_err(refused)?;
                 // a raw GSSAPI exchange ends with the client's message
                 let has_reply = header.is_some() || offered.mechanism != Mechanism::Gssapi;
-                let reply = has_reply.then(|| reply(header, answer, lifetime));
+                let reply = has_reply.then(|| reply(header, token, lifetime));
                 Ok(Step::Welcome(reply, identity.principal))
             }
         }
     }
 
-    /// Begins a session; how long it lasts, if it ends.
+    /// Opens the session and returns its lifetime, if that is limited.
     fn open(
         &mut self,
         offered: &Offered,
@@ -345,21 +352,19 @@ fn read<R: Request>(frame: &Bytes) -> Option<(RequestHeader, R)> {
     let mut reader = Reader::new(frame.clone());
     let header = RequestHeader::decode(&mut reader)
         .ok()
-        .filter(|it| it.api_key == R::KEY.code())?;
+        .filter(|header| header.api_key == R::KEY.code())?;
     let request = R::decode(&mut reader, header.api_version).ok()?;
     Some((header, request))
 }
 
-/// A mechanism's answer, in the form that its question came in.
-fn reply(header: Option<&RequestHeader>, answer: Vec<u8>, lifetime: Option<Duration>) -> Bytes {
+/// Frames a mechanism's response, as a raw token if the client sent one.
+fn reply(header: Option<&RequestHeader>, token: Vec<u8>, lifetime: Option<Duration>) -> Bytes {
     let Some(header) = header else {
-        let length = i32::try_from(answer.len())
-            .unwrap_or(i32::MAX)
-            .to_be_bytes();
-        return [&length, answer.as_slice()].concat().into();
+        let length = i32::try_from(token.len()).unwrap_or(i32::MAX).to_be_bytes();
+        return [&length, token.as_slice()].concat().into();
     };
     let response = SaslAuthenticateResponse {
-        auth_bytes: answer.into(),
+        auth_bytes: token.into(),
         session_lifetime_ms: i64::try_from(lifetime.unwrap_or_default().as_millis())
             .unwrap_or(i64::MAX),
         ..Default::default()
@@ -367,8 +372,9 @@ fn reply(header: Option<&RequestHeader>, answer: Vec<u8>, lifetime: Option<Durat
     framed::<SaslAuthenticateRequest>(header, &response)
 }
 
-/// Other APIs than these are not even decoded for who is not logged in.
-fn out_of_turn(frame: &Bytes) -> Option<Bytes> {
+/// Builds the `ILLEGAL_SASL_STATE` response. Other APIs than these two are not even decoded for an
+/// unauthenticated client.
+fn illegal_state_response(frame: &Bytes) -> Option<Bytes> {
     let error_code = ErrorCode::IllegalSaslState.code();
     if let Some((header, _)) = read::<SaslHandshakeRequest>(frame) {
         return Some(framed::<SaslHandshakeRequest>(

@@ -144,7 +144,7 @@ fn a_token_needs_the_providers_signature_and_the_right_claims() {
     let claims = json!({"sub": "olga", "aud": ["x", "kafka"], "iss": "i", "iat": 900, "exp": 980});
     let text = |alg: &str, claims: &Value| {
         [&json!({"alg": alg, "kid": "k"}), claims]
-            .map(|it| BASE64.encode(it.to_string()))
+            .map(|part| BASE64.encode(part.to_string()))
             .join(".")
     };
     let sign = |text: String| {

@@ -58,7 +58,8 @@ fn signed_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<C
     ))
 }
 
-/// Kafka's default, with which anybody may be anybody: only for who has asked for it by an option.
+/// Kafka's default accepts unsigned tokens, so a client can claim any principal. It is enabled only
+/// if an option explicitly asks for it.
 fn unsigned_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Check> {
     ensure!(
         module.options_after("unsecured").next().is_some()

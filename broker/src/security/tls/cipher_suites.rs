@@ -11,7 +11,7 @@ pub(crate) fn chosen<'a>(
     for name in names {
         match DEFAULT_CIPHER_SUITES
             .iter()
-            .find(|it| name_of(**it) == name)
+            .find(|suite| name_of(**suite) == name)
         {
             Some(suite) => suites.push(*suite),
             None => unknown.push(name),

@@ -1,5 +1,5 @@
-//! TLS where this process connects to another: its certificate is that of the key store, and the other's is judged as Java
-//! does. Shell: it reads files, by `materials`.
+//! TLS for outbound connections. The client certificate comes from the key store, and the server's
+//! is validated as in Java. Shell: it reads files through `materials`.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use super::warnings::Warnings;
 use crate::config::of_listener::OfListener;
 
 /// # Errors
-/// Names the setting that is of no use.
+/// The error names the invalid setting.
 pub(crate) fn client_config(settings: &OfListener<'_>) -> anyhow::Result<ClientConfig> {
     config(settings, false)
 }
@@ -52,7 +52,7 @@ fn config(settings: &OfListener<'_>, is_console: bool) -> anyhow::Result<ClientC
         Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))),
         None => builder.with_no_client_auth(),
     };
-    config.enable_secret_extraction = true; // for the records, which are ours
+    config.enable_secret_extraction = true; // Millrace has its own TLS record layer
     config.resumption = Resumption::disabled();
     Ok(config)
 }

@@ -1,4 +1,4 @@
-//! The little DER that has to be written. Pure.
+//! A minimal DER encoder. Pure.
 
 pub(crate) const SEQUENCE: u8 = 0x30;
 pub(crate) const BIT_STRING: u8 = 0x03;
@@ -6,7 +6,7 @@ pub(crate) const OCTET_STRING: u8 = 0x04;
 /// `[0] EXPLICIT`.
 pub(crate) const CONTEXT_0: u8 = 0xa0;
 
-/// An element with this tag around these, one behind the other.
+/// Encodes an element with this tag and the concatenated contents.
 pub(crate) fn element(tag: u8, contents: &[&[u8]]) -> Vec<u8> {
     const LONG_FORM: usize = 0x80;
     let bytes: usize = contents.iter().map(|content| content.len()).sum();

@@ -15,7 +15,7 @@ use super::server::client_auth;
 use super::stores::{self, Format, KeyEntry, Store, StoreError};
 use crate::config::of_listener::OfListener;
 
-/// A longer file is no store.
+/// A larger file is rejected as not being a store.
 const FILE_BYTES_MAX: u64 = 10 << 20;
 const FORMATS: [&str; 4] = ["JKS", "JCEKS", "PKCS12", "PEM"];
 
@@ -37,10 +37,10 @@ const TRUST_STORE: StoreSettings = StoreSettings {
     format: "ssl.truststore.type",
 };
 
-/// What a listener has of its own, and whom it trusts.
+/// A listener's own keys and its trusted certificates.
 #[derive(Debug)]
 pub(crate) struct Materials {
-    /// The first key that fits is shown.
+    /// The first key that the peer supports is presented.
     pub(crate) own: Vec<Arc<CertifiedKey>>,
     pub(crate) trusted: Vec<CertificateDer<'static>>,
 }
@@ -126,7 +126,8 @@ fn own_keys(settings: &OfListener<'_>) -> anyhow::Result<Vec<KeyEntry>> {
     }
 }
 
-/// Whom this process trusts as a client: without a trust store the authorities of the system.
+/// Returns the certificates that this process trusts as a client: the trust store, or else the
+/// system's CAs.
 pub(crate) fn trusted_or_system(
     settings: &OfListener<'_>,
 ) -> anyhow::Result<Vec<CertificateDer<'static>>> {
@@ -262,7 +263,7 @@ fn certified(entry: KeyEntry, provider: &CryptoProvider) -> anyhow::Result<Certi
     ensure!(!chain.is_empty(), "has no certificate for its key");
     let key = provider.key_provider.load_private_key(key).map_err(|_| {
         let usable = "RSA from 2048 bits on, ECDSA on P-256, P-384 and P-521, and Ed25519";
-        anyhow!("its private key is of no use: {usable} are")
+        anyhow!("its private key is not supported; supported are {usable}")
     })?;
     if let Some(public) = key.public_key() {
         let is_own = |certificate: &CertificateDer<'static>| {

@@ -1,4 +1,4 @@
-//! TLS as a listener's settings ask for it. Pure and shell; each file says which.
+//! TLS, as configured per listener. Pure and shell; each file says which.
 
 mod cipher_suites;
 pub(crate) mod client;

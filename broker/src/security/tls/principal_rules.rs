@@ -1,4 +1,5 @@
-//! `ssl.principal.mapping.rules`: how the name in a certificate becomes a user's name. Pure.
+//! `ssl.principal.mapping.rules`: maps the distinguished name of a certificate to a principal name.
+//! Pure.
 
 use regex::Regex;
 
@@ -20,11 +21,11 @@ enum Rule {
 }
 
 impl PrincipalRules {
-    /// `DEFAULT` and `RULE:pattern/replacement/`, with `L` or `U` behind, separated by commas. A slash or backslash in a
-    /// pattern has a backslash before it.
+    /// Parses a comma-separated list of `DEFAULT` and `RULE:pattern/replacement/`, optionally
+    /// followed by `L` or `U`. A slash or backslash in a pattern is escaped with a backslash.
     ///
     /// # Errors
-    /// What is wrong with the text.
+    /// Fails if a rule is malformed.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let mut rules = Vec::new();
         let mut rest = text.trim();
@@ -38,7 +39,7 @@ impl PrincipalRules {
             rest = match behind.strip_prefix(',') {
                 Some(next) => next.trim_start(),
                 None if behind.is_empty() => behind,
-                None => return Err(format!("{behind:?} is no rule")),
+                None => return Err(format!("{behind:?} is not a rule")),
             };
         }
         if rules.is_empty() {
@@ -47,7 +48,7 @@ impl PrincipalRules {
         Ok(Self(rules))
     }
 
-    /// The name that the first fitting rule makes of this one; `None` when no rule fits.
+    /// Applies the first matching rule. Returns `None` if no rule matches.
     pub(crate) fn apply(&self, name: &str) -> Option<String> {
         self.0.iter().find_map(|rule| match rule {
             Rule::Default => Some(name.to_owned()),
@@ -64,7 +65,7 @@ impl PrincipalRules {
     }
 }
 
-/// One rule, and what stands behind it.
+/// Parses one `RULE:` and returns it with the remaining text.
 fn replacing(text: &str) -> Result<(Rule, &str), String> {
     let wrong = || format!("{text:?} is neither DEFAULT nor RULE:pattern/replacement/ with L or U");
     let rest = text.strip_prefix("RULE:").ok_or_else(wrong)?;
@@ -80,7 +81,7 @@ fn replacing(text: &str) -> Result<(Rule, &str), String> {
     Ok((rule, rest))
 }
 
-/// What stands before the next slash that has no backslash, and what stands behind it.
+/// Splits the text at the next unescaped slash.
 fn upto_slash(text: &str) -> Option<(&str, &str)> {
     let mut is_escaped = false;
     let end = text.bytes().position(|byte| {

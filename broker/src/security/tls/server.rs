@@ -1,4 +1,4 @@
-//! A listener's TLS, ready for handshakes. Shell: it reads files, by `materials`.
+//! The server-side TLS configuration of a listener. Shell: it reads files through `materials`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,28 +22,32 @@ use super::warnings::Warnings;
 use crate::config::of_listener::OfListener;
 use crate::security::principal::Principal;
 
-/// See the module.
+/// A listener's loaded TLS configuration and principal mapping rules.
 #[derive(Debug)]
 pub(crate) struct TlsServer {
     pub(crate) config: Arc<ServerConfig>,
     pub(crate) https: console::Https,
     principals: PrincipalRules,
-    /// Of the certificate that is shown first.
+    /// The subject of the first certificate.
     subject: String,
     alternative_names: BTreeSet<String>,
 }
 
 impl TlsServer {
-    /// `has_logins`: on such a listener a certificate is asked for only if the listener's own setting says so, as in Kafka.
+    /// As in Kafka, a SASL listener requests a client certificate only if `ssl.client.auth` is set
+    /// with the listener's prefix.
     ///
     /// # Errors
-    /// Names the setting that is of no use.
+    /// The error names the invalid setting.
     pub(crate) fn load(settings: &OfListener<'_>, has_logins: bool) -> anyhow::Result<Self> {
         let provider = Arc::new(provider(settings)?);
         let materials = Materials::load(settings, &provider)?;
         let is_served = !materials.own.is_empty();
         ensure!(is_served, "a listener with TLS needs ssl.keystore.location");
-        let shown = materials.own[0].cert.first().map(|it| it.to_vec());
+        let shown = materials.own[0]
+            .cert
+            .first()
+            .map(|certificate| certificate.to_vec());
         let shown = shown.unwrap_or_default();
         let versions = versions(settings)?;
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
@@ -52,7 +56,8 @@ impl TlsServer {
                 let suites = settings.name_of("ssl.cipher.suites");
                 anyhow!("{suites}: has no suite for the versions in ssl.enabled.protocols")
             })?;
-        let asks = |it: &bool| materials.asks_for_certificates(*it, settings.listener());
+        let asks =
+            |required: &bool| materials.asks_for_certificates(*required, settings.listener());
         let client_auth = client_auth(settings, has_logins).filter(asks);
         let verifier: Arc<dyn ClientCertVerifier> = match client_auth {
             None => {
@@ -75,9 +80,10 @@ impl TlsServer {
         };
         let builder = builder.with_client_cert_verifier(Arc::clone(&verifier));
         let mut config = builder.with_cert_resolver(Arc::new(OwnKeys(materials.own)));
-        config.ignore_client_order = true; // as Java: the broker's order counts
-        config.enable_secret_extraction = true; // for the records, which are ours
-        // a new one with each trust store: nobody resumes a session whose certificate would be refused now
+        config.ignore_client_order = true; // as in Java, the server's cipher order wins
+        config.enable_secret_extraction = true; // Millrace has its own TLS record layer
+        // Each load gets new ticket keys, so that a client cannot resume a session whose
+        // certificate the new trust store would reject.
         config.ticketer = aws_lc_rs::Ticketer::new()?;
         let rules = "ssl.principal.mapping.rules";
         let principals = PrincipalRules::parse(settings.text(rules));
@@ -91,7 +97,8 @@ impl TlsServer {
         })
     }
 
-    /// Whether this may take the place of `before` while the broker runs: clients and other brokers know its names.
+    /// Checks that this configuration may replace `before` at run time. Clients and other brokers
+    /// depend on the certificate's names.
     ///
     /// # Errors
     /// Names what would change, and the setting that allows it.
@@ -115,7 +122,8 @@ impl TlsServer {
         Ok(())
     }
 
-    /// Who has shown these certificates, or none; `None` when no rule fits the name.
+    /// Returns the principal of a client with these certificates, which is anonymous without any.
+    /// Returns `None` if no mapping rule matches.
     pub(crate) fn user_of(&self, shown: Option<&[CertificateDer<'_>]>) -> Option<Principal> {
         let Some([certificate, ..]) = shown else {
             return Some(Principal::anonymous());
@@ -132,10 +140,10 @@ pub(super) fn provider(settings: &OfListener<'_>) -> anyhow::Result<CryptoProvid
     let (name, unknown) = (settings.name_of(name), unknown.join(", "));
     ensure!(
         !cipher_suites.is_empty(),
-        "{name}: none is offered here: {unknown}"
+        "{name}: none of the cipher suites is supported: {unknown}"
     );
     if !unknown.is_empty() {
-        tracing::warn!("{name}: not offered here: {unknown}");
+        tracing::warn!("{name}: ignored unsupported cipher suites: {unknown}");
     }
     Ok(CryptoProvider {
         cipher_suites,
@@ -143,7 +151,7 @@ pub(super) fn provider(settings: &OfListener<'_>) -> anyhow::Result<CryptoProvid
     })
 }
 
-/// Java itself has switched older versions off.
+/// Returns the enabled TLS versions. Those before 1.2 are disabled, as they are in Java.
 pub(super) fn versions(
     settings: &OfListener<'_>,
 ) -> anyhow::Result<Vec<&'static SupportedProtocolVersion>> {
@@ -171,7 +179,7 @@ pub(crate) fn client_auth(settings: &OfListener<'_>, has_logins: bool) -> Option
     }
 }
 
-/// Malformed certificates are left out; the others count.
+/// Builds the trust store, skipping malformed certificates.
 ///
 /// # Errors
 /// All of them are malformed.
@@ -206,7 +214,7 @@ fn warn_about_malformed(errors: &[rustls::Error], settings: &OfListener<'_>) {
     }
 }
 
-/// A listener may have keys of several kinds: the first one that the client can check is shown.
+/// A listener may have keys of several types. The first that the client supports is presented.
 #[derive(Debug)]
 struct OwnKeys(Vec<Arc<CertifiedKey>>);
 

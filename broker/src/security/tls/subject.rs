@@ -1,5 +1,5 @@
-//! The name of a certificate's subject as Java writes it: users name it so in `super.users` and in access control
-//! lists. RFC 2253 with Java's own habits. Pure.
+//! Formats a certificate's subject as Java does (RFC 2253 with Java's deviations), because
+//! `super.users` and ACLs use that form. Pure.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use x509_parser::prelude::{AttributeTypeAndValue, FromDer as _, X509Certificate}
 
 use super::der::element;
 
-/// The attributes that have a word; all others are written by number, with their value in hexadecimal.
+/// The attributes that have a keyword. All others are written by OID, with a hexadecimal value.
 pub(super) const KEYWORDS: [(&str, &str); 9] = [
     ("2.5.4.3", "CN"),
     ("2.5.4.6", "C"),
@@ -21,7 +21,7 @@ pub(super) const KEYWORDS: [(&str, &str); 9] = [
     ("0.9.2342.19200300.100.1.1", "UID"),
 ];
 
-/// The subject's name, or `None` when this is no certificate.
+/// Returns the subject's distinguished name, or `None` if the certificate cannot be parsed.
 pub(crate) fn subject_name(certificate: &[u8]) -> Option<String> {
     let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
     let parts = certificate.subject().iter().map(|part| {
@@ -33,7 +33,7 @@ pub(crate) fn subject_name(certificate: &[u8]) -> Option<String> {
     Some(parts.join(","))
 }
 
-/// The names for which a certificate stands beside its subject, such as hosts.
+/// Returns the subject alternative names (SANs), such as host names.
 pub(crate) fn alternative_names(certificate: &[u8]) -> BTreeSet<String> {
     let parsed = X509Certificate::from_der(certificate).ok();
     let names = parsed.as_ref().and_then(|(_, certificate)| {
@@ -56,7 +56,7 @@ fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
     }
 }
 
-/// The text of a value that is one.
+/// Returns the text of a value that has a string type.
 pub(super) fn text_of(value: &Any<'_>) -> Option<String> {
     let bytes = value.data;
     match value.tag() {
@@ -70,11 +70,13 @@ pub(super) fn text_of(value: &Any<'_>) -> Option<String> {
             Some(String::from_utf16_lossy(&units))
         }
         Tag::UniversalString => {
-            let units = bytes.chunks_exact(4).map(|it| [it[0], it[1], it[2], it[3]]);
+            let units = bytes
+                .chunks_exact(4)
+                .map(|unit| [unit[0], unit[1], unit[2], unit[3]]);
             let character = |unit| char::from_u32(u32::from_be_bytes(unit));
             Some(
                 units
-                    .map(|it| character(it).unwrap_or('\u{fffd}'))
+                    .map(|unit| character(unit).unwrap_or('\u{fffd}'))
                     .collect(),
             )
         }
@@ -82,7 +84,7 @@ pub(super) fn text_of(value: &Any<'_>) -> Option<String> {
     }
 }
 
-/// With a backslash before what has a meaning, and before blanks at either end.
+/// Escapes special characters, and leading and trailing blanks, with a backslash.
 fn escaped(text: &str) -> String {
     let mut escaped = String::new();
     let blank = [' ', '\r'];

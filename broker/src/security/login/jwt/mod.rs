@@ -17,19 +17,19 @@ const NOT_JSON: &str = "the token's header or payload is not valid JSON, or repe
 const EXPIRED: &str = "the token has expired";
 const NOT_YET_VALID: &str = "the token is not valid yet";
 const NO_SUBJECT: &str = "the token has no subject";
-/// A header is read before anything of the token is known to be true.
+/// The header is parsed before the token has been verified.
 const HEADER_BYTES_MAX: usize = 16 << 10;
 /// Kafka counts the lifetime of a session in nanoseconds. An `exp` that was written in milliseconds exceeds this.
 const LIFETIME_MS_MAX: i64 = i64::MAX / 1_000_000;
 
-/// What the claims of a token have to say.
+/// The requirements on the claims of a token.
 #[derive(Debug)]
 pub(super) struct Expected {
     pub(super) subject_claim: String,
     pub(super) scope_claim: String,
     /// An unsigned token has all of these.
     pub(super) scopes: Vec<String>,
-    /// A signed token has one of these; where there is none, it has none.
+    /// A signed token must have one of these audiences, or none if the list is empty.
     pub(super) audiences: Vec<String>,
     pub(super) issuer: Option<String>,
     pub(super) skew_ms: i64,
@@ -96,7 +96,8 @@ impl Expected {
     fn check_origin(&self, claims: &Value) -> Result<(), &'static str> {
         let is_for_us = match self.audiences.as_slice() {
             [] => claims["aud"].is_null(),
-            ours => texts(&claims["aud"]).any(|audience| ours.iter().any(|it| it == audience)),
+            ours => texts(&claims["aud"])
+                .any(|audience| ours.iter().any(|expected| expected == audience)),
         };
         if !is_for_us {
             return Err("the token's aud is not in sasl.oauthbearer.expected.audience");
@@ -186,7 +187,7 @@ fn check_scopes(claim: &Value) -> Result<(), &'static str> {
     match are_texts
         && texts(claim)
             .map(trimmed)
-            .all(|it| !it.is_empty() && seen.insert(it))
+            .all(|text| !text.is_empty() && seen.insert(text))
     {
         true => Ok(()),
         false => Err("the token has an empty, repeated or malformed scope"),
@@ -203,7 +204,7 @@ fn trimmed(text: &str) -> &str {
     text.trim_matches(|c: char| c <= ' ')
 }
 
-/// When a token says that it expires; nothing is checked.
+/// Returns the expiry time that a token claims, without validating the token.
 pub(super) fn expires_ms(token: &str) -> Option<i64> {
     time_ms(&json(token.split('.').nth(1)?)?["exp"])
 }
@@ -234,7 +235,7 @@ fn whole_seconds_ms(claim: &Value) -> Result<Option<i64>, &'static str> {
     Ok(Some(time_ms - time_ms % 1000))
 }
 
-/// Of a claim that is one text, or a list of them.
+/// Returns the strings of a claim that is a string or a list of strings.
 fn texts(claim: &Value) -> impl Iterator<Item = &str> {
     claim
         .as_array()

@@ -57,10 +57,13 @@ fn has_valid_identifiers(extension: &ParsedExtension<'_>) -> bool {
     if let ParsedExtension::ExtendedKeyUsage(usage) = extension {
         usage.other.iter().all(is_identifier)
     } else if let ParsedExtension::CertificatePolicies(policies) = extension {
-        policies.iter().all(|it| is_identifier(&it.policy_id))
+        policies
+            .iter()
+            .all(|policy| is_identifier(&policy.policy_id))
     } else if let ParsedExtension::PolicyMappings(mappings) = extension {
-        mappings.mappings.iter().all(|it| {
-            is_identifier(&it.issuer_domain_policy) && is_identifier(&it.subject_domain_policy)
+        mappings.mappings.iter().all(|mapping| {
+            is_identifier(&mapping.issuer_domain_policy)
+                && is_identifier(&mapping.subject_domain_policy)
         })
     } else {
         true

@@ -61,7 +61,7 @@ pub(super) fn trusted(
     })
 }
 
-/// A store opens without a password; then nobody knows whether it was changed.
+/// A store also opens without a password, but then its integrity is not checked.
 fn entries<'a>(bytes: &'a [u8], password: Option<&str>) -> Result<Vec<Entry<'a>>, StoreError> {
     let mut reader = Reader(bytes.get(MAGIC.len()..).ok_or(TORN)?);
     let version = reader.u32()?;

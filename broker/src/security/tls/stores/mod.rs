@@ -1,7 +1,9 @@
-//! Key stores and trust stores as people have them. Pure; the bytes are a parameter.
+//! Parses key stores and trust stores in the formats in common use. Pure; the bytes are a
+//! parameter.
 //!
-//! The format is read from the content: `keytool` writes PKCS12 since Java 9 while the setting's default is still JKS, and
-//! Java opens either as the other, so nobody notices that his file's type is wrong.
+//! The format is detected from the content. `keytool` has written PKCS12 since Java 9 while the
+//! setting still defaults to JKS, and Java opens either as the other, so a wrong store type often
+//! goes unnoticed.
 
 mod jceks;
 mod jks;
@@ -26,7 +28,7 @@ pub(crate) struct Store<Entry> {
 pub(crate) type KeyStore = Store<KeyEntry>;
 pub(crate) type TrustedCertificates = Store<CertificateDer<'static>>;
 
-/// A private key with its certificate first, then those that vouch for it.
+/// A private key with its certificate chain, leaf first.
 #[derive(Debug)]
 pub(crate) struct KeyEntry {
     pub(crate) key: PrivateKeyDer<'static>,

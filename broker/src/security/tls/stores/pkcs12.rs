@@ -192,7 +192,8 @@ fn entry(key: &PrivateKeyBag, all: &[CertificateBag]) -> KeyEntry {
             Names::of(certificate.cert.as_der()).filter(|names| names.issuer != names.subject);
         next = names.and_then(|names| {
             let is_issuer = |bag: &&CertificateBag| {
-                Names::of(bag.cert.as_der()).is_some_and(|it| it.subject == names.issuer)
+                Names::of(bag.cert.as_der())
+                    .is_some_and(|candidate| candidate.subject == names.issuer)
             };
             all.iter().find(is_issuer)
         });
