@@ -105,8 +105,8 @@ pub(crate) fn text(settings: &Settings, started: &Started) -> String {
     started
         .file_system
         .iter()
-        .for_each(|it| line("file system", it));
-    started.http.iter().for_each(|it| line("console", it));
+        .for_each(|warning| line("file system", warning));
+    started.http.iter().for_each(|url| line("console", url));
     for port in exposure::ports(settings, started.http.as_deref()) {
         line("port", &port);
     }

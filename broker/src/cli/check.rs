@@ -72,7 +72,7 @@ struct KernelSetting {
 
 pub(super) fn check(arguments: &CheckArguments) -> anyhow::Result<u8> {
     let data = &arguments.data;
-    ensure!(data.is_dir(), "{} is no directory", data.display());
+    ensure!(data.is_dir(), "{} is not a directory", data.display());
     let mut all = machine_checks(data)?;
     for (name, resource, wanted) in [
         (
@@ -91,28 +91,30 @@ pub(super) fn check(arguments: &CheckArguments) -> anyhow::Result<u8> {
             name.into(),
             allowed
                 .hard
-                .map_or_else(|| "unlimited".into(), |it| it.to_string()),
+                .map_or_else(|| "unlimited".into(), |limit| limit.to_string()),
             allowed.shortage(wanted),
         ));
     }
-    for it in kernel_settings(data) {
+    for setting in kernel_settings(data) {
         all.push((
-            it.file
+            setting
+                .file
                 .file_name()
                 .unwrap_or_default()
                 .display()
                 .to_string(),
-            it.found,
-            it.better
-                .map(|value| format!("`millrace tune` sets {value}: {}", it.why)),
+            setting.found,
+            setting
+                .better
+                .map(|value| format!("`millrace tune` sets {value}: {}", setting.why)),
         ));
     }
     Table::new(
         &["check", "found", "advice"],
-        all.iter().map(|it| json!(it)),
+        all.iter().map(|row| json!(row)),
     )
     .print(arguments.json)?;
-    Ok(if all.iter().any(|it| it.2.is_some()) {
+    Ok(if all.iter().any(|row| row.2.is_some()) {
         HAS_ADVICE
     } else {
         0
@@ -158,9 +160,9 @@ fn kernel_settings(data: &Path) -> Vec<KernelSetting> {
         }
     };
     for (name, good, value, why) in SYSCTLS {
-        inspect(Path::new("/proc/sys").join(name), why, &|it| {
-            it.parse()
-                .is_ok_and(|it| !good.contains(&it))
+        inspect(Path::new("/proc/sys").join(name), why, &|text| {
+            text.parse()
+                .is_ok_and(|number| !good.contains(&number))
                 .then(|| value.to_string())
         });
     }
@@ -168,18 +170,18 @@ fn kernel_settings(data: &Path) -> Vec<KernelSetting> {
         inspect(
             format!("/sys/devices/system/cpu/cpu{core}/cpufreq/scaling_governor").into(),
             "a core that slows down answers late",
-            &|it| (it != "performance").then(|| "performance".into()),
+            &|governor| (governor != "performance").then(|| "performance".into()),
         );
     }
     let clocks = Path::new("/sys/devices/system/clocksource/clocksource0");
     let has_tsc = fs::read_to_string(clocks.join("available_clocksource"))
-        .is_ok_and(|it| it.split_whitespace().any(|it| it == "tsc"));
+        .is_ok_and(|sources| sources.split_whitespace().any(|source| source == "tsc"));
     inspect(
         clocks.join("current_clocksource"),
         "this one costs a system call for each look",
-        &|it| (has_tsc && ["hpet", "acpi_pm", "xen"].contains(&it)).then(|| "tsc".into()),
+        &|source| (has_tsc && ["hpet", "acpi_pm", "xen"].contains(&source)).then(|| "tsc".into()),
     );
-    let device = fs::metadata(data).map_or(0, |it| it.dev());
+    let device = fs::metadata(data).map_or(0, |metadata| metadata.dev());
     // A disk partition uses the queue of its parent device.
     for queue in ["queue", "../queue"] {
         let queue = PathBuf::from(format!(
@@ -188,11 +190,14 @@ fn kernel_settings(data: &Path) -> Vec<KernelSetting> {
             libc::minor(device)
         ));
         let is_solid =
-            fs::read_to_string(queue.join("rotational")).is_ok_and(|it| it.trim() == "0");
+            fs::read_to_string(queue.join("rotational")).is_ok_and(|text| text.trim() == "0");
         inspect(
             queue.join("scheduler"),
             "sorting writes only delays them on an SSD",
-            &|it| (is_solid && it.contains('[') && !it.contains("[none]")).then(|| "none".into()),
+            &|schedulers| {
+                (is_solid && schedulers.contains('[') && !schedulers.contains("[none]"))
+                    .then(|| "none".into())
+            },
         );
     }
     all

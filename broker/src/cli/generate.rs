@@ -49,11 +49,11 @@ pub(super) fn run(command: GenerateCommand) -> anyhow::Result<u8> {
             let binary = binary.map_or_else(std::env::current_exe, Ok)?;
             for name in SCRIPTS
                 .iter()
-                .map(|it| it.0)
-                .chain(OWN_SCRIPTS.map(|it| it.0))
+                .map(|script| script.0)
+                .chain(OWN_SCRIPTS.map(|script| script.0))
             {
                 let link = directory.join(format!("{name}.sh"));
-                if !fs::read_link(&link).is_ok_and(|it| it == binary) {
+                if !fs::read_link(&link).is_ok_and(|target| target == binary) {
                     std::os::unix::fs::symlink(&binary, &link)
                         .with_context(|| link.display().to_string())?;
                 }

@@ -44,7 +44,7 @@ const PROPERTY_READER: PropertyReader = PropertyReader {
     file: |path| {
         Ok(properties::parse(&read_file(path)?)
             .into_iter()
-            .map(|it| (it.name, it.value))
+            .map(|property| (property.name, property.value))
             .collect())
     },
     complete: |all| crate::config::of_tool::complete(all, &process_environment()),
@@ -60,11 +60,14 @@ const PROPERTY_READER: PropertyReader = PropertyReader {
 pub(crate) fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
     let mut line: Vec<_> = env::args_os().collect();
     let program = PathBuf::from(line.first().cloned().unwrap_or_default());
-    let is_called = |name: &str| program.file_stem().is_some_and(|it| it == name);
-    if let Some((name, run)) = SCRIPTS.iter().find(|it| is_called(it.0)) {
+    let is_called = |name: &str| program.file_stem().is_some_and(|stem| stem == name);
+    if let Some((name, run)) = SCRIPTS.iter().find(|script| is_called(script.0)) {
         return run(name, &line, PROPERTY_READER);
     }
-    if let Some((_, command)) = generate::OWN_SCRIPTS.iter().find(|it| is_called(it.0)) {
+    if let Some((_, command)) = generate::OWN_SCRIPTS
+        .iter()
+        .find(|script| is_called(script.0))
+    {
         line.insert(1, command.into());
     }
     let line = match CommandLine::try_parse_from(line) {

@@ -25,7 +25,7 @@ impl Family {
     pub(super) fn add(&mut self, labels: Labels<'_>, value: f64) {
         let mut key = label_text(labels.iter().copied());
         if self.values.len() >= self.series_max && !self.values.contains_key(&key) {
-            key = label_text(labels.iter().map(|it| (it.0, OTHERS)));
+            key = label_text(labels.iter().map(|label| (label.0, OTHERS)));
         }
         *self.values.entry(key).or_default() += value;
     }
@@ -83,7 +83,7 @@ impl Exposition {
     }
 
     pub(super) fn one(&mut self, names: &str, help: &str, value: f64) {
-        self.many(names, help, |it| it.add(&[], value));
+        self.many(names, help, |family| family.add(&[], value));
     }
 
     // Writing to a String cannot fail.
@@ -106,10 +106,10 @@ mod tests {
             text: String::new(),
             series_max: 1,
         };
-        out.many("m", "Help.", |it| {
+        out.many("m", "Help.", |family| {
             ["a\"\n\\", "b", "c", "a\"\n\\"]
                 .iter()
-                .for_each(|name| it.add(&[("g", name)], 1.0))
+                .for_each(|name| family.add(&[("g", name)], 1.0))
         });
         assert_eq!(
             out.text.lines().skip(2).collect::<Vec<_>>(),

@@ -54,7 +54,9 @@ pub(super) struct Listed {
 pub(super) fn counted(shard: &Shard) -> Counted {
     let mut meters = shard.meters.borrow_mut();
     if meters.clients.len() >= CLIENTS_MAX {
-        meters.clients.retain(|_, it| Rc::strong_count(it) > 1);
+        meters
+            .clients
+            .retain(|_, usage| Rc::strong_count(usage) > 1);
     }
     Counted {
         busy: thread_time(),
@@ -64,7 +66,7 @@ pub(super) fn counted(shard: &Shard) -> Counted {
         clients: meters
             .clients
             .iter()
-            .map(|(who, it)| (who.clone(), *it.0.borrow()))
+            .map(|(client, usage)| (client.clone(), *usage.0.borrow()))
             .collect(),
         replica_fetches: meters.replica_fetches,
     }
@@ -89,10 +91,14 @@ pub(super) async fn listed(shard: Rc<Shard>) -> Listed {
             let (name, version) = &*connection.client_software.borrow();
             *listed
                 .software
-                .entry(
-                    [name, version]
-                        .map(|it| if it.is_empty() { "unknown" } else { short(it) }.to_owned()),
-                )
+                .entry([name, version].map(|text| {
+                    if text.is_empty() {
+                        "unknown"
+                    } else {
+                        short(text)
+                    }
+                    .to_owned()
+                }))
                 .or_default() += 1;
         }
     }
@@ -100,17 +106,23 @@ pub(super) async fn listed(shard: Rc<Shard>) -> Listed {
     let is_elsewhere = |id: &PartitionId| {
         image
             .topic_by_id(id.0)
-            .and_then(|it| it.partition(id.1))
-            .is_some_and(|it| it.leader != shard.settings.node_id)
+            .and_then(|topic| topic.partition(id.1))
+            .is_some_and(|partition| partition.leader != shard.settings.node_id)
     };
     let mut share_groups = Vec::new();
     for coordinator in shard.groups.coordinators.all_active() {
         let mut last = None;
         while let Some(mut group) =
-            coordinator.look(|it: &Groups| it.summary_after(last.as_deref(), room))
+            coordinator.look(|groups: &Groups| groups.summary_after(last.as_deref(), room))
         {
             room -= group.offsets.len();
-            elsewhere.extend(group.offsets.iter().map(|it| it.0).filter(is_elsewhere));
+            elsewhere.extend(
+                group
+                    .offsets
+                    .iter()
+                    .map(|offset| offset.0)
+                    .filter(is_elsewhere),
+            );
             pieces.spend(2 + group.offsets.len()).await;
             let id = mem::take(&mut group.listed.group_id);
             group.listed.group_id = short(&id).to_owned();
@@ -140,7 +152,7 @@ fn snapshot_counters(shard: &Shard) -> Listed {
             && shard
                 .partitions
                 .get(*id)
-                .is_some_and(|it| !it.is_led_here())
+                .is_some_and(|partition| !partition.is_led_here())
     });
     Listed {
         topics: meters.topics.clone(),
@@ -154,7 +166,7 @@ fn snapshot_counters(shard: &Shard) -> Listed {
             .coordinators
             .all_active()
             .iter()
-            .map(|it| it.look(|it| it.id_count()))
+            .map(|coordinator| coordinator.look(|state| state.id_count()))
             .sum(),
         fetch_sessions: shard.fetches.sessions.borrow().counts(),
         queued: tasks::queued(),

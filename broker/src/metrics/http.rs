@@ -39,7 +39,7 @@ pub(crate) fn bind(settings: &Settings) -> anyhow::Result<Option<TcpListener>> {
     let socket = TcpListener::bind((host.as_str(), *port)).ok();
     if socket.is_none() {
         tracing::info!(
-            "no metrics and no console: port {port} is taken; {HTTP_LISTENER} names another"
+            "metrics and console disabled: port {port} is taken; set {HTTP_LISTENER} to another address"
         );
     }
     Ok(socket)
@@ -71,7 +71,7 @@ pub(crate) fn start(
     thread::Builder::new().name("http".into()).spawn(move || {
         host::give_way(NICENESS);
         if let Err(error) = console::serve(socket, monitor, host::memory::bytes()) {
-            tracing::error!("no metrics and no console: {error}");
+            tracing::error!("HTTP server failed, metrics and console are unavailable: {error}");
         }
     })?;
     Ok(address)

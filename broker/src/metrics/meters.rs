@@ -115,7 +115,7 @@ impl Meters {
         }
         Rc::clone(
             self.clients
-                .entry([user, client_id].map(|it| short(it).to_owned()))
+                .entry([user, client_id].map(|name| short(name).to_owned()))
                 .or_default(),
         )
     }
@@ -152,7 +152,7 @@ pub(crate) fn answered(connection: &Connection, timing: &Timing, sending: &Range
             response_queue_ms,
             send_ms,
             total_ms,
-        ] = phases.map(|it| it.as_millis());
+        ] = phases.map(|phase| phase.as_millis());
         let (peer, user) = (connection.peer, one_line(&connection.caller().principal));
         let client_id = connection.client_id.borrow();
         tracing::info!(

@@ -98,7 +98,7 @@ impl Monitor {
             systemd::STOPPING
         };
         if let Err(error) = systemd::notify(state) {
-            tracing::warn!("the service manager cannot be told: {error}");
+            tracing::warn!("failed to notify the service manager: {error}");
         }
     }
 
@@ -129,7 +129,7 @@ impl Monitor {
         }
         receivers
             .iter()
-            .map(|it| it.recv_timeout(SHARD_TIMEOUT).ok())
+            .map(|receiver| receiver.recv_timeout(SHARD_TIMEOUT).ok())
             .collect()
     }
 
@@ -140,7 +140,7 @@ impl Monitor {
             tallies: Tally::all(),
             ..Totals::default()
         };
-        shards.into_iter().for_each(|it| totals.add(it));
+        shards.into_iter().for_each(|counted| totals.add(counted));
         Some(totals)
     }
 
@@ -172,17 +172,17 @@ impl Node for Monitor {
             shards: &shards,
             logs: shards
                 .iter()
-                .flat_map(|it| it.logs.iter().copied())
+                .flat_map(|shard| shard.logs.iter().copied())
                 .collect(),
             process: ProcessUsage::read(),
             volumes: self
                 .dirs
                 .iter()
-                .map(|it| {
+                .map(|dir| {
                     (
-                        it.path.as_path(),
-                        (!it.has_failed() && it.path.is_dir())
-                            .then(|| volume(&it.path).unwrap_or_default()),
+                        dir.path.as_path(),
+                        (!dir.has_failed() && dir.path.is_dir())
+                            .then(|| volume(&dir.path).unwrap_or_default()),
                     )
                 })
                 .collect(),
@@ -208,8 +208,8 @@ impl Node for Monitor {
             }
             Stage::Running => self
                 .image_and_settings()
-                .map_or(Some(HANGS), |(image, it)| {
-                    (it.cluster.has_broker && !image.is_active(it.node_id))
+                .map_or(Some(HANGS), |(image, settings)| {
+                    (settings.cluster.has_broker && !image.is_active(settings.node_id))
                         .then_some("it is fenced")
                 }),
         }
@@ -224,7 +224,7 @@ impl Node for Monitor {
         };
         let [records, bytes_in, bytes_out] =
             [OfTopic::MessagesIn, OfTopic::BytesIn, OfTopic::BytesOut]
-                .map(|what| window.rate(|it| it.all_topics[what as usize] as f64));
+                .map(|what| window.rate(|totals| totals.all_topics[what as usize] as f64));
         let ([p50, p99], busy) = (
             window.quantiles_ms("Produce", WHOLE, [0.5, 0.99]),
             window.busy().fold(0.0, f64::max),

@@ -101,13 +101,13 @@ pub(super) struct Pushed(BTreeMap<(String, String), (f64, Duration)>);
 impl Pushed {
     pub(super) fn take_queued(&mut self, series_max: usize) {
         let now = clock::monotonic();
-        self.0.retain(|_, it| now < it.1 + KEPT_FOR);
+        self.0.retain(|_, (_, arrived)| now < *arrived + KEPT_FOR);
         for (client, payload) in iter::from_fn(|| QUEUE.pop()).take(QUEUE.capacity()) {
             let resources = MetricsData::decode(&*payload).unwrap_or_default().resources;
             for metric in resources
                 .into_iter()
-                .flat_map(|it| it.scopes)
-                .flat_map(|it| it.metrics)
+                .flat_map(|resource| resource.scopes)
+                .flat_map(|scope| scope.metrics)
             {
                 // The prefix keeps a client from forging a broker metric.
                 let name = format!(
@@ -123,7 +123,7 @@ impl Pushed {
                         (name.clone(), labels(&client, point.attributes)),
                         point.as_double + point.as_int as f64,
                     );
-                    let before = self.0.get(&key).map(|it| it.0);
+                    let before = self.0.get(&key).map(|series| series.0);
                     if value.is_finite() && (before.is_some() || self.0.len() < series_max) {
                         self.0.insert(
                             key,
@@ -150,13 +150,14 @@ impl Pushed {
 }
 
 fn labels(client: &[String; 2], attributes: Vec<Attribute>) -> String {
-    let given = attributes.into_iter().take(LABELS_MAX).filter(|it| {
-        it.key
+    let given = attributes.into_iter().take(LABELS_MAX).filter(|attribute| {
+        attribute
+            .key
             .starts_with(|first: char| first.is_ascii_alphabetic())
     });
-    let text = |it: AnyValue| it.text.unwrap_or_else(|| it.number.to_string());
+    let text = |value: AnyValue| value.text.unwrap_or_else(|| value.number.to_string());
     let mut all: BTreeMap<_, _> = given
-        .filter_map(|it| Some((identifier(&it.key), text(it.value?))))
+        .filter_map(|attribute| Some((identifier(&attribute.key), text(attribute.value?))))
         .collect();
     all.extend(
         ["client_id", "client_instance_id"]
@@ -173,5 +174,5 @@ fn labels(client: &[String; 2], attributes: Vec<Attribute>) -> String {
 fn identifier(text: &str) -> String {
     short(text)
         .to_ascii_lowercase()
-        .replace(|it: char| !it.is_ascii_alphanumeric(), "_")
+        .replace(|character: char| !character.is_ascii_alphanumeric(), "_")
 }

@@ -65,7 +65,7 @@ impl Tally {
     pub(super) fn all() -> Vec<i64> {
         NUMBERS
             .iter()
-            .map(|it| it.load(Ordering::Relaxed))
+            .map(|number| number.load(Ordering::Relaxed))
             .collect()
     }
 }
@@ -81,7 +81,7 @@ pub(crate) fn image_changed(
     for (topic, index) in &change.partitions_changed {
         let before = before
             .topic_by_id(topic.id)
-            .and_then(|it| it.partition(*index));
+            .and_then(|previous| previous.partition(*index));
         let Some((before, now)) = before.zip(topic.partition(*index)) else {
             continue;
         };

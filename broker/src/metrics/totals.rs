@@ -72,7 +72,7 @@ impl Totals {
     pub(super) fn tally(&self, which: Tally) -> f64 {
         self.tallies
             .get(which as usize)
-            .map_or(0.0, |it| *it as f64)
+            .map_or(0.0, |value| *value as f64)
     }
 }
 
@@ -84,7 +84,7 @@ pub(super) struct Window<'a> {
 
 impl Window<'_> {
     pub(super) fn rate(self, of: impl Fn(&Totals) -> f64) -> f64 {
-        self.ratio(of, |it| it.at.as_secs_f64())
+        self.ratio(of, |totals| totals.at.as_secs_f64())
     }
 
     /// Returns the increase of `of` divided by the increase of `each` over the window.
@@ -100,7 +100,7 @@ impl Window<'_> {
     /// The fraction of the window for which each shard was busy.
     pub(super) fn busy(self) -> impl Iterator<Item = f64> {
         (0..self.now.busy.len()).map(move |shard| {
-            self.rate(|it| it.busy.get(shard).map_or(0.0, Duration::as_secs_f64))
+            self.rate(|totals| totals.busy.get(shard).map_or(0.0, Duration::as_secs_f64))
                 .min(1.0)
         })
     }
@@ -115,7 +115,7 @@ impl Window<'_> {
             .now
             .requests
             .get(request)
-            .map(|it| it.phases[phase].clone())
+            .map(|times| times.phases[phase].clone())
         else {
             return [0.0; N];
         };
@@ -123,10 +123,10 @@ impl Window<'_> {
             .before
             .requests
             .get(request)
-            .is_none_or(|it| times.subtract(&it.phases[phase]).is_ok());
-        quantiles.map(|it| {
+            .is_none_or(|earlier| times.subtract(&earlier.phases[phase]).is_ok());
+        quantiles.map(|quantile| {
             if is_sound {
-                times.value_at_quantile(it) as f64 / 1e3
+                times.value_at_quantile(quantile) as f64 / 1e3
             } else {
                 0.0
             }

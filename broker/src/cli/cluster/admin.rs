@@ -36,7 +36,7 @@ impl Admin {
         let given = servers
             .split(',')
             .map(str::trim)
-            .filter(|it| !it.is_empty());
+            .filter(|address| !address.is_empty());
         let servers: Option<Vec<_>> = given.map(server).collect();
         let servers = servers.filter(|servers| !servers.is_empty());
         Ok(Self {
@@ -70,7 +70,7 @@ impl Admin {
                 Err(error) => reasons.push(error.to_string()),
             }
         }
-        bail!("no broker answers: {}", reasons.join("; "))
+        bail!("no broker is reachable: {}", reasons.join("; "))
     }
 
     async fn connect(&self, host: &str, port: u16) -> anyhow::Result<Connection> {

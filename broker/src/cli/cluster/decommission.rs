@@ -57,7 +57,7 @@ pub(super) async fn run(mut admin: Admin, arguments: &DecommissionArguments) -> 
         tasks::sleep(REJOIN_LIMIT).await;
     }
     bail!(
-        "node {id} becomes a voter again by itself (controller.quorum.auto.join.enable): stop it, then call this again"
+        "node {id} keeps rejoining the voters (controller.quorum.auto.join.enable): stop it, then run this command again"
     )
 }
 
@@ -65,20 +65,23 @@ fn check(state: &ClusterState, id: i32) -> anyhow::Result<()> {
     let Some(quorum) = &state.quorum else {
         bail!("no controller leads the cluster");
     };
-    let voters = quorum.controllers.iter().filter(|it| it.is_voter);
+    let voters = quorum
+        .controllers
+        .iter()
+        .filter(|controller| controller.is_voter);
     if quorum.voter(id).is_none() {
         return Ok(());
     }
     if voters.count() == 1 {
-        bail!("node {id} is the only controller: let another one join before");
+        bail!("node {id} is the only controller: add another controller first");
     }
     if quorum
         .voter(quorum.leader)
         .is_some_and(|leader| leader.directory_id.is_zero())
     {
         bail!(
-            "the controllers are those of controller.quorum.voters, and cannot change: kafka-features --bootstrap-server \
-             HOST:PORT upgrade --feature kraft.version=1 makes them change"
+            "the voters are static (controller.quorum.voters) and cannot change: kafka-features --bootstrap-server \
+             HOST:PORT upgrade --feature kraft.version=1 makes the quorum dynamic"
         );
     }
     Ok(())
@@ -95,7 +98,7 @@ async fn move_partitions(
         let left: Vec<_> = state
             .partitions
             .iter()
-            .filter(|it| it.replicas.contains(&id))
+            .filter(|partition| partition.replicas.contains(&id))
             .collect();
         if left.len() != reported {
             reported = left.len();
@@ -104,7 +107,10 @@ async fn move_partitions(
         if left.is_empty() {
             return Ok(());
         }
-        let in_progress = left.iter().filter(|it| it.is_moving()).count();
+        let in_progress = left
+            .iter()
+            .filter(|partition| partition.is_moving())
+            .count();
         let mut next = plan(&state, id, arguments.allow_fewer_replicas);
         if next.stuck.is_empty() {
             stuck_polls = 0;
@@ -118,7 +124,7 @@ async fn move_partitions(
                 &next.stuck[..next.stuck.len().min(NAMED_MAX)],
             );
             bail!(
-                "{count} partitions have a replica on each broker that serves ({}): add a broker, or call this with \
+                "{count} partitions have a replica on every unfenced broker ({}): add a broker, or run this command with \
                  --allow-fewer-replicas",
                 names.join(", ")
             );
@@ -158,7 +164,7 @@ async fn reassign(admin: &mut Admin, moves: Vec<Move>) -> anyhow::Result<()> {
     let response = admin.call(&request).await?;
     let of_partitions = response.responses.iter().flat_map(|topic| {
         let partitions = topic.partitions.iter();
-        partitions.map(|it| (it.error_code, it.error_message.clone()))
+        partitions.map(|partition| (partition.error_code, partition.error_message.clone()))
     });
     let results = of_partitions.chain([(response.error_code, response.error_message.clone())]);
     for (code, message) in results {

@@ -102,7 +102,7 @@ mod tests {
     fn each_node_knows_the_controllers_and_what_can_be_replicated() {
         let nodes = new_nodes(&[1, 2, 3], &[9092, 9094, 9095, 9096, 9097, 9098]);
         let text = nodes[1].properties(&nodes, 2);
-        let has = |line: &str| text.lines().any(|it| it == line);
+        let has = |line: &str| text.lines().any(|actual| actual == line);
         assert!(
             has("listeners=PLAINTEXT://127.0.0.1:9094,CONTROLLER://127.0.0.1:9097"),
             "{text}"

@@ -65,6 +65,6 @@ async fn quorum(admin: &mut Admin) -> anyhow::Result<Option<Quorum>> {
     let mut partitions = described.topics.iter().flat_map(|topic| &topic.partitions);
     Ok(partitions
         .next()
-        .filter(|it| it.error_code == 0)
+        .filter(|partition| partition.error_code == 0)
         .map(Quorum::new))
 }

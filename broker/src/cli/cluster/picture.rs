@@ -52,8 +52,8 @@ impl Quorum {
         let leader = voters
             .clone()
             .find(|(_, state)| state.replica_id == described.leader_id);
-        let (end, now) = leader.map_or((0, 0), |(_, it)| {
-            (it.log_end_offset, it.last_fetch_timestamp)
+        let (end, now) = leader.map_or((0, 0), |(_, state)| {
+            (state.log_end_offset, state.last_fetch_timestamp)
         });
         let controllers = voters.chain(observers);
         let controllers = controllers.map(|(is_voter, state)| Controller {
@@ -65,7 +65,8 @@ impl Quorum {
         });
         // An observer that stopped fetching is either gone or the old identity of a node that lost
         // its disk.
-        let controllers = controllers.filter(|it| it.is_voter || it.follows());
+        let controllers =
+            controllers.filter(|controller| controller.is_voter || controller.follows());
         Self {
             leader: described.leader_id,
             controllers: controllers.collect(),
@@ -73,7 +74,10 @@ impl Quorum {
     }
 
     pub(super) fn voter(&self, id: i32) -> Option<&Controller> {
-        let mut voters = self.controllers.iter().filter(|it| it.is_voter);
+        let mut voters = self
+            .controllers
+            .iter()
+            .filter(|controller| controller.is_voter);
         voters.find(|voter| voter.id == id)
     }
 }
@@ -149,10 +153,10 @@ impl ClusterState {
                     replicas: partition.replica_nodes.clone(),
                     in_sync: partition.isr_nodes.clone(),
                     adding: moving
-                        .map(|it| it.adding_replicas.clone())
+                        .map(|reassignment| reassignment.adding_replicas.clone())
                         .unwrap_or_default(),
                     removing: moving
-                        .map(|it| it.removing_replicas.clone())
+                        .map(|reassignment| reassignment.removing_replicas.clone())
                         .unwrap_or_default(),
                 });
             }
@@ -170,13 +174,17 @@ impl ClusterState {
     /// under-replicated.
     pub(super) fn is_healthy(&self) -> bool {
         let follow = |quorum: &Quorum| {
-            let mut voters = quorum.controllers.iter().filter(|it| it.is_voter);
+            let mut voters = quorum
+                .controllers
+                .iter()
+                .filter(|controller| controller.is_voter);
             voters.all(Controller::follows)
         };
         let mut partitions = self.partitions.iter();
         self.quorum.as_ref().is_some_and(follow)
             && self.brokers.values().all(|broker| !broker.is_fenced)
-            && partitions.all(|it| it.leader.is_some() && !it.is_under_replicated())
+            && partitions
+                .all(|partition| partition.leader.is_some() && !partition.is_under_replicated())
     }
 }
 
@@ -208,7 +216,14 @@ mod tests {
             ..Default::default()
         };
         let quorum = Quorum::new(&described);
-        let seen = |it: &Controller| (it.id, it.is_voter, it.lag, it.follows());
+        let seen = |controller: &Controller| {
+            (
+                controller.id,
+                controller.is_voter,
+                controller.lag,
+                controller.follows(),
+            )
+        };
         let seen: Vec<_> = quorum.controllers.iter().map(seen).collect();
         let expected = [
             (1, true, Some(0), true),

@@ -26,7 +26,11 @@ pub(super) struct Plan {
 /// target broker loses a replica.
 pub(super) fn plan(picture: &ClusterState, leaving: i32, may_shrink: bool) -> Plan {
     let mut load: BTreeMap<i32, usize> = BTreeMap::new();
-    for id in picture.partitions.iter().flat_map(|it| &it.replicas) {
+    for id in picture
+        .partitions
+        .iter()
+        .flat_map(|partition| &partition.replicas)
+    {
         *load.entry(*id).or_default() += 1;
     }
     let mut plan = Plan::default();
@@ -111,7 +115,10 @@ mod tests {
     }
 
     fn replicas(plan: &Plan) -> Vec<&[i32]> {
-        plan.moves.iter().map(|it| it.replicas.as_slice()).collect()
+        plan.moves
+            .iter()
+            .map(|planned| planned.replicas.as_slice())
+            .collect()
     }
 
     #[test]

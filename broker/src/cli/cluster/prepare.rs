@@ -101,7 +101,7 @@ pub(super) fn nodes(arguments: &UpArguments) -> anyhow::Result<Vec<NodeDirectory
     };
     if wanted < count {
         bail!(
-            "there are {count} nodes in {}: `millrace cluster decommission` takes one out, then its directory can go",
+            "there are {count} nodes in {}: remove a node with `millrace cluster decommission`, then delete its directory",
             folder.display()
         );
     }
@@ -149,7 +149,9 @@ fn add(arguments: &UpArguments, there: &[NodeDirectory], ids: &[u16]) -> anyhow:
     all.extend(&new);
     let mut random = random_source();
     let cluster_id = match there.first() {
-        Some(node) => MetaProperties::load(&node.settings()?.metadata_dir)?.map(|it| it.cluster_id),
+        Some(node) => {
+            MetaProperties::load(&node.settings()?.metadata_dir)?.map(|meta| meta.cluster_id)
+        }
         None => Some(random_id(&mut random).to_string()),
     };
     let first = new
@@ -187,6 +189,6 @@ fn free_ports(first: u16, taken: &[u16], count: usize) -> anyhow::Result<Vec<u16
     let free: Vec<u16> = (first..=u16::MAX).filter(is_free).take(count).collect();
     match free.len() == count {
         true => Ok(free),
-        false => bail!("there are not {count} free ports from {first} on"),
+        false => bail!("cannot find {count} free ports from {first} upwards"),
     }
 }

@@ -31,7 +31,7 @@ pub(super) fn run(arguments: &RecoverQuorumArguments) -> anyhow::Result<()> {
     let options = control_options(&settings);
     if !settings.cluster.has_controller || options.controllers.is_empty() {
         bail!(
-            "this node is no controller that others can reach: process.roles, controller.listener.names"
+            "this node is not a controller with a controller listener; check process.roles and controller.listener.names"
         );
     }
     data_dirs::check(&settings.data_dir, &settings.metadata_dir)?;
@@ -58,7 +58,7 @@ fn findings(survivor: &Survivor) -> String {
     for voter in survivor.voters.iter() {
         let id = voter.key.id;
         let place = voter.endpoints.first();
-        let place = place.map(|it| format!("{}:{}", it.host, it.port));
+        let place = place.map(|endpoint| format!("{}:{}", endpoint.host, endpoint.port));
         let place = place.unwrap_or_default();
         let note = if id == own { ", this node" } else { "" };
         let _ = writeln!(text, "  {id} at {place}{note}"); // writing to a String cannot fail, here and below

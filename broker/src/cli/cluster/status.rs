@@ -21,7 +21,7 @@ fn text(picture: &ClusterState, json: bool) -> String {
     let troubled: Vec<Row> = picture
         .partitions
         .iter()
-        .filter(|it| is_troubled(it))
+        .filter(|partition| is_troubled(partition))
         .map(partition)
         .collect();
     let quorum = picture.quorum.as_ref();
@@ -55,12 +55,18 @@ fn is_troubled(partition: &Partition) -> bool {
 }
 
 fn summary(picture: &ClusterState) -> Row {
-    let count = |is: fn(&Partition) -> bool| picture.partitions.iter().filter(|it| is(it)).count();
+    let count = |is: fn(&Partition) -> bool| {
+        picture
+            .partitions
+            .iter()
+            .filter(|partition| is(partition))
+            .count()
+    };
     Row::new("cluster")
         .with("id", picture.cluster_id.as_str())
         .with("healthy", picture.is_healthy())
         .with("partitions", picture.partitions.len())
-        .with("leaderless", count(|it| it.leader.is_none()))
+        .with("leaderless", count(|partition| partition.leader.is_none()))
         .with("under_replicated", count(Partition::is_under_replicated))
         .with("moving", count(Partition::is_moving))
 }
@@ -68,7 +74,11 @@ fn summary(picture: &ClusterState) -> Row {
 fn brokers(picture: &ClusterState) -> Vec<Row> {
     let row = |(id, broker): (&i32, &super::picture::Broker)| {
         let count = |has: &dyn Fn(&Partition) -> bool| {
-            picture.partitions.iter().filter(|it| has(it)).count()
+            picture
+                .partitions
+                .iter()
+                .filter(|partition| has(partition))
+                .count()
         };
         Row::new("broker")
             .with("id", *id)
@@ -82,8 +92,11 @@ fn brokers(picture: &ClusterState) -> Vec<Row> {
                     "serving"
                 },
             )
-            .with("leads", count(&|it| it.leader == Some(*id)))
-            .with("replicas", count(&|it| it.replicas.contains(id)))
+            .with("leads", count(&|partition| partition.leader == Some(*id)))
+            .with(
+                "replicas",
+                count(&|partition| partition.replicas.contains(id)),
+            )
     };
     picture.brokers.iter().map(row).collect()
 }

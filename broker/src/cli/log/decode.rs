@@ -39,7 +39,7 @@ impl Decoder {
             Self::Transactions => words(TransactionRecord::decode(&key, value.as_ref())),
             Self::Shares => words(States::decode(&key, value.as_ref())),
             Self::Metadata => {
-                words(MetadataRecord::decode(value?).map(|it| Some(without_secrets(it))))
+                words(MetadataRecord::decode(value?).map(|record| Some(without_secrets(record))))
             }
         }
     }
@@ -57,7 +57,7 @@ fn without_secrets(mut record: MetadataRecord) -> MetadataRecord {
         let kind = ResourceType::from_code(config.resource_type);
         if kind
             .and_then(|kind| ConfigCatalog::setting(kind, &config.name))
-            .is_none_or(|it| it.is_sensitive())
+            .is_none_or(|setting| setting.is_sensitive())
         {
             HIDDEN.clone_into(value);
         }

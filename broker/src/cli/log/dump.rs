@@ -313,7 +313,7 @@ fn dump_epochs(path: &Path, output: &mut Output) -> anyhow::Result<()> {
 fn dump_text(path: &Path, output: &mut Output) -> anyhow::Result<()> {
     let text = fs::read(path)?;
     if text.len() > BATCH_HEADER_BYTES * 1024 || std::str::from_utf8(&text).is_err() {
-        bail!("is no file of a log that this tool knows");
+        bail!("is not a log file of a known type");
     }
     for line in String::from_utf8_lossy(&text).lines() {
         output.row(&Row::new("line").with("text", line).below(1))?;

@@ -127,7 +127,7 @@ pub(super) fn in_use(path: &Path) -> Option<String> {
     let is_held = matches!(lock(&mut file), Err(LockError::Held(_)));
     is_held.then(|| {
         format!(
-            "a broker has {} open: what it writes just now may be missing or cut",
+            "a broker has {} open: writes in progress may be missing or incomplete",
             data_dir.display()
         )
     })

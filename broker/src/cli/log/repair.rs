@@ -63,7 +63,7 @@ pub(super) fn run(arguments: &RepairArguments) -> anyhow::Result<u8> {
 
 fn topic_id(text: &str) -> anyhow::Result<Uuid> {
     let parsed = text.parse().ok();
-    parsed.with_context(|| format!("{text} is no topic id"))
+    parsed.with_context(|| format!("{text} is not a topic id"))
 }
 
 /// What has been planned so far.

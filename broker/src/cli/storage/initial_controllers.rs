@@ -11,7 +11,11 @@ use crate::quorum::voters::{KRAFT_VERSIONS, replica_key};
 /// Fails if the list is empty, an entry is malformed, or a node id is repeated.
 pub(super) fn parse(text: &str, listener: &str) -> Result<VoterSet, String> {
     let mut voters: Vec<Voter> = Vec::new();
-    for element in text.split(',').map(str::trim).filter(|it| !it.is_empty()) {
+    for element in text
+        .split(',')
+        .map(str::trim)
+        .filter(|element| !element.is_empty())
+    {
         let voter = controller(element, listener);
         let voter =
             voter.ok_or_else(|| format!("{element:?}: expected id@host:port:directory-id"))?;
@@ -62,7 +66,13 @@ mod tests {
         )
         .unwrap();
         let found: Vec<_> = (voters.iter())
-            .map(|it| (it.key, it.endpoints[0].host.as_str(), it.endpoints[0].port))
+            .map(|voter| {
+                (
+                    voter.key,
+                    voter.endpoints[0].host.as_str(),
+                    voter.endpoints[0].port,
+                )
+            })
             .collect();
         assert_eq!(
             found,

@@ -69,7 +69,7 @@ fn directories(settings: &Settings) -> Vec<PathBuf> {
     let mut all = settings.log_dirs.clone();
     if !all
         .iter()
-        .any(|it| data_dirs::is_same(it, &settings.metadata_dir))
+        .any(|directory| data_dirs::is_same(directory, &settings.metadata_dir))
     {
         all.push(settings.metadata_dir.clone());
     }
@@ -84,7 +84,10 @@ fn info(directories: &[PathBuf]) -> anyhow::Result<Report> {
             Err(problem) => writeln!(problems, "  {problem}")?,
         }
     }
-    let there: Vec<_> = directories.iter().filter(|it| it.is_dir()).collect();
+    let there: Vec<_> = directories
+        .iter()
+        .filter(|directory| directory.is_dir())
+        .collect();
     if !there.is_empty() {
         text.push_str(match there.len() {
             1 => "Found log directory:\n",

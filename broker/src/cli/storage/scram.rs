@@ -30,7 +30,7 @@ pub(super) fn credential(text: &str, fresh_salt: Bytes) -> Result<Vec<MetadataRe
     };
     let settings = settings
         .strip_prefix('[')
-        .and_then(|it| it.strip_suffix(']'));
+        .and_then(|inner| inner.strip_suffix(']'));
     let mut settings = pairs(settings.ok_or("expected the settings in square brackets")?)?;
     let name = settings
         .remove("name")
@@ -88,7 +88,7 @@ fn decode(text: &str) -> Result<Bytes, String> {
     let bytes = STANDARD.decode(text);
     bytes
         .map(Bytes::from)
-        .map_err(|_| format!("Failed to decode {text}: it is no Base64"))
+        .map_err(|_| format!("Failed to decode {text}: it is not valid Base64"))
 }
 
 #[cfg(test)]
@@ -142,7 +142,7 @@ mod tests {
             ("name=a,password=b,iterations=3", "Too few"),
             ("name=a,password=b,iterations=99999", "Too many"),
             ("name=a,password=b,iterations=x", "iterations count"),
-            ("name=a,password=b,salt=%", "no Base64"),
+            ("name=a,password=b,salt=%", "not valid Base64"),
             ("name=a,password", "No equals sign"),
         ] {
             let text = record(&format!("SCRAM-SHA-256=[{settings}]")).unwrap_err();

@@ -7,8 +7,12 @@ use crate::metrics::tally::Tally;
 use crate::partition::table::PartitionId;
 
 pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
-    let mut groups: Vec<_> = scrape.shards.iter().flat_map(|it| &it.groups).collect();
-    groups.sort_unstable_by_key(|it| &it.listed.group_id);
+    let mut groups: Vec<_> = scrape
+        .shards
+        .iter()
+        .flat_map(|shard| &shard.groups)
+        .collect();
+    groups.sort_unstable_by_key(|group| &group.listed.group_id);
     for state in [
         "",
         "stable",
@@ -19,7 +23,9 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     ] {
         let count = groups
             .iter()
-            .filter(|it| state.is_empty() || it.listed.group_state.eq_ignore_ascii_case(state))
+            .filter(|group| {
+                state.is_empty() || group.listed.group_state.eq_ignore_ascii_case(state)
+            })
             .count();
         out.one(
             &format!("kafka_coordinator_group_groupmetadatamanager_numgroups{state}"),
@@ -31,9 +37,9 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         "kafka_consumergroup_members",
         "Number of members in the group.",
         |family| {
-            for it in &groups {
-                if let Some(count) = it.members {
-                    family.add(&[("consumergroup", &it.listed.group_id)], count as f64);
+            for group in &groups {
+                if let Some(count) = group.members {
+                    family.add(&[("consumergroup", &group.listed.group_id)], count as f64);
                 }
             }
         },
@@ -42,12 +48,12 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         scrape
             .shards
             .iter()
-            .find_map(|it| it.other_ends.get(&id).copied())
+            .find_map(|shard| shard.other_ends.get(&id).copied())
             .or_else(|| Some(scrape.logs.get(&id)?.0.high_watermark))
     };
     let offsets: Vec<_> = groups
         .iter()
-        .map(|it| (it.listed.group_id.clone(), it.offsets.clone()))
+        .map(|group| (group.listed.group_id.clone(), group.offsets.clone()))
         .collect();
     let lag =
         |&(id, offset): &(PartitionId, i64)| Some((id, end(id)?.saturating_sub(offset).max(0)));
@@ -56,7 +62,7 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         .map(|(group, all)| (group.clone(), all.iter().filter_map(lag).collect()))
         .collect();
     let shards = scrape.shards.iter();
-    let share_lags: Vec<_> = shards.flat_map(|it| it.share_lags.clone()).collect();
+    let share_lags: Vec<_> = shards.flat_map(|shard| shard.share_lags.clone()).collect();
     by_partition(
         scrape,
         out,
@@ -95,7 +101,7 @@ fn by_partition(
     (kind, name, help): (&str, &str, &str),
     groups: &[(String, Vec<(PartitionId, i64)>)],
 ) {
-    let are_many = groups.iter().map(|it| it.1.len()).sum::<usize>() > out.series_max;
+    let are_many = groups.iter().map(|group| group.1.len()).sum::<usize>() > out.series_max;
     for (ending, is_summed, labels) in [("", are_many, 3), ("_sum", true, 2)] {
         out.many(&format!("kafka_{kind}_{name}{ending}"), help, |family| {
             for (group, values) in groups {
@@ -109,7 +115,7 @@ fn by_partition(
                         ("topic", &topic.name),
                         ("partition", partition_label(&index, is_summed)),
                     ];
-                    family.add(&all[..labels], run.iter().map(|it| it.1 as f64).sum());
+                    family.add(&all[..labels], run.iter().map(|entry| entry.1 as f64).sum());
                 }
             }
         });
@@ -122,7 +128,7 @@ pub(super) fn transactions(scrape: &Scrape<'_>, out: &mut Exposition) {
         (
             "transactional_id_count",
             "Number of transactional ids that this broker coordinates.",
-            scrape.sum(|it| it.transactional_ids as f64),
+            scrape.sum(|shard| shard.transactional_ids as f64),
         ),
         (
             "partition_load_time_max",

@@ -106,20 +106,20 @@ fn disks(scrape: &Scrape<'_>, out: &mut Exposition) {
     ];
     for (index, (name, help)) in figures.into_iter().enumerate() {
         out.many(&format!("redpanda_storage_disk_{name}"), help, |family| {
-            for (path, it) in scrape
+            for (path, volume) in scrape
                 .volumes
                 .iter()
-                .filter_map(|it| Some((it.0, it.1.as_ref()?)))
-                .filter(|it| it.1.total_bytes > 0)
+                .filter_map(|entry| Some((entry.0, entry.1.as_ref()?)))
+                .filter(|entry| entry.1.total_bytes > 0)
             {
-                let alert = if it.usable_bytes < reserve {
+                let alert = if volume.usable_bytes < reserve {
                     2
                 } else {
-                    u64::from(it.usable_bytes < it.total_bytes / 20)
+                    u64::from(volume.usable_bytes < volume.total_bytes / 20)
                 };
                 family.add(
                     &[("directory", &path.display())],
-                    [it.total_bytes, it.usable_bytes, alert][index] as f64,
+                    [volume.total_bytes, volume.usable_bytes, alert][index] as f64,
                 );
             }
         });
@@ -127,12 +127,16 @@ fn disks(scrape: &Scrape<'_>, out: &mut Exposition) {
     out.one(
         "kafka_log_logmanager_offlinelogdirectorycount",
         "Number of offline log directories.",
-        scrape.volumes.iter().filter(|it| it.1.is_none()).count() as f64,
+        scrape
+            .volumes
+            .iter()
+            .filter(|entry| entry.1.is_none())
+            .count() as f64,
     );
     out.one(
         "kafka_server_replicamanager_offlinereplicacount",
         "Replicas that are offline until they are replicated again or the broker restarts.",
-        scrape.sum(|it| it.failed_logs as f64),
+        scrape.sum(|shard| shard.failed_logs as f64),
     );
 }
 
@@ -163,12 +167,12 @@ fn shards(scrape: &Scrape<'_>, out: &mut Exposition) {
     out.one(
         "kafka_network_requestchannel_requestqueuesize",
         "Number of tasks waiting to run on their shard.",
-        scrape.sum(|it| it.queued.0 as f64),
+        scrape.sum(|shard| shard.queued.0 as f64),
     );
     out.one(
         "kafka_network_requestchannel_responsequeuesize",
         "Number of connections waiting for their turn to send.",
-        scrape.sum(|it| it.queued.1 as f64),
+        scrape.sum(|shard| shard.queued.1 as f64),
     );
 }
 
@@ -182,15 +186,15 @@ fn controller(scrape: &Scrape<'_>, out: &mut Exposition) {
             * image
                 .topics
                 .iter()
-                .flat_map(|it| &it.partitions)
-                .filter(|it| counts(it))
+                .flat_map(|topic| &topic.partitions)
+                .filter(|partition| counts(partition))
                 .count() as f64
     };
     let brokers = |fenced| {
         image
             .brokers
             .values()
-            .filter(|it| it.fenced == fenced)
+            .filter(|broker| broker.fenced == fenced)
             .count() as f64
     };
     let mut one = |name, help, value| {
@@ -208,12 +212,12 @@ fn controller(scrape: &Scrape<'_>, out: &mut Exposition) {
     one(
         "offlinepartitionscount",
         "Number of offline partitions, which have no leader.",
-        partitions(|it| it.leader < 0),
+        partitions(|partition| partition.leader < 0),
     );
     one(
         "preferredreplicaimbalancecount",
         "Number of partitions whose leader is not the preferred replica.",
-        partitions(|it| it.replicas.first() != Some(&it.leader)),
+        partitions(|partition| partition.replicas.first() != Some(&partition.leader)),
     );
     one(
         "globaltopiccount",
@@ -270,8 +274,8 @@ fn controller_work(scrape: &Scrape<'_>, out: &mut Exposition) {
 
 fn quorum(scrape: &Scrape<'_>, out: &mut Exposition) {
     let (tally, rate) = (
-        |it| scrape.tally(it),
-        |which| scrape.window.rate(|it| it.tally(which)),
+        |which| scrape.tally(which),
+        |which| scrape.window.rate(|totals| totals.tally(which)),
     );
     let names =
         |name: &str| format!("kafka_server_raftmetrics_{name} kafka_server_raft_metrics_{name}");
@@ -281,7 +285,7 @@ fn quorum(scrape: &Scrape<'_>, out: &mut Exposition) {
         |family| {
             for (_, role) in (0..)
                 .zip(ROLES)
-                .filter(|it| f64::from(it.0) == tally(Tally::QuorumRole))
+                .filter(|role| f64::from(role.0) == tally(Tally::QuorumRole))
             {
                 family.add(&[("current_state", &role)], 1.0);
             }
@@ -351,6 +355,6 @@ fn quorum(scrape: &Scrape<'_>, out: &mut Exposition) {
 fn mean_ms(scrape: &Scrape<'_>, micros: Tally, count: Tally) -> f64 {
     scrape
         .window
-        .ratio(|it| it.tally(micros), |it| it.tally(count))
+        .ratio(|totals| totals.tally(micros), |totals| totals.tally(count))
         / 1e3
 }

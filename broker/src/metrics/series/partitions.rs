@@ -38,59 +38,61 @@ const OF_REPLICAS: [ReplicaMetric; 3] = [
     (
         "kafka_log_log_size",
         "Size of the partition's log on this broker, in bytes.",
-        |it| Some(it.log?.1 as f64),
+        |replica| Some(replica.log?.1 as f64),
     ),
     (
         "kafka_log_log_logstartoffset",
         "Log start offset of the partition.",
-        |it| Some(it.log?.0.log_start_offset as f64),
+        |replica| Some(replica.log?.0.log_start_offset as f64),
     ),
     (
         "kafka_log_log_logendoffset",
         "Log end offset of the partition.",
-        |it| Some(it.log?.0.log_end_offset as f64),
+        |replica| Some(replica.log?.0.log_end_offset as f64),
     ),
 ];
 const OF_LEADERS: [ReplicaMetric; 8] = [
     (
         "kafka_topic_partition_current_offset",
         "High watermark of the partition.",
-        |it| Some(it.log?.0.high_watermark as f64),
+        |replica| Some(replica.log?.0.high_watermark as f64),
     ),
     (
         "kafka_topic_partition_oldest_offset",
         "Log start offset of the partition.",
-        |it| Some(it.log?.0.log_start_offset as f64),
+        |replica| Some(replica.log?.0.log_start_offset as f64),
     ),
     (
         "kafka_topic_partition_replicas kafka_cluster_partition_replicascount",
         "Number of replicas of the partition.",
-        |it| Some(it.partition.replicas.len() as f64),
+        |replica| Some(replica.partition.replicas.len() as f64),
     ),
     (
         "kafka_topic_partition_in_sync_replica",
         "Number of in-sync replicas (ISR size) of the partition.",
-        |it| Some(it.partition.isr.len() as f64),
+        |replica| Some(replica.partition.isr.len() as f64),
     ),
     (
         "kafka_topic_partition_under_replicated_partition",
         "1 if the partition is under-replicated, otherwise 0.",
-        |it| Some(it.is_under_replicated().into()),
+        |replica| Some(replica.is_under_replicated().into()),
     ),
     (
         "kafka_topic_partition_leader_is_preferred",
         "1 if the leader is the preferred replica, otherwise 0.",
-        |it| Some((it.partition.replicas.first() == Some(&it.partition.leader)).into()),
+        |replica| {
+            Some((replica.partition.replicas.first() == Some(&replica.partition.leader)).into())
+        },
     ),
     (
         "kafka_cluster_partition_underminisr",
         "1 if the ISR is smaller than min.insync.replicas, otherwise 0.",
-        |it| Some((it.partition.isr.len() < it.min_isr).into()),
+        |replica| Some((replica.partition.isr.len() < replica.min_isr).into()),
     ),
     (
         "kafka_cluster_partition_atminisr",
         "1 if the ISR size equals min.insync.replicas, otherwise 0.",
-        |it| Some((it.partition.isr.len() == it.min_isr).into()),
+        |replica| Some((replica.partition.isr.len() == replica.min_isr).into()),
     ),
 ];
 
@@ -104,7 +106,7 @@ impl Replica<'_> {
 pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     let topics = scrape.image.topics.sorted();
     let all = replicas(scrape, &topics);
-    let led: Vec<_> = all.iter().filter(|it| it.is_led).collect();
+    let led: Vec<_> = all.iter().filter(|replica| replica.is_led).collect();
     let are_many = all.len() > out.series_max;
     for (figures, replicas) in [
         (&OF_REPLICAS[..], &all.iter().collect::<Vec<_>>()),
@@ -116,8 +118,8 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
                 {
                     if let Some(sum) = run
                         .iter()
-                        .filter_map(|it| of(it))
-                        .reduce(|sum, it| sum + it)
+                        .filter_map(|replica| of(replica))
+                        .reduce(|sum, value| sum + value)
                     {
                         family.add(
                             &[
@@ -135,10 +137,10 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         "kafka_topic_partitions",
         "Number of partitions of the topic.",
         |family| {
-            for it in led.iter().filter(|it| it.index == 0) {
+            for replica in led.iter().filter(|replica| replica.index == 0) {
                 family.add(
-                    &[("topic", &it.topic.name)],
-                    it.topic.partitions.len() as f64,
+                    &[("topic", &replica.topic.name)],
+                    replica.topic.partitions.len() as f64,
                 );
             }
         },
@@ -148,12 +150,14 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         ("leadercount", led.len()),
         (
             "underreplicatedpartitions",
-            led.iter().filter(|it| it.is_under_replicated()).count(),
+            led.iter()
+                .filter(|replica| replica.is_under_replicated())
+                .count(),
         ),
         (
             "underminisrpartitioncount",
             led.iter()
-                .filter(|it| it.partition.isr.len() < it.min_isr)
+                .filter(|replica| replica.partition.isr.len() < replica.min_isr)
                 .count(),
         ),
     ] {
@@ -177,11 +181,11 @@ fn replicas<'a>(scrape: &Scrape<'_>, topics: &[&'a Arc<TopicImage>]) -> Vec<Repl
                 &crate::metadata::image::ConfigResource::topic(&topic.name),
                 "min.insync.replicas",
             )
-            .and_then(|it| it.trim().parse().ok());
+            .and_then(|value| value.trim().parse().ok());
         let min_isr = given.unwrap_or(scrape.settings.topics.defaults.min_insync_replicas as usize);
         let here = (0..)
             .zip(&topic.partitions)
-            .filter(|it| it.1.replicas.contains(&own));
+            .filter(|entry| entry.1.replicas.contains(&own));
         all.extend(here.map(|(index, partition)| Replica {
             topic,
             index,
@@ -210,7 +214,7 @@ fn traffic(scrape: &Scrape<'_>, topics: &[&Arc<TopicImage>], out: &mut Expositio
                     for numbers in scrape
                         .shards
                         .iter()
-                        .filter_map(|it| it.topics.get(&topic.id))
+                        .filter_map(|shard| shard.topics.get(&topic.id))
                     {
                         family.add(&[("topic", &topic.name)], numbers[index] as f64);
                     }
@@ -243,7 +247,7 @@ fn replication(scrape: &Scrape<'_>, out: &mut Exposition) {
     let lag = scrape
         .shards
         .iter()
-        .map(|it| it.replica_lag)
+        .map(|shard| shard.replica_lag)
         .max()
         .unwrap_or(0);
     for (name, help, value) in [
@@ -255,13 +259,13 @@ fn replication(scrape: &Scrape<'_>, out: &mut Exposition) {
         (
             "minfetchrate",
             "Fetch requests per second that this broker sends as a follower.",
-            scrape.window.rate(|it| it.replica_fetches as f64),
+            scrape.window.rate(|totals| totals.replica_fetches as f64),
         ),
     ] {
         out.many(
             &format!("kafka_server_replicafetchermanager_{name}"),
             help,
-            |it| it.add(&[("clientid", &"Replica")], value),
+            |family| family.add(&[("clientid", &"Replica")], value),
         );
     }
     out.one(
@@ -273,13 +277,13 @@ fn replication(scrape: &Scrape<'_>, out: &mut Exposition) {
         "kafka_broker_info",
         "Id and advertised address of this broker, as labels.",
         |family| {
-            for it in scrape.settings.client_listeners().take(1) {
+            for listener in scrape.settings.client_listeners().take(1) {
                 family.add(
                     &[
                         ("id", &scrape.settings.node_id),
                         (
                             "address",
-                            &HostPort(&it.advertised_host, it.advertised_port),
+                            &HostPort(&listener.advertised_host, listener.advertised_port),
                         ),
                     ],
                     1.0,

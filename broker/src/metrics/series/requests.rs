@@ -39,11 +39,11 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         out,
         "millrace_request_duration_seconds",
         "request",
-        all.iter().map(|(name, it)| (*name, it)),
+        all.iter().map(|(name, times)| (*name, times)),
     );
     let two = [("produce", "Produce"), ("consume", "FetchConsumer")]
         .into_iter()
-        .filter_map(|it| Some((it.0, all.get(it.1)?)));
+        .filter_map(|names| Some((names.0, all.get(names.1)?)));
     histograms(
         out,
         "redpanda_kafka_request_latency_seconds",
@@ -63,8 +63,8 @@ fn times(scrape: &Scrape<'_>, out: &mut Exposition) {
         &counter("requests"),
         "Number of requests, per API.",
         |family| {
-            for (name, it) in all {
-                family.add(&[("request", name)], it.phases[WHOLE].len() as f64);
+            for (name, times) in all {
+                family.add(&[("request", name)], times.phases[WHOLE].len() as f64);
             }
         },
     );
@@ -72,7 +72,7 @@ fn times(scrape: &Scrape<'_>, out: &mut Exposition) {
         &counter("errors"),
         "Number of partition errors in Produce and Fetch responses, per error code.",
         |family| {
-            for ((key, code), count) in scrape.shards.iter().flat_map(|it| &it.errors) {
+            for ((key, code), count) in scrape.shards.iter().flat_map(|shard| &shard.errors) {
                 family.add(
                     &[
                         ("request", &key.name()),
@@ -97,7 +97,7 @@ fn times(scrape: &Scrape<'_>, out: &mut Exposition) {
             for ((quantile, _), value) in QUANTILES.iter().zip(scrape.window.quantiles_ms(
                 request,
                 index,
-                QUANTILES.map(|it| it.1),
+                QUANTILES.map(|quantile| quantile.1),
             )) {
                 out.line(
                     &name,
@@ -115,12 +115,12 @@ fn times(scrape: &Scrape<'_>, out: &mut Exposition) {
     out.one(
         "kafka_server_fetchsessioncache_numincrementalfetchsessions",
         "Number of cached incremental fetch sessions.",
-        scrape.sum(|it| it.fetch_sessions.0 as f64),
+        scrape.sum(|shard| shard.fetch_sessions.0 as f64),
     );
     out.one(
         "kafka_server_fetchsessioncache_incrementalfetchsessionevictionspersec",
         "Number of evicted incremental fetch sessions.",
-        scrape.sum(|it| it.fetch_sessions.1 as f64),
+        scrape.sum(|shard| shard.fetch_sessions.1 as f64),
     );
 }
 
@@ -140,10 +140,10 @@ fn histograms<'a>(
             &times.phases[WHOLE],
             label_text(iter::once((label, request))),
         );
-        let buckets = BUCKETS.map(|it| {
+        let buckets = BUCKETS.map(|exponent| {
             (
-                (f64::from(1 << it) / 1e6).to_string(),
-                whole.count_between(0, (1 << it) - 1),
+                (f64::from(1 << exponent) / 1e6).to_string(),
+                whole.count_between(0, (1 << exponent) - 1),
             )
         });
         for (bound, count) in buckets.chain([("+Inf".into(), whole.len())]) {
@@ -174,10 +174,10 @@ fn connections(scrape: &Scrape<'_>, out: &mut Exposition) {
         out.many(&names(name), "Open connections, or connections created or closed per second, as named, per listener.", |family| {
             for (position, listener) in scrape.settings.listeners.iter().enumerate() {
                 let [opened, closed] = [0, 1].map(|which| {
-                    move |it: &Totals| {
-                        it.connections
+                    move |totals: &Totals| {
+                        totals.connections
                             .get(&position)
-                            .map_or(0.0, |it| it[which] as f64)
+                            .map_or(0.0, |counts| counts[which] as f64)
                     }
                 });
                 family.add(
@@ -195,7 +195,7 @@ fn connections(scrape: &Scrape<'_>, out: &mut Exposition) {
         &names("connections"),
         "Number of connections per client software name and version.",
         |family| {
-            for ([name, version], count) in scrape.shards.iter().flat_map(|it| &it.software) {
+            for ([name, version], count) in scrape.shards.iter().flat_map(|shard| &shard.software) {
                 family.add(
                     &[
                         ("client_software_name", name),
@@ -209,7 +209,7 @@ fn connections(scrape: &Scrape<'_>, out: &mut Exposition) {
     out.one(
         "kafka_network_acceptor_acceptorblockedpercent",
         "Fraction of time that new connections were blocked by a connection limit.",
-        window.rate(|it| it.tally(Tally::AcceptorBlockedMicros)) / 1e6,
+        window.rate(|totals| totals.tally(Tally::AcceptorBlockedMicros)) / 1e6,
     );
 }
 
@@ -236,8 +236,11 @@ fn quotas(scrape: &Scrape<'_>, out: &mut Exposition) {
             out.many(&format!("kafka_server_{name}_{ending}"), help, |family| {
                 for client_key @ [user, client] in window.now.clients.keys() {
                     let [count, amount, throttle] = [0, 1, 2].map(|which| {
-                        move |it: &Totals| {
-                            it.clients.get(client_key).map_or(0.0, |it| it[kind][which])
+                        move |totals: &Totals| {
+                            totals
+                                .clients
+                                .get(client_key)
+                                .map_or(0.0, |usage| usage[kind][which])
                         }
                     });
                     if count(window.now) > 0.0 {

@@ -52,6 +52,6 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     out.one(
         &format!("{prefix}copylagbytes"),
         "Bytes in sealed segments that are waiting to be copied to remote storage.",
-        scrape.sum(|it| it.copy_lag_bytes as f64),
+        scrape.sum(|shard| shard.copy_lag_bytes as f64),
     );
 }
