@@ -99,7 +99,7 @@ async fn send_to_coordinator(
         }
         Ok(heard?.map(|Heard { response, .. }| response))
     };
-    shard.send_to_coordinator(place.owner, heartbeat).await
+    shard.ask(place.owner, heartbeat).await
 }
 
 /// Matches a group's regular expressions against the topics, and applies the result to the group.

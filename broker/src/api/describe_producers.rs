@@ -24,7 +24,7 @@ const NO_OFFSET: i64 = -1;
 /// Kafka returns this message for an unknown topic, but not for an unknown partition.
 const UNKNOWN_TOPIC: &str = "This server does not host this topic-partition.";
 
-pub(crate) async fn result(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeProducersRequest = call.request()?;
     let shard = &call.connection.shard;
     let image = shard.image();

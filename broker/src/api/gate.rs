@@ -1,6 +1,6 @@
 //! Authorization of a request as a whole, before its handler runs. Shell.
 //!
-//! Every API is listed here, and one that is not is denied to everyone. The ACLs of the individual topics and
+//! Every API is listed here; an authorizer denies any that is not. The ACLs of the individual topics and
 //! groups in a request are checked by its handler, which returns an error code for each.
 
 use protocol::api_key::ApiKey;

@@ -43,5 +43,5 @@ async fn send_to_coordinator(
         });
         result.await
     };
-    shard.send_to_coordinator(place.owner, on_owner).await
+    shard.ask(place.owner, on_owner).await
 }

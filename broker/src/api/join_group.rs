@@ -79,7 +79,7 @@ async fn send_to_coordinator(
         }
         joined
     };
-    shard.send_to_coordinator(place.owner, join).await
+    shard.ask(place.owner, join).await
 }
 
 fn joining(call: &Call, shard: &Shard, request: JoinGroupRequest, parked: &Parked) -> Joining {

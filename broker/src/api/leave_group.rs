@@ -62,5 +62,5 @@ async fn send_to_coordinator(
         });
         left.await
     };
-    shard.send_to_coordinator(place.owner, leave).await
+    shard.ask(place.owner, leave).await
 }

@@ -51,7 +51,7 @@ const SPECIAL_FROM_VERSION: [(i64, i16); 4] = [
     (EARLIEST_PENDING_UPLOAD, 11),
 ];
 
-pub(crate) async fn result(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: ListOffsetsRequest = call.request()?;
     let shard = &call.connection.shard;
     let version = call.header.api_version;

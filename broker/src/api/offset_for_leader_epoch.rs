@@ -21,7 +21,7 @@ use crate::shard::owners::ask_owners;
 /// The largest epoch not above the requested one, and its end offset; `None` if there is none.
 type EpochEnd = Option<(i32, i64)>;
 
-pub(crate) async fn result(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: OffsetForLeaderEpochRequest = call.request()?;
     let shard = &call.connection.shard;
     let mut response = OffsetForLeaderEpochResponse::default();

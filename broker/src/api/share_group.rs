@@ -49,7 +49,7 @@ async fn process_heartbeat(call: &Call, request: Heartbeat) -> Result<Heard, Ref
     let (group_id, sender) = (request.group_id.clone(), group_turns::sender(call));
     group_turns::ask(&call.connection.shard, &group_id, move |at| async move {
         at.change_states(IfMissing::for_epoch(request.member_epoch), |group, turn| {
-            group.process_heartbeat(turn, &request, &sender)
+            group.hear(turn, &request, &sender)
         })
         .await?;
         at.turn(IfMissing::Refuse, |group: &mut ShareGroup, turn| {

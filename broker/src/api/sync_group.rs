@@ -76,7 +76,7 @@ async fn send_to_coordinator(
         });
         synced.await
     };
-    shard.send_to_coordinator(place.owner, sync).await
+    shard.ask(place.owner, sync).await
 }
 
 fn error_response(call: &Call, error: ErrorCode) -> api::Answer {

@@ -93,11 +93,7 @@ fn partition_changed(
         // the replica was reassigned to another broker, so its data is no longer needed
         if before.is_some_and(|before| before.replicas.contains(&own)) {
             if let Some(partition) = shard.partitions.get(id) {
-                partition.take_up(
-                    assignment,
-                    own,
-                    shard.settings.replication.lag_max,
-                );
+                partition.take_up(assignment, own, shard.settings.replication.lag_max);
             }
             shard.replication.leaving.add(shard, topic, index);
         }
