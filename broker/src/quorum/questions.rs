@@ -121,12 +121,12 @@ impl InboundRequests {
             return;
         };
         reply(match kind {
-            Kind::Vote => ControlResponse::Vote(incoming::vote_answer(&answer, leader)),
-            Kind::BeginEpoch => {
-                ControlResponse::BeginQuorumEpoch(incoming::begin_epoch_answer(&answer, leader))
-            }
+            Kind::Vote => ControlResponse::Vote(incoming::build_vote_response(&answer, leader)),
+            Kind::BeginEpoch => ControlResponse::BeginQuorumEpoch(
+                incoming::build_begin_epoch_response(&answer, leader),
+            ),
             Kind::EndEpoch => {
-                ControlResponse::EndQuorumEpoch(incoming::end_epoch_answer(&answer, leader))
+                ControlResponse::EndQuorumEpoch(incoming::build_end_epoch_response(&answer, leader))
             }
             Kind::Fetch { bytes_max } => {
                 let records = match &answer.outcome {
@@ -140,7 +140,8 @@ impl InboundRequests {
                 };
                 match records {
                     Ok(records) => {
-                        let response = incoming::fetch_answer(&answer, leader, log_start, records);
+                        let response =
+                            incoming::build_fetch_response(&answer, leader, log_start, records);
                         ControlResponse::Fetch(response)
                     }
                     Err(error) => {
@@ -154,7 +155,8 @@ impl InboundRequests {
                     matches!(&answer.outcome, Outcome::SnapshotPart { snapshot, .. } if *snapshot == newest.end)
                 });
                 let data = newest.map(|snapshot| &snapshot.data);
-                let response = incoming::fetch_snapshot_answer(&answer, leader, data, bytes_max);
+                let response =
+                    incoming::build_fetch_snapshot_response(&answer, leader, data, bytes_max);
                 ControlResponse::FetchSnapshot(response)
             }
         });

@@ -231,7 +231,7 @@ fn records_of<'a>(
 /// Creates the Raft node and its driver. No leader is known yet.
 pub(crate) fn start(
     prepared: Prepared,
-    tell: Sender<QuorumEvent>,
+    events: Sender<QuorumEvent>,
     when_full: WhenFull,
 ) -> Result<RaftDriver, ControlError> {
     let own = prepared.voter();
@@ -296,7 +296,7 @@ pub(crate) fn start(
         settings,
         bytes,
         options.listener,
-        tell,
+        events,
     )?)
 }
 

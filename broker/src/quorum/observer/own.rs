@@ -155,12 +155,14 @@ async fn exchange(
     question: &OutboundRequest,
 ) -> Result<RaftResponse, RequestError> {
     Ok(match question {
-        OutboundRequest::Vote(request) => outgoing::vote_answer(&call(connection, request).await?)?,
+        OutboundRequest::Vote(request) => {
+            outgoing::parse_vote_response(&call(connection, request).await?)?
+        }
         OutboundRequest::BeginEpoch(request) => {
-            outgoing::begin_epoch_answer(&call(connection, request).await?)?
+            outgoing::parse_begin_epoch_response(&call(connection, request).await?)?
         }
         OutboundRequest::EndEpoch(request) => {
-            outgoing::end_epoch_answer(&call(connection, request).await?)?
+            outgoing::parse_end_epoch_response(&call(connection, request).await?)?
         }
         OutboundRequest::Fetch(request) => {
             let asked = request
@@ -168,10 +170,10 @@ async fn exchange(
                 .first()
                 .and_then(|topic| topic.partitions.first());
             let from = asked.map_or(0, |partition| partition.fetch_offset);
-            outgoing::fetch_answer(call(connection, request).await?, from)?
+            outgoing::parse_fetch_response(call(connection, request).await?, from)?
         }
         OutboundRequest::FetchSnapshot(request) => {
-            outgoing::fetch_snapshot_answer(call(connection, request).await?)?
+            outgoing::parse_fetch_snapshot_response(call(connection, request).await?)?
         }
     })
 }

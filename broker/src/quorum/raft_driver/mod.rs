@@ -127,7 +127,7 @@ pub(crate) struct RaftDriver {
     applied: Position,
     quorum: Quorum,
     active: Option<ActiveController>,
-    questions: InboundRequests,
+    inbound: InboundRequests,
     peers: Peers,
     changes: BTreeMap<u64, Change>,
     next_context: u64,
@@ -142,7 +142,7 @@ pub(crate) struct RaftDriver {
     leader_watermark: Option<i64>,
     is_caught_up: bool,
     notified_active: (Option<ActiveAt>, i32),
-    tell: Sender<QuorumEvent>,
+    events: Sender<QuorumEvent>,
 }
 
 impl std::fmt::Debug for RaftDriver {
@@ -161,7 +161,7 @@ impl RaftDriver {
         settings: ControllerSettings,
         snapshot_bytes: u64,
         listener: String,
-        tell: Sender<QuorumEvent>,
+        events: Sender<QuorumEvent>,
     ) -> Result<Self, DriverError> {
         let InitialState {
             node,
@@ -176,7 +176,7 @@ impl RaftDriver {
         } = beginning;
         let mut driver = Self {
             loader: Loader::new(Arc::clone(&cluster_id)),
-            questions: InboundRequests::new(snapshot.clone()),
+            inbound: InboundRequests::new(snapshot.clone()),
             node,
             log,
             lost_records,
@@ -198,18 +198,18 @@ impl RaftDriver {
             leader_watermark: None,
             is_caught_up: false,
             notified_active: (None, 0),
-            tell,
+            events,
         };
         if let Some(snapshot) = snapshot {
             driver.load(&snapshot)?;
         }
-        driver.tell(QuorumEvent::Quorum(driver.quorum.clone()));
+        driver.notify(QuorumEvent::Quorum(driver.quorum.clone()));
         Ok(driver)
     }
 
     /// Sends an event to the observer thread, which may already have exited.
-    fn tell(&self, told: QuorumEvent) {
-        drop(self.tell.try_send(told));
+    fn notify(&self, event: QuorumEvent) {
+        drop(self.events.try_send(event));
     }
 
     pub(crate) fn next_tick(&self) -> Duration {
@@ -271,7 +271,7 @@ impl RaftDriver {
                     self.step(std::mem::take(&mut inputs)).await?;
                     self.on_probe(change, kraft_versions).await?;
                 }
-                Event::Asked(envelope) => match self.questions.take(envelope, &self.cluster_id) {
+                Event::Asked(envelope) => match self.inbound.take(envelope, &self.cluster_id) {
                     Routed::Refused => {}
                     Routed::ForNode(question) => inputs.push(question),
                     Routed::ForController(envelope) if is_about_voters(&envelope.request) => {
@@ -304,7 +304,7 @@ impl RaftDriver {
                 answer.leader = None; // A leader without an address cannot be followed.
             }
         }
-        Input::RaftResponse { call, answer }
+        Input::Answered { call, answer }
     }
 
     fn note_room(&mut self, room: Room) {
@@ -391,8 +391,9 @@ impl RaftDriver {
                     match self.peers.find(to, voters) {
                         Some(address) => {
                             let endpoints = &self.own.endpoints;
-                            let question = outgoing::question(request, &self.cluster_id, endpoints);
-                            self.tell(QuorumEvent::Ask {
+                            let question =
+                                outgoing::build_request(request, &self.cluster_id, endpoints);
+                            self.notify(QuorumEvent::Ask {
                                 call,
                                 address,
                                 question,
@@ -416,10 +417,10 @@ impl RaftDriver {
             );
             let log_start = self.node.status().log_start.offset;
             for reply in replies {
-                let listener = self.questions.listener_of(reply.context);
+                let listener = self.inbound.listener_of(reply.context);
                 let listener = listener.unwrap_or(&self.listener);
                 let leader = reply.answer.leader.and_then(|id| self.leader(id, listener));
-                let answering = self.questions.answer(reply, leader, &self.log, log_start);
+                let answering = self.inbound.answer(reply, leader, &self.log, log_start);
                 answering.await;
             }
         }
@@ -453,8 +454,8 @@ impl RaftDriver {
         if let Some(snapshot) = output.install {
             self.load(&snapshot)?;
             self.quorum = self.node.status().quorum;
-            self.tell(QuorumEvent::Quorum(self.quorum.clone()));
-            self.questions.offer(snapshot);
+            self.notify(QuorumEvent::Quorum(self.quorum.clone()));
+            self.inbound.offer(snapshot);
         }
         self.apply(&output.committed)?;
         output
@@ -528,7 +529,7 @@ impl RaftDriver {
         let has_all = self.active.is_some() || self.has_reached_leader();
         if !self.is_caught_up && has_all && !self.loader.image().features.is_empty() {
             self.is_caught_up = true;
-            self.tell(QuorumEvent::CaughtUp);
+            self.notify(QuorumEvent::CaughtUp);
         }
     }
 
@@ -541,7 +542,7 @@ impl RaftDriver {
         };
         if self.notified_active != (at.clone(), epoch) {
             self.notified_active = (at.clone(), epoch);
-            self.tell(QuorumEvent::Active { at, epoch });
+            self.notify(QuorumEvent::Active { at, epoch });
         }
     }
 
@@ -565,7 +566,7 @@ impl RaftDriver {
                 self.quorum.voters = Arc::clone(voters);
             }
             if batch.kraft_version.is_some() || batch.voters.is_some() {
-                self.tell(QuorumEvent::Quorum(self.quorum.clone()));
+                self.notify(QuorumEvent::Quorum(self.quorum.clone()));
             }
             self.notify_applied(news);
         }
@@ -574,7 +575,7 @@ impl RaftDriver {
 
     fn notify_applied(&mut self, news: Option<ImageUpdate>) {
         let deleted_topics = self.loader.take_deleted_topics();
-        self.tell(QuorumEvent::Applied {
+        self.notify(QuorumEvent::Applied {
             offset: self.applied.offset - 1,
             news,
             deleted_topics,
@@ -610,7 +611,7 @@ impl RaftDriver {
             end: self.applied,
             data: contents.encode(level, clock::now_ms(), epoch),
         };
-        self.questions.offer(snapshot.clone());
+        self.inbound.offer(snapshot.clone());
         self.step(vec![Input::SnapshotTaken(snapshot)]).await
     }
 
@@ -640,12 +641,12 @@ impl RaftDriver {
             && self.quorum.voters.is_only(self.own.key)
             && brokers.all(|id| *id == self.own.key.id);
         if !is_standalone {
-            self.tell(QuorumEvent::Failed(error.to_string()));
+            self.notify(QuorumEvent::Failed(error.to_string()));
         }
     }
 
     fn refuse_all(&mut self) {
-        self.questions.refuse_all();
+        self.inbound.refuse_all();
         if let Some(mut active) = self.active.take() {
             active.fail_deferred_responses();
         }

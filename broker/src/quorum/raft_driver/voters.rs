@@ -84,7 +84,7 @@ impl RaftDriver {
                     is_answered_early: !request.ack_when_committed,
                     reply,
                 });
-                self.tell(QuorumEvent::Probe { change, address });
+                self.notify(QuorumEvent::Probe { change, address });
             }
         }
     }

@@ -129,7 +129,10 @@ pub(in crate::quorum) fn vote(
     }))
 }
 
-pub(in crate::quorum) fn vote_answer(answer: &Answer, leader: Option<&Leader>) -> VoteResponse {
+pub(in crate::quorum) fn build_vote_response(
+    answer: &Answer,
+    leader: Option<&Leader>,
+) -> VoteResponse {
     let partition = vote_response::PartitionData {
         partition_index: 0,
         error_code: error_of(&answer.outcome),
@@ -167,7 +170,7 @@ pub(in crate::quorum) fn begin_epoch(
     })
 }
 
-pub(in crate::quorum) fn begin_epoch_answer(
+pub(in crate::quorum) fn build_begin_epoch_response(
     answer: &Answer,
     leader: Option<&Leader>,
 ) -> BeginQuorumEpochResponse {
@@ -215,7 +218,7 @@ pub(in crate::quorum) fn end_epoch(
     })
 }
 
-pub(in crate::quorum) fn end_epoch_answer(
+pub(in crate::quorum) fn build_end_epoch_response(
     answer: &Answer,
     leader: Option<&Leader>,
 ) -> EndQuorumEpochResponse {
@@ -271,7 +274,7 @@ pub(in crate::quorum) fn fetch(
 }
 
 /// Builds a `Fetch` response. `records` were read from the offset that `answer` names.
-pub(in crate::quorum) fn fetch_answer(
+pub(in crate::quorum) fn build_fetch_response(
     answer: &Answer,
     leader: Option<&Leader>,
     log_start: i64,
@@ -337,7 +340,7 @@ pub(in crate::quorum) fn fetch_snapshot(
 }
 
 /// Builds a `FetchSnapshot` response. `snapshot` is the requested snapshot, if it is still available.
-pub(in crate::quorum) fn fetch_snapshot_answer(
+pub(in crate::quorum) fn build_fetch_snapshot_response(
     answer: &Answer,
     leader: Option<&Leader>,
     snapshot: Option<&Bytes>,

@@ -66,7 +66,7 @@ macro_rules! endpoints {
 }
 
 /// Converts a Raft request to a Kafka request. `endpoints` are this node's.
-pub(crate) fn question(
+pub(crate) fn build_request(
     request: Request,
     cluster_id: &str,
     endpoints: &[Endpoint],
@@ -259,26 +259,26 @@ macro_rules! parse_epoch_response {
     }};
 }
 
-pub(crate) fn vote_answer(response: &VoteResponse) -> Result<RaftResponse, ResponseError> {
+pub(crate) fn parse_vote_response(response: &VoteResponse) -> Result<RaftResponse, ResponseError> {
     parse_epoch_response!(response, |partition| Outcome::Vote {
         granted: partition.vote_granted
     })
 }
 
-pub(crate) fn begin_epoch_answer(
+pub(crate) fn parse_begin_epoch_response(
     response: &BeginQuorumEpochResponse,
 ) -> Result<RaftResponse, ResponseError> {
     parse_epoch_response!(response, |partition| Outcome::Heard)
 }
 
-pub(crate) fn end_epoch_answer(
+pub(crate) fn parse_end_epoch_response(
     response: &EndQuorumEpochResponse,
 ) -> Result<RaftResponse, ResponseError> {
     parse_epoch_response!(response, |partition| Outcome::Heard)
 }
 
 /// Parses a `Fetch` response. `from` is the request's fetch offset.
-pub(crate) fn fetch_answer(
+pub(crate) fn parse_fetch_response(
     response: FetchResponse,
     from: i64,
 ) -> Result<RaftResponse, ResponseError> {
@@ -315,7 +315,7 @@ fn position(epoch: i32, offset: i64) -> Result<Position, ResponseError> {
     is_possible.then_some(position).ok_or(ResponseError::Number)
 }
 
-pub(crate) fn fetch_snapshot_answer(
+pub(crate) fn parse_fetch_snapshot_response(
     response: FetchSnapshotResponse,
 ) -> Result<RaftResponse, ResponseError> {
     accept(response.error_code)?;

@@ -111,7 +111,7 @@ fn a_broker_joins_asks_and_leaves_whatever_the_controller_does_in_between() {
         ApiKey::Fetch,
         ApiKey::BrokerRegistration,
         ApiKey::BrokerHeartbeat,
-        ApiKey::ControllerCall,
+        ApiKey::Envelope,
     ];
     asked.into_iter().for_each(|key| controller.play(key, &all));
     let observer = start(options(folder.path(), controller.port)).unwrap();
@@ -123,7 +123,7 @@ fn a_broker_joins_asks_and_leaves_whatever_the_controller_does_in_between() {
     assert_eq!(clean_shutdown::read(&dirs), None);
     assert!(observer.serve(|| false).unwrap());
     assert!(creates(&observer, "orders"));
-    assert_eq!(controller.count(ApiKey::ControllerCall), 4);
+    assert_eq!(controller.count(ApiKey::Envelope), 4);
     observer.leave(LIMIT);
     let handle = observer.metadata.handle();
     observer.stop(true);
@@ -143,12 +143,12 @@ fn a_request_that_is_under_way_at_the_end_gets_its_answer() {
     let folder = tempfile::tempdir().unwrap();
     let controller = StandIn::start(&FEATURES);
     let observer = start(options(folder.path(), controller.port)).unwrap();
-    controller.play(ApiKey::ControllerCall, &[Trick::Refuse; 1000]);
+    controller.play(ApiKey::Envelope, &[Trick::Refuse; 1000]);
     let (sender, receiver) = mpsc::channel();
     let reply = Box::new(move |response| drop(sender.send(response)));
     let request = ControlRequest::CreateTopics(CreateTopicsRequest::default(), 7);
     observer.metadata.handle().submit(request, client(), reply);
-    while controller.count(ApiKey::ControllerCall) == 0 {
+    while controller.count(ApiKey::Envelope) == 0 {
         std::thread::yield_now();
     }
     observer.stop(false);

@@ -49,7 +49,7 @@ const SERVED: [ApiKey; 9] = [
     ApiKey::CreateTopics,
     ApiKey::DescribeAcls,
     ApiKey::DescribeQuorum,
-    ApiKey::ControllerCall,
+    ApiKey::Envelope,
     ApiKey::DescribeCluster,
     ApiKey::BrokerRegistration,
     ApiKey::BrokerHeartbeat,
@@ -232,7 +232,7 @@ impl Controller {
             ApiKey::DescribeQuorum => {
                 respond::<DescribeQuorumRequest>(header, &self.describe_quorum())
             }
-            ApiKey::ControllerCall => {
+            ApiKey::Envelope => {
                 let request = EnvelopeRequest::decode(reader, version).unwrap();
                 let response = EnvelopeResponse {
                     response_data: (refused == 0).then(|| self.create_topics(request.request_data)),
