@@ -1,4 +1,4 @@
-//! A coordinator on a shard of its own, whose journal is full when it says so.
+//! Tests a coordinator on its own shard, with a journal that the test can fill.
 
 use std::path::{Path, PathBuf};
 use std::pin::pin;
@@ -41,7 +41,7 @@ use crate::txn::init::{InitOutcome, InitRequest};
 use crate::txn::markers;
 use crate::txn::transactions::Transactions;
 
-/// Longer than anything here takes that does not have to wait.
+/// Longer than any operation here takes unless it is blocked.
 const A_MOMENT: Duration = Duration::from_millis(50);
 const A_MINUTE: Duration = Duration::from_secs(60);
 const COMMIT: Marker = Marker {
@@ -89,7 +89,7 @@ fn cluster_with(topic: &str, partitions: i32, brokers: i16) -> Arc<ClusterImage>
     Arc::new(controller::apply(&cluster, &records))
 }
 
-/// Runs `body` with a shard that is alone, and the coordinator of one partition on it.
+/// Runs `body` with a single shard and the coordinator of one partition.
 fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
     body: impl FnOnce(Rc<Shard>, Rc<Running<M>>) -> Fut,
 ) {

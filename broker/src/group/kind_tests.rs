@@ -201,7 +201,7 @@ fn a_group_without_members_becomes_a_consumer_group_and_keeps_its_offsets() {
     bed.restart();
     assert_eq!(kind(&bed), consumer_of("Stable"));
     assert_eq!(bed.offset("t", 0, true), Ok(7));
-    // nobody but a member in its epoch may commit now
+    // only a member with its current epoch may commit now
     assert_eq!(
         bed.commit("", -1, &[("t", 0, 8)]),
         Err(ErrorCode::UnknownMemberId)

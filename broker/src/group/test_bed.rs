@@ -35,12 +35,12 @@ use crate::metadata::image::ClusterImage;
 pub(crate) const GROUP: &str = "group";
 const STARTED_MS: i64 = 1_700_000_000_000;
 
-/// See the module.
+/// A group coordinator with a simulated clock, log and cluster.
 pub(crate) struct Bed {
     pub(crate) groups: Groups,
     pub(crate) now: Now,
     pub(crate) image: Arc<ClusterImage>,
-    /// What the log has.
+    /// The records in the log.
     pub(crate) log: Vec<(GroupRecord, Option<Transaction>)>,
     waiting: BTreeSet<u64>,
     answers: BTreeMap<u64, Answer>,
@@ -82,7 +82,7 @@ fn with_topic(image: &ClusterImage, name: &str, seed: u64) -> ClusterImage {
     controller::apply(image, &records)
 }
 
-/// A join of somebody new who must not come twice.
+/// A join of a new member that need not rejoin with an assigned id.
 pub(crate) fn joining() -> Joining {
     Joining {
         token: Token {
@@ -134,7 +134,7 @@ impl Bed {
         }
     }
 
-    /// The same coordinator after a crash: what was recorded is replayed, who waited is gone.
+    /// Simulates a crash: replays the log and drops the waiting requests.
     pub(crate) fn restart(&mut self) {
         self.restart_while(|_| ());
     }
@@ -189,7 +189,7 @@ impl Bed {
         decision.response
     }
 
-    /// Lets time pass, and what is due happen when it is due.
+    /// Advances the clock and fires each timer at its deadline.
     pub(crate) fn pass(&mut self, time: Duration) {
         let end = self.now.monotonic + time;
         while let Some(due) = self.groups.next_deadline().filter(|due| *due <= end) {
@@ -206,7 +206,7 @@ impl Bed {
         self.now.monotonic = to;
     }
 
-    /// Sends a join; its answer comes under the number.
+    /// Sends a join. Its response is stored under the returned number.
     pub(crate) fn join(&mut self, mut joining: Joining) -> u64 {
         self.numbers += 1;
         let number = self.numbers;
@@ -329,7 +329,7 @@ impl Bed {
         offsets.collect()
     }
 
-    /// Deletes a topic and makes it again; the coordinator is not told.
+    /// Deletes and recreates a topic without notifying the coordinator.
     pub(crate) fn replace_topic(&mut self, name: &str) {
         let request = DeleteTopicsRequest {
             topic_names: vec![name.to_owned()],
@@ -380,7 +380,7 @@ impl Bed {
         self.answers.remove(&number)
     }
 
-    /// The answer to a join, which must be there.
+    /// Returns the response to a join, which must have arrived.
     pub(crate) fn joined(&mut self, number: u64) -> JoinGroupResponse {
         match self.answer(number) {
             Some(Answer::Join(joined)) => joined,
@@ -388,7 +388,7 @@ impl Bed {
         }
     }
 
-    /// The answer to a sync, which must be there: its error and assignment.
+    /// Returns the error and the assignment of a sync response, which must have arrived.
     pub(crate) fn synced(&mut self, number: u64) -> (ErrorCode, String) {
         match self.answer(number) {
             Some(Answer::Sync(SyncGroupResponse {
@@ -423,7 +423,7 @@ impl Bed {
         joined
     }
 
-    /// Has everybody sync, the leader with assignments.
+    /// Syncs all members. The leader sends the assignments.
     pub(crate) fn assign(&mut self, joined: &[JoinGroupResponse]) {
         let names: Vec<String> = (0..joined.len()).map(|index| format!("a{index}")).collect();
         let ids = joined.iter().map(|joined| joined.member_id.as_str());

@@ -302,7 +302,7 @@ fn a_coordinator_keeps_no_more_groups_than_it_may() {
     assert_eq!(committed, Err(ErrorCode::GroupMaxSizeReached));
 }
 
-/// What clients of a random run do.
+/// The actions of clients in a random run.
 #[derive(Debug, Clone)]
 enum Act {
     Join { client: usize },
@@ -327,7 +327,7 @@ fn act() -> impl Strategy<Value = Act> {
     ]
 }
 
-/// One client as it sees itself.
+/// One client's view of its own state.
 #[derive(Debug, Default)]
 struct Client {
     member_id: String,
@@ -517,7 +517,7 @@ impl Run {
         self.generation_seen = described;
     }
 
-    /// With nobody talking any more, every request is answered and the group empties.
+    /// Once the clients stop, every request gets a response and the group becomes empty.
     fn end(mut self) {
         self.bed.pass(Duration::from_secs(600));
         self.take_answers();

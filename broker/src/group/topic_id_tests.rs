@@ -23,7 +23,7 @@ fn recorded(bed: &Bed, partition: i32) -> Option<(i64, Uuid)> {
     Some((value.offset, value.topic_id))
 }
 
-/// Makes the records what releases before the topic's id wrote.
+/// Rewrites the records as releases without topic ids wrote them.
 fn without_ids(bed: &mut Bed) {
     for (record, _) in &mut bed.log {
         if let GroupRecord::OffsetCommit {

@@ -30,7 +30,7 @@ fn key() -> ShareKey {
     ShareKey::new(&"g:1".into(), (Uuid::from_u128(7), 0))
 }
 
-/// Through the bytes of the log.
+/// Passes the change through its serialized form.
 fn ask(states: &mut States, operation: &Operation) -> Result<(), ErrorCode> {
     if let Some(change) = states.decide(&key(), operation, 0)? {
         let record = States::encode(&(key(), change));

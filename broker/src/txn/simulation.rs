@@ -31,7 +31,7 @@ const STEPS: usize = 600;
 const SEEDS: u64 = 500;
 const TOPIC: &str = "topic";
 
-/// A small generator of our own, so that a seed means the same for ever.
+/// A small local random generator, so that a seed always reproduces the same run.
 struct Random(u64);
 
 impl Random {
@@ -47,7 +47,7 @@ impl Random {
     }
 }
 
-/// What stands at an offset: a record of a producer's transaction, by the transaction's number.
+/// A log entry: a record of a producer's transaction, identified by the transaction's number.
 #[derive(Debug, Clone, Copy)]
 enum Entry {
     Record {
@@ -57,7 +57,7 @@ enum Entry {
     Marker,
 }
 
-/// One partition: durable at once.
+/// One partition, whose writes are durable immediately.
 #[derive(Default)]
 struct Partition {
     entries: Vec<Entry>,
@@ -154,7 +154,7 @@ impl Partition {
         self.stable = stable;
     }
 
-    /// The transactions of which a reader of committed records sees something, with how much.
+    /// The transactions that a `read_committed` consumer sees, with their record counts.
     fn visible(&self) -> BTreeMap<u64, usize> {
         let mut aborted = Vec::new();
         self.aborted.collect(0, self.stable, &mut aborted);
@@ -188,18 +188,18 @@ struct Producer {
     /// The number of the transaction, and the partitions that a classic producer has added.
     transaction: u64,
     added: BTreeSet<i32>,
-    /// Asked for admission to a partition before this marker, and not written yet.
+    /// A write that was verified as of this marker and is not appended yet.
     admitted: Option<(i32, Option<i64>)>,
     /// Records written to each partition.
     written: BTreeMap<i32, usize>,
 }
 
-/// What a transaction was told at its end.
+/// The outcome that the producer saw for a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Told {
     Committed,
     Aborted,
-    /// The answer was lost, or the producer was.
+    /// The response was lost, or the producer died.
     Unknown,
 }
 
@@ -210,12 +210,12 @@ struct Simulation {
     now: Now,
     partitions: Vec<Partition>,
     producers: Vec<Producer>,
-    /// Markers on their way; a crash loses them.
+    /// Markers in flight. A crash loses them.
     markers: Vec<(Prepared, Vec<i32>)>,
     next_producer_id: i64,
     next_transaction: u64,
     told: BTreeMap<u64, (Told, BTreeMap<i32, usize>)>,
-    /// Who has initialised each transactional id last.
+    /// The last producer to initialize each transactional id.
     owners: BTreeMap<String, usize>,
 }
 
@@ -252,7 +252,7 @@ impl Simulation {
         }
     }
 
-    /// Makes a decision durable; returns `None` when a crash comes before the answer.
+    /// Makes a decision durable. Returns `None` if a crash precedes the response.
     fn take<R>(&mut self, decision: Decision<Transactions, R>) -> Option<R> {
         for record in decision.records {
             self.coordinator.replay(record.clone(), None, Replay::Live);
@@ -306,7 +306,7 @@ impl Simulation {
         self.take(decision);
     }
 
-    /// One marker of one transaction enters its partition; with the last one it is complete.
+    /// Appends one marker of one transaction. The last marker completes the transaction.
     fn write_marker(&mut self) {
         if self.markers.is_empty() {
             if self.coordinator.next_deadline() == Some(Duration::ZERO) {
@@ -350,7 +350,7 @@ impl Simulation {
         }
     }
 
-    /// The process dies, or begins anew.
+    /// Kills or restarts the producer process.
     fn abandon(&mut self, number: usize) {
         self.note_told(number, Told::Unknown);
         self.producers[number].identity = None;
@@ -367,7 +367,7 @@ impl Simulation {
         let decision = self.coordinator.init(&request, fresh_id, self.now);
         let id = request.transactional_id;
         if matches!(decision.response, InitOutcome::Ready(_)) {
-            // also when the answer is lost: then nobody has it
+            // This also applies if the response is lost, in which case no producer has the id.
             self.owners.remove(&id);
         }
         if let Some(InitOutcome::Ready(identity)) = self.take(decision) {
@@ -386,7 +386,7 @@ impl Simulation {
         producer.written.clear();
     }
 
-    /// Asks for admission; the write comes in a later step.
+    /// Requests verification. The write follows in a later step.
     fn ask(&mut self, number: usize, identity: ProducerIdentity) {
         let partition = i32::try_from(self.random.below(3)).unwrap();
         let standing = self.partitions[usize::try_from(partition).unwrap()].standing(identity);
@@ -482,7 +482,7 @@ impl Simulation {
         self.told.insert(producer.transaction, (told, written));
     }
 
-    /// Lets everything come to rest: no producer does anything more.
+    /// Stops all producers and runs until the system is idle.
     fn settle(&mut self) {
         for number in 0..PRODUCERS {
             if self.producers[number].identity.is_some() {

@@ -35,7 +35,7 @@ fn a_first_member_leads_after_the_initial_delay() {
     let join = bed.join(joining());
     bed.pass(SECOND * 2);
     assert!(bed.waits(join), "others may come");
-    // the newcomer itself extends the wait once, as in Kafka's first round
+    // The new member itself extends the wait once, as in Kafka's first round.
     bed.pass(SECOND * 5);
     let joined = bed.joined(join);
     assert_eq!(error_of(&joined), ErrorCode::None);

@@ -18,7 +18,7 @@ use protocol::messages::metadata::partition_record::PartitionRecord;
 use protocol::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
 use protocol::types::Uuid;
 
-/// The epoch and the number of partitions that the member is told; `fails`: no state can be made.
+/// Returns the member's epoch and partition count. With `fails`, state initialization fails.
 fn beat(
     bed: &mut Bed,
     member: &str,

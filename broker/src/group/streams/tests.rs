@@ -26,7 +26,7 @@ fn reading(id: &str, topic: &str) -> Subtopology {
     }
 }
 
-/// The epoch, and the active tasks if the member is told any.
+/// Returns the epoch, and the active tasks if the response has any.
 fn beat(
     bed: &mut Bed,
     member: &str,

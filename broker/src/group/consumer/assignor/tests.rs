@@ -42,7 +42,8 @@ impl Owned {
         }
     }
 
-    /// Every partition has exactly one owner, and that one subscribes to it; if nobody does, none.
+    /// Asserts that each subscribed partition has exactly one owner, a subscriber, and others have
+    /// none.
     fn check_complete(&self, assigned: &BTreeMap<String, Assignment>) {
         let mut owners: BTreeMap<(Uuid, i32), &str> = BTreeMap::new();
         for (id, assignment) in assigned {

@@ -5,7 +5,7 @@ use protocol::error_code::ErrorCode;
 use super::super::group::GroupState;
 use super::*;
 
-/// Two members of a topic with four partitions; both have what they are to have.
+/// Two reconciled members of a topic with four partitions.
 fn two_members() -> (World, Uuid) {
     let mut world = World::new(&[("t", 4)]);
     let topic = world.topic("t");
@@ -17,7 +17,7 @@ fn two_members() -> (World, Uuid) {
         (second.member_epoch, assigned(&second, topic)),
         (3, Some(vec![]))
     );
-    // a is told to give up two partitions and stays in its epoch until it has
+    // a must revoke two partitions and keeps its epoch until it has done so
     let told = world.send(&idle("a", 2)).unwrap();
     assert_eq!(
         (told.member_epoch, assigned(&told, topic)),
@@ -91,7 +91,7 @@ fn a_member_that_does_not_give_up_partitions_in_time_is_fenced() {
 fn a_member_that_missed_an_answer_may_come_with_the_epoch_before() {
     let (mut world, topic) = two_members();
     world.send(&idle("b", -1)).unwrap();
-    // a is answered epoch 4 and all partitions, but never hears it
+    // the response with epoch 4 and all partitions never reaches a
     world.send(&idle("a", 3)).unwrap();
     assert_eq!(world.refused(&idle("a", 3)), ErrorCode::FencedMemberEpoch);
     let foreign = alive("a", 3, &[(Uuid::from_u128(9), &[0])]);

@@ -50,7 +50,7 @@ fn settings() -> Settings {
     }
 }
 
-/// The group, its log, and what it lives in.
+/// The group, its log and its environment.
 struct World {
     image: ClusterImage,
     settings: Settings,
@@ -127,7 +127,7 @@ impl World {
         }
     }
 
-    /// Takes up what a step decided; its records go through their bytes.
+    /// Applies a step. Its records are serialized and parsed again.
     fn apply_step<R>(&mut self, step: Step<R>) -> R {
         self.group.timers.apply(step.timers);
         self.to_resolve.extend(step.resolve);
@@ -161,7 +161,7 @@ impl World {
         self.send(request).unwrap_err().error
     }
 
-    /// Members whose deadline has passed go.
+    /// Fences the members whose deadlines have passed.
     fn expire(&mut self) -> usize {
         let due = self.group.timers.due(self.clock);
         let gone = due.iter().map(String::as_str).collect();
@@ -170,7 +170,7 @@ impl World {
         due.len()
     }
 
-    /// Resolves the patterns that are due, as the runtime does beside the requests.
+    /// Resolves the patterns that are due, as the runtime does in the background.
     fn resolve(&mut self) {
         let patterns = std::mem::take(&mut self.to_resolve);
         if patterns.is_empty() {
@@ -272,7 +272,7 @@ fn idle(member: &str, epoch: i32) -> Request {
     }
 }
 
-/// The partitions of one topic that an answer assigns, if it assigns at all.
+/// The partitions of one topic in a response, if it has an assignment.
 fn assigned(response: &Response, topic: Uuid) -> Option<Vec<i32>> {
     let assignment = response.assignment.as_ref()?;
     let found = assignment

@@ -86,7 +86,7 @@ fn a_pattern_that_is_none_or_too_large_is_refused() {
         assert_eq!(error, ErrorCode::InvalidRegularExpression);
     }
     assert!(world.group.is_empty());
-    // an empty one is none
+    // an empty pattern clears the subscription
     world.send(&by_pattern("a", "")).unwrap();
     assert!(world.to_resolve.is_empty());
 }

@@ -27,18 +27,18 @@ impl Numbers {
 
 type Partitions = BTreeSet<(Uuid, i32)>;
 
-/// A client: what it believes, and what is on its way.
+/// A client's view of its state, and its messages in flight.
 struct Client {
     id: String,
     instance: Option<String>,
     subscription: Request,
     epoch: i32,
     owned: Partitions,
-    /// What it was last told to own; it gives up first, and takes on after that.
+    /// Its latest assignment. It revokes partitions before it takes new ones.
     told: Option<Partitions>,
     /// When it next does something.
     wakes_at: Duration,
-    /// The last answer may have been lost: the next request says everything.
+    /// The last response may have been lost, so the next request is a full one.
     is_unsure: bool,
     answers: VecDeque<(Duration, Result<Response, Refusal>)>,
 }
@@ -59,7 +59,7 @@ impl Client {
             topics.entry(*topic).or_default().push(*partition);
         }
         let owned: Vec<(Uuid, &[i32])> = topics.iter().map(|(t, ps)| (*t, &ps[..])).collect();
-        // while it is on its way to what it was told it says nothing of what it owns
+        // It reports no owned partitions while it is reconciling.
         if self.told.is_some() {
             return request;
         }
@@ -86,7 +86,7 @@ impl Client {
         }
     }
 
-    /// Gives up at one time and takes on at another, as real consumers do.
+    /// Revokes and takes partitions at different times, as real consumers do.
     fn reconcile(&mut self) {
         let Some(told) = &self.told else { return };
         if self.owned.is_subset(told) {
@@ -167,7 +167,7 @@ impl Simulation {
             _ if count == 0 => self.join(),
             0..4 if count < 12 => self.join(),
             4 => {
-                // killed: nobody is told
+                // Killed without leaving the group.
                 let index = self.index(count);
                 self.clients.remove(index);
             }
@@ -199,7 +199,7 @@ impl Simulation {
             client.hear(answer);
         } else if client.answers.is_empty() {
             if client.is_unsure {
-                // it will be told all of it again
+                // It will receive its full assignment again.
                 client.told = None;
             }
             let answer = self.world.send(&client.request());
@@ -224,7 +224,7 @@ impl Simulation {
         client.wakes_at = clock + Duration::from_millis(pause);
     }
 
-    /// Time goes on until `end`.
+    /// Advances time to `end`.
     fn run(&mut self, end: Duration, is_calm: bool) {
         while self.world.clock < end {
             self.world.pass(100);
@@ -266,7 +266,7 @@ impl Simulation {
         }
     }
 
-    /// Everybody has what the target says, and all of that is everything.
+    /// Asserts that every member has its target, and that the targets cover all partitions.
     fn check_at_rest(&self) {
         let group = &self.world.group;
         assert_eq!(group.member_count(), self.clients.len());
@@ -293,7 +293,7 @@ fn simulate(seed: u64) {
         if simulation.clients.is_empty() {
             simulation.join();
         }
-        // the silent are fenced, and what is left settles
+        // Expired members are fenced, and the remaining ones converge.
         let end = simulation.world.clock + Duration::from_secs(120);
         simulation.run(end, true);
         simulation.check_at_rest();
