@@ -1,5 +1,7 @@
-//! How Produce and Fetch name topics, and how their responses point a client to another broker.
-//! Pure. A request's partitions lie in one flat list; each topic says which part of it is its own.
+//! How Produce and Fetch identify topics, and how their responses redirect a client to another
+//! broker. Pure.
+//!
+//! The partitions of a request are stored in one flat list, and each topic has a range of it.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -7,15 +9,16 @@ use std::sync::Arc;
 use crate::codec::{ARRAY_ELEMENTS_MAX, DecodeError, Reader, Writer};
 use crate::types::Uuid;
 
-/// A topic as the request names it: by name up to Produce 12 and Fetch 12, then by id. The name is
-/// shared: a long one may have very many partitions, and whoever keeps them keeps the name with each.
+/// A topic as a request identifies it: by name up to Produce v12 and Fetch v12, and by id after
+/// that. The name is reference-counted, because a long name may come with many partitions and
+/// callers keep it with each of them.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum TopicRef {
     Name(Arc<str>),
     Id(Uuid),
 }
 
-/// A topic and its part of a flat list of partitions.
+/// A topic and its range of a flat list of partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicSpan {
     pub topic: TopicRef,
@@ -23,14 +26,14 @@ pub struct TopicSpan {
     end: u32,
 }
 
-/// Who leads a partition, for a client that asked the wrong broker.
+/// The current leader of a partition, for a client that sent its request to the wrong broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeaderHint {
     pub leader_id: i32,
     pub leader_epoch: i32,
 }
 
-/// Where a broker of a [`LeaderHint`] is.
+/// The address of a broker named in a [`LeaderHint`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeEndpoint {
     pub node_id: i32,
@@ -54,7 +57,7 @@ impl TopicRef {
         }
     }
 
-    /// A version that names topics otherwise gets the empty name or the zero id.
+    /// If the version identifies topics the other way, writes the empty name or the zero id.
     pub(crate) fn write(&self, writer: &mut Writer, by_id: bool, flexible: bool) {
         match (self, by_id) {
             (Self::Id(id), true) => writer.uuid(*id),
@@ -84,13 +87,13 @@ impl TopicSpan {
         self.end = index(end);
     }
 
-    /// What this topic has of a list that is parallel to the partitions.
+    /// This topic's slice of a list that is parallel to the partitions.
     pub(crate) fn of<'a, T>(&self, list: &'a [T]) -> &'a [T] {
         list.get(self.partitions()).unwrap_or_default()
     }
 }
 
-/// A topic's or partition's place in a list that was read.
+/// Narrows the index of a topic or partition in a decoded list to 32 bits.
 pub(crate) fn index(place: usize) -> u32 {
     let index = u32::try_from(place);
     assert!(index.is_ok(), "lists in a message are limited");
@@ -145,7 +148,7 @@ impl TopicsForm {
     }
 }
 
-/// The tagged field `node_endpoints`; Produce and Fetch have the same.
+/// Writes the tagged field `node_endpoints`, which is the same in Produce and Fetch.
 pub(crate) fn write_node_endpoints(writer: &mut Writer, endpoints: &[NodeEndpoint]) {
     let mut tags = writer.tagged_fields();
     if !endpoints.is_empty() {

@@ -24,7 +24,7 @@ pub struct Listeners {
     pub controller: bool,
 }
 
-/// The facts of one API.
+/// The static properties of an API.
 #[derive(Debug, Clone, Copy)]
 struct Facts {
     name: &'static str,
@@ -187,8 +187,9 @@ impl ApiKey {
         self.facts().versions
     }
 
-    /// The versions that `ApiVersions` names. Produce starts at 0 there, because librdkafka takes
-    /// a higher start as "no compression but the oldest"; the versions below 3 are still refused.
+    /// The versions that `ApiVersions` advertises. Produce starts at 0 there, because librdkafka
+    /// takes a higher minimum to mean that only the oldest compression codecs are supported.
+    /// Versions below 3 are still rejected.
     pub const fn advertised_versions(self) -> VersionRange {
         let VersionRange { min, max } = self.versions();
         let min = if matches!(self, Self::Produce) {
@@ -217,8 +218,8 @@ impl ApiKey {
         if self.is_flexible(version) { 2 } else { 1 }
     }
 
-    /// 1 for flexible versions, else 0. `ApiVersions` always answers with 0, so that a client can
-    /// read the answer before it knows what the broker speaks.
+    /// 1 for flexible versions, else 0. `ApiVersions` always uses 0, so that a client can parse the
+    /// response before it knows which versions the broker supports.
     pub const fn response_header_version(self, version: i16) -> i16 {
         if self.is_flexible(version) && !matches!(self, Self::ApiVersions) {
             1
@@ -232,7 +233,7 @@ impl ApiKey {
         self.facts().listeners
     }
 
-    /// True when a broker hands the request to the active controller.
+    /// True when a broker forwards the request to the active controller.
     pub const fn is_forwarded(self) -> bool {
         self.facts().forwarded
     }

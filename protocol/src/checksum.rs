@@ -1,9 +1,9 @@
-//! CRC-32C of what is long: a batch, a commit of the journal. For these `crc-fast` takes half as long as
-//! the crate `crc32c`, which the short ones are left to. Pure.
+//! CRC-32C of large inputs, such as a batch or a journal commit. On those, `crc-fast` takes half
+//! the time of the `crc32c` crate, which is still used for short inputs. Pure.
 
 use crc_fast::{CrcAlgorithm, Digest};
 
-/// The checksum of `bytes` behind what has the checksum `before`; that of nothing is 0.
+/// Extends the checksum `before` with `bytes`. The checksum of no bytes is 0.
 #[must_use]
 pub fn crc32c_append(before: u32, bytes: &[u8]) -> u32 {
     let state = u64::from(!before);

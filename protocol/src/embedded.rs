@@ -4,10 +4,11 @@ use bytes::Bytes;
 
 use crate::codec::{DecodeError, Message, Reader, Writer};
 
-/// Newer versions only add fields behind the known ones.
+/// Decodes a version-prefixed message. Newer versions only append fields, so they are read as the
+/// newest known version.
 ///
 /// # Errors
-/// The bytes are no such message.
+/// The message is malformed.
 pub fn decode<M: Message>(bytes: &Bytes) -> Result<M, DecodeError> {
     let mut reader = Reader::new(bytes.clone());
     let version = reader.i16()?;

@@ -8,7 +8,7 @@ use crate::codec::{DecodeError, Reader, Writer};
 /// No request is smaller: key, version, correlation id and the length of a client id.
 pub const REQUEST_BYTES_MIN: usize = 10;
 
-/// The length in front of a frame cannot be a request's.
+/// The length prefix of a frame is not valid for a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum FrameError {
     #[error("a frame of {0} bytes is too small for a request")]
@@ -48,7 +48,7 @@ fn foreign_protocol(prefix: [u8; 4]) -> Option<&'static str> {
     }
 }
 
-/// What every request begins with.
+/// The header of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequestHeader {
     pub api_key: i16,
@@ -59,16 +59,16 @@ pub struct RequestHeader {
 
 impl RequestHeader {
     /// Reads the header and leaves the reader at the body. The version is not checked against the
-    /// API's range: an unsupported `ApiVersions` must still be answered.
+    /// API's range: an unsupported `ApiVersions` must still get a response.
     ///
     /// # Errors
-    /// The API is unknown, so that the header's form is too, or the bytes are not a header.
+    /// The API is unknown, so the header version is unknown too, or the bytes are not a header.
     pub fn decode(reader: &mut Reader) -> Result<Self, DecodeError> {
         let api_key = reader.i16()?;
         let api_version = reader.i16()?;
         let correlation_id = reader.i32()?;
         let key = ApiKey::from_code(api_key).ok_or(DecodeError::UnknownApiKey(api_key))?;
-        // the client id keeps its old form in flexible headers
+        // The client id is not a compact string, even in flexible headers.
         let client_id = reader.nullable_string()?;
         if key.is_flexible(api_version) {
             reader.skip_tagged_fields()?;
@@ -81,7 +81,7 @@ impl RequestHeader {
         })
     }
 
-    /// Appends the header, in the form that its API and version ask for.
+    /// Appends the header, in the header version that its API and version require.
     pub fn encode(&self, writer: &mut Writer) {
         writer.i16(self.api_key);
         writer.i16(self.api_version);
@@ -93,7 +93,7 @@ impl RequestHeader {
     }
 }
 
-/// What every response begins with.
+/// The header of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ResponseHeader {
     pub correlation_id: i32,

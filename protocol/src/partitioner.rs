@@ -1,6 +1,6 @@
 //! The partition of a key. Pure.
 
-/// Where Kafka's own clients put a key: the murmur2 hash of its bytes.
+/// The partition that Kafka's own clients choose for a key, from the murmur2 hash of its bytes.
 pub fn partition_of(key: &[u8], partitions: usize) -> usize {
     let positive = murmur2(key) & 0x7fff_ffff;
     positive as usize % partitions.max(1)

@@ -1,6 +1,8 @@
-//! Produce: a walk over the request that copies no record, and the response. Pure.
-//! The request keeps the received body; a partition knows where in it its records are, so many
-//! partitions cost little. Versions: requests 3 to 13, responses 0 to 13.
+//! The Produce API: parses requests (versions 3 to 13) without copying records, and encodes
+//! responses (versions 0 to 13). Pure.
+//!
+//! The request keeps the received body, and each partition stores only the range of its records, so
+//! a request with many partitions is cheap.
 
 use bytes::Bytes;
 
@@ -26,10 +28,10 @@ pub struct ProduceRequest {
     body: Bytes,
 }
 
-/// What a request has for one partition.
+/// One partition of a Produce request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProducePartition {
-    /// The place of its topic in [`ProduceRequest::topics`].
+    /// The index of its topic in [`ProduceRequest::topics`].
     pub topic: u32,
     pub index: i32,
     /// Where the records are in the body; `None` is null.
@@ -53,15 +55,15 @@ pub struct ProduceOutcome {
     /// The records that made the whole batch unacceptable.
     pub record_errors: Vec<RecordFault>,
     pub error_message: Option<String>,
-    /// For a client that asked a broker that does not lead the partition.
+    /// Set if the client sent the request to a broker that is not the partition's leader.
     pub current_leader: Option<LeaderHint>,
 }
 
 impl ProduceRequest {
-    /// Walks a request's body. Bytes behind the message are ignored, as Kafka does.
+    /// Parses a request body. Trailing bytes are ignored, as in Kafka.
     ///
     /// # Errors
-    /// The body is no Produce request of this version.
+    /// The body is not a valid Produce request of this version.
     pub fn parse(body: Bytes, version: i16) -> Result<Self, DecodeError> {
         if !VERSIONS.contains(&version) {
             return Err(DecodeError::UnsupportedVersion(version));
@@ -117,7 +119,7 @@ impl ProduceRequest {
         self.body.get(start..start + place.bytes as usize)
     }
 
-    /// Gives up the received body, and with it all records; what the response needs stays.
+    /// Releases the received body, and with it all records. Keeps what the response needs.
     pub fn let_go_of_records(&mut self) {
         for partition in &mut self.partitions {
             partition.records = None;
@@ -128,7 +130,7 @@ impl ProduceRequest {
     /// The topic of a partition of this request.
     ///
     /// # Panics
-    /// The partition is another request's.
+    /// The partition belongs to another request.
     #[must_use]
     pub fn topic_of(&self, partition: &ProducePartition) -> &TopicRef {
         &self.topics[partition.topic as usize].topic
@@ -230,7 +232,7 @@ impl ProduceOutcome {
         }
     }
 
-    /// The batch breaks a rule.
+    /// The batch failed validation.
     #[must_use]
     pub fn refused(error: &BatchError) -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! Small wire types that are no Rust primitives: the UUID of topics, directories and clusters.
+//! Small wire types that are not Rust primitives: the UUID of topics, directories and clusters.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -14,7 +14,8 @@ const TEXT_BYTES: usize = 22;
 pub struct Uuid([u8; 16]);
 
 impl Hash for Uuid {
-    // As one number: bytes are hashed with their length before them, and every request looks topics up.
+    // Hashes a single integer, because a byte array would also hash its length, and every request
+    // looks up topics.
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_u128(self.to_u128());
     }

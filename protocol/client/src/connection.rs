@@ -1,6 +1,7 @@
-//! One connection to a broker: requests out, answers in, in the order of the requests. Shell.
-//! Several requests may be under way; each answer's correlation id is checked against the oldest.
-//! The two directions can be taken apart, so that one task sends while another receives.
+//! A connection to one broker. Responses arrive in request order. Shell.
+//!
+//! Several requests may be in flight; the correlation id of each response must match the oldest of
+//! them. The connection splits into two halves, so that one task can send while another receives.
 
 use std::fmt;
 use std::io;
@@ -20,15 +21,15 @@ use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tls::Handshake;
 
-use super::login::{Credentials, Renewal, log_in};
+use super::login::{Credentials, Renewal, authenticate};
 use super::versions::{self, Versions};
 use super::wire::{Incoming, NoFrame, Outgoing, Wire};
 
-/// How long an answer may take; the time in which clients usually give up.
-const ANSWER_LIMIT: Duration = Duration::from_secs(30);
-const CONNECT_LIMIT: Duration = Duration::from_secs(5);
-/// Fetch answers have about 50 MiB at most, unless one batch is larger.
-const ANSWER_BYTES_MAX: usize = 256 << 20;
+/// The request timeout, which matches the usual default of clients.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Fetch responses are at most about 50 MiB, unless a single batch is larger.
+const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectionError {
@@ -42,26 +43,26 @@ pub enum ConnectionError {
         address: SocketAddr,
         source: io::Error,
     },
-    #[error("{address} closed the connection{}", if *cut { " within an answer" } else { "" })]
+    #[error("{address} closed the connection{}", if *cut { " in the middle of a response" } else { "" })]
     Closed { address: SocketAddr, cut: bool },
-    #[error("no answer within {} s", ANSWER_LIMIT.as_secs())]
+    #[error("no answer within {} s", REQUEST_TIMEOUT.as_secs())]
     Timeout(#[from] Elapsed),
     #[error("the response to {api} would take more than {bytes_max} bytes of memory")]
     TooLarge { api: ApiKey, bytes_max: usize },
     #[error("the length of an answer is {0}")]
     Length(i32),
-    #[error("answer {answered} came where {expected} was due")]
+    #[error("response has correlation id {answered}, expected {expected}")]
     Correlation { answered: i32, expected: i32 },
-    #[error("{api} is answered with what cannot be read: {source}")]
+    #[error("the {api} response cannot be read: {source}")]
     Decode { api: ApiKey, source: DecodeError },
     #[error("the broker has no version of {0} that this client knows")]
     NoVersion(ApiKey),
-    #[error("the login at {address} failed: {reason}")]
+    #[error("SASL authentication with {address} failed: {reason}")]
     Login { address: SocketAddr, reason: String },
 }
 
 impl ConnectionError {
-    /// The broker may be back later.
+    /// Whether the error is retriable: the broker may become reachable again.
     pub fn may_pass(&self) -> bool {
         match self {
             Self::Connect { .. } | Self::Io { .. } | Self::Closed { .. } | Self::Timeout(_) => true,
@@ -75,14 +76,14 @@ impl ConnectionError {
     }
 }
 
-/// How a connection is protected; by default not at all.
+/// The TLS and SASL configuration of a connection. The default is plaintext without authentication.
 #[derive(Clone, Debug, Default)]
 pub struct Security {
     pub tls: Option<Arc<ClientConfig>>,
     pub credentials: Option<Arc<Credentials>>,
 }
 
-/// Both directions.
+/// A connection, made of a sending half and a receiving half.
 #[derive(Debug)]
 pub struct Connection {
     pub outlet: Outlet,
@@ -91,7 +92,7 @@ pub struct Connection {
     renewal: Option<Renewal>,
 }
 
-/// The direction of the requests.
+/// The half of a connection that sends requests.
 pub struct Outlet {
     outgoing: Outgoing,
     address: SocketAddr,
@@ -101,11 +102,11 @@ pub struct Outlet {
     sent_bytes: u64,
 }
 
-/// The direction of the answers.
+/// The half of a connection that receives responses.
 pub struct Inlet {
     incoming: Incoming,
     address: SocketAddr,
-    next_answer: i32,
+    next_response: i32,
     received_bytes: u64,
 }
 
@@ -126,10 +127,10 @@ impl fmt::Debug for Inlet {
 }
 
 impl Connection {
-    /// Connects and learns what the broker speaks.
+    /// Connects and negotiates API versions.
     ///
     /// # Errors
-    /// The broker cannot be reached, or speaks no version of `ApiVersions` that this client knows.
+    /// The broker is unreachable, or supports no version of `ApiVersions` that this client does.
     pub async fn open(
         ring: Ring,
         address: SocketAddr,
@@ -138,32 +139,32 @@ impl Connection {
         Self::open_secured(ring, ("", address), client_id, &Security::default()).await
     }
 
-    /// As [`Self::open`], with a handshake and a login where `security` has them. `host` is what the broker's certificate
-    /// has to name.
+    /// Like [`Self::open`], with a TLS handshake and SASL authentication if `security` configures
+    /// them. The broker's certificate must match `host`.
     ///
     /// # Errors
-    /// As [`Self::open`], or one side does not trust the other.
+    /// The errors of [`Self::open`], or the TLS handshake or authentication fails.
     pub async fn open_secured(
         ring: Ring,
         (host, address): (&str, SocketAddr),
         client_id: &str,
         security: &Security,
     ) -> Result<Self, ConnectionError> {
-        let connected = tasks::timeout(CONNECT_LIMIT, ring.connect(address)).await?;
+        let connected = tasks::timeout(CONNECT_TIMEOUT, ring.connect(address)).await?;
         let socket = connected.map_err(|source| ConnectionError::Connect { address, source })?;
         let failed = |source| ConnectionError::Io { address, source };
         socket.set_nodelay().map_err(failed)?;
         let mut wire = Wire::clear(ring, socket);
         if let Some(config) = &security.tls {
             let securing = Box::pin(secure(&mut wire, config, host));
-            tasks::timeout(CONNECT_LIMIT, securing)
+            tasks::timeout(CONNECT_TIMEOUT, securing)
                 .await?
                 .map_err(failed)?;
         }
         let inlet = Inlet {
             incoming: wire.incoming,
             address,
-            next_answer: 0,
+            next_response: 0,
             received_bytes: 0,
         };
         let outlet = Outlet {
@@ -182,23 +183,24 @@ impl Connection {
         };
         connection.outlet.versions = Rc::new(versions::negotiate(&mut connection).await?);
         if let Some(credentials) = security.credentials.clone() {
-            connection.renewal = Box::pin(log_in(&mut connection, credentials)).await?;
+            connection.renewal = Box::pin(authenticate(&mut connection, credentials)).await?;
         }
         Ok(connection)
     }
 
-    /// Sends a request and waits for its answer; logs in again first if the session is about to end.
+    /// Sends a request and waits for its response. Re-authenticates first if the session is about
+    /// to expire.
     ///
     /// # Errors
-    /// The connection is of no more use, or the broker has no such API.
+    /// The connection has failed and cannot be reused, or the broker does not support the API.
     pub async fn call<R: Request>(&mut self, request: &R) -> Result<R::Response, ConnectionError> {
         self.call_up_to(request, i16::MAX).await
     }
 
-    /// As [`Self::call`], in a version that is not newer than `newest`.
+    /// Like [`Self::call`], but uses at most version `newest`.
     ///
     /// # Errors
-    /// As [`Self::call`].
+    /// The errors of [`Self::call`].
     pub async fn call_up_to<R: Request>(
         &mut self,
         request: &R,
@@ -208,13 +210,16 @@ impl Connection {
         self.exchange(request, newest).await
     }
 
-    /// Logs in again if the session is about to end. No request may be under way.
+    /// Re-authenticates if the session is about to expire. No request may be in flight.
     ///
     /// # Errors
-    /// The connection is of no more use.
+    /// The connection has failed and cannot be reused.
     pub async fn renew_login(&mut self) -> Result<(), ConnectionError> {
-        if let Some(renewal) = self.renewal.take_if(|it| it.due <= clock::monotonic()) {
-            self.renewal = Box::pin(log_in(self, renewal.credentials)).await?;
+        if let Some(renewal) = self
+            .renewal
+            .take_if(|pending| pending.due <= clock::monotonic())
+        {
+            self.renewal = Box::pin(authenticate(self, renewal.credentials)).await?;
         }
         Ok(())
     }
@@ -234,17 +239,17 @@ impl Connection {
         &self.outlet.versions
     }
 
-    /// The bytes of its requests so far, and those of their answers.
+    /// The request bytes sent and the response bytes received so far.
     pub fn traffic(&self) -> (u64, u64) {
         (self.outlet.sent_bytes, self.inlet.received_bytes)
     }
 
-    /// The name that [`Self::open_secured`] was given.
+    /// The host name that was passed to [`Self::open_secured`].
     pub fn host(&self) -> &str {
         &self.host
     }
 
-    /// For setting options.
+    /// The underlying socket, for setting socket options.
     pub fn socket(&self) -> &Socket {
         &self.outlet.outgoing.socket
     }
@@ -261,19 +266,19 @@ async fn secure(wire: &mut Wire, config: &Arc<ClientConfig>, host: &str) -> io::
 }
 
 impl Outlet {
-    /// The newest version of an API that both sides know.
+    /// The highest version of an API that both sides support.
     ///
     /// # Errors
-    /// There is none.
+    /// They have no version in common.
     pub fn version<R: Request>(&self) -> Result<i16, ConnectionError> {
         let version = self.versions.newest::<R>();
         version.ok_or(ConnectionError::NoVersion(R::KEY))
     }
 
-    /// Sends a request; its answer comes behind those of the requests before it.
+    /// Sends a request. Its response arrives after those of all earlier requests.
     ///
     /// # Errors
-    /// The connection is of no more use.
+    /// The connection has failed and cannot be reused.
     pub async fn send<R: Request>(
         &mut self,
         request: &R,
@@ -288,7 +293,7 @@ impl Outlet {
         self.send_parts(vec![writer.freeze().into()]).await
     }
 
-    /// The header of the next request.
+    /// Builds the header of the next request, which consumes a correlation id.
     pub fn header<R: Request>(&mut self, version: i16) -> RequestHeader {
         let correlation_id = self.next_request;
         self.next_request = correlation_id.wrapping_add(1);
@@ -300,10 +305,10 @@ impl Outlet {
         }
     }
 
-    /// Sends a request's frame, whose header came from [`Self::header`].
+    /// Sends an encoded request whose header came from [`Self::header`].
     ///
     /// # Errors
-    /// The connection is of no more use.
+    /// The connection has failed and cannot be reused.
     pub async fn send_parts(&mut self, parts: Vec<SendPart>) -> Result<(), ConnectionError> {
         let address = self.address;
         self.sent_bytes += parts.iter().map(|part| part.len() as u64).sum::<u64>();
@@ -311,17 +316,17 @@ impl Outlet {
         sent.map_err(|source| ConnectionError::Io { address, source })
     }
 
-    /// Ends both directions.
+    /// Shuts the socket down in both directions.
     pub fn close(&self) {
         self.outgoing.close();
     }
 }
 
 impl Inlet {
-    /// Reads an answer's frame.
+    /// Decodes a response frame.
     ///
     /// # Errors
-    /// It is no answer to the oldest request under way.
+    /// The frame is not a valid response to the oldest in-flight request.
     pub fn decode<R: Request>(
         &mut self,
         frame: Bytes,
@@ -341,8 +346,8 @@ impl Inlet {
         frame_bytes_left: &mut usize,
         decoded_bytes_max: usize,
     ) -> Result<R::Response, ConnectionError> {
-        let bytes_max = ANSWER_BYTES_MAX.min(*frame_bytes_left);
-        let frame = match tasks::timeout(ANSWER_LIMIT, self.frame_up_to(bytes_max)).await? {
+        let bytes_max = RESPONSE_BYTES_MAX.min(*frame_bytes_left);
+        let frame = match tasks::timeout(REQUEST_TIMEOUT, self.frame_up_to(bytes_max)).await? {
             Err(ConnectionError::Length(length)) if length > 0 => {
                 let api = R::KEY;
                 return Err(ConnectionError::TooLarge { api, bytes_max });
@@ -370,30 +375,30 @@ impl Inlet {
         self.received_bytes += (size_of::<i32>() + frame.len()) as u64;
         let mut reader = Reader::with_memory(frame, bytes_max);
         let header = ResponseHeader::decode(&mut reader, R::KEY, version).map_err(unreadable)?;
-        if header.correlation_id != self.next_answer {
+        if header.correlation_id != self.next_response {
             return Err(ConnectionError::Correlation {
                 answered: header.correlation_id,
-                expected: self.next_answer,
+                expected: self.next_response,
             });
         }
-        self.next_answer = self.next_answer.wrapping_add(1);
+        self.next_response = self.next_response.wrapping_add(1);
         R::Response::decode(&mut reader, version).map_err(unreadable)
     }
 
-    /// The next answer, without its length.
+    /// Receives the next response frame, without its length prefix.
     ///
     /// # Errors
-    /// The connection is of no more use.
+    /// The connection has failed or timed out, and cannot be reused.
     pub async fn frame(&mut self) -> Result<Bytes, ConnectionError> {
-        tasks::timeout(ANSWER_LIMIT, self.frame_without_limit()).await?
+        tasks::timeout(REQUEST_TIMEOUT, self.frame_without_limit()).await?
     }
 
-    /// As [`Self::frame`], for one who sets the limit himself.
+    /// Like [`Self::frame`], for callers that apply their own timeout.
     ///
     /// # Errors
-    /// The connection is of no more use.
+    /// The connection has failed and cannot be reused.
     pub async fn frame_without_limit(&mut self) -> Result<Bytes, ConnectionError> {
-        self.frame_up_to(ANSWER_BYTES_MAX).await
+        self.frame_up_to(RESPONSE_BYTES_MAX).await
     }
 
     async fn frame_up_to(&mut self, bytes_max: usize) -> Result<Bytes, ConnectionError> {
@@ -409,11 +414,11 @@ impl Inlet {
     }
 }
 
-/// Writes a frame's length into its place, which the writer begins with; `behind` bytes follow
-/// that the writer does not hold.
+/// Fills in the length prefix at the start of `writer`. `behind` is the number of bytes of the
+/// frame that are sent after the writer's own.
 ///
 /// # Panics
-/// The frame has 2 GiB or more.
+/// The frame is 2 GiB or larger.
 pub fn set_length(writer: &mut Writer, behind: usize) {
     let length = i32::try_from(writer.len() - size_of::<i32>() + behind);
     assert!(length.is_ok(), "the workload bounds what a request carries");

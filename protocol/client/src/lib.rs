@@ -1,5 +1,6 @@
-//! Connections to Kafka brokers, on the runtime's ring: requests out, answers in, in the newest version that both sides
-//! know. The load generator and the broker, which talks to other brokers and to controllers, use the same. Shell.
+//! A Kafka client connection on the runtime's `io_uring` ring. It sends requests in the highest
+//! version that both sides support. The load generator uses it, and so does the broker when it
+//! connects to other brokers and to controllers. Shell.
 
 mod connection;
 mod login;

@@ -1,4 +1,5 @@
-//! Logs a connection in by SASL, and again before its session ends (KIP-368). Shell.
+//! SASL authentication of a client connection, and re-authentication before its session expires
+//! (KIP-368). Shell.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -16,14 +17,15 @@ use sasl::{Mechanism, Secret, bearer, plain};
 
 use crate::{Connection, ConnectionError};
 
-/// The part of a session after which the next one is begun.
+/// The fraction of the session lifetime after which the client re-authenticates.
 const RENEWED_AFTER: f64 = 0.8;
-/// Brokers take a login that follows another one sooner for a mistake.
+/// Brokers treat a re-authentication that follows the previous one sooner than this as an error.
 const RENEWED_AFTER_MIN: Duration = Duration::from_secs(1);
-/// For a ticket from the KDC. Brokers close a connection that takes much longer to authenticate.
+/// The timeout for getting a ticket from the KDC. Brokers close a connection that takes much longer
+/// to authenticate.
 const TICKET_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Who a client is.
+/// The credentials that a client authenticates with.
 pub enum Credentials {
     Plain {
         user: String,
@@ -34,7 +36,7 @@ pub enum Credentials {
         user: String,
         password: Secret,
     },
-    /// Gives a token that is valid now.
+    /// Returns a token that is currently valid.
     Bearer(Box<dyn Fn() -> Secret + Send + Sync>),
     Kerberos(Initiator),
 }
@@ -56,15 +58,16 @@ impl Credentials {
     }
 }
 
-/// The next login of a connection whose session ends.
+/// The pending re-authentication of a connection whose session expires.
 #[derive(Debug)]
 pub(crate) struct Renewal {
     pub(crate) credentials: Arc<Credentials>,
     pub(crate) due: Duration,
 }
 
-/// No request may be under way.
-pub(crate) async fn log_in(
+/// Authenticates the connection. Returns when to re-authenticate, if the session expires. No
+/// request may be in flight.
+pub(crate) async fn authenticate(
     connection: &mut Connection,
     credentials: Arc<Credentials>,
 ) -> Result<Option<Renewal>, ConnectionError> {
@@ -74,7 +77,7 @@ pub(crate) async fn log_in(
         .await?;
     if offered.error_code != 0 {
         let reason = format!(
-            "{credentials:?} is not among its mechanisms {:?}",
+            "{credentials:?} is not among the enabled mechanisms {:?}",
             offered.mechanisms
         );
         return Err(refused(connection.address(), &reason));
@@ -97,18 +100,18 @@ pub(crate) async fn log_in(
             let challenge = send(connection, client.greeting()).await?;
             let proof = client.prove(&challenge.auth_bytes, password);
             let proof =
-                proof.ok_or_else(|| refused(connection.address(), "its challenge is of no use"))?;
+                proof.ok_or_else(|| refused(connection.address(), "invalid SCRAM challenge"))?;
             (proof.message.into_bytes(), proof.expected)
         }
     };
-    let answer = send(connection, last).await?;
-    if answer.auth_bytes != expected {
+    let response = send(connection, last).await?;
+    if response.auth_bytes != expected {
         return Err(refused(
             connection.address(),
-            "it does not confirm the credentials",
+            "the server's final SASL message is invalid",
         ));
     }
-    let lifetime = u64::try_from(answer.session_lifetime_ms)
+    let lifetime = u64::try_from(response.session_lifetime_ms)
         .ok()
         .filter(|ms| *ms > 0);
     Ok(lifetime.map(|ms| {
@@ -122,7 +125,7 @@ pub(crate) async fn log_in(
     }))
 }
 
-/// All of GSSAPI but its last message, which it returns.
+/// Runs the GSSAPI exchange up to the client's last message, and returns that message unsent.
 async fn exchange_tickets(
     connection: &mut Connection,
     initiator: &Initiator,
@@ -147,12 +150,12 @@ async fn send(
     let request = SaslAuthenticateRequest {
         auth_bytes: message.into(),
     };
-    let answer = connection.exchange(&request, i16::MAX).await?;
-    match answer.error_code {
-        0 => Ok(answer),
+    let response = connection.exchange(&request, i16::MAX).await?;
+    match response.error_code {
+        0 => Ok(response),
         _ => Err(refused(
             connection.address(),
-            &answer.error_message.unwrap_or_default(),
+            &response.error_message.unwrap_or_default(),
         )),
     }
 }

@@ -1,4 +1,4 @@
-//! A broker's error code as an error of ours. Pure.
+//! Wraps the error code of a response as a Rust error. Pure.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ pub struct Refusal(i16);
 
 impl Refusal {
     /// # Errors
-    /// The code stands for a failure.
+    /// The code is not `NONE`.
     pub fn check(code: i16) -> Result<(), Self> {
         if code == ErrorCode::None.code() {
             return Ok(());

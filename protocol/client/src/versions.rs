@@ -1,6 +1,8 @@
-//! Which version of each API a connection speaks: the newest that both sides know. Shell, around
-//! one rule. A broker older than our newest `ApiVersions` says so in version 0 of it, with the
-//! range that it has.
+//! API version negotiation: a connection uses the highest version that both sides support. Shell,
+//! around one rule.
+//!
+//! A broker that does not support our `ApiVersions` version sends a version 0 response with
+//! `UNSUPPORTED_VERSION` and the range that it does support.
 
 use std::collections::BTreeMap;
 
@@ -12,16 +14,16 @@ use protocol::messages::api_versions_response::ApiVersionsResponse;
 
 use super::connection::{Connection, ConnectionError};
 
-/// What a broker offers.
+/// The API versions and features that a broker advertises.
 #[derive(Debug, Default)]
 pub struct Versions {
     ranges: BTreeMap<i16, VersionRange>,
-    /// The levels of the cluster's features.
+    /// The finalized feature levels of the cluster.
     pub features: BTreeMap<String, i16>,
 }
 
 impl Versions {
-    /// The newest version of an API that both sides know.
+    /// The highest version of an API that both sides support.
     #[must_use]
     pub fn newest<R: Request>(&self) -> Option<i16> {
         let (schema, served) = (R::VERSIONS, R::KEY.versions());
@@ -47,7 +49,7 @@ impl From<&ApiVersionsResponse> for Versions {
     }
 }
 
-/// Asks the broker what it speaks.
+/// Sends `ApiVersions`, and retries with a lower version if the broker rejects ours.
 pub(super) async fn negotiate(connection: &mut Connection) -> Result<Versions, ConnectionError> {
     let request = ApiVersionsRequest {
         client_software_name: env!("CARGO_PKG_NAME").to_owned(),
@@ -74,7 +76,8 @@ pub(super) async fn negotiate(connection: &mut Connection) -> Result<Versions, C
     }
 }
 
-/// The error code is the first field behind the header, in every version.
+/// Whether the response is `UNSUPPORTED_VERSION`. In every version, the error code is the first
+/// field after the header.
 fn is_refused(frame: &[u8]) -> bool {
     let code = ErrorCode::UnsupportedVersion.code().to_be_bytes();
     frame

@@ -1,4 +1,4 @@
-//! Frames over a socket, in the clear or by TLS. Shell.
+//! Sends and receives length-prefixed frames over a socket, in plaintext or over TLS. Shell.
 
 use std::fmt;
 use std::io;
@@ -9,12 +9,12 @@ use runtime::ring::{Receiver, Ring, SendPart, Socket};
 use runtime::tasks;
 use tls::{Content, Handshake, Opener, PeerCertificates, Sealer, record_bytes};
 
-/// From this size on a frame gets memory of its own at once, instead of growing into it.
+/// For a larger frame the buffer is reserved in full, instead of growing as the bytes arrive.
 const LARGE_BYTES: usize = 64 << 10;
-/// What is taken in before the other connections of the thread have their turns.
+/// After receiving this many bytes in a row, the task yields to the thread's other connections.
 const AT_ONCE_BYTES: usize = 256 << 10;
 
-/// Both directions.
+/// The sending and receiving halves of a socket.
 #[derive(Debug)]
 pub struct Wire {
     pub outgoing: Outgoing,
@@ -30,15 +30,15 @@ pub struct Outgoing {
 pub struct Incoming {
     receiver: Receiver,
     opener: Option<Box<Opener>>,
-    /// TLS records that are not opened yet.
+    /// TLS records that have not been decrypted yet.
     sealed: BytesMut,
     received: BytesMut,
 }
 
-/// Why there is no next frame.
+/// The reason why no frame could be received.
 #[derive(Debug)]
 pub enum NoFrame {
-    /// `cut`: within a frame.
+    /// The peer closed the connection; `cut` is true if it did so in the middle of a frame.
     Closed {
         cut: bool,
     },
@@ -75,10 +75,11 @@ impl Wire {
         }
     }
 
-    /// Makes the handshake of either side, before any frame; the certificates that the peer has shown.
+    /// Runs the client or server TLS handshake, which must precede the first frame. Returns the
+    /// certificates that the peer presented.
     ///
     /// # Errors
-    /// One side refuses the other, or the connection ends.
+    /// Either side rejects the handshake, or the connection closes.
     pub async fn secure(
         &mut self,
         mut handshake: Box<Handshake>,
@@ -97,7 +98,9 @@ impl Wire {
             }
             let chunk = self.incoming.receiver.chunk().await?;
             received.extend_from_slice(
-                &chunk.ok_or_else(|| io::Error::other("it ended within the TLS handshake"))?,
+                &chunk.ok_or_else(|| {
+                    io::Error::other("connection closed during the TLS handshake")
+                })?,
             );
         }
         let established = handshake.finish().map_err(io::Error::other)?;
@@ -110,7 +113,7 @@ impl Wire {
 
 impl Outgoing {
     /// # Errors
-    /// The connection is of no more use.
+    /// The connection has failed and cannot be reused.
     pub async fn send(&mut self, mut parts: Vec<SendPart>) -> io::Result<()> {
         if let Some(sealer) = &mut self.sealer {
             let mut sealed = Vec::new();
@@ -122,18 +125,18 @@ impl Outgoing {
         self.ring.send(&self.socket, parts, false).await
     }
 
-    /// Ends both directions.
+    /// Shuts the socket down in both directions.
     pub fn close(&self) {
-        // One that is closed already is as good.
+        // An error is harmless: the socket is closed already.
         drop(self.socket.shut_down(Shutdown::Both));
     }
 }
 
 impl Incoming {
-    /// The next frame, without its length.
+    /// Receives the next frame, without its length prefix.
     ///
     /// # Errors
-    /// The connection is of no more use.
+    /// The connection has failed and cannot be reused.
     pub async fn frame(&mut self, bytes_max: usize) -> Result<Bytes, NoFrame> {
         let mut in_a_row = 0;
         loop {

@@ -7,7 +7,8 @@ const NO_LAYER_BIT: u8 = 1;
 /// The server's offer and the client's choice: a bit mask of layers, and a buffer size of three bytes.
 pub(crate) const NO_LAYER: [u8; 4] = [NO_LAYER_BIT, 0, 0, 0];
 
-/// Checks the peer's offer or choice. An authorization id behind it is ignored, as in Kafka: only the ticket names the user.
+/// Checks the peer's offer or choice. An authorization id after it is ignored, as in Kafka: only
+/// the ticket names the user.
 pub(crate) fn check(message: &[u8]) -> Result<(), Error> {
     match message {
         [layers, _, _, _, ..] if layers & NO_LAYER_BIT != 0 => Ok(()),

@@ -6,7 +6,7 @@ use async_channel::Sender;
 
 use crate::Error;
 
-/// Further callers wait for a place in the queue.
+/// When the queue is full, further callers wait.
 const QUEUED_JOBS_MAX: usize = 16;
 
 type Job = Box<dyn FnOnce() + Send>;

@@ -1,14 +1,17 @@
-//! OAUTHBEARER (RFC 7628): one message with a token. What makes a token valid is the broker's affair. Pure.
+//! OAUTHBEARER (RFC 7628): the client sends one message with a token. The broker validates the
+//! token itself. Pure.
 
 use crate::{Denied, Mechanism, Secret, split_header};
 
-/// The broker's answer to a token that it does not take; the client acknowledges it, and is refused then.
+/// The broker's response to an invalid token. The client acknowledges it, and authentication then
+/// fails.
 pub const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 
-/// The authorization id of a client's message, perhaps an empty one, and its token. Extensions are passed over.
+/// Parses a client's message into its authorization id, which may be empty, and its token.
+/// Extensions are ignored.
 ///
 /// # Errors
-/// It is no such message.
+/// The message is malformed.
 pub fn read(message: &[u8]) -> Result<(&str, &str), Denied> {
     let read = split_header(message).and_then(|(identity, rest)| {
         if !message.starts_with(b"n,,") && !is_sasl_name(identity) {
@@ -22,7 +25,8 @@ pub fn read(message: &[u8]) -> Result<(&str, &str), Denied> {
     read.ok_or_else(|| Mechanism::OAuthBearer.denied("malformed"))
 }
 
-/// The last one, as in Kafka. `None` also if an extension is malformed.
+/// The value of the last `auth` pair, as in Kafka. Returns `None` if there is none, or if an
+/// extension is malformed.
 fn auth_value(pairs: &str) -> Option<&str> {
     let is_value_byte = |byte: u8| byte.is_ascii_graphic() || b" \t\r\n".contains(&byte);
     let mut auth = None;
@@ -54,12 +58,12 @@ fn is_token(token: &str) -> bool {
     })
 }
 
-/// An empty text does not.
+/// Whether the text is non-empty and has only allowed bytes.
 fn consists_of(text: &str, is_allowed: impl Fn(u8) -> bool) -> bool {
     !text.is_empty() && text.bytes().all(is_allowed)
 }
 
-/// What a client sends.
+/// Builds the client's message.
 pub fn message(token: &Secret) -> String {
     format!("n,,\x01auth=Bearer {}\x01\x01", token.expose())
 }

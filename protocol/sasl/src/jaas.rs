@@ -1,9 +1,10 @@
-//! JAAS configurations: `module flag key="value" ...;` in a setting, and sections of those in a file. Pure.
+//! JAAS configurations: `module flag key="value" ...;` in a setting, and sections of those in a
+//! file. Pure.
 //!
-//! Kafka parses settings and Java parses files. They use the same tokenizer, but a file has no single quotes, and `*` is a
-//! letter in it.
+//! Kafka parses settings and Java parses files. They use the same tokenizer, but a file has no
+//! single quotes, and `*` is a letter in it.
 //!
-//! An error never quotes the text: behind a forgotten quote any word may be a password.
+//! An error never quotes the text: after a missing quote, any word may be a password.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +33,7 @@ impl Module {
         self.options.iter_mut()
     }
 
-    /// The options whose names begin so, without that beginning.
+    /// The options whose names start with `prefix`, with the prefix removed.
     pub fn options_after<'a>(
         &'a self,
         prefix: &'a str,
@@ -50,10 +51,10 @@ pub struct JaasError {
     expected: &'static str,
 }
 
-/// The one module of a setting.
+/// Parses a `sasl.jaas.config` value, which has exactly one login module.
 ///
 /// # Errors
-/// Where the text goes wrong.
+/// A syntax error, with its position.
 pub fn setting(text: &str) -> Result<Module, JaasError> {
     let mut reader = Reader {
         text,
@@ -67,10 +68,10 @@ pub fn setting(text: &str) -> Result<Module, JaasError> {
     }
 }
 
-/// The modules of each section of a file.
+/// Parses a JAAS file into the login modules of each section.
 ///
 /// # Errors
-/// Where the text goes wrong.
+/// A syntax error, with its position.
 pub fn file(text: &str) -> Result<BTreeMap<String, Vec<Module>>, JaasError> {
     let rest = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut reader = Reader {
@@ -106,10 +107,10 @@ struct Reader<'a> {
 }
 
 enum Token {
-    /// A word, or what stands in double quotes.
+    /// A word or a double-quoted string.
     Text(String),
     SingleQuoted(String),
-    /// A number, a sign or the end.
+    /// A number, a punctuation character or the end of the input.
     Other,
 }
 
@@ -166,7 +167,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Passes over white space and comments. A single slash starts a comment too.
+    /// Skips white space and comments. A single slash starts a comment too.
     fn skip(&mut self) {
         loop {
             self.rest = self.rest.trim_start_matches(|c| c <= ' ');
@@ -242,7 +243,7 @@ impl Reader<'_> {
         }
     }
 
-    /// What stands behind a backslash, as Java's `StreamTokenizer` reads it.
+    /// Reads the escape sequence after a backslash, as Java's `StreamTokenizer` does.
     fn escaped(&mut self) -> Option<char> {
         Some(match self.next()? {
             'a' => '\x07',

@@ -1,4 +1,5 @@
-//! SASL as Kafka speaks it, for both sides of a login, without sockets: the caller moves the messages. Pure but for nonces.
+//! Kafka's SASL mechanisms, for both client and server. There are no sockets here: the caller
+//! transports the messages. Pure but for nonces.
 
 pub mod bearer;
 pub mod jaas;
@@ -11,7 +12,7 @@ use std::borrow::Cow;
 use self::scram::Scram;
 pub use self::secret::Secret;
 
-/// A way to log in.
+/// A SASL mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mechanism {
     Plain,
@@ -43,7 +44,7 @@ impl Mechanism {
         }
     }
 
-    /// The Java class under which a JAAS configuration has its options.
+    /// The class name of the mechanism's JAAS login module.
     pub fn login_module(self) -> &'static str {
         match self {
             Self::Plain => "org.apache.kafka.common.security.plain.PlainLoginModule",
@@ -55,7 +56,8 @@ impl Mechanism {
         }
     }
 
-    /// Kafka's answer that tells a client nothing, with the cause for the log.
+    /// Kafka's generic authentication error, which reveals nothing to the client. `cause` is only
+    /// logged.
     pub fn denied(self, cause: impl Into<Cow<'static, str>>) -> Denied {
         let told = format!(
             "Authentication failed during authentication due to invalid credentials with SASL mechanism {}",
@@ -65,13 +67,13 @@ impl Mechanism {
     }
 }
 
-/// Why a login has failed. No secret is in it.
+/// An authentication failure. It never contains a secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{told} ({cause})")]
 pub struct Denied {
-    /// For the client, in Kafka's words.
+    /// The error message for the client, in Kafka's wording.
     pub told: String,
-    /// For the broker's log alone.
+    /// The cause, which goes only to the broker's log.
     pub cause: Cow<'static, str>,
 }
 
@@ -92,17 +94,17 @@ impl Denied {
         Self { told, ..self }
     }
 
-    /// The client wants to act as somebody else than it has proved to be.
+    /// The client requested an authorization id other than the user it authenticated as.
     pub fn other_identity() -> Self {
         Self::new(
             "Authentication failed: Client requested an authorization id that is different from username",
-            "nobody may act for another",
+            "authorization id differs from the user",
         )
     }
 }
 
-/// The authorization id of the header that SCRAM and OAUTHBEARER begin with (RFC 5801), perhaps an empty one, and what
-/// follows. Channel binding is not offered.
+/// Splits off the GS2 header (RFC 5801) that SCRAM and OAUTHBEARER messages start with. Returns the
+/// authorization id, which may be empty, and the rest. Channel binding is not supported.
 fn split_header(message: &[u8]) -> Option<(&str, &str)> {
     let text = str::from_utf8(message).ok()?;
     match text.strip_prefix("n,")?.split_once(',')? {

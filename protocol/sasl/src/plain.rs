@@ -8,7 +8,8 @@ use aws_lc_rs::digest::{Digest, SHA256, digest};
 
 use crate::{Denied, Mechanism, Secret};
 
-/// Who may log in. Digests are compared, so that the time taken tells nothing of a password, not even its length.
+/// The configured users. Passwords are compared as digests, so that timing reveals nothing about
+/// them, not even their length.
 pub struct Users(HashMap<String, Digest>);
 
 impl fmt::Debug for Users {
@@ -18,17 +19,18 @@ impl fmt::Debug for Users {
 }
 
 impl Users {
-    /// Of names with their passwords.
+    /// Takes pairs of user name and password.
     pub fn new<'a>(users: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
         let users =
             users.map(|(name, password)| (name.to_owned(), digest(&SHA256, password.as_bytes())));
         Self(users.collect())
     }
 
-    /// The user that a client's message proves it to be.
+    /// Authenticates a client's message and returns the user name.
     ///
     /// # Errors
-    /// It proves nothing.
+    /// The message is malformed, the credentials are wrong, or the authorization id is not the
+    /// user.
     pub fn check<'a>(&self, message: &'a [u8]) -> Result<&'a str, Denied> {
         let text = str::from_utf8(message).map_err(|_| Mechanism::Plain.denied("not UTF-8"))?;
         let parts: Vec<&str> = text.splitn(4, '\0').collect();
@@ -58,7 +60,7 @@ impl Users {
     }
 }
 
-/// What a client sends.
+/// Builds the client's message.
 pub fn message(user: &str, password: &Secret) -> String {
     format!("\0{user}\0{}", password.expose())
 }

@@ -1,4 +1,4 @@
-//! A text that is never printed, and overwritten when it is dropped. Pure.
+//! A string that is never printed, and is zeroed on drop. Pure.
 
 use std::fmt;
 

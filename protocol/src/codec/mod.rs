@@ -1,9 +1,9 @@
-//! The codec: a [`Reader`] over received bytes, a [`Writer`] that grows, and the traits of what
-//! can be decoded and encoded by version.
+//! The codec: a [`Reader`] over received bytes, a [`Writer`] that grows, and the traits of what can
+//! be decoded and encoded by version.
 //!
-//! Reading is total: hostile bytes end in a [`DecodeError`], never in a panic. Nothing is allocated
-//! for bytes that have not been received; a value takes at most 60 times its wire form, a request
-//! 50 times (measured for every message by the tests). Writing cannot fail.
+//! Malformed input results in a [`DecodeError`], never in a panic. Nothing is allocated for bytes
+//! that have not been received; a decoded value takes at most 60 times its wire size in memory, a
+//! request 50 times (measured for every message by the tests). Writing cannot fail.
 
 #[expect(
     clippy::missing_errors_doc,
@@ -24,14 +24,14 @@ pub use writer::{TaggedFields, Writer};
 
 use crate::api_key::{ApiKey, VersionRange};
 
-/// More elements in one array are refused.
+/// Arrays with more elements are rejected.
 pub const ARRAY_ELEMENTS_MAX: usize = 1_000_000;
-/// More tagged fields in one section are refused.
+/// Sections with more tagged fields are rejected.
 pub const TAGGED_FIELDS_MAX: u32 = 10_000;
-/// Longer strings are refused, whatever their length prefix could express.
+/// Longer strings are rejected, whatever their length prefix could express.
 pub const STRING_BYTES_MAX: usize = 32_767;
 
-/// The bytes are not what the schema says.
+/// The bytes do not match the schema.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum DecodeError {
     #[error("{needed} bytes needed, {remaining} left")]
@@ -65,7 +65,7 @@ pub trait Message: Sized + Default + Clone + PartialEq + Debug {
     /// The versions of the schema.
     const VERSIONS: VersionRange;
 
-    /// Reads one value and leaves the reader behind it.
+    /// Reads one value and advances the reader past it.
     ///
     /// # Errors
     /// The bytes are not a value of this version, or the version is not one of the schema's.
@@ -78,7 +78,7 @@ pub trait Message: Sized + Default + Clone + PartialEq + Debug {
     /// The version is not one of the schema's.
     fn encode(&self, writer: &mut Writer, version: i16);
 
-    /// Where a response says for how long its client is held back by a quota, if it has such a field.
+    /// The `throttle_time_ms` field, if the message is a response that has one.
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         None
     }

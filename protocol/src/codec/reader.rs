@@ -8,13 +8,13 @@ use bytes::Bytes;
 use super::{ARRAY_ELEMENTS_MAX, DecodeError, STRING_BYTES_MAX, TAGGED_FIELDS_MAX};
 use crate::types::Uuid;
 
-/// At most so many elements are reserved before the first one has been read.
+/// At most this many elements are reserved before the first one has been read.
 const RESERVED_ELEMENTS_MAX: usize = 16;
 
-/// What an allocation takes beyond what is asked for.
+/// The allocator's overhead per allocation.
 const ALLOCATION_BYTES: usize = 16;
 
-/// A position in received bytes. Byte fields are slices of them, so they keep the whole alive.
+/// A cursor over received bytes. Byte fields are slices of the input, so they keep all of it alive.
 #[derive(Debug, Clone)]
 pub struct Reader {
     bytes: Bytes,
@@ -28,7 +28,7 @@ impl Reader {
         Self::with_memory(bytes, usize::MAX)
     }
 
-    /// Reading ends in an error before the strings and arrays that come out take more than `memory_max`.
+    /// A reader that fails before the decoded strings and arrays take more than `memory_max` bytes.
     pub fn with_memory(bytes: Bytes, memory_max: usize) -> Self {
         Self {
             bytes,
@@ -228,7 +228,7 @@ impl Reader {
         }
     }
 
-    /// Bytes that are no UTF-8 are replaced, as Java clients and brokers do.
+    /// Invalid UTF-8 is replaced, as Java clients and brokers do.
     fn text(&mut self, length: usize) -> Result<String, DecodeError> {
         if length > STRING_BYTES_MAX {
             return Err(DecodeError::StringTooLong(length));
@@ -241,7 +241,7 @@ impl Reader {
             .unwrap_or_default();
         let text = String::from_utf8_lossy(bytes).into_owned();
         if text.len() > STRING_BYTES_MAX {
-            // each bad byte became three: what could not be sent back is not taken in
+            // Each invalid byte became three. Reject a string that is now too long to send back.
             return Err(DecodeError::StringTooLong(text.len()));
         }
         self.position += length;
@@ -283,8 +283,8 @@ impl Reader {
         }
     }
 
-    /// The number of elements of an array, none for null. `element_bytes_min` is the least that
-    /// one element takes on the wire, so that a count is never believed beyond what was received.
+    /// Reads the length of an array, or `None` for null. `element_bytes_min` is the minimum wire
+    /// size of an element; a count that cannot fit in the remaining bytes is rejected.
     pub fn array_count(
         &mut self,
         flexible: bool,
@@ -327,7 +327,7 @@ impl Reader {
         let mut elements = Vec::new();
         for read in 0..count {
             if elements.len() == elements.capacity() {
-                // doubling, but never beyond what is still to come
+                // Double the capacity, but never beyond the remaining count.
                 let more = (count - read).min(read.max(RESERVED_ELEMENTS_MAX));
                 self.allocates(more * size_of::<T>())?;
                 elements.reserve_exact(more);
@@ -349,7 +349,7 @@ impl Reader {
         }
     }
 
-    /// The same as the value of a tagged field: zero for null, or one and the structure.
+    /// A nullable structure inside a tagged field: zero for null, or one and the structure.
     pub fn nullable_tagged_struct<T>(
         &mut self,
         value: impl FnOnce(&mut Self) -> Result<T, DecodeError>,
@@ -366,9 +366,9 @@ impl Reader {
         self.tagged_fields(|_, _| Ok(false))
     }
 
-    /// Reads a section of tagged fields. `field` gets the tag, reads the value and returns true,
-    /// or returns false for an unknown tag, which is then skipped. Of a repeated tag the last
-    /// value holds, as in Java.
+    /// Reads a section of tagged fields. `field` gets the tag, reads the value and returns true, or
+    /// returns false for an unknown tag, which is then skipped. If a tag is repeated, the last
+    /// value wins, as in Java.
     pub fn tagged_fields(
         &mut self,
         mut field: impl FnMut(&mut Self, u32) -> Result<bool, DecodeError>,

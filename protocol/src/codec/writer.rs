@@ -34,7 +34,7 @@ impl Writer {
         &self.bytes
     }
 
-    /// Gives up what was written.
+    /// Returns the written bytes.
     pub fn freeze(self) -> Bytes {
         self.bytes.freeze()
     }
@@ -238,7 +238,7 @@ impl Writer {
         }
     }
 
-    /// The same as the value of a tagged field: zero for null, or one and the structure.
+    /// A nullable structure inside a tagged field: zero for null, or one and the structure.
     pub fn nullable_tagged_struct<T>(
         &mut self,
         value: Option<&T>,
@@ -267,7 +267,7 @@ impl Writer {
     }
 }
 
-/// A section of tagged fields in the making.
+/// A section of tagged fields that is being written.
 #[derive(Debug)]
 #[must_use = "finish() writes the number of fields"]
 pub struct TaggedFields<'a> {
@@ -288,7 +288,7 @@ impl TaggedFields<'_> {
         writer.unsigned_varint(tag);
         let start = writer.len();
         write(writer);
-        // the size goes in front of the value: append it, then turn the two around
+        // The size precedes the value on the wire: append it, then rotate it to the front.
         let size = writer.len() - start;
         writer.unsigned_varint(u32::try_from(size).expect("size fits 31 bits"));
         writer.bytes[start..].rotate_left(size);
@@ -304,8 +304,8 @@ impl TaggedFields<'_> {
     }
 }
 
-/// The text, cut at a character boundary to what the wire can express. Only texts of our own,
-/// such as error messages, can be longer: the reader refuses such strings.
+/// Truncates the text to the maximum string length, at a character boundary. Only our own strings,
+/// such as error messages, can be longer, since the reader rejects such strings.
 fn sendable(text: &str) -> &str {
     &text[..text.floor_char_boundary(STRING_BYTES_MAX)]
 }

@@ -1,6 +1,8 @@
-//! Fetch: the request in flat form, and the response as pieces between which the caller puts the
-//! records. Pure. Records are neither read nor copied here: a partition states how many bytes of
-//! them there will be, and the frame's size is right before any is sent. Versions 4 to 18.
+//! The Fetch API, versions 4 to 18. The request is parsed into flat lists, and the response is
+//! encoded as pieces between which the caller inserts the records. Pure.
+//!
+//! Records are neither read nor copied here. Each partition states the size of its records, so the
+//! frame's length is known before any of them is sent.
 
 mod request;
 mod response;

@@ -21,22 +21,22 @@ pub struct FetchRequest {
     pub max_wait_ms: i32,
     pub min_bytes: i32,
     pub max_bytes: i32,
-    /// As sent: 0 read uncommitted, 1 read committed, others are the client's mistake.
+    /// As sent: 0 is `read_uncommitted`, 1 is `read_committed`, and other values are invalid.
     pub isolation_level: i8,
     pub session_id: i32,
     pub session_epoch: i32,
     pub topics: Vec<TopicSpan>,
     pub partitions: Vec<FetchPartition>,
-    /// What an incremental session no longer wants; spans of `forgotten_partitions`.
+    /// The topics to remove from an incremental fetch session, as spans of `forgotten_partitions`.
     pub forgotten_topics: Vec<TopicSpan>,
     pub forgotten_partitions: Vec<i32>,
     pub rack_id: String,
 }
 
-/// What a request wants of one partition.
+/// One partition of a Fetch request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FetchPartition {
-    /// The place of its topic in [`FetchRequest::topics`].
+    /// The index of its topic in [`FetchRequest::topics`].
     pub topic: u32,
     pub partition: i32,
     /// -1 when the client does not know it.
@@ -48,15 +48,15 @@ pub struct FetchPartition {
     pub log_start_offset: i64,
     pub partition_max_bytes: i32,
     pub replica_directory_id: Uuid,
-    /// A follower's high watermark; the greatest number when it did not say.
+    /// A follower's high watermark; `i64::MAX` if the request has none.
     pub high_watermark: i64,
 }
 
 impl FetchRequest {
-    /// Reads a request's body. Bytes behind the message are ignored, as Kafka does.
+    /// Parses a request body. Trailing bytes are ignored, as in Kafka.
     ///
     /// # Errors
-    /// The body is no Fetch request of this version.
+    /// The body is not a valid Fetch request of this version.
     pub fn parse(body: Bytes, version: i16) -> Result<Self, DecodeError> {
         if !VERSIONS.contains(&version) {
             return Err(DecodeError::UnsupportedVersion(version));
@@ -93,13 +93,13 @@ impl FetchRequest {
     /// The topic of a partition of this request.
     ///
     /// # Panics
-    /// The partition is another request's.
+    /// The partition belongs to another request.
     #[must_use]
     pub fn topic_of(&self, partition: &FetchPartition) -> &TopicRef {
         &self.topics[partition.topic as usize].topic
     }
 
-    /// Everything in front of the topics.
+    /// Reads the fields that precede the topics.
     fn read_limits(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         Ok(Self {
             cluster_id: None,

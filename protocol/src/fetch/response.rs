@@ -1,4 +1,5 @@
-//! The Fetch response as pieces: bytes of ours, and places for a partition's records. Pure.
+//! Encodes a Fetch response as pieces: encoded bytes, and placeholders for each partition's
+//! records. Pure.
 
 use bytes::Bytes;
 
@@ -9,7 +10,7 @@ use crate::codec::Writer;
 use crate::error_code::ErrorCode;
 use crate::frame::ResponseHeader;
 
-/// A Fetch response but for the records. Filled in the order of the request by
+/// A Fetch response without its records. It is filled in request order by
 /// [`FetchResponse::begin_topic`] and [`FetchResponse::push`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchResponse {
@@ -21,7 +22,7 @@ pub struct FetchResponse {
     partitions: Vec<FetchOutcome>,
 }
 
-/// What a response says about one partition.
+/// The response data of one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchOutcome {
     pub partition: i32,
@@ -29,7 +30,7 @@ pub struct FetchOutcome {
     pub high_watermark: i64,
     pub last_stable_offset: i64,
     pub log_start_offset: i64,
-    /// The client's log differs from here on: it must truncate.
+    /// The client's log diverges from this point, and the client must truncate it.
     pub diverging_epoch: Option<EpochEndOffset>,
     pub current_leader: Option<LeaderHint>,
     /// A follower must fetch this snapshot first.
@@ -67,7 +68,7 @@ pub struct AbortedTransaction {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchFrame {
     pub pieces: Vec<FetchPiece>,
-    /// Everything: our bytes and the records.
+    /// The total size, including the records.
     pub size_bytes: usize,
 }
 
@@ -75,8 +76,9 @@ pub struct FetchFrame {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FetchPiece {
     Bytes(Bytes),
-    /// The records of the partition at this place, counted over the whole response: exactly
-    /// the bytes that it announced. Partitions without records have no such piece.
+    /// A placeholder for the records of the partition with this index, counted over the whole
+    /// response. The caller must send exactly `records_bytes` bytes. Partitions without records
+    /// have no placeholder.
     Records(usize),
 }
 
@@ -99,19 +101,19 @@ impl FetchResponse {
         self.topics.push(TopicSpan::new(topic, end..end));
     }
 
-    /// Appends a partition to the topic begun last and returns its place.
+    /// Appends a partition to the topic begun last and returns its index.
     ///
     /// # Panics
     /// No topic was begun.
     pub fn push(&mut self, outcome: FetchOutcome) -> usize {
-        let place = self.partitions.len();
+        let index = self.partitions.len();
         self.partitions.push(outcome);
         let topic = self.topics.last_mut();
         assert!(topic.is_some(), "a partition belongs to a topic");
         if let Some(topic) = topic {
-            topic.set_end(place + 1);
+            topic.set_end(index + 1);
         }
-        place
+        index
     }
 
     #[must_use]
@@ -171,11 +173,11 @@ impl FetchResponse {
                 .write(writer, version >= TOPIC_ID_SINCE, flexible);
             let partitions = topic.of(&self.partitions);
             writer.array_count(flexible, Some(partitions.len()));
-            for (place, partition) in topic.partitions().zip(partitions) {
+            for (index, partition) in topic.partitions().zip(partitions) {
                 partition.write_front(writer, version);
                 if partition.records_bytes > 0 {
                     let position = writer.len();
-                    cuts.push(Cut { position, place });
+                    cuts.push(Cut { position, index });
                 }
                 if flexible {
                     partition.write_tags(writer);
@@ -212,7 +214,7 @@ impl FetchOutcome {
         }
     }
 
-    /// Everything up to and with the length of the records.
+    /// Writes the fields up to and including the length of the records.
     fn write_front(&self, writer: &mut Writer, version: i16) {
         let flexible = version >= FLEXIBLE_SINCE;
         writer.i32(self.partition);
@@ -236,7 +238,7 @@ impl FetchOutcome {
         writer.array_count(flexible, Some(self.records_bytes));
     }
 
-    /// What follows the records in flexible versions.
+    /// Writes the tagged fields, which follow the records in flexible versions.
     fn write_tags(&self, writer: &mut Writer) {
         let mut tags = writer.tagged_fields();
         if let Some(diverging) = self.diverging_epoch {
@@ -260,10 +262,10 @@ impl FetchOutcome {
     }
 }
 
-/// Where records go into our bytes.
+/// A position in the encoded bytes at which a partition's records are inserted.
 struct Cut {
     position: usize,
-    place: usize,
+    index: usize,
 }
 
 fn pieces(bytes: &Bytes, cuts: &[Cut]) -> Vec<FetchPiece> {
@@ -271,7 +273,7 @@ fn pieces(bytes: &Bytes, cuts: &[Cut]) -> Vec<FetchPiece> {
     let mut start = 0;
     for cut in cuts {
         pieces.push(FetchPiece::Bytes(bytes.slice(start..cut.position)));
-        pieces.push(FetchPiece::Records(cut.place));
+        pieces.push(FetchPiece::Records(cut.index));
         start = cut.position;
     }
     if start < bytes.len() {

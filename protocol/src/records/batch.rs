@@ -1,6 +1,6 @@
-//! The 61-byte header of a record batch and a walk over whole batches. Pure.
-//! The CRC covers everything from the attributes to the end, so the base offset and the leader
-//! epoch can be patched without touching it; nothing else can.
+//! The 61-byte header of a record batch and an iterator over complete batches. Pure. The CRC covers
+//! everything from the attributes to the end, so the base offset and the leader epoch can be
+//! patched without touching it; nothing else can.
 
 use super::compression::Compression;
 use super::error::BatchError;
@@ -19,7 +19,7 @@ pub const NO_PRODUCER_ID: i64 = -1;
 /// The base sequence of a batch from a producer that is not idempotent.
 pub const NO_SEQUENCE: i32 = -1;
 
-/// Where the fields lie in a header; all are big-endian.
+/// The byte offsets of the header's fields, all of which are big-endian.
 mod at {
     pub(super) const BASE_OFFSET: usize = 0;
     pub(super) const BATCH_LENGTH: usize = 8;
@@ -72,7 +72,7 @@ pub struct BatchHeader {
 }
 
 impl BatchHeader {
-    /// Reads the header at the front of `bytes`; the records behind it need not be there.
+    /// Reads the header at the front of `bytes`; the records need not follow.
     ///
     /// # Errors
     /// Too few bytes, another format, or a length that leaves no room for the header.
@@ -288,7 +288,7 @@ pub fn set_max_timestamp(batch: &mut [u8], timestamp_type: TimestampType, max_ti
     seal(batch);
 }
 
-/// Writes the CRC of what follows it.
+/// Computes and stores the CRC of the batch.
 pub(crate) fn seal(batch: &mut [u8]) {
     let crc = crc32c_append(0, batch.get(at::ATTRIBUTES..).unwrap_or_default());
     set(raw_mut(batch), at::CRC, crc.to_be_bytes());
@@ -313,8 +313,8 @@ fn set<const N: usize>(raw: &mut RawHeader, at: usize, value: [u8; N]) {
     raw[at..at + N].copy_from_slice(&value);
 }
 
-/// The whole batches of a piece of log, in order. Stops at the end, at a batch of which a part
-/// is missing, or at bytes that are no batch; [`BatchIter::position`] tells where.
+/// Iterates over the complete batches in a slice of a log. Stops at the end, at a partial batch, or
+/// at bytes that are not a batch; [`BatchIter::position`] returns where.
 #[derive(Debug, Clone)]
 pub struct BatchIter<'a> {
     log: &'a [u8],
@@ -327,7 +327,7 @@ impl<'a> BatchIter<'a> {
         Self { log, position: 0 }
     }
 
-    /// Where the next batch begins, or where the walk stopped.
+    /// Where the next batch begins, or where the iteration stopped.
     #[must_use]
     pub fn position(&self) -> usize {
         self.position

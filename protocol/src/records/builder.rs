@@ -11,7 +11,7 @@ use super::compression::{Compression, compress};
 use super::record::Header;
 use super::varint::{put_varint, put_varlong};
 
-/// What a batch says about itself, apart from its records.
+/// The header fields of a batch that do not depend on its records.
 #[derive(Debug, Clone, Copy)]
 pub struct BatchOptions {
     pub base_offset: i64,
@@ -53,7 +53,8 @@ pub struct BatchBuilder {
     options: BatchOptions,
     /// Room for the header, then the records, not yet compressed.
     batch: Vec<u8>,
-    /// One record's fields but for the value's bytes, to learn their length.
+    /// A scratch buffer with one record's fields except the value's bytes, used to compute the
+    /// record's length.
     body: Vec<u8>,
     base_timestamp: Option<i64>,
     max_timestamp: i64,
@@ -75,7 +76,7 @@ impl BatchBuilder {
         }
     }
 
-    /// The same with memory for a batch of so many bytes, which need not grow then.
+    /// Like [`Self::new`], but reserves `bytes` so that the buffer need not grow.
     #[must_use]
     pub fn with_capacity(options: BatchOptions, bytes: usize) -> Self {
         let mut builder = Self::new(options);
@@ -99,7 +100,7 @@ impl BatchBuilder {
     /// Appends a record at a given offset: compaction leaves gaps.
     ///
     /// # Panics
-    /// The offset is not behind the last one, or a field has more than 2 GiB.
+    /// The offset is not greater than the last one, or a field has more than 2 GiB.
     pub fn append_at(
         &mut self,
         offset_delta: i32,

@@ -1,8 +1,8 @@
-//! What compaction leaves of a batch: some of its records, or only its header. Pure.
+//! Rewrites a batch for log compaction, keeping some of its records or only its header. Pure.
 //!
-//! Offsets, sequences and the end of the batch stay what they were. Records are copied as they
-//! lie; only a new delete horizon (KIP-534), which takes the place of the base timestamp, makes
-//! each record's timestamp delta another one.
+//! Offsets, sequence numbers and the batch's last offset do not change. Records are copied
+//! verbatim, unless a new delete horizon (KIP-534) is set: it replaces the base timestamp, so each
+//! record's timestamp delta must be re-encoded.
 
 use super::batch::{
     BATCH_HEADER_BYTES, BatchHeader, COMPRESSION_BITS, DELETE_HORIZON_BIT, LOG_OVERHEAD_BYTES,
@@ -17,15 +17,15 @@ use super::varint::{put_varint, put_varlong, take_varint, take_varlong};
 const BYTES_MAX: usize = i32::MAX as usize;
 
 impl BatchHeader {
-    /// From when on compaction may drop the batch's tombstones, or the marker that it is.
+    /// The time from which compaction may remove the batch's tombstones or its transaction marker.
     #[must_use]
     pub fn delete_horizon(&self) -> Option<i64> {
         self.has_delete_horizon().then_some(self.base_timestamp)
     }
 }
 
-/// Appends the batch with only these records to `out`, compressed as it was. `delete_horizon`
-/// is a new one; an old one stays.
+/// Appends the batch with only these records to `out`, compressed as it was. `delete_horizon` sets
+/// a new delete horizon; `None` keeps any existing one.
 ///
 /// # Errors
 /// The codec is unknown, or the batch would have more than 2 GiB.
@@ -65,11 +65,11 @@ pub fn write_compacted(
     finish(compacted, begin, out)
 }
 
-/// Appends the batch without any record to `out`: it says what its producer wrote last, or where
-/// the log has been.
+/// Appends the batch to `out` without its records. The header preserves the producer's last write,
+/// or the offset that the log had reached.
 ///
 /// # Errors
-/// None in fact: a header is small.
+/// Never in practice, since a header is small.
 pub fn write_emptied(header: &BatchHeader, out: &mut Vec<u8>) -> Result<(), BatchError> {
     let emptied = BatchHeader {
         attributes: header.attributes & !COMPRESSION_BITS & !DELETE_HORIZON_BIT,
@@ -96,7 +96,7 @@ fn finish(mut header: BatchHeader, begin: usize, out: &mut [u8]) -> Result<(), B
     Ok(())
 }
 
-/// When a record was made, by the clock that its batch follows.
+/// The record's timestamp, according to the batch's timestamp type.
 fn timestamp_of(header: &BatchHeader, record: &Record<'_>) -> i64 {
     match header.timestamp_type() {
         TimestampType::CreateTime => header.base_timestamp.saturating_add(record.timestamp_delta),

@@ -1,5 +1,5 @@
 //! The five codecs of record batches. Pure. Output is bounded by the caller and grows as it is
-//! produced, so that neither a stated length nor a bomb decides what is allocated.
+//! produced, so that neither a stated length nor a decompression bomb decides what is allocated.
 //! Snappy comes in two dialects: Java frames it (xerial), librdkafka may send it raw.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -12,10 +12,10 @@ use super::error::BatchError;
 use super::record::RecordFacts;
 use super::stream::RecordStream;
 
-/// How much one batch may hold when nothing else is configured.
+/// The default limit on the decompressed size of a batch.
 pub const DECOMPRESSED_BYTES_MAX: usize = 128 << 20;
 
-/// What is decompressed at a time when the records are only looked at.
+/// The buffer size for streaming decompression, used when records are only inspected.
 const WINDOW_BYTES: usize = 16 << 10;
 /// Level 22 of zstd needs this window; larger ones are refused.
 const ZSTD_WINDOW_LOG_MAX: u32 = 27;
@@ -83,7 +83,7 @@ pub enum CompressionError {
 /// Decompresses a whole payload to at most `bytes_max` bytes.
 ///
 /// # Errors
-/// The data are malformed or truncated, or more would come out.
+/// The data are malformed or truncated, or the output exceeds the limit.
 pub fn decompress(
     codec: Compression,
     payload: &[u8],
@@ -111,10 +111,10 @@ pub fn decompress(
     Ok(out.bytes)
 }
 
-/// Hands the records of a payload to `look`, as they come out of it, a window at a time.
+/// Passes `look` an iterator over the payload's records, which decompresses one window at a time.
 ///
 /// # Errors
-/// Those of `look`; or the payload cannot be decompressed at all.
+/// `look` fails, or the payload cannot be decompressed at all.
 pub(super) fn with_decompressed<T>(
     codec: Compression,
     payload: &[u8],
@@ -152,7 +152,7 @@ fn windowed<R: Read>(reader: R) -> BufReader<R> {
     BufReader::with_capacity(WINDOW_BYTES, reader)
 }
 
-/// What comes out of a payload, a window at a time.
+/// A reader that decompresses the payload one window at a time.
 fn decompressing(
     codec: Compression,
     payload: &[u8],
@@ -167,11 +167,12 @@ fn decompressing(
     })
 }
 
-/// Writes to `out` what comes out of a payload, compressed again in the codec `to`, without ever
-/// holding more than a window of it.
+/// Recompresses a payload with the codec `to` and writes it to `out`, buffering only one window at
+/// a time.
 ///
 /// # Errors
-/// The payload does not decompress, or not to at most `bytes_max` bytes; or the codec refuses the level.
+/// The payload is malformed or decompresses to more than `bytes_max` bytes, or the codec rejects
+/// the level.
 pub(super) fn convert(
     (from, payload): (Compression, &[u8]),
     bytes_max: usize,
@@ -238,7 +239,8 @@ fn copy(from: &mut impl BufRead, into: &mut impl Write) -> io::Result<()> {
     }
 }
 
-/// What came out so far; one byte more than allowed tells that there is more.
+/// The decompressed bytes so far. One byte beyond the limit is accepted, to detect that the limit
+/// is exceeded.
 struct Output {
     bytes: Vec<u8>,
     bytes_max: usize,
@@ -411,8 +413,8 @@ fn decompress_lz4(payload: &[u8], out: &mut Output) -> io::Result<()> {
     }
 }
 
-/// The decoder takes an end of input between blocks for the end of the frame; a whole frame
-/// ends with four zero bytes, and a checksum if its flags say so.
+/// Whether the frame has its end mark: four zero bytes, then a checksum if its flags say so. The
+/// decoder alone would accept input that is truncated between two blocks.
 fn has_lz4_end(frame: &[u8]) -> bool {
     const HEADER_BYTES_MIN: usize = 7;
     const DICTIONARY_ID: u8 = 1;

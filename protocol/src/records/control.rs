@@ -1,5 +1,5 @@
-//! Control records: transaction markers and what a Raft log says about itself. Pure.
-//! A key is a version and a type; newer versions may add fields, so what follows is ignored.
+//! Control records: transaction markers and the control records of the Raft log. Pure. A key is a
+//! version and a type; newer versions may add fields, so what follows is ignored.
 
 use bytes::Bytes;
 
@@ -9,7 +9,7 @@ use super::error::BatchError;
 use super::record::{Record, RecordIter, records_of};
 use crate::codec::{DecodeError, Reader, Writer};
 
-/// What a control record's key says.
+/// The type in a control record's key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ControlType {
     Abort,
@@ -71,9 +71,9 @@ impl ControlType {
 /// A control record's content.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ControlRecord {
-    /// A transaction of the batch's producer ended without its records.
+    /// The transaction of the batch's producer was aborted.
     Abort { coordinator_epoch: i32 },
-    /// A transaction of the batch's producer ended with its records.
+    /// The transaction of the batch's producer was committed.
     Commit { coordinator_epoch: i32 },
     /// A Raft leader begins its epoch.
     LeaderChange {
@@ -85,9 +85,9 @@ pub enum ControlRecord {
     SnapshotHeader { last_contained_log_timestamp: i64 },
     /// A snapshot is complete.
     SnapshotFooter,
-    /// The Raft protocol's level.
+    /// The level of the `kraft.version` feature.
     KraftVersion { kraft_version: i16 },
-    /// Another set of voters; its content is the Raft log's affair.
+    /// A new voter set. The Raft log decodes the value.
     KraftVoters { value: Bytes },
 }
 
@@ -185,7 +185,8 @@ impl ControlRecord {
         })
     }
 
-    /// A control batch with this one record. The options say producer, epochs and base offset.
+    /// A control batch with this one record. The options supply the producer id, epochs and base
+    /// offset.
     #[must_use]
     pub fn to_batch(&self, timestamp: i64, options: BatchOptions) -> Bytes {
         let mut builder = BatchBuilder::new(BatchOptions {

@@ -1,4 +1,5 @@
-//! Why a batch is refused, with the answer that a Kafka broker gives. Pure.
+//! The reasons for rejecting a batch, and the error codes that a Kafka broker returns for them.
+//! Pure.
 
 use super::compression::CompressionError;
 use super::record::RecordError;
@@ -62,10 +63,10 @@ pub enum BatchError {
     Refused { faults: Vec<RecordFault> },
 }
 
-/// A record that may not be appended; its batch is refused as a whole.
+/// An invalid record. Its whole batch is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordFault {
-    /// The record's place in the batch.
+    /// The record's index in the batch.
     pub index: i32,
     pub kind: RecordFaultKind,
 }
@@ -105,7 +106,7 @@ impl From<&BatchError> for ErrorCode {
             BatchError::ZstdNotAllowed { .. } => Self::UnsupportedCompressionType,
             BatchError::BadProducerEpoch { .. } => Self::InvalidProducerEpoch,
             BatchError::Refused { .. } if error.is_about_time() => Self::InvalidTimestamp,
-            // half a batch is none to Kafka, and there must be one
+            // Kafka treats a partial batch as no batch, and requires exactly one.
             BatchError::Truncated { .. }
             | BatchError::Empty
             | BatchError::MoreThanOneBatch { .. }
@@ -127,7 +128,7 @@ impl From<&BatchError> for ErrorCode {
 }
 
 impl BatchError {
-    /// What the producer is answered.
+    /// The error code for the Produce response.
     #[must_use]
     pub fn code(&self) -> ErrorCode {
         self.into()
@@ -142,7 +143,7 @@ impl BatchError {
         &[]
     }
 
-    /// A record's timestamp is the reason.
+    /// Whether the batch was rejected because of a record's timestamp.
     #[must_use]
     pub fn is_about_time(&self) -> bool {
         self.faults().iter().any(|fault| fault.kind.is_about_time())

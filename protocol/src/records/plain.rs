@@ -1,13 +1,15 @@
-//! The records that nearly every batch has: no headers, no number longer than two bytes, and nothing
-//! wrong. Every record that a producer sends passes here, so such records are only passed over; the first one
-//! of another kind is left to the careful way, with all that follow. Pure.
+//! The fast path of record validation. Pure.
+//!
+//! Every produced record is validated, and nearly all are plain: valid, without headers, and with
+//! no varint longer than two bytes. This module skips over those quickly. The first record of any
+//! other kind, and all after it, are left to the general path.
 
 use std::ops::RangeInclusive;
 
 use super::batch::{BatchHeader, NO_TIMESTAMP};
 use super::varint::{short_varint, unzigzag32};
 
-/// What was found of the first records of a batch.
+/// The count and max timestamp of the records that the fast path has accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Passed {
     pub(super) records: i32,
@@ -15,7 +17,7 @@ pub(super) struct Passed {
 }
 
 impl Default for Passed {
-    /// Nothing.
+    /// No records.
     fn default() -> Self {
         Self {
             records: 0,
@@ -24,8 +26,8 @@ impl Default for Passed {
     }
 }
 
-/// Walks from the front of a batch's payload to the first record that is not plain or not right. Returns what
-/// follows from there on.
+/// Validates records from the start of the payload, up to the first that is not plain or not valid.
+/// Returns the rest of the payload too.
 pub(super) fn pass_over<'a>(
     payload: &'a [u8],
     header: &BatchHeader,
@@ -54,12 +56,13 @@ pub(super) fn pass_over<'a>(
     (passed, rest)
 }
 
-/// What records have in common that follow each other: every length, and how many bytes each number takes.
-/// The next record nearly always has the form of the one before, and is only compared with it.
+/// The layout that consecutive records share: every length, and the width of every varint. A record
+/// nearly always has the layout of the one before, so it is compared with that instead of being
+/// parsed.
 struct Form {
     record_bytes: usize,
     has_key: bool,
-    /// The first bytes, up to the key, without the numbers that change.
+    /// The first bytes, up to the key, with the timestamp and offset deltas masked out.
     front: u64,
     front_mask: u64,
     timestamp: Number,
@@ -69,15 +72,15 @@ struct Form {
     value_length_mask: u16,
 }
 
-/// Where a number lies in the front of a record.
+/// The position of a varint within the first bytes of a record.
 struct Number {
     shift: u32,
-    /// Of its second byte, moved to behind the first; 0 without one.
+    /// The mask of the second byte's bits in the decoded value; 0 for a one-byte varint.
     second_mask: u32,
 }
 
 impl Form {
-    /// The form of the first record, which need not be a right one.
+    /// The layout of the first record, which is not necessarily valid.
     fn of(bytes: &[u8]) -> Option<Self> {
         let (length, length_bytes) = short_varint(bytes, 0)?;
         let timestamp_at = length_bytes + 1; // behind the attributes
@@ -114,7 +117,8 @@ impl Form {
         })
     }
 
-    /// The timestamp delta of the next record, if it has this form and offset delta, and what follows it.
+    /// If the next record has this layout and offset delta, returns its timestamp delta and the
+    /// bytes after it.
     #[inline]
     fn take<'a>(&self, bytes: &'a [u8], offset_delta: i32) -> Option<(i64, &'a [u8])> {
         let (record, rest) = bytes.split_at_checked(self.record_bytes)?;
@@ -137,7 +141,7 @@ impl Number {
         }
     }
 
-    /// The bits that are the number's own, not those that say how it goes on.
+    /// The value bits of the varint, without the continuation bits.
     fn mask(&self) -> u64 {
         let second = u64::from(self.second_mask) << 1;
         (0x7f | second) << self.shift
@@ -153,7 +157,7 @@ impl Number {
 /// -1 as a varint.
 const NULL: u32 = 1;
 
-/// A length as it is written; null has none.
+/// Decodes a zigzag length. Null counts as 0, and other negative lengths give `None`.
 fn length_of(raw: u32) -> Option<usize> {
     (raw.is_multiple_of(2) || raw == NULL).then_some(raw as usize / 2)
 }

@@ -1,5 +1,6 @@
-//! A batch in another codec than the one it came in, as `compression.type` of its topic asks. Pure.
-//! Its records pass through a window, so that a batch of a few bytes that unpacks to very many takes
+//! Recompresses a batch with the codec that the topic's `compression.type` requires. Pure.
+//!
+//! Records are streamed through a window, so a small batch that decompresses to a huge size takes
 //! no memory for them.
 
 use std::io::{self, Write};
@@ -10,21 +11,21 @@ use super::error::BatchError;
 
 const CODEC_BITS: i16 = 0b111;
 
-/// The form that a topic's batches are stored in.
+/// The codec and size limit with which a topic stores batches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StoredForm {
     pub codec: Compression,
     /// For gzip and zstd; `None` is the codec's own default.
     pub level: Option<i32>,
-    /// Of the whole batch.
+    /// The maximum size of the whole batch.
     pub bytes_max: usize,
 }
 
-/// The same records under the same header, with their payload in the form `to`.
+/// Returns the batch with the same records, compressed as `to` specifies.
 ///
 /// # Errors
-/// The payload does not decompress, or not to at most `decompressed_bytes_max` bytes; or the batch has
-/// become longer than it may be.
+/// The payload is malformed or decompresses to more than `decompressed_bytes_max` bytes, or the new
+/// batch is too large.
 pub fn recompress(
     batch: &[u8],
     header: &BatchHeader,
@@ -66,7 +67,7 @@ pub fn recompress(
     Ok(batch)
 }
 
-/// A batch that grows; what is beyond the most that it may have is counted and not kept.
+/// The output batch. Bytes beyond `bytes_max` are counted but not stored.
 struct Kept {
     batch: Vec<u8>,
     bytes: usize,

@@ -31,11 +31,11 @@ pub struct Record<'a> {
     pub key: Option<&'a [u8]>,
     pub value: Option<&'a [u8]>,
     pub headers: Headers<'a>,
-    /// The whole record with its length, as it lies in the payload.
+    /// The whole record with its length, as it is encoded in the payload.
     pub bytes: &'a [u8],
 }
 
-/// What a topic's rules ask of a record.
+/// The properties of a record that validation checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct RecordFacts {
     pub(super) offset_delta: i32,

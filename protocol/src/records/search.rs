@@ -1,17 +1,18 @@
-//! Finding a record in a batch by time, for `ListOffsets`. Pure. Compressed batches are opened.
+//! Finding a record in a batch by time, for `ListOffsets`. Pure. Compressed batches are
+//! decompressed.
 
 use super::batch::{BatchHeader, TimestampType};
 use super::error::BatchError;
 use super::record::{RecordIter, records_of};
 
-/// Where a record is and when it was made.
+/// The offset and timestamp of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordTimestamp {
     pub offset: i64,
     pub timestamp: i64,
 }
 
-/// The first record at `offset_min` or behind it whose timestamp is `timestamp` or later.
+/// The first record at or after `offset_min` whose timestamp is `timestamp` or later.
 ///
 /// # Errors
 /// The batch cannot be read, or holds more than `bytes_max` when decompressed.

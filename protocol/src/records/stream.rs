@@ -1,6 +1,7 @@
-//! The records of a compressed payload, looked at while it decompresses: a window at a time, so that
-//! neither a large batch nor a bomb takes memory for what comes out of it. Pure.
-//! The rules are those of `record`; a key or value is passed over, not kept.
+//! Reads the records of a compressed payload while it decompresses, one window at a time, so that
+//! neither a large batch nor a decompression bomb takes memory for its output. Pure.
+//!
+//! The rules are the same as in `record`, but keys and values are skipped.
 
 use std::io::BufRead;
 
@@ -14,7 +15,7 @@ const VARLONG_BYTES_MAX: u32 = 10;
 const CONTINUES: u8 = 0x80;
 const PAYLOAD: u8 = 0x7f;
 
-/// Why a record ends before its stated end.
+/// Why a record could not be read to its end.
 enum Stop {
     Record(RecordError),
     Compression(CompressionError),
@@ -30,10 +31,10 @@ impl From<RecordError> for Stop {
 pub(super) struct RecordStream<R> {
     input: R,
     codec: Compression,
-    /// Bytes that may still come out.
+    /// The decompressed bytes that the limit still allows.
     bytes_left: usize,
     bytes_max: usize,
-    /// Bytes of the record that is being read.
+    /// The unread bytes of the current record.
     record_left: usize,
     index: i32,
     failed: bool,
@@ -86,7 +87,7 @@ impl<R: BufRead> RecordStream<R> {
         Ok(())
     }
 
-    /// Whether there is a value.
+    /// Skips a nullable key or value, and returns whether it was non-null.
     fn skip_nullable(&mut self) -> Result<bool, Stop> {
         match usize::try_from(self.varint()?) {
             Ok(length) => self.skip(length).map(|()| true),
@@ -143,7 +144,7 @@ impl<R: BufRead> RecordStream<R> {
         Ok(byte)
     }
 
-    /// What has come out and is not used yet; not empty.
+    /// The decompressed bytes that have not been consumed yet. Never empty.
     #[inline]
     fn window(&mut self) -> Result<&[u8], Stop> {
         let codec = self.codec;

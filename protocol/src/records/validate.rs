@@ -1,6 +1,7 @@
-//! What a producer may append: one batch of format 2 that is what its header says. Pure.
-//! Records are walked once, here and nowhere else; those of a compressed batch while it is
-//! decompressed, a window at a time, and they are stored as they came.
+//! Validates produced data: exactly one v2 batch whose records match its header. Pure.
+//!
+//! This is the only place on the produce path that iterates over records. A compressed batch is
+//! validated while it decompresses, one window at a time, and is stored as it was sent.
 
 use std::ops::RangeInclusive;
 
@@ -13,11 +14,12 @@ use super::error::{BatchError, RecordFault, RecordFaultKind};
 use super::plain::{self, Passed};
 use super::record::{RecordFacts, RecordIter};
 
-/// A client learns about this many bad records of a batch; the whole batch is refused anyway.
+/// At most this many invalid records are reported to the client. The whole batch is rejected
+/// anyway.
 const FAULTS_MAX: usize = 1024;
 const ZSTD_SINCE_VERSION: i16 = 7;
 
-/// What a topic's configuration and the request's version demand.
+/// The validation rules, from the topic's configuration and the request's version.
 #[derive(Debug, Clone)]
 pub struct ProduceRules {
     /// `max.message.bytes`: of the whole batch, as sent.
@@ -34,7 +36,7 @@ pub struct ProduceRules {
     pub now_ms: i64,
     /// The Produce request's version.
     pub produce_version: i16,
-    /// What a batch that must be decompressed may hold.
+    /// The limit on the decompressed size of a batch.
     pub decompressed_bytes_max: usize,
 }
 
@@ -59,8 +61,8 @@ impl Default for ProduceRules {
 pub struct ValidBatch {
     /// As sent; [`ValidBatch::rewrite`] has not been applied.
     pub header: BatchHeader,
-    /// The header must change before the batch is stored, which costs a new CRC. `None` for
-    /// create time unless the producer's max timestamp is not the records'.
+    /// Set if the header must change before the batch is stored, which requires a new CRC. With
+    /// `CreateTime` that happens only if the header's max timestamp differs from the records'.
     pub rewrite: Option<TimestampRewrite>,
 }
 
@@ -90,10 +92,10 @@ impl TimestampRewrite {
     }
 }
 
-/// Checks what a producer sent for one partition, in the order in which Kafka does.
+/// Validates the data that a producer sent for one partition, with the checks in Kafka's order.
 ///
 /// # Errors
-/// The first rule that is broken; for rules about single records, all of them.
+/// The first check that fails. Checks of single records report all invalid records.
 pub fn validate_produced(records: &[u8], rules: &ProduceRules) -> Result<ValidBatch, BatchError> {
     let header = only_batch(records)?;
     let compression = header.compression()?;
@@ -193,7 +195,7 @@ fn check_header(header: &BatchHeader) -> Result<(), BatchError> {
     Ok(())
 }
 
-/// The attribute is the broker's to set; Kafka blames each record for it.
+/// Only the broker may set `LogAppendTime`. Kafka reports an error for each record of such a batch.
 fn refuse_log_append_time(header: &BatchHeader) -> Result<(), BatchError> {
     if header.timestamp_type() == TimestampType::CreateTime {
         return Ok(());
@@ -204,7 +206,7 @@ fn refuse_log_append_time(header: &BatchHeader) -> Result<(), BatchError> {
     Err(BatchError::Refused { faults })
 }
 
-/// The records of a part of a payload, from the one with this index on.
+/// Iterates over the records in the rest of a payload; `first` is the index of the first of them.
 fn facts_of(payload: &[u8], first: i32) -> impl Iterator<Item = Result<RecordFacts, BatchError>> {
     let records = RecordIter::new(payload).zip(first..);
     records.map(|(record, index)| match record {
@@ -213,7 +215,8 @@ fn facts_of(payload: &[u8], first: i32) -> impl Iterator<Item = Result<RecordFac
     })
 }
 
-/// Walks the records that follow those passed over, and returns the latest timestamp of all.
+/// Validates the records that the fast path has left, and returns the max timestamp of the whole
+/// batch.
 fn check_records<I>(
     facts: &mut I,
     passed: Passed,
@@ -282,7 +285,7 @@ fn allowed_timestamps(rules: &ProduceRules) -> RangeInclusive<i64> {
     earliest.max(0)..=rules.now_ms.saturating_add(rules.timestamp_after_max_ms)
 }
 
-/// What the header must say about time, where it does not say it yet.
+/// The timestamp fields that the stored header needs, or `None` if it already has them.
 fn rewrite_of(
     header: &BatchHeader,
     max_timestamp: i64,

@@ -15,8 +15,8 @@ pub(crate) fn take_varint(input: &mut &[u8]) -> Option<i32> {
     u32::try_from(value).ok().map(unzigzag32)
 }
 
-/// The varint at `at` as it is written, and how many bytes it takes: one or two. `None` when it has more, or does
-/// not end.
+/// Reads a varint of one or two bytes at `at`. Returns its value, still zigzag-encoded, and its
+/// width, or `None` if it is longer or truncated.
 #[inline]
 pub(super) fn short_varint(bytes: &[u8], at: usize) -> Option<(u32, usize)> {
     let first = *bytes.get(at)?;

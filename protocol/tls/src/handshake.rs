@@ -1,4 +1,5 @@
-//! The handshake, made by rustls: received bytes go in, bytes to send come out. Pure.
+//! The TLS handshake, performed by rustls. It consumes received bytes and produces bytes to send.
+//! Pure.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,10 +13,10 @@ use rustls::{CertificateError, ClientConfig, ExtractedSecrets, ProtocolVersion, 
 use crate::record::{self, Cipher, RecordError};
 use crate::session::{Opener, Schedule, Sealer, Shared};
 
-/// What a peer may have sent that is not used yet: longer messages are refused.
+/// The limit on buffered, unprocessed bytes from the peer. Longer messages are rejected.
 const RECEIVED_BYTES_MAX: usize = 64 << 10;
 
-/// The certificate that the peer has shown, then those that vouch for it.
+/// The peer's certificate chain, leaf first.
 pub type PeerCertificates = Vec<CertificateDer<'static>>;
 
 #[derive(Debug, thiserror::Error)]
@@ -26,7 +27,7 @@ pub enum HandshakeError {
     Record(#[from] RecordError),
     #[error("a message of more than {RECEIVED_BYTES_MAX} bytes")]
     TooLong,
-    /// Such as a request of a client whose `security.protocol` is another one.
+    /// For example, a request from a client with the wrong `security.protocol`.
     #[error("the first bytes are not TLS")]
     NotTls,
 }
@@ -40,7 +41,7 @@ pub fn describe(error: &rustls::Error) -> String {
     }
 }
 
-/// As a record that nothing protects: `internal_error`, which Kafka answers too.
+/// An unencrypted `internal_error` alert record, which is what Kafka sends too.
 const ALERT_IN_CLEAR: [u8; 7] = [21, 3, 3, 0, 2, 2, 80];
 
 enum Side {
@@ -48,11 +49,11 @@ enum Side {
     Client(UnbufferedClientConnection),
 }
 
-/// A handshake under way.
+/// A handshake in progress.
 pub struct Handshake {
     side: Side,
-    /// How much of what was received and not used rustls has seen. It is shown a record at a time: behind the last
-    /// one of the handshake there may be data, which is not for rustls.
+    /// How many of the buffered bytes rustls has been given. It gets one record at a time, because
+    /// application data may follow the last handshake record and must not reach rustls.
     shown: usize,
     has_begun: bool,
 }
@@ -63,20 +64,20 @@ impl fmt::Debug for Handshake {
     }
 }
 
-/// What a handshake has led to.
+/// The result of a completed handshake.
 #[derive(Debug)]
 pub struct Established {
     pub sealer: Sealer,
     pub opener: Opener,
-    /// None when the peer has shown none.
+    /// `None` if the peer presented no certificate.
     pub certificates: Option<PeerCertificates>,
 }
 
 /// One step of rustls.
 enum Step {
-    /// Goes on as it is.
+    /// Can continue without more input.
     Again,
-    /// Only with more from the peer.
+    /// Needs more bytes from the peer.
     Blocked,
     Done,
 }
@@ -95,7 +96,7 @@ macro_rules! step {
             }
             Ok(ConnectionState::BlockedHandshake) => Ok(Step::Blocked),
             Ok(ConnectionState::WriteTraffic(_)) => Ok(Step::Done),
-            // no data is shown to it, and early data is not offered
+            // rustls never gets application data, and early data is not offered.
             Ok(_) => Err(RecordError::Unexpected.into()),
             Err(error) => Err(HandshakeError::Refused(error)),
         };
@@ -112,15 +113,13 @@ impl Handshake {
         }
     }
 
-    /// # Errors
-    /// The configuration is of no use.
+    /// # Errors The configuration is invalid.
     pub fn server(config: Arc<ServerConfig>) -> Result<Self, rustls::Error> {
         let side = Side::Server(UnbufferedServerConnection::new(config)?);
         Ok(Self::new(side))
     }
 
-    /// # Errors
-    /// The configuration is of no use.
+    /// # Errors The configuration is invalid.
     pub fn client(
         config: Arc<ClientConfig>,
         server: ServerName<'static>,
@@ -129,11 +128,12 @@ impl Handshake {
         Ok(Self::new(side))
     }
 
-    /// Goes on with what was received, takes off what it has used, and appends what is to be sent, also when it fails: then
-    /// that is an alert. True when the handshake is over; what is left was sent behind it.
+    /// Advances the handshake: removes the processed bytes from `received`, and appends output to
+    /// `to_send`. On failure that output is an alert. Returns true when the handshake is complete;
+    /// the bytes left in `received` then belong to the session.
     ///
     /// # Errors
-    /// There is no session.
+    /// The handshake failed.
     pub fn advance(
         &mut self,
         received: &mut Vec<u8>,
@@ -200,17 +200,18 @@ impl Handshake {
         }
     }
 
-    /// What rustls tells the peer of a failure. One step more, and it would look for the messages behind the refused one, and panic.
+    /// Appends the alert that rustls has queued for a failure. Stops right after it: on one more
+    /// step, rustls would look for the messages after the rejected one, and panic.
     fn append_alert(&mut self, to_send: &mut Vec<u8>) {
         let mut nothing = Vec::new();
         self.shown = 0;
         while self.has_to_send() && self.step(&mut nothing, to_send).is_ok() {}
     }
 
-    /// Takes the connection apart when [`Self::advance`] has said that the handshake is over.
+    /// Splits the connection into its two directions, once [`Self::advance`] has returned true.
     ///
     /// # Errors
-    /// It is not.
+    /// The handshake is not complete.
     pub fn finish(self) -> Result<Established, HandshakeError> {
         let (certificates, (secrets, schedule)) = match self.side {
             Side::Server(connection) => {
@@ -255,7 +256,7 @@ fn ciphers(
     both.ok_or(RecordError::NoNextKey)
 }
 
-/// Makes as much room behind `out` as `encode` asks for.
+/// Appends the output of `encode` to `out`, growing it to the size that `encode` requires.
 fn append(out: &mut Vec<u8>, mut encode: impl FnMut(&mut [u8]) -> Result<usize, EncodeError>) {
     let begin = out.len();
     let mut room = 0;

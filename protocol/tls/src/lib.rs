@@ -1,7 +1,8 @@
-//! TLS 1.2 and 1.3 without sockets: the caller moves the bytes. Pure.
+//! TLS 1.2 and 1.3 without sockets: the caller transports the bytes. Pure.
 //!
-//! rustls makes the handshake and all keys. Then its connection is taken apart into a [`Sealer`] for the task that sends and
-//! an [`Opener`] for the one that receives: neither waits for the other, and an idle connection holds no buffer.
+//! rustls performs the handshake and derives all keys. Its connection is then split into a
+//! [`Sealer`] for the sending task and an [`Opener`] for the receiving task. Neither waits for the
+//! other, and an idle connection holds no buffer.
 
 mod handshake;
 mod record;

@@ -1,7 +1,8 @@
-//! One direction of records: its key, its sequence number, and the form that the version gives them. Pure.
+//! The TLS record layer for one direction: key, sequence number and the version's record format.
+//! Pure.
 //!
-//! rustls would copy each sent byte twice and take 0.70 CPU seconds a GB; sealed from where the bytes lie it is 0.28
-//! (AES-256-GCM, records of 16 KiB, AMD EPYC).
+//! rustls would copy each sent byte twice, at 0.70 CPU seconds per GB. Encrypting straight from the
+//! caller's buffer takes 0.28 (AES-256-GCM, 16 KiB records, AMD EPYC).
 
 use std::ops::Range;
 
@@ -10,38 +11,38 @@ use rustls::{ConnectionTrafficSecrets, ProtocolVersion};
 
 pub(crate) const HEADER_BYTES: usize = 5;
 pub(crate) const PLAIN_BYTES_MAX: usize = 1 << 14;
-/// What a record may have beyond its content; TLS 1.3 allows less, and nobody makes use of it.
+/// The maximum ciphertext expansion of a record. TLS 1.3 has a lower limit, which is not enforced.
 const EXPANSION_BYTES_MAX: usize = 2048;
 /// The part of a nonce that each record of TLS 1.2 with AES-GCM carries.
 const EXPLICIT_BYTES: usize = 8;
 const TAG_BYTES: usize = 16;
-/// Both versions write this one into their records.
+/// Both TLS 1.2 and 1.3 write this version into record headers.
 const WRITTEN_VERSION: [u8; 2] = [3, 3];
 
-/// Kinds of content, with their numbers.
+/// The content types of records.
 pub(crate) const ALERT: u8 = 21;
 pub(crate) const HANDSHAKE: u8 = 22;
 pub(crate) const DATA: u8 = 23;
 
-/// Why a connection is of no more use.
+/// A fatal error of the record layer. The connection must be closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
-    #[error("a record that its key does not open")]
+    #[error("cannot decrypt a TLS record")]
     Forged,
     #[error("a record that is longer than TLS allows")]
     TooLong,
-    #[error("a message that has no place after the handshake")]
+    #[error("unexpected TLS message after the handshake")]
     Unexpected,
     #[error("the peer sent alert {0}")]
     Alert(u8),
-    #[error("the key has sealed all that it may")]
+    #[error("the TLS key has reached its usage limit")]
     WornOut,
-    #[error("no next key: the handshake's state is of no use")]
+    #[error("cannot derive the next TLS key")]
     NoNextKey,
 }
 
 impl RecordError {
-    /// The alert that tells the peer; `None` when it knows.
+    /// The alert description to send to the peer, or `None` if no alert is sent.
     pub(crate) fn alert(self) -> Option<u8> {
         match self {
             Self::Forged => Some(20),
@@ -60,7 +61,7 @@ enum Form {
     Tls12ChaCha,
 }
 
-/// The key of one direction and how far it is used.
+/// The key and sequence number of one direction.
 pub(crate) struct Cipher {
     key: LessSafeKey,
     iv: [u8; NONCE_LEN],
@@ -103,12 +104,13 @@ impl Cipher {
         self.form == Form::Tls13
     }
 
-    /// How many records its key has sealed or opened.
+    /// The number of records encrypted or decrypted with this key.
     pub(crate) fn sequence(&self) -> u64 {
         self.sequence
     }
 
-    /// Appends one record with this content, at most [`PLAIN_BYTES_MAX`] of it.
+    /// Encrypts `plain` and appends it as one record. It may have at most [`PLAIN_BYTES_MAX`]
+    /// bytes.
     pub(crate) fn seal(
         &mut self,
         kind: u8,
@@ -155,7 +157,8 @@ impl Cipher {
             .map_err(|_| RecordError::WornOut)
     }
 
-    /// Opens a whole record where it lies; returns the kind of its content, and where in the record that is.
+    /// Decrypts a complete record in place. Returns its content type and the range of the
+    /// plaintext.
     pub(crate) fn open(&mut self, record: &mut [u8]) -> Result<(u8, Range<usize>), RecordError> {
         let (header, body) = record
             .split_first_chunk_mut::<HEADER_BYTES>()
@@ -182,7 +185,7 @@ impl Cipher {
         let plain = opened.map_err(|_| RecordError::Forged)?;
         self.sequence += 1;
         let (kind, plain_bytes) = if self.form == Form::Tls13 {
-            // the kind is the last byte that is not zero; what follows hides the length
+            // The content type is the last non-zero byte; the zeros after it are padding.
             let last = plain.iter().rposition(|byte| *byte != 0);
             let last = last.ok_or(RecordError::Unexpected)?;
             (plain[last], last)
@@ -203,7 +206,7 @@ impl Cipher {
         nonce
     }
 
-    /// What TLS 1.2 authenticates beside the content.
+    /// The additional authenticated data of TLS 1.2.
     fn authenticated(&self, kind: u8, plain_bytes: usize) -> [u8; 13] {
         let mut header = [0; 13];
         header[..8].copy_from_slice(&self.sequence.to_be_bytes());
@@ -233,7 +236,7 @@ pub(crate) fn is_kind(first: u8) -> bool {
     (CHANGE_CIPHER_SPEC..=DATA).contains(&first)
 }
 
-/// The length of the record that begins here, header included; `None` while the header is not there.
+/// The length of the first record, including its header. `None` until the header has arrived.
 pub(crate) fn length(received: &[u8]) -> Result<Option<usize>, RecordError> {
     let Some(header) = received.first_chunk::<HEADER_BYTES>() else {
         return Ok(None);

@@ -1,4 +1,5 @@
-//! An established session's two directions: data, changes of keys, alerts, the end. Pure.
+//! The two directions of an established TLS session: application data, key updates, alerts and
+//! closure. Pure.
 
 use std::cell::{Cell, RefCell};
 use std::fmt;
@@ -12,13 +13,14 @@ use rustls::server::ServerConnectionData;
 
 use crate::record::{self, ALERT, Cipher, DATA, HANDSHAKE, PLAIN_BYTES_MAX, RecordError};
 
-/// Records of AES-GCM under one key, as RFC 8446 bounds them; TLS 1.3 then takes the next key.
+/// The limit of RFC 8446 on AES-GCM records under one key. TLS 1.3 then updates the key.
 const KEY_RECORDS_MAX: u64 = 1 << 24;
-/// TLS 1.2 has no next key. Its connections end after 64 TiB, far below what the nonce allows.
+/// TLS 1.2 has no key update. Its connections are closed after 64 TiB, far below what the nonce
+/// allows.
 const CONNECTION_RECORDS_MAX: u64 = 1 << 32;
-/// Records in a row that bring no data: a peer that sends nothing else costs work for nothing.
+/// The limit on consecutive records without application data, which only cost CPU time.
 const EMPTY_IN_A_ROW_MAX: u32 = 32;
-/// Parts below this size are joined, so that a record has more than its own weight.
+/// Small parts are coalesced up to this size, so that the overhead of a record does not dominate.
 const JOINED_BYTES_MAX: usize = 4096;
 
 const CLOSE_NOTIFY: u8 = 0;
@@ -59,10 +61,10 @@ impl Schedule {
     }
 }
 
-/// What both directions know.
+/// The state that both directions share.
 pub(crate) struct Shared {
     schedule: RefCell<Schedule>,
-    /// The peer has asked for the next key: it comes before the next data.
+    /// The peer has requested a key update, which must be sent before the next data.
     is_update_due: Cell<bool>,
 }
 
@@ -75,15 +77,16 @@ impl Shared {
     }
 }
 
-/// The length of the record that `received` begins with, its header included; `None` while that is not known.
+/// The length of the first record in `received`, including its header. `None` until the header has
+/// arrived.
 ///
 /// # Errors
-/// It is longer than TLS allows.
+/// The record is longer than TLS allows.
 pub fn record_bytes(received: &[u8]) -> Result<Option<usize>, RecordError> {
     record::length(received)
 }
 
-/// Makes records of what is sent.
+/// Encrypts outgoing data into records.
 pub struct Sealer {
     cipher: Cipher,
     shared: Rc<Shared>,
@@ -101,11 +104,11 @@ impl Sealer {
         Self { cipher, shared }
     }
 
-    /// Appends the records that carry these parts, one after the other. All of `out` has to be sent, in the order of the
-    /// calls.
+    /// Encrypts the parts in order and appends the records to `out`. The caller must send all of
+    /// `out`, in the order of the calls.
     ///
     /// # Errors
-    /// The key is worn out: the connection has to end.
+    /// The key has reached its usage limit, and the connection must be closed.
     pub fn seal<'a>(
         &mut self,
         parts: impl IntoIterator<Item = &'a [u8]>,
@@ -143,7 +146,7 @@ impl Sealer {
         if used < KEY_RECORDS_MAX && !self.shared.is_update_due.get() {
             return Ok(());
         }
-        // a message of one byte: the peer need not renew its key
+        // The one-byte body is `update_not_requested`: the peer need not update its own key.
         self.cipher
             .seal(HANDSHAKE, &[KEY_UPDATE, 0, 0, 1, 0], out)?;
         let next = self.shared.schedule.borrow_mut().next_to_seal();
@@ -152,7 +155,7 @@ impl Sealer {
         Ok(())
     }
 
-    /// Appends the last record: that there is no more, or what was wrong with the peer's records.
+    /// Appends the final record: `close_notify`, or the fatal alert for `error`.
     pub fn end(&mut self, error: Option<RecordError>, out: &mut Vec<u8>) {
         const WARNING: u8 = 1;
         const FATAL: u8 = 2;
@@ -161,23 +164,23 @@ impl Sealer {
             Some(Some(description)) => [FATAL, description],
             Some(None) => return,
         };
-        // nothing is lost that anybody waits for
+        // The connection is closing, so a failure to encrypt the alert loses no data.
         let _unsent = self.cipher.seal(ALERT, &alert, out).is_err();
     }
 }
 
-/// What a record brought.
+/// The content of a decrypted record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Content {
-    /// Where in the record the data lies.
+    /// Application data, at this range of the record.
     Data(Range<usize>),
-    /// Something between the two TLS layers.
+    /// No application data; the TLS layer has consumed the record.
     Nothing,
-    /// The peer sends no more.
+    /// The peer sent `close_notify`.
     End,
 }
 
-/// Opens received records.
+/// Decrypts incoming records.
 pub struct Opener {
     cipher: Cipher,
     shared: Rc<Shared>,
@@ -201,10 +204,10 @@ impl Opener {
         }
     }
 
-    /// Opens a whole record, whose length [`record_bytes`] has told, where it lies.
+    /// Decrypts a complete record in place. [`record_bytes`] gives its length.
     ///
     /// # Errors
-    /// The connection is of no more use.
+    /// The record is invalid or a fatal alert, and the connection must be closed.
     pub fn open(&mut self, record: &mut [u8]) -> Result<Content, RecordError> {
         let (kind, plain) = self.cipher.open(record)?;
         if kind == DATA && !plain.is_empty() {
@@ -232,7 +235,8 @@ impl Opener {
         }
     }
 
-    /// Tickets for a later session are passed over: nodes of a cluster connect seldom.
+    /// Processes post-handshake messages. Session tickets are skipped, because the nodes of a
+    /// cluster rarely reconnect.
     fn take_messages(&mut self, mut bytes: &[u8]) -> Result<(), RecordError> {
         while let Some((first, rest)) = bytes.split_first() {
             if self.message.left > 0 {
@@ -252,7 +256,7 @@ impl Opener {
             let length = u32::from_be_bytes([0, length[0], length[1], length[2]]) as usize;
             let is_client = matches!(*self.shared.schedule.borrow(), Schedule::Client(_));
             match (kind, length, bytes) {
-                // the next record has the next key, so nothing else may be in this one
+                // The next record uses the new key, so nothing may follow in this one.
                 (KEY_UPDATE, 1, [request @ 0..=1]) => return self.update_key(*request == 1),
                 (NEW_SESSION_TICKET, ..) if is_client => self.message.left = length,
                 _ => return Err(RecordError::Unexpected),
@@ -271,11 +275,11 @@ impl Opener {
     }
 }
 
-/// The message that the last record has left unfinished.
+/// A post-handshake message that continues in the next record.
 #[derive(Default)]
 struct Message {
     header: [u8; 4],
     known: usize,
-    /// Of its body, to be passed over.
+    /// The bytes of its body that remain to be skipped.
     left: usize,
 }

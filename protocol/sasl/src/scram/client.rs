@@ -1,4 +1,4 @@
-//! The client's side of SCRAM, for a node that logs in at another. Pure.
+//! The client side of SCRAM, which a node uses to authenticate to another node. Pure.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -6,16 +6,17 @@ use base64::engine::general_purpose::STANDARD;
 use super::{ITERATIONS, Scram, xor};
 use crate::Secret;
 
-/// A login that has begun.
+/// A SCRAM exchange in progress.
 #[derive(Debug)]
 pub struct Client {
     scram: Scram,
     nonce: String,
-    /// The greeting without its header.
+    /// The client-first message without its GS2 header.
     bare: String,
 }
 
-/// The client's last message, and the answer of a broker that knows the user's credential.
+/// The client-final message, and the server-final message to expect from a broker that has the
+/// user's credential.
 #[derive(Debug)]
 pub struct Proof {
     pub message: String,
@@ -33,7 +34,9 @@ impl Client {
         format!("n,,{}", self.bare)
     }
 
-    /// `None`: the challenge is none, is not for this greeting, or would make the password cheap to guess.
+    /// Computes the proof for a server-first message. Returns `None` if that message is malformed,
+    /// has the wrong nonce, or has an iteration count outside [`ITERATIONS`] (a low count would
+    /// make the password cheap to guess).
     pub fn prove(&self, challenge: &[u8], password: &Secret) -> Option<Proof> {
         let (scram, challenge) = (self.scram, str::from_utf8(challenge).ok()?);
         let mut fields = challenge.split(',');
@@ -43,7 +46,7 @@ impl Client {
         let iterations = field("i=")?
             .parse()
             .ok()
-            .filter(|it| ITERATIONS.contains(it))?;
+            .filter(|count| ITERATIONS.contains(count))?;
         let salted = scram.salted_password(password.expose(), &salt, iterations);
         let credential = scram.credential(&salted, salt.into(), iterations);
         let covered = format!("c=biws,r={nonce}");

@@ -1,4 +1,5 @@
-//! SCRAM (RFC 5802): the keys that stand for a password. `server` and `client` have the messages. Pure but for nonces.
+//! SCRAM (RFC 5802): derives keys from a password. The messages are in `server` and `client`. Pure
+//! but for nonces.
 
 mod client;
 mod server;
@@ -13,17 +14,17 @@ use bytes::Bytes;
 pub use self::client::{Client, Proof};
 pub use self::server::{Challenge, Greeting};
 
-/// As many as Kafka allows; the least is the usual number.
+/// The iteration counts that Kafka allows. The minimum is the usual value.
 pub const ITERATIONS: RangeInclusive<i32> = 4_096..=16_384;
 
-/// The two mechanisms, with Kafka's numbers.
+/// The two SCRAM mechanisms, with Kafka's type codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scram {
     Sha256 = 1,
     Sha512 = 2,
 }
 
-/// What proves that a user knows the password, without being it.
+/// A stored SCRAM credential. It verifies a password without containing it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credential {
     pub salt: Bytes,
@@ -51,7 +52,8 @@ impl Scram {
         self as i8
     }
 
-    /// Takes a millisecond or more. Iterations beyond [`ITERATIONS`] are not made: no credential may have them.
+    /// Runs PBKDF2, which takes a millisecond or more. `iterations` is capped at the maximum of
+    /// [`ITERATIONS`], since no credential may have more.
     pub fn salted_password(self, password: &str, salt: &[u8], iterations: i32) -> Bytes {
         let algorithm = match self {
             Self::Sha256 => pbkdf2::PBKDF2_HMAC_SHA256,
@@ -73,7 +75,8 @@ impl Scram {
         }
     }
 
-    /// A credential that no proof fits, with a salt that is the same at each attempt: nobody learns which users exist.
+    /// A fake credential for an unknown user. No proof matches it, and its salt is the same on
+    /// every attempt, so that a client cannot find out which users exist.
     pub fn decoy(self, secret: &str, user: &str) -> Credential {
         Credential {
             salt: letters(&self.hmac(secret.as_bytes(), user.as_bytes())).into(),
@@ -103,17 +106,18 @@ impl Scram {
     }
 }
 
-/// A text that nobody can guess.
+/// Generates an unpredictable nonce.
 ///
 /// # Panics
-/// The system has no random numbers.
+/// The system's random number generator fails.
 pub fn nonce() -> String {
     let mut bytes = [0; 32];
     assert!(rand::fill(&mut bytes).is_ok(), "no random numbers");
     letters(&bytes)
 }
 
-/// As Kafka's nonces and salts look: a number of 130 bits in base 36, usually 25 or 26 digits.
+/// Formats bytes like Kafka's nonces and salts: a 130-bit number in base 36, usually 25 or 26
+/// digits.
 fn letters(bytes: &[u8]) -> String {
     const RADIX: u32 = 36;
     let mut number: Vec<u32> = bytes.iter().take(17).copied().map(u32::from).collect();

@@ -1,4 +1,5 @@
-//! The broker's side of SCRAM: a greeting is answered with a challenge, a proof with the broker's own. Pure.
+//! The server side of SCRAM. The broker responds to the client-first message ([`Greeting`]) with a
+//! challenge, and to the client's proof with the server signature. Pure.
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use base64::Engine as _;
@@ -7,10 +8,11 @@ use base64::engine::general_purpose::STANDARD;
 use super::{Credential, Scram, xor};
 use crate::{Denied, Mechanism, split_header};
 
-/// A greeting is kept until the proof comes, for a client that nobody knows yet.
+/// Limits the memory held for an unauthenticated client: its first message is kept until the proof
+/// arrives.
 const GREETING_BYTES_MAX: usize = 4096;
 
-/// A client's first message.
+/// The client-first message.
 #[derive(Debug)]
 pub struct Greeting<'a> {
     pub user: String,
@@ -18,11 +20,11 @@ pub struct Greeting<'a> {
     pub is_token: bool,
     scram: Scram,
     nonce: &'a str,
-    /// Without the header.
+    /// The message without its GS2 header.
     bare: &'a str,
 }
 
-/// A login that waits for the client's proof.
+/// An exchange that is waiting for the client's proof.
 #[derive(Debug)]
 pub struct Challenge {
     scram: Scram,
@@ -34,7 +36,7 @@ pub struct Challenge {
 
 impl<'a> Greeting<'a> {
     /// # Errors
-    /// It is no greeting, or one for somebody else.
+    /// The message is malformed or too long, or its authorization id is not the user.
     pub fn read(scram: Scram, message: &'a [u8]) -> Result<Self, Denied> {
         let denied = |cause| Mechanism::Scram(scram).denied(cause);
         if message.len() > GREETING_BYTES_MAX {
@@ -62,7 +64,7 @@ impl<'a> Greeting<'a> {
         }
     }
 
-    /// What waits for the proof, and the message that asks for it.
+    /// Returns the state for verifying the proof, and the server-first message.
     pub fn challenge(&self, credential: Credential, own_nonce: &str) -> (Challenge, String) {
         let nonce = format!("{}{own_nonce}", self.nonce);
         let salt = STANDARD.encode(&credential.salt);
@@ -81,10 +83,10 @@ impl<'a> Greeting<'a> {
 }
 
 impl Challenge {
-    /// The broker's last message, if the client's proves that it knows the password.
+    /// Verifies the client's proof and returns the server-final message.
     ///
     /// # Errors
-    /// It does not.
+    /// The message is malformed, or its nonce or proof is wrong.
     pub fn check(self, message: &[u8]) -> Result<String, Denied> {
         let Self {
             scram, credential, ..
@@ -103,7 +105,7 @@ impl Challenge {
         if nonce != self.nonce {
             return Err(denied(match nonce.ends_with(&self.nonce) {
                 true => "the client sent its nonce twice: librdkafka older than 2.6.1",
-                false => "another nonce",
+                false => "wrong nonce",
             }));
         }
         let transcript = format!("{},{covered}", self.transcript);
@@ -121,7 +123,7 @@ impl Challenge {
     }
 }
 
-/// `=2C` is a comma and `=3D` an equals sign; no other may be there.
+/// Decodes `=2C` as a comma and `=3D` as an equals sign. Any other `=` is invalid.
 fn unescaped(name: &str) -> Option<String> {
     let mut escapes = name.split('=').skip(1);
     let is_sound = escapes.all(|rest| rest.starts_with("2C") || rest.starts_with("3D"));
