@@ -1,4 +1,5 @@
-//! What the console's page asks for. There is no session: each call brings its login, which the broker checks. Shell.
+//! The API that the console's page calls. There are no sessions: each call carries its credentials,
+//! and the broker authenticates them. Shell.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,14 +22,14 @@ use crate::routes::{JSON, Reply, TEXT};
 use crate::sent_memory::to_json;
 use crate::{Entrance, Node, Peer, User};
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(5);
 /// For all requests of a call that only reads.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
-/// Longer than the timeout that the brokers get, so that their response tells the outcome.
+/// Longer than the timeout that the brokers get, so that their response reports the outcome.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Deserialize)]
-struct Asked {
+struct ApiRequest {
     login: Option<Login>,
     call: Call,
 }
@@ -40,7 +41,7 @@ struct Login {
     secret: String,
 }
 
-/// A text that fits into a request's string.
+/// A string that is short enough for a Kafka request.
 #[derive(Deserialize)]
 #[serde(try_from = "String")]
 pub(crate) struct Name(pub(crate) String);
@@ -105,10 +106,10 @@ struct Reset {
     to: String,
 }
 
-pub(crate) fn answer(node: &dyn Node, peer: Peer, body: &[u8]) -> Reply {
-    let answered =
+pub(crate) fn handle(node: &dyn Node, peer: Peer, body: &[u8]) -> Reply {
+    let parsed =
         serde_json::from_slice(body).map_err(|error| (StatusCode::BAD_REQUEST, error.into()));
-    match answered.and_then(|asked| admit(node, peer, asked)) {
+    match parsed.and_then(|request| admit(node, peer, request)) {
         Ok(value) => match to_json(&value) {
             Ok(text) => (StatusCode::OK, JSON, text),
             Err(error) => (StatusCode::UNPROCESSABLE_ENTITY, TEXT, error.to_string()),
@@ -120,7 +121,7 @@ pub(crate) fn answer(node: &dyn Node, peer: Peer, body: &[u8]) -> Reply {
 fn admit(
     node: &dyn Node,
     peer: Peer,
-    Asked { login, call }: Asked,
+    ApiRequest { login, call }: ApiRequest,
 ) -> Result<Value, (StatusCode, anyhow::Error)> {
     let forbidden = |error| (StatusCode::FORBIDDEN, error);
     let Entrance {
@@ -132,9 +133,9 @@ fn admit(
     if is_change && !may_write {
         return Err(forbidden(anyhow!("changes need millrace.console=write")));
     }
-    let about = json!({"mechanisms": mechanisms.iter().map(|it| it.name()).collect::<Vec<_>>(), "mayWrite": may_write});
+    let about = json!({"mechanisms": mechanisms.iter().map(|mechanism| mechanism.name()).collect::<Vec<_>>(), "mayWrite": may_write});
     let needs_user = !matches!(call, Call::About);
-    let credentials = login.and_then(|it| it.credentials(&mechanisms));
+    let credentials = login.and_then(|login| login.credentials(&mechanisms));
     let user = match &credentials {
         None if mechanisms.is_empty() || !needs_user => User::Anonymous,
         None => return Err((StatusCode::UNAUTHORIZED, anyhow!("log in"))),
@@ -151,7 +152,7 @@ fn admit(
         }
         Some(_) | None => (StatusCode::UNPROCESSABLE_ENTITY, error),
     };
-    let mut cluster = Cluster::new(route, PATIENCE).map_err(failed)?;
+    let mut cluster = Cluster::new(route, RETRY_TIMEOUT).map_err(failed)?;
     let timeout = if is_change {
         CHANGE_TIMEOUT
     } else {
@@ -160,18 +161,21 @@ fn admit(
     cluster.deadline = Some(clock::monotonic() + timeout);
     cluster.memory = MemoryLimit::CONSOLE;
     if needs_user {
-        // first, so that only an authenticated user learns something about its ACLs
+        // Authenticate first, so that only an authenticated user learns anything about its ACLs.
         cluster.log_in().map_err(failed)?;
         node.check_host_acls(peer, &user).map_err(forbidden)?;
     }
-    carry_out(node, &mut cluster, call, about).map_err(failed)
+    execute(node, &mut cluster, call, about).map_err(failed)
 }
 
 impl Login {
     fn credentials(self, offered: &[Mechanism]) -> Option<Credentials> {
         let (user, password) = (self.user.0, Secret::new(self.secret));
         Some(
-            match *offered.iter().find(|it| it.name() == self.mechanism)? {
+            match *offered
+                .iter()
+                .find(|mechanism| mechanism.name() == self.mechanism)?
+            {
                 Mechanism::Plain => Credentials::Plain { user, password },
                 Mechanism::Scram(scram) => Credentials::Scram {
                     scram,
@@ -185,7 +189,7 @@ impl Login {
     }
 }
 
-fn carry_out(
+fn execute(
     node: &dyn Node,
     cluster: &mut Cluster,
     call: Call,
@@ -205,14 +209,14 @@ fn carry_out(
         Call::Partitions(topic) => views::partitions(cluster, &topic.0),
         Call::Group(group) => views::group(cluster, &group.0),
         Call::Configs(kind, name) => views::configs(cluster, kind, &name.0, true),
-        Call::PlanReset(reset) => reset.plan(cluster).map(|it| views::offsets(&it)),
+        Call::PlanReset(reset) => reset.plan(cluster).map(|plan| views::offsets(&plan)),
     };
     Ok(table?.into())
 }
 
 impl Reset {
     fn plan(&self, cluster: &mut Cluster) -> anyhow::Result<tools::cluster::offsets::Offsets> {
-        let topic = self.topic.as_ref().map(|it| it.0.clone());
+        let topic = self.topic.as_ref().map(|topic| topic.0.clone());
         cluster.plan_reset(&self.group.0, topic.as_slice(), self.to.parse()?)
     }
 }
@@ -226,9 +230,11 @@ impl Change {
                 replicas,
             } => cluster.create_topic(&topic.0, (partitions, replicas), Vec::new(), &[]),
             Self::DeleteTopic(topic) => cluster.delete_topics(vec![topic.0]),
-            Self::SetConfig { topic, name, value } => {
-                cluster.alter_configs(Kind::Topic, &topic.0, [(name.0, value.map(|it| it.0))])
-            }
+            Self::SetConfig { topic, name, value } => cluster.alter_configs(
+                Kind::Topic,
+                &topic.0,
+                [(name.0, value.map(|value| value.0))],
+            ),
             Self::Reset(reset) => {
                 let plan = reset.plan(cluster)?;
                 cluster.commit(&reset.group.0, None, &plan)

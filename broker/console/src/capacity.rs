@@ -1,10 +1,11 @@
-//! How much the server does at once, by the memory of the process that it shares with the broker. Pure.
+//! The server's concurrency limits, derived from the memory of the process that it shares with the
+//! broker. Pure.
 
 const MIB: usize = 1 << 20;
 /// A call may take several times its `MemoryLimit`, and the broker builds the responses to it.
 const MEMORY_BYTES_PER_CALL: usize = 512 * MIB;
 const CALLS_MAX: usize = 4;
-/// Unread responses get this part of the memory, within the two bounds.
+/// Unread responses get this fraction of the memory, within the two bounds.
 const UNREAD_PART: usize = 16;
 const UNREAD_BYTES_MIN: usize = 32 * MIB;
 const UNREAD_BYTES_MAX: usize = 512 * MIB;
@@ -15,7 +16,8 @@ pub(crate) struct Capacity {
     pub(crate) calls: usize,
     /// For the large responses that clients have not read yet.
     pub(crate) unread_bytes: usize,
-    /// The process cannot afford that the allocator keeps what successive calls have freed.
+    /// Whether freed memory must be returned to the system after each call, instead of staying with
+    /// the allocator.
     pub(crate) is_memory_scarce: bool,
 }
 

@@ -12,14 +12,14 @@ const CONNECTIONS_MAX: usize = 128;
 /// The limit on connections bounds responses up to this size.
 const SMALL_BYTES: usize = 128 << 10;
 
-/// Shared with the task of a connection, and its identity.
+/// A flag shared with the connection's task. Its address also identifies the connection.
 pub(crate) type HasRequest = Arc<AtomicBool>;
 
 pub(crate) struct Connection {
     pub(crate) address: IpAddr,
     /// Set when the head of its request has arrived.
     pub(crate) has_request: HasRequest,
-    /// Of a large response. A connection ends when its response is sent.
+    /// The size of its response, if that is large. A connection closes once its response is sent.
     pub(crate) unread_bytes: usize,
     pub(crate) task: JoinHandle<()>,
 }
@@ -38,7 +38,8 @@ impl Connections {
         }
     }
 
-    /// A new response is always sent, so slow readers block nobody: older unread ones give way.
+    /// A new response is always sent, so slow readers block nobody: older unread responses are
+    /// evicted.
     pub(crate) fn admit_response(&mut self, has_request: &HasRequest, bytes: usize) {
         if bytes <= SMALL_BYTES {
             return;
@@ -62,7 +63,8 @@ impl Connections {
         self.open.push(own);
     }
 
-    /// The oldest of the address with the most unread bytes, so a flood displaces its own responses. `None` if `new` fits.
+    /// Picks the oldest response of the address with the most unread bytes, so that a flood evicts
+    /// its own responses. `None` if `new` fits.
     fn response_to_drop(&self, new: &Connection) -> Option<usize> {
         let mut unread_bytes = BTreeMap::<IpAddr, usize>::new();
         for open in self.open.iter().chain([new]) {

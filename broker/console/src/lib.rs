@@ -1,5 +1,5 @@
-//! A node's HTTP server: `/metrics`, `/healthz`, `/readyz` and the console. It has threads of its own, and the console asks the
-//! cluster as any client does, with its user's login and rights.
+//! A node's HTTP server: `/metrics`, `/healthz`, `/readyz` and the console. It has its own threads.
+//! The console sends requests to the cluster like any client, with its user's credentials and ACLs.
 
 mod api;
 mod capacity;
@@ -21,29 +21,31 @@ use tools::cluster::Route;
 
 pub use self::server::serve;
 
-/// What the server needs of its node. Any of it may block.
+/// The server's interface to its node. Any method may block.
 pub trait Node: Send + Sync + 'static {
-    /// In the text format of Prometheus; none while the node starts or hangs.
+    /// The metrics in the Prometheus text format. `None` while the node is starting or hangs.
     fn metrics(&self) -> Option<String>;
-    /// Why the process should be started again.
+    /// The liveness check: why the process should be restarted, or `None` if it is healthy.
     fn illness(&self) -> Option<&'static str>;
-    /// Why clients should not come now.
+    /// The readiness check: why the node should not get clients now, or `None` if it is ready.
     fn hindrance(&self) -> Option<&'static str>;
-    /// Is called every few seconds.
+    /// Records a sample for [`Self::history`]. Called every few seconds.
     fn sample(&self);
     /// The samples of the last hour.
     fn history(&self) -> Value;
-    /// For HTTPS.
+    /// The TLS settings, if the port serves HTTPS.
     fn tls(&self) -> Option<Https>;
-    /// Names under which browsers may find it, beside addresses and localhost.
+    /// The host names that browsers may use for this node, besides IP addresses and localhost.
     fn host_names(&self) -> Vec<String>;
+    /// Returns how the console connects to the cluster for this caller.
+    ///
     /// # Errors
-    /// Why there is no console for this caller.
+    /// The console is not available to this caller.
     fn entrance(&self, peer: Peer) -> anyhow::Result<Entrance>;
     /// # Errors
     /// The console would let the user bypass an ACL that names a host.
     fn check_host_acls(&self, peer: Peer, user: &User) -> anyhow::Result<()>;
-    /// Returns it to the system.
+    /// Returns freed memory to the operating system.
     fn release_freed_memory(&self);
     fn log_failed_authentication(&self, peer: Peer, reason: &str);
 }
@@ -53,7 +55,7 @@ pub trait Node: Send + Sync + 'static {
 pub struct Https {
     /// Its handshake succeeds without a client certificate.
     pub config: Arc<ServerConfig>,
-    /// For every path but those of the health probes.
+    /// Applies to every path except the health probes.
     pub requires_certificate: bool,
 }
 
@@ -87,7 +89,7 @@ pub enum User {
 pub struct Entrance {
     /// Without credentials.
     pub route: Route,
-    /// Empty: nobody logs in.
+    /// The SASL mechanisms on offer. Empty if no authentication is required.
     pub mechanisms: Vec<Mechanism>,
     pub may_write: bool,
 }

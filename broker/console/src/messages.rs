@@ -1,4 +1,5 @@
-//! One page of a search in a topic; the browser keeps where it goes on. Shell.
+//! Returns one page of a message search in a topic. The browser keeps the offsets at which the
+//! search continues. Shell.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,13 +19,14 @@ const RECORDS_MAX: usize = 100;
 const PAGE_BYTES: usize = 2 << 20;
 /// No further fetch starts after this time.
 const SEARCH_TIME: Duration = Duration::from_secs(1);
-/// The time after that for what was fetched, which may decompress to gigabytes.
+/// The additional time for searching data that was already fetched, which may decompress to
+/// gigabytes.
 const GRACE_TIME: Duration = Duration::from_secs(2);
-/// Their responses are in memory together.
+/// The leaders that are fetched from at once. Their responses are in memory at the same time.
 const LEADERS_MAX: usize = 3;
-/// Of a key, a value, and all headers.
+/// The limit on the displayed bytes of a key, of a value, and of all headers together.
 const SHOWN_BYTES_MAX: usize = 16 << 10;
-/// The memory is the broker's.
+/// Limits a batch, because the console uses the broker's memory.
 const BATCH_BYTES_MAX: usize = 16 << 20;
 
 #[derive(Deserialize)]
@@ -32,18 +34,18 @@ pub(crate) struct Search {
     topic: Name,
     partition: Option<i32>,
     from: String,
-    /// In a key, a value or a header, in whichever case.
+    /// The text to find in a key, a value or a header, ignoring case.
     text: String,
-    /// As the page before has given it.
+    /// The offsets to continue from, as the previous page returned them.
     next: Option<BTreeMap<i32, i64>>,
-    /// Only the newest are wanted: a live view that falls behind skips the others.
+    /// Whether this is a live view, which skips to the log end when it falls behind.
     live: bool,
 }
 
 impl Search {
     pub(crate) fn run(self, cluster: &mut Cluster) -> anyhow::Result<Value> {
         let mut places = cluster.places(&self.topic.0)?;
-        places.retain(|it| self.partition.is_none_or(|wanted| wanted == it.1));
+        places.retain(|partition| self.partition.is_none_or(|wanted| wanted == partition.1));
         let places = cluster.in_service(places)?;
         ensure!(!places.is_empty(), "no such partition is in service");
         let mut next = match self.next {
@@ -57,7 +59,9 @@ impl Search {
         );
         let mut reader = Reader::new(
             ends.iter()
-                .map(|(it, end)| (it.clone(), *next.entry(it.1).or_insert(*end)))
+                .map(|(partition, end)| {
+                    (partition.clone(), *next.entry(partition.1).or_insert(*end))
+                })
                 .collect(),
         );
         reader.batch_bytes_max = BATCH_BYTES_MAX;
@@ -76,10 +80,10 @@ impl Search {
             {
                 break;
             }
-            reader.poll(cluster, 100, &mut |it| {
+            reader.poll(cluster, 100, &mut |consumed| {
                 searched += 1;
-                if has(it, &text) {
-                    let record = shown(it);
+                if contains_text(consumed, &text) {
+                    let record = to_json(consumed);
                     page_bytes += record.to_string().len();
                     records.push(record);
                 }
@@ -107,26 +111,27 @@ fn indexed(offsets: Offsets) -> BTreeMap<i32, i64> {
         .collect()
 }
 
-fn header_parts<'a>(it: &Consumed<'a>) -> impl Iterator<Item = &'a [u8]> {
-    it.record
+fn header_parts<'a>(consumed: &Consumed<'a>) -> impl Iterator<Item = &'a [u8]> {
+    consumed
+        .record
         .headers
         .into_iter()
-        .flat_map(|it| [it.key, it.value.unwrap_or_default()])
+        .flat_map(|header| [header.key, header.value.unwrap_or_default()])
 }
 
-fn has(it: &Consumed<'_>, text: &str) -> bool {
-    let parts = it
+fn contains_text(consumed: &Consumed<'_>, text: &str) -> bool {
+    let parts = consumed
         .record
         .key
         .into_iter()
-        .chain(it.record.value)
-        .chain(header_parts(it));
+        .chain(consumed.record.value)
+        .chain(header_parts(consumed));
     let mut chunks = parts.flat_map(<[u8]>::utf8_chunks);
     text.is_empty() || chunks.any(|chunk| chunk.valid().to_lowercase().contains(text))
 }
 
-fn shown(it: &Consumed<'_>) -> Value {
-    let mut value = it.json(SHOWN_BYTES_MAX);
-    value["bytes"] = it.record.bytes.len().into();
+fn to_json(consumed: &Consumed<'_>) -> Value {
+    let mut value = consumed.json(SHOWN_BYTES_MAX);
+    value["bytes"] = consumed.record.bytes.len().into();
     value
 }

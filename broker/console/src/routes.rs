@@ -1,4 +1,4 @@
-//! From a request's path to its answer. Shell.
+//! Routes an HTTP request to its handler. Shell.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -35,7 +35,8 @@ const FILES: [(&str, &str, &str); 7] = [
     ("/charts.js", SCRIPT, include_str!("../page/charts.js")),
     ("/parts.js", SCRIPT, include_str!("../page/parts.js")),
 ];
-/// Even if text became markup, nothing would run or leave.
+/// The content security policy. Even if text were interpreted as markup, it could not run scripts
+/// or send data elsewhere.
 const POLICY: &str = "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
 const BODY_BYTES_MAX: usize = 256 << 10;
 const PROBES: [&str; 2] = ["/healthz", "/readyz"];
@@ -44,7 +45,7 @@ const SCRAPE_THREADS: usize = 1;
 /// How long a request waits for a thread before it gets status 503.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What the connection tells about the sender of a request.
+/// What the connection reveals about the sender of a request.
 #[derive(Clone, Copy)]
 pub(crate) struct Client {
     pub(crate) peer: Peer,
@@ -52,7 +53,7 @@ pub(crate) struct Client {
     pub(crate) lacks_certificate: bool,
 }
 
-/// A status, the type of the body, and the body.
+/// The status, content type and body of a response.
 pub(crate) type Reply = (StatusCode, &'static str, String);
 
 /// Each kind of work has its own threads: a busy console holds up no health check.
@@ -77,7 +78,7 @@ impl Routes {
         }
     }
 
-    pub(crate) async fn answer(
+    pub(crate) async fn handle(
         &self,
         request: Request<Incoming>,
         client: Client,
@@ -106,7 +107,7 @@ impl Routes {
         if client.lacks_certificate && !PROBES.contains(&path) {
             return Some("a client certificate is required");
         }
-        // scrapers reach a node by names that it cannot know
+        // Scrapers are exempt: they use host names that the node cannot know.
         let checks_host =
             path == "/api" || (path == "/metrics" && rebinding::is_from_browser(headers));
         (checks_host && !rebinding::has_known_host(headers, &self.node.host_names()))
@@ -115,10 +116,10 @@ impl Routes {
 
     async fn get(&self, path: &str, peer: Peer) -> anyhow::Result<Reply> {
         let address = peer.address.ip();
-        let verdict = |reason: Option<&str>| {
+        let probe_reply = |reason: Option<&str>| {
             reason.map_or_else(
                 || plain(StatusCode::OK),
-                |it| (StatusCode::SERVICE_UNAVAILABLE, TEXT, format!("{it}\n")),
+                |reason| (StatusCode::SERVICE_UNAVAILABLE, TEXT, format!("{reason}\n")),
             )
         };
         let metrics = |node: &dyn Node| match node.metrics() {
@@ -130,24 +131,28 @@ impl Routes {
         };
         match path {
             "/healthz" => {
-                self.work(&self.checks, address, move |node| verdict(node.illness()))
-                    .await
+                self.work(&self.checks, address, move |node| {
+                    probe_reply(node.illness())
+                })
+                .await
             }
             "/readyz" => {
-                self.work(&self.checks, address, move |node| verdict(node.hindrance()))
-                    .await
+                self.work(&self.checks, address, move |node| {
+                    probe_reply(node.hindrance())
+                })
+                .await
             }
             "/metrics" => self.large_work(&self.scrapes, address, metrics).await,
-            _ => Ok(FILES.iter().find(|it| it.0 == path).map_or_else(
+            _ => Ok(FILES.iter().find(|file| file.0 == path).map_or_else(
                 || plain(StatusCode::NOT_FOUND),
-                |it| (StatusCode::OK, it.1, it.2.into()),
+                |file| (StatusCode::OK, file.1, file.2.into()),
             )),
         }
     }
 
     async fn call(&self, request: Request<Incoming>, peer: Peer) -> anyhow::Result<Reply> {
         let (head, body) = request.into_parts();
-        // a browser lets no other site's page send this type here
+        // Guards against CSRF: browsers do not let another site's page send this content type here.
         if head
             .headers
             .get(CONTENT_TYPE)
@@ -158,8 +163,8 @@ impl Routes {
         let Some(body) = timeout(READ_TIME, read_body(body)).await? else {
             return Ok(plain(StatusCode::PAYLOAD_TOO_LARGE));
         };
-        let answer = move |node: &dyn Node| api::answer(node, peer, &body);
-        self.large_work(&self.calls, peer.address.ip(), answer)
+        let handler = move |node: &dyn Node| api::handle(node, peer, &body);
+        self.large_work(&self.calls, peer.address.ip(), handler)
             .await
     }
 

@@ -1,4 +1,4 @@
-//! Accepts connections and bounds what they may hold. Shell.
+//! Accepts HTTP connections and limits the resources that they hold. Shell.
 
 use std::io;
 use std::net::SocketAddr;
@@ -20,18 +20,18 @@ use crate::routes::{Client, Routes};
 use crate::{Node, Peer};
 
 const HEAD_BYTES_MAX: usize = 64 << 10;
-/// For a handshake, the head of a request, and its body.
+/// The timeout for each of the TLS handshake, the request head and the request body.
 pub(crate) const READ_TIME: Duration = Duration::from_secs(10);
-/// A connection has one request, so this bounds a reader that is slow.
+/// A connection serves one request, so this timeout also bounds a slow reader.
 const CONNECTION_TIME: Duration = Duration::from_secs(60);
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
-/// After a lack of descriptors.
+/// The backoff after `accept` fails, for example for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
 /// Serves until the process ends. `memory_bytes` is what the process may use, if known.
 ///
 /// # Errors
-/// It could not begin.
+/// The runtime or the listener cannot be set up.
 pub fn serve(
     listener: std::net::TcpListener,
     node: Arc<dyn Node>,
@@ -104,15 +104,15 @@ async fn secure(
         lacks_certificate: false,
     };
     let Some(https) = routes.node.tls() else {
-        return speak(routes, stream, client, has_request).await;
+        return serve_http(routes, stream, client, has_request).await;
     };
     let stream = timeout(READ_TIME, TlsAcceptor::from(https.config).accept(stream)).await??;
     client.lacks_certificate =
         https.requires_certificate && stream.get_ref().1.peer_certificates().is_none();
-    Box::pin(speak(routes, stream, client, has_request)).await
+    Box::pin(serve_http(routes, stream, client, has_request)).await
 }
 
-async fn speak(
+async fn serve_http(
     routes: &Routes,
     stream: impl AsyncRead + AsyncWrite + Unpin,
     client: Client,
@@ -128,7 +128,7 @@ async fn speak(
             TokioIo::new(stream),
             service_fn(|request| {
                 has_request.store(true, Ordering::Relaxed);
-                routes.answer(request, client, has_request)
+                routes.handle(request, client, has_request)
             }),
         )
         .await?)

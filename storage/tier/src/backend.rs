@@ -1,4 +1,5 @@
-//! The client of the store, from the plugin's settings (`rsm.config.*`). Shell: credentials may come from files and variables.
+//! Builds the object store client from the plugin's settings (`rsm.config.*`). Shell: credentials
+//! may come from files and environment variables.
 
 use std::env;
 use std::path::PathBuf;
@@ -14,7 +15,7 @@ use crate::client_options::{Variables, options};
 use crate::google;
 use crate::settings::{Backend, Settings, check};
 
-/// The store, and its directory if it is one.
+/// Returns the store, and its root directory if it is a local file system.
 pub(crate) fn open(settings: &Settings) -> Result<(Box<dyn ObjectStore>, Option<PathBuf>)> {
     let backend = Backend::of(settings)?;
     for (name, reason) in check(backend, settings)? {

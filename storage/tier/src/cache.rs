@@ -1,7 +1,8 @@
-//! Chunks of objects, in memory and on disk. Shell.
+//! The cache of remote chunks, in memory and on disk. Shell.
 //!
-//! A chunk goes from memory to the disk when nobody has read it to its end yet, or when it had to be downloaded twice. So one
-//! consumer that reads through the history costs the disk nothing.
+//! A chunk that is evicted from memory is written to disk only if no reader has reached its end
+//! yet, or if it was evicted before. A single consumer that reads through old data therefore causes
+//! no disk writes.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -14,10 +15,10 @@ use tokio::sync::{Mutex, OnceCell, Semaphore};
 use crate::layout::CHUNK_BYTES;
 use crate::spill::Spill;
 
-/// The segment, the suffix of the object, and the number within it.
+/// The segment id, the object's suffix, and the chunk's index within the object.
 pub(crate) type ChunkId = (Uuid, &'static str, usize);
 
-const LOADS_AT_ONCE: usize = 8;
+const CONCURRENT_LOADS_MAX: usize = 8;
 const CHUNKS_MAX: usize = 2048;
 const REMEMBERED_MAX: usize = 50_000;
 
@@ -48,12 +49,15 @@ impl Cache {
         Self {
             memory: Mutex::default(),
             memory_bytes,
-            loading: Semaphore::new((memory_bytes / CHUNK_BYTES / 2).clamp(1, LOADS_AT_ONCE)),
+            loading: Semaphore::new(
+                (memory_bytes / CHUNK_BYTES / 2).clamp(1, CONCURRENT_LOADS_MAX),
+            ),
             spill,
         }
     }
 
-    /// Those who want the same chunk share one download. `is_done_with`: the reader will not come back for it.
+    /// Returns a chunk. Concurrent callers share one download. `is_done_with` means that the reader
+    /// will not need the chunk again.
     pub(crate) async fn get(
         &self,
         id: ChunkId,
@@ -81,19 +85,22 @@ impl Cache {
         cell.get_or_try_init(load).await.cloned()
     }
 
-    /// Drops chunks until there is room, or up to one that is to go to the disk.
+    /// Evicts the least recently used chunks until there is room. Stops early to return a chunk
+    /// that must be written to disk.
     async fn make_room(&self) -> Option<(ChunkId, Bytes)> {
         let Memory { held, dropped, .. } = &mut *self.memory.lock().await;
         while held.len() > CHUNKS_MAX
             || held
                 .values()
-                .filter_map(|it| it.bytes.get())
+                .filter_map(|chunk| chunk.bytes.get())
                 .map(Bytes::len)
                 .sum::<usize>()
                 > self.memory_bytes
         {
-            let idle = held.iter().filter(|it| Arc::strong_count(&it.1.bytes) == 1);
-            let id = *idle.min_by_key(|(_, it)| it.used)?.0;
+            let idle = held
+                .iter()
+                .filter(|(_, chunk)| Arc::strong_count(&chunk.bytes) == 1);
+            let id = *idle.min_by_key(|(_, chunk)| chunk.used)?.0;
             let oldest = held.remove(&id)?;
             if dropped.len() == REMEMBERED_MAX {
                 dropped.clear();
@@ -107,12 +114,13 @@ impl Cache {
         None
     }
 
-    /// Whether a chunk is neither here nor on its way, and no reader waits for a turn.
+    /// Whether a chunk is neither in memory nor being loaded, and no reader is waiting for a
+    /// download permit.
     pub(crate) async fn may_read_ahead(&self, id: ChunkId) -> bool {
         self.loading.available_permits() > 0 && !self.memory.lock().await.held.contains_key(&id)
     }
 
-    /// What came of a segment may be damaged.
+    /// Evicts all chunks of a segment, because they may be corrupt.
     pub(crate) async fn forget(&self, segment: Uuid) {
         self.memory
             .lock()

@@ -1,7 +1,8 @@
-//! The remote segments of one partition: which count, and which may go. Pure.
+//! The remote segments of one partition: which are valid for reads, and which may be deleted. Pure.
 //!
-//! A finished copy goes only when the log start has passed it, an unfinished one also when finished ones have its offsets. So two
-//! brokers that both believe they lead cannot each delete the copy that the other relies on.
+//! A finished copy is deleted only when the log start offset has passed it. An unfinished copy is
+//! also deleted when finished copies cover its offsets. Two brokers that both believe they are the
+//! leader therefore cannot each delete the copy that the other relies on.
 
 use std::collections::{BTreeMap, HashMap};
 use std::iter;
@@ -23,17 +24,17 @@ struct Entry {
 
 #[derive(Debug, Default)]
 pub struct Catalog {
-    /// By first offset, then in the order in which they were begun.
+    /// Ordered by start offset, then by the order in which the copies started.
     entries: BTreeMap<(i64, u64), Entry>,
     keys: HashMap<Uuid, (i64, u64)>,
     begun: u64,
-    /// The end of the last finished copy that was deleted.
+    /// The end offset of the last finished copy that was deleted.
     deleted_before: i64,
-    /// The store did not have them a moment ago.
+    /// Segments that were recently found to be missing from the store.
     pub missing: Vec<Uuid>,
 }
 
-/// The offsets of a log that one segment stands for.
+/// A remote segment and the range of the log's offsets that it is valid for.
 #[derive(Debug, Clone)]
 pub struct Link {
     pub segment: Arc<Segment>,
@@ -41,14 +42,16 @@ pub struct Link {
 }
 
 impl Link {
-    /// Whether the state of producers and epochs at its end is that of the log.
+    /// Whether the segment is valid up to its end, so that its producer snapshot and leader epochs
+    /// apply to the log.
     pub fn is_whole(&self) -> bool {
         self.offsets.end == self.segment.offsets.end
     }
 }
 
 impl Catalog {
-    /// What goes back, or is about nothing, is passed over: so a former leader cannot finish a copy that was given up.
+    /// Applies a metadata event. Backward transitions and updates of unknown segments are ignored,
+    /// so a former leader cannot finish a copy that was abandoned.
     pub fn apply(
         &mut self,
         Event {
@@ -107,23 +110,23 @@ impl Catalog {
             .entries
             .range(..=(offset, u64::MAX))
             .rev()
-            .map(|it| it.1);
+            .map(|(_, entry)| entry);
         before
-            .filter(move |it| {
-                it.state == State::CopyFinished
-                    && it.segment.offsets.end > offset
-                    && !self.missing.contains(&it.segment.id)
+            .filter(move |entry| {
+                entry.state == State::CopyFinished
+                    && entry.segment.offsets.end > offset
+                    && !self.missing.contains(&entry.segment.id)
             })
-            .map(|it| &it.segment)
+            .map(|entry| &entry.segment)
     }
 
-    /// The segment that counts for an offset.
+    /// The finished segment that has this offset and matches the log's leader epochs.
     pub fn at(&self, offset: i64, lineage: Lineage<'_>) -> Option<Link> {
-        let links = self.finished_with(offset).map(|it| Link {
-            segment: Arc::clone(it),
-            offsets: offset..it.agrees_until(lineage),
+        let links = self.finished_with(offset).map(|segment| Link {
+            segment: Arc::clone(segment),
+            offsets: offset..segment.agrees_until(lineage),
         });
-        links.into_iter().find(|it| !it.offsets.is_empty())
+        links.into_iter().find(|link| !link.offsets.is_empty())
     }
 
     /// Of the segments that have this offset in this epoch, the one that ends first.
@@ -141,22 +144,23 @@ impl Catalog {
             .cloned()
     }
 
-    /// What follows an offset without a gap.
+    /// The contiguous sequence of segments that starts at an offset.
     pub fn chain(&self, from: i64, lineage: Lineage<'_>) -> impl Iterator<Item = Link> {
         iter::successors(self.at(from, lineage), move |last| {
             self.at(last.offsets.end, lineage)
         })
     }
 
-    /// The first offset from this one on that is not copied.
+    /// The first offset at or after `from` that has not been copied.
     pub fn copied_until(&self, from: i64, lineage: Lineage<'_>) -> i64 {
         self.chain(from, lineage)
             .last()
-            .map_or(from, |it| it.offsets.end)
+            .map_or(from, |link| link.offsets.end)
     }
 
-    /// Where the log starts after its retention. `remote` are its offsets that are not on the disk, and `uncopied_bytes` what only
-    /// the disk has.
+    /// The log start offset after retention is applied. `remote` is the range of offsets that are
+    /// no longer on local disk, and `uncopied_bytes` is the size of the data that is only on local
+    /// disk.
     pub fn kept_from(
         &self,
         remote: Range<i64>,
@@ -165,32 +169,33 @@ impl Catalog {
         uncopied_bytes: u64,
         now_ms: i64,
     ) -> i64 {
-        // a former leader may have deleted segments before this broker heard of the log's new start
+        // A former leader may have deleted segments before this broker learned the new log start
+        // offset.
         let starts = self
             .entries
             .keys()
-            .map(|it| it.0)
-            .filter(|it| remote.contains(it));
+            .map(|key| key.0)
+            .filter(|offset| remote.contains(offset));
         let first = iter::once(remote.start)
             .chain(starts)
-            .find(|it| self.at(*it, lineage).is_some());
+            .find(|offset| self.at(*offset, lineage).is_some());
         let mut start = first
             .unwrap_or(remote.end)
             .min(self.deleted_before)
             .max(remote.start);
         let chain: Vec<_> = self
             .chain(start, lineage)
-            .map(|it| {
+            .map(|link| {
                 (
-                    it.segment.max_timestamp,
+                    link.segment.max_timestamp,
                     OldSegment {
-                        end_offset: it.offsets.end,
-                        bytes: bytes_of(&it),
+                        end_offset: link.offsets.end,
+                        bytes: bytes_of(&link),
                     },
                 )
             })
             .collect();
-        let bytes = uncopied_bytes + chain.iter().map(|it| it.1.bytes).sum::<u64>();
+        let bytes = uncopied_bytes + chain.iter().map(|(_, segment)| segment.bytes).sum::<u64>();
         let mut check = RetentionCheck::new(retention, bytes, start, i64::MAX, now_ms);
         for (max_timestamp, segment) in chain {
             match check.judge(segment) {
@@ -204,37 +209,40 @@ impl Catalog {
         start
     }
 
-    /// What a leader begins to delete whose log has finished copies of the offsets from its start on.
+    /// The segments that a leader should start to delete. `copied` starts at the log start offset
+    /// and is covered by finished copies.
     pub fn surplus(
         &self,
         copied: Range<i64>,
         leader_epoch: i32,
     ) -> impl Iterator<Item = Arc<Segment>> {
-        let is_surplus = move |it: &&Entry| match it.state {
-            State::CopyStarted => it.segment.offsets.end <= copied.end,
-            State::CopyFinished => it.segment.offsets.end <= copied.start,
+        let is_surplus = move |entry: &&Entry| match entry.state {
+            State::CopyStarted => entry.segment.offsets.end <= copied.end,
+            State::CopyFinished => entry.segment.offsets.end <= copied.start,
             State::DeleteStarted | State::DeleteFinished => false,
         };
         self.entries
             .values()
             .filter(is_surplus)
-            .filter(move |it| it.segment.last_epoch() <= leader_epoch)
-            .map(|it| Arc::clone(&it.segment))
+            .filter(move |entry| entry.segment.last_epoch() <= leader_epoch)
+            .map(|entry| Arc::clone(&entry.segment))
     }
 
-    /// Those whose objects are to go. Somebody may still write an unfinished one: it must have been given up before a time.
+    /// The segments whose objects can be deleted now. An unfinished copy may still be uploading, so
+    /// it must have been abandoned by `given_up_before_ms`.
     pub fn doomed(&self, given_up_before_ms: i64) -> impl Iterator<Item = Arc<Segment>> {
         let deleting = self
             .entries
             .values()
-            .filter(|it| it.state == State::DeleteStarted);
+            .filter(|entry| entry.state == State::DeleteStarted);
         deleting
-            .filter(move |it| it.was_finished || it.since_ms <= given_up_before_ms)
-            .map(|it| Arc::clone(&it.segment))
+            .filter(move |entry| entry.was_finished || entry.since_ms <= given_up_before_ms)
+            .map(|entry| Arc::clone(&entry.segment))
     }
 }
 
-/// By its share of the offsets: copies of two leaders overlap.
+/// Estimates a link's size from its share of the segment's offsets, because copies made by
+/// different leaders overlap.
 fn bytes_of(link: &Link) -> u64 {
     let count = |offsets: &Range<i64>| offsets.end.abs_diff(offsets.start);
     (u64::from(link.segment.bytes).saturating_mul(count(&link.offsets))
@@ -302,7 +310,12 @@ mod tests {
         copy(&mut catalog, 0..100, &[(0, 0)]);
         copy(&mut catalog, 0..100, &[(0, 0)]);
         begin(&mut catalog, 0..100, &[(1, 0)]);
-        assert!(catalog.surplus(0..100, 0).map(|it| it.id).eq([torn.id]));
+        assert!(
+            catalog
+                .surplus(0..100, 0)
+                .map(|segment| segment.id)
+                .eq([torn.id])
+        );
         tell(&mut catalog, &torn, State::DeleteStarted);
         tell(&mut catalog, &torn, State::CopyFinished);
         assert_eq!([499, 500].map(|time| catalog.doomed(time).count()), [0, 1]);
@@ -320,7 +333,7 @@ mod tests {
         assert_eq!(kept(&catalog, Some(1), None), 0);
         let first = copy(&mut catalog, 0..100, &[(0, 0)]);
         assert_eq!(
-            [251, 250].map(|it| kept(&catalog, None, Some(it))),
+            [251, 250].map(|limit| kept(&catalog, None, Some(limit))),
             [0, 100]
         );
         assert_eq!(kept(&catalog, Some(750), None), 200);

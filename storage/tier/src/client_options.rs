@@ -85,7 +85,8 @@ fn from_variables(
     };
     let is_overridden = |variable: &str| {
         OVERRIDDEN.iter().any(|(setting, prefixes)| {
-            settings.contains_key(*setting) && prefixes.iter().any(|it| variable.starts_with(it))
+            settings.contains_key(*setting)
+                && prefixes.iter().any(|start| variable.starts_with(start))
         })
     };
     unprefixed

@@ -1,4 +1,4 @@
-//! A segment goes to the store: its file, its indexes, and last its manifest. Shell.
+//! Uploads a segment to the store: its log file, then its indexes, and its manifest last. Shell.
 
 use std::fs;
 use std::ops::Range;
@@ -19,7 +19,7 @@ use crate::segment::Segment;
 use crate::{is_missing, layout, snapshot};
 
 const PART_BYTES: usize = 8 << 20;
-const PARTS_AT_ONCE: usize = 2;
+const PARTS_IN_FLIGHT_MAX: usize = 2;
 
 impl Bucket {
     pub(crate) async fn copy(
@@ -59,7 +59,7 @@ impl Bucket {
             .await?;
         ensure!(
             self.has(segment).await?,
-            "the store does not have what it has taken"
+            "an object is missing or has the wrong size after the upload"
         );
         Ok(())
     }
@@ -85,7 +85,7 @@ impl Bucket {
                 // one lost object must not stop all copies after it
                 tracing::error!(
                     topic = before.topic,
-                    "new replicas will not know the producers from before offset {}: {error:#}",
+                    "lost a remote producer snapshot; new replicas will lack the producer state from before offset {}: {error:#}",
                     before.offsets.end
                 );
                 Ok(Default::default())
@@ -100,19 +100,19 @@ impl Bucket {
         bytes: usize,
         scan: &mut Scan<'_>,
     ) -> Result<()> {
-        let mut under_way: JoinSet<object_store::Result<()>> = JoinSet::new();
+        let mut in_flight: JoinSet<object_store::Result<()>> = JoinSet::new();
         for position in (0..bytes).step_by(PART_BYTES) {
-            if under_way.len() == PARTS_AT_ONCE
-                && let Some(sent) = under_way.join_next().await
+            if in_flight.len() == PARTS_IN_FLIGHT_MAX
+                && let Some(sent) = in_flight.join_next().await
             {
                 sent??;
             }
             let part = self
                 .part(file, position..bytes.min(position + PART_BYTES), scan)
                 .await?;
-            under_way.spawn(upload.put_part(part.into()));
+            in_flight.spawn(upload.put_part(part.into()));
         }
-        while let Some(sent) = under_way.join_next().await {
+        while let Some(sent) = in_flight.join_next().await {
             sent??;
         }
         upload.complete().await?;
@@ -128,7 +128,7 @@ impl Bucket {
         self.uploads.admit(range.len()).await;
         let part = file.read(range.start as u64, range.len()).await?;
         scan.take(&part)
-            .context("its file is damaged; `millrace log verify` says where")?;
+            .context("the local segment is corrupt; run `millrace log verify` to find where")?;
         Ok(part)
     }
 }

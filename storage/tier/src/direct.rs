@@ -1,4 +1,5 @@
-//! Files past the page cache, in small pieces: a write of the journal waits behind each. Shell.
+//! Direct I/O, which bypasses the page cache. It is done in small pieces, because a journal write
+//! may have to wait behind each one. Shell.
 
 use std::fs::File;
 use std::io;
@@ -17,12 +18,12 @@ pub(crate) struct DirectFile(Arc<File>);
 
 impl DirectFile {
     pub(crate) fn new(file: File) -> Self {
-        // not every file system has it
+        // Not every file system supports `O_DIRECT`.
         let (Ok(()) | Err(_)) = fcntl_setfl(&file, OFlags::DIRECT);
         Self(Arc::new(file))
     }
 
-    /// From the beginning of a page.
+    /// `position` must be page-aligned.
     pub(crate) async fn read(&self, position: u64, bytes: usize) -> io::Result<Bytes> {
         let file = Arc::clone(&self.0);
         spawn_blocking(move || {
@@ -39,7 +40,7 @@ impl DirectFile {
         .await?
     }
 
-    /// To the beginning of a page; the last page is filled up.
+    /// `position` must be page-aligned. The last page is padded.
     pub(crate) async fn write(&self, position: u64, bytes: Bytes) -> io::Result<()> {
         let file = Arc::clone(&self.0);
         spawn_blocking(move || {

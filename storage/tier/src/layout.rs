@@ -1,4 +1,5 @@
-//! The three objects of a segment: its file, its indexes one after the other, and a manifest that says where each is. Pure.
+//! The three objects of a remote segment: its log file, its concatenated indexes, and a manifest
+//! with the position of each index. Pure.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -19,11 +20,11 @@ pub(crate) const PROBE: &str = "probe";
 /// Tagged fields of the plugin's custom metadata.
 const OBJECT_PREFIX_TAG: u32 = 1;
 const OBJECT_KEY_TAG: u32 = 2;
-/// What is read from the store at once.
+/// The unit of downloads and of the cache.
 pub(crate) const CHUNK_BYTES: usize = 4 << 20;
 const INDEX_BYTES_MAX: usize = 64 << 20;
 
-/// Each in the format of Kafka's file, in the order of the object.
+/// The indexes of a segment, in their order in the object. Each has the format of Kafka's file.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Index {
     Offset,
@@ -98,9 +99,9 @@ pub(crate) fn manifest(segment: &Segment, indexes: &[Vec<u8>; 5]) -> String {
         .to_string()
 }
 
-/// Where an index is in its object.
+/// The byte range of an index within the indexes object.
 pub(crate) fn place(manifest: &[u8], index: Index) -> Result<Range<usize>> {
-    let manifest: Manifest = serde_json::from_slice(manifest).context("its manifest is damaged")?;
+    let manifest: Manifest = serde_json::from_slice(manifest).context("its manifest is corrupt")?;
     ensure!(
         !manifest.compression && manifest.encryption.is_none(),
         "the plugin has compressed or encrypted it"
@@ -113,16 +114,19 @@ pub(crate) fn place(manifest: &[u8], index: Index) -> Result<Range<usize>> {
     Ok(position..position + size)
 }
 
-/// By the offset index: a batch at or before the one with this offset from the segment's first.
+/// Looks up a relative offset in the offset index. Returns the position of a batch at or before the
+/// one that has it.
 pub(crate) fn position_of(index: &[u8], offset: i64) -> usize {
-    value_before::<8>(index, |it| i64::from(word(&it[..4])) <= offset) as usize
+    value_before::<8>(index, |entry| i64::from(word(&entry[..4])) <= offset) as usize
 }
 
-/// By the time index: an offset from the segment's first, before which no record has this time.
+/// Looks up a timestamp in the time index. Returns a relative offset before which all records are
+/// older.
 pub(crate) fn offset_before(index: &[u8], timestamp: i64) -> i64 {
-    value_before::<12>(index, |it| {
-        it.first_chunk()
-            .is_some_and(|it| i64::from_be_bytes(*it) < timestamp)
+    value_before::<12>(index, |entry| {
+        entry
+            .first_chunk()
+            .is_some_and(|bytes| i64::from_be_bytes(*bytes) < timestamp)
     })
     .into()
 }
@@ -131,9 +135,11 @@ fn value_before<const N: usize>(index: &[u8], is_before: impl Fn(&[u8; N]) -> bo
     let entries = index.as_chunks().0;
     entries[..entries.partition_point(is_before)]
         .last()
-        .map_or(0, |it| word(it))
+        .map_or(0, |entry| word(entry))
 }
 
 fn word(bytes: &[u8]) -> u32 {
-    bytes.last_chunk().map_or(0, |it| u32::from_be_bytes(*it))
+    bytes
+        .last_chunk()
+        .map_or(0, |last| u32::from_be_bytes(*last))
 }

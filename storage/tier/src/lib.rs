@@ -1,7 +1,8 @@
-//! The remote tier: sealed segments in an object store, laid out as Aiven's plugin for Apache Kafka does it.
+//! Tiered storage: sealed segments in an object store, in the layout of Aiven's plugin for Apache
+//! Kafka.
 //!
-//! Rules: `segment` and `catalog` (what is where), `layout`, `scan` and `snapshot` (what the objects hold). [`Remote`] moves the
-//! bytes, on threads of its own.
+//! The pure modules are `segment` and `catalog` (remote segment metadata), and `layout`, `scan` and
+//! `snapshot` (the objects' contents). [`Remote`] transfers the data on its own threads.
 
 mod backend;
 mod cache;

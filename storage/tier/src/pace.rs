@@ -1,4 +1,4 @@
-//! Bytes a second, for all transfers in one direction together. Shell.
+//! Throttles all transfers in one direction to a shared rate in bytes per second. Shell.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
-/// The rate is looked at again after so long.
+/// A waiting transfer re-reads the rate at this interval, in case it has changed.
 const STEP: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
@@ -27,7 +27,7 @@ impl Pace {
         self.rate.store(rate.max(1), Ordering::Relaxed);
     }
 
-    /// Returns when so many bytes may go.
+    /// Waits until the rate allows `bytes` to be transferred.
     pub(crate) async fn admit(&self, bytes: usize) {
         let mut last = self.last.lock().await;
         let takes =

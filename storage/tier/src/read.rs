@@ -1,4 +1,5 @@
-//! Batches of a remote segment, found by its indexes and checked by their checksums. Shell.
+//! Reads batches from a remote segment: locates them with its indexes and verifies their CRCs.
+//! Shell.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -77,7 +78,7 @@ impl Bucket {
         self.range(segment, INDEXES, place).await
     }
 
-    /// The bytes of the first batch that reaches an offset.
+    /// The byte range of the first batch whose last offset is at least `offset`.
     async fn find(&self, segment: &Segment, offset: i64) -> Result<Option<Range<usize>>> {
         let indexed = layout::position_of(
             &self.index(segment, Index::Offset).await?,
@@ -86,7 +87,7 @@ impl Bucket {
         let mut position = indexed;
         ensure!(
             indexed == 0 || indexed < segment.bytes as usize,
-            "its index is damaged"
+            "its index is corrupt"
         );
         while position < segment.bytes as usize {
             let head = self
@@ -96,7 +97,7 @@ impl Bucket {
             let is_behind = position == indexed && indexed > 0 && header.base_offset > offset;
             ensure!(
                 segment.offsets.contains(&header.base_offset) && !is_behind,
-                "it is damaged at byte {position}"
+                "it is corrupt at byte {position}"
             );
             if header.last_offset() >= offset {
                 return Ok(Some(position..end));
@@ -106,7 +107,7 @@ impl Bucket {
         Ok(None)
     }
 
-    /// Checked batches, and where they end in the file.
+    /// Returns verified batches, and the file position at which they end.
     async fn batches(
         &self,
         segment: &Segment,
@@ -125,10 +126,10 @@ impl Bucket {
             segment.offsets.start,
         );
         for (_, header, batch) in
-            BatchIter::new(&read).take_while(|it| it.1.base_offset < offsets.end)
+            BatchIter::new(&read).take_while(|(_, header, _)| header.base_offset < offsets.end)
         {
             if header.base_offset < next || check_crc(batch, &header).is_err() {
-                ensure!(whole > 0, "it is damaged at byte {}", first.start);
+                ensure!(whole > 0, "it is corrupt at byte {}", first.start);
                 break;
             }
             (whole, next) = (whole + batch.len(), header.next_offset());
@@ -144,7 +145,7 @@ impl Bucket {
         next: Option<Arc<Segment>>,
     ) -> Result<Bytes> {
         let (batches, end) = self.batches(segment, offsets, bytes_max).await?;
-        let chunks = |it: &Segment| (it.bytes as usize).div_ceil(CHUNK_BYTES);
+        let chunks = |segment: &Segment| (segment.bytes as usize).div_ceil(CHUNK_BYTES);
         for number in (end / CHUNK_BYTES + 1..).take(CHUNKS_AHEAD) {
             match (number.checked_sub(chunks(segment)), &next) {
                 (None, _) => self.read_ahead(segment, number).await,
@@ -154,14 +155,14 @@ impl Bucket {
                 (Some(_), _) => {}
             }
         }
-        // a slow client must not hold a whole chunk
+        // Copy, so that a slow client does not keep a whole chunk in memory.
         Ok(Bytes::copy_from_slice(&batches))
     }
 
     async fn read_ahead(self: &Arc<Self>, segment: &Arc<Segment>, number: usize) {
         if self.cache.may_read_ahead((segment.id, LOG, number)).await {
             let (bucket, segment) = (Arc::clone(self), Arc::clone(segment));
-            // a failure is told to whoever comes to read it
+            // Errors are ignored here. A reader that needs the chunk gets the error itself.
             tokio::spawn(async move {
                 bucket.chunk(&segment, LOG, number, false).await?;
                 bucket.index(&segment, Index::Offset).await

@@ -1,4 +1,5 @@
-//! The store as shards see it. Each call runs on the tier's threads, and goes on when its caller stops waiting. Shell.
+//! The interface of the object store for shards. Each call runs on the tier's threads, and
+//! continues even if its caller stops waiting. Shell.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -25,20 +26,20 @@ use crate::segment::Segment;
 use crate::spill::Spill;
 use crate::{backend, layout, snapshot};
 
-/// Of the memory, this much pays for one more copy at a time.
+/// One concurrent upload is allowed for each this many bytes of `memory_bytes`.
 const BYTES_FOR_A_COPY: usize = 32 << 20;
 
 #[derive(Debug)]
 pub struct RemoteOptions {
-    /// For the cache on disk, unless the plugin's settings name another.
+    /// The directory of the disk cache, unless `fetch.chunk.cache.path` is set.
     pub directory: PathBuf,
-    /// For chunks. Transfers under way take as much again.
+    /// The size of the chunk cache in memory. Transfers in flight use as much again.
     pub memory_bytes: usize,
     pub threads: usize,
     pub on_thread_start: fn(),
 }
 
-/// What the tier's threads share.
+/// The state that the tier's threads share.
 pub(crate) struct Bucket {
     pub(crate) store: Box<dyn ObjectStore>,
     root: Option<PathBuf>,
@@ -49,7 +50,8 @@ pub(crate) struct Bucket {
     pub(crate) downloads: Pace,
 }
 
-/// Every call fails with what the store says, or with what is wrong with an object.
+/// A handle to the object store. Every call can fail with the store's error, or because an object
+/// is invalid.
 #[derive(Clone)]
 pub struct Remote {
     bucket: Arc<Bucket>,
@@ -62,7 +64,7 @@ impl fmt::Debug for Remote {
     }
 }
 
-/// Whether the store has said that it does not have an object.
+/// Whether the error means that an object does not exist in the store.
 pub fn is_missing(error: &anyhow::Error) -> bool {
     matches!(
         error.downcast_ref(),
@@ -72,7 +74,8 @@ pub fn is_missing(error: &anyhow::Error) -> bool {
 
 #[expect(clippy::missing_errors_doc, reason = "the same for all: see the type")]
 impl Remote {
-    /// `settings` are those of the plugin, without `rsm.config.`. Does not ask the store yet. The threads end with the process.
+    /// `settings` are those of the plugin, without `rsm.config.`. Does not contact the store yet.
+    /// The threads end with the process.
     pub fn start(settings: &BTreeMap<String, String>, options: &RemoteOptions) -> Result<Self> {
         let (store, root) = backend::open(settings)?;
         let directory = settings
@@ -80,8 +83,8 @@ impl Remote {
             .map_or(&*options.directory, Path::new);
         let size = settings
             .get("fetch.chunk.cache.size")
-            .filter(|it| *it != "-1")
-            .map_or(Ok(1 << 30), |it| it.parse());
+            .filter(|size| *size != "-1")
+            .map_or(Ok(1 << 30), |size| size.parse());
         let spill = Spill::new(
             directory,
             size.context("rsm.config.fetch.chunk.cache.size")?,
@@ -112,7 +115,7 @@ impl Remote {
         })
     }
 
-    /// Bytes a second to and from the store.
+    /// Sets the upload and download limits, in bytes per second.
     pub fn set_rates(&self, copy: u64, fetch: u64) {
         self.bucket.uploads.set(copy);
         self.bucket.downloads.set(fetch);
@@ -132,7 +135,7 @@ impl Remote {
             let done = called.await;
             if done
                 .as_ref()
-                .is_err_and(|it| !it.is::<object_store::Error>())
+                .is_err_and(|error| !error.is::<object_store::Error>())
             {
                 bucket.cache.forget(id).await;
             }
@@ -142,7 +145,8 @@ impl Remote {
             .with_context(|| format!("remote segment {:020}-{id}", segment.offsets.start))
     }
 
-    /// Returns when the store has all of it. `before` is the segment whose producers it goes on with.
+    /// Uploads a segment, and returns when the store has all of it. `before` is the preceding
+    /// segment, whose producer snapshot this one continues.
     pub async fn copy(
         &self,
         segment: &Arc<Segment>,
@@ -156,7 +160,7 @@ impl Remote {
         .await
     }
 
-    /// Whether the store has the three objects, and the records in their length.
+    /// Whether all three objects exist and the log object has the expected size.
     pub async fn has(&self, segment: &Arc<Segment>) -> Result<bool> {
         self.run(segment, async |bucket, segment| bucket.has(&segment).await)
             .await
@@ -169,7 +173,8 @@ impl Remote {
         .await
     }
 
-    /// Whole batches from the link's first offset on, one at least unless it has none. Reads ahead, also into the `next` segment.
+    /// Reads complete batches from the link's first offset: at least one, unless there is none.
+    /// Also prefetches, continuing into the `next` segment.
     pub async fn read(
         &self,
         link: &Link,
@@ -192,7 +197,7 @@ impl Remote {
         .await
     }
 
-    /// The first record of a link that has this time or a later one.
+    /// The link's first record whose timestamp is at or after `timestamp`.
     pub async fn search(&self, link: &Link, timestamp: i64) -> Result<Option<TimestampOffset>> {
         let offsets = link.offsets.clone();
         self.run(&link.segment, async move |bucket, segment| {
@@ -201,18 +206,18 @@ impl Remote {
         .await
     }
 
-    /// The transactions that a marker before the link's end has aborted.
+    /// The aborted transactions whose marker is before the link's end.
     pub async fn aborted(&self, link: &Link) -> Result<AbortedIndex> {
         let end = link.offsets.end;
         self.run(&link.segment, async move |bucket, segment| {
             let index = bucket.index(&segment, Index::Aborted).await?;
-            AbortedIndex::decode(&index).context("its transaction index is damaged")?;
+            AbortedIndex::decode(&index).context("its transaction index is corrupt")?;
             Ok(AbortedIndex::decode_before(&index, end))
         })
         .await
     }
 
-    /// What the log knew at the end of a segment.
+    /// The leader epochs and the producer state at the end of a segment.
     pub async fn state_at_end(&self, segment: &Arc<Segment>) -> Result<(LeaderEpochs, Producers)> {
         self.run(segment, async |bucket, segment| {
             let epochs = LeaderEpochs::from_text(str::from_utf8(
@@ -229,8 +234,8 @@ impl Remote {
 
 impl Bucket {
     pub(crate) fn key(&self, segment: &Segment, suffix: &str) -> Result<Key> {
-        // clients can write to the metadata topic
-        ensure!(!segment.topic.contains('/'), "its topic has no legal name");
+        // The name is untrusted: clients can write to the metadata topic.
+        ensure!(!segment.topic.contains('/'), "invalid topic name");
         Ok(Key::parse(layout::key(&self.prefix, segment, suffix)?)?)
     }
 
@@ -296,7 +301,7 @@ impl Bucket {
                 Err(error) => return Err(error.into()),
             }
             if let Some(root) = &self.root {
-                // the name under which an interrupted copy was written
+                // Remove the temporary file that an interrupted copy may have left.
                 drop(fs::remove_file(root.join(format!("{key}#1"))));
             }
         }

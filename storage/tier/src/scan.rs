@@ -1,4 +1,4 @@
-//! A segment on its way to the store: every batch is checked, and Kafka's indexes are made of it. Pure.
+//! Scans a segment during its upload: verifies every batch and builds Kafka's indexes. Pure.
 
 use std::mem;
 
@@ -16,17 +16,17 @@ const PRODUCERS_MAX: usize = 1_000_000;
 
 pub(crate) struct Scan<'a> {
     segment: &'a Segment,
-    /// As they were at `known_until`, and with the batches since.
+    /// The producer state at `known_until`, updated with the batches after it.
     producers: Producers,
     known_until: i64,
     expiry: Expiry,
-    /// The beginning of a batch that the next piece goes on with.
+    /// The start of a batch that continues in the next piece.
     partial: Vec<u8>,
     position: usize,
     indexed_at: Option<usize>,
     /// The offset and the epoch of the last batch.
     last: (i64, i32),
-    /// The largest timestamp and its offset, and the last such that was indexed.
+    /// The max timestamp so far with its relative offset, and the last such pair in the time index.
     latest: Option<(i64, u32)>,
     indexed: Option<(i64, u32)>,
     offsets: Vec<u8>,
@@ -89,7 +89,10 @@ impl<'a> Scan<'a> {
         );
         self.last = (header.last_offset(), header.partition_leader_epoch);
         let relative = u32::try_from(self.last.0 - self.segment.offsets.start)?;
-        if self.latest.is_none_or(|it| header.max_timestamp > it.0) {
+        if self
+            .latest
+            .is_none_or(|latest| header.max_timestamp > latest.0)
+        {
             self.latest = Some((header.max_timestamp, relative));
         }
         if self
@@ -132,14 +135,14 @@ impl<'a> Scan<'a> {
         }
     }
 
-    /// The indexes, in the order of their object.
+    /// Returns the indexes, in their order in the indexes object.
     pub(crate) fn finish(mut self, local: &Copyable) -> Result<[Vec<u8>; 5]> {
         let is_same = self.position == self.segment.bytes as usize
             && local
                 .epochs
                 .epoch_of(self.last.0)
-                .is_none_or(|it| it == self.last.1);
-        ensure!(is_same, "its file is not what it was");
+                .is_none_or(|epoch| epoch == self.last.1);
+        ensure!(is_same, "the local segment changed during the upload");
         self.index_time();
         self.producers.expire(self.expiry);
         Ok([
@@ -152,9 +155,10 @@ impl<'a> Scan<'a> {
     }
 }
 
-/// Of the batch that begins so, as far as that can be told.
+/// The size of the batch that starts with these bytes, or the header size while the header is
+/// incomplete.
 pub(crate) fn bytes_needed(begin: &[u8]) -> Result<usize> {
-    /// A larger one is a damaged length.
+    /// A larger batch length is treated as corrupt.
     const BATCH_BYTES_MAX: usize = 256 << 20;
     if begin.len() < BATCH_HEADER_BYTES {
         return Ok(BATCH_HEADER_BYTES);
@@ -162,7 +166,7 @@ pub(crate) fn bytes_needed(begin: &[u8]) -> Result<usize> {
     let bytes = BatchHeader::parse(begin)?.size_bytes();
     ensure!(
         (BATCH_HEADER_BYTES..=BATCH_BYTES_MAX).contains(&bytes),
-        "a batch says that it has {bytes} bytes"
+        "invalid batch length of {bytes} bytes"
     );
     Ok(bytes)
 }

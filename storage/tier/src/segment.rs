@@ -15,7 +15,8 @@ use storage::log::leader_epochs::EpochStart;
 pub const METADATA_TOPIC: &str = "__remote_log_metadata";
 const FRAME_VERSION: u8 = 1;
 
-/// For an epoch, the largest one of a log that is not above it, and where that ends (KIP-101).
+/// Given a leader epoch, returns the log's largest epoch that is not above it, and that epoch's end
+/// offset (KIP-101).
 pub type Lineage<'a> = &'a dyn Fn(i32) -> Option<(i32, i64)>;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -28,11 +29,11 @@ pub struct Segment {
     pub epochs: Vec<EpochStart>,
     pub bytes: u32,
     pub has_aborted: bool,
-    /// What the plugin has noted about its objects. Empty for segments that Millrace has copied.
+    /// The plugin's custom metadata about its objects. Empty for segments that Millrace has copied.
     pub custom_metadata: Vec<u8>,
 }
 
-/// A segment only goes forward through these.
+/// The states of a remote segment. Transitions only go forward.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum State {
     CopyStarted,
@@ -41,10 +42,10 @@ pub enum State {
     DeleteFinished,
 }
 
-/// One record of the metadata.
+/// One record of the remote log metadata topic.
 #[derive(Debug)]
 pub struct Event {
-    /// Of a state other than the first it has only the ids and the custom metadata.
+    /// In every state but `CopyStarted`, only the ids and the custom metadata are set.
     pub segment: Segment,
     pub state: State,
     pub time_ms: i64,
@@ -68,10 +69,11 @@ impl Segment {
     }
 
     pub fn last_epoch(&self) -> i32 {
-        self.epochs.last().map_or(-1, |it| it.epoch)
+        self.epochs.last().map_or(-1, |run| run.epoch)
     }
 
-    /// Up to where it has the records of a log: two logs that have one offset in the same epoch are equal up to there.
+    /// The offset up to which the segment matches a log. Two logs that have the same offset in the
+    /// same leader epoch are identical up to that offset.
     pub fn agrees_until(&self, lineage: Lineage<'_>) -> i64 {
         let mut until = self.offsets.end;
         for run in self.epochs.iter().rev() {
@@ -85,15 +87,15 @@ impl Segment {
         self.offsets.start
     }
 
-    /// The value of the record that says that it is in a state.
+    /// Encodes the value of the metadata record that moves the segment to `state`.
     pub fn record(&self, state: State, broker_id: i32, event_timestamp_ms: i64) -> Bytes {
         let (name, (id, partition)) = (self.topic.clone(), self.partition);
         let mut writer = Writer::new();
         writer.raw(&[FRAME_VERSION, u8::from(state != State::CopyStarted), 0]);
         if state == State::CopyStarted {
-            let epoch = |it: &EpochStart| whole::SegmentLeaderEpochEntry {
-                leader_epoch: it.epoch,
-                offset: it.start_offset,
+            let epoch = |run: &EpochStart| whole::SegmentLeaderEpochEntry {
+                leader_epoch: run.epoch,
+                offset: run.start_offset,
             };
             let record = whole::RemoteLogSegmentMetadataRecord {
                 remote_log_segment_id: whole::RemoteLogSegmentIdEntry {
@@ -139,7 +141,7 @@ impl Segment {
 
 impl Event {
     /// # Errors
-    /// It is no record of a segment.
+    /// The value is not a valid record of a remote segment.
     pub fn decode(value: Bytes) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(value);
         match *reader.slice(3)? {
@@ -183,12 +185,12 @@ impl Event {
         let mut epochs: Vec<_> = record
             .segment_leader_epochs
             .iter()
-            .map(|it| EpochStart {
-                epoch: it.leader_epoch,
-                start_offset: it.offset,
+            .map(|entry| EpochStart {
+                epoch: entry.leader_epoch,
+                start_offset: entry.offset,
             })
             .collect();
-        epochs.sort_unstable_by_key(|it| it.epoch);
+        epochs.sort_unstable_by_key(|run| run.epoch);
         let segment = Segment {
             topic: place.name,
             partition: (place.id, place.partition),
@@ -208,13 +210,13 @@ impl Event {
     }
 }
 
-/// The partition of the metadata topic that has the records of a partition. Kafka goes by Java's hash of the halves of the
-/// topic's id, and the index.
+/// The partition of the metadata topic that stores a partition's records. As in Kafka, it is chosen
+/// by Java's hash of the two halves of the topic id and the partition index.
 pub fn metadata_partition((topic, index): (Uuid, i32), partitions: usize) -> i32 {
     let word = |at: usize| i32::from_be_bytes(topic.as_bytes().as_chunks().0[at]);
     let hash = [word(2) ^ word(3), word(0) ^ word(1), index]
         .into_iter()
-        .fold(1_i32, |hash, it| hash.wrapping_mul(31).wrapping_add(it));
+        .fold(1_i32, |hash, part| hash.wrapping_mul(31).wrapping_add(part));
     i32::try_from(protocol::partitioner::partition_of(
         &hash.to_be_bytes(),
         partitions,

@@ -129,15 +129,17 @@ const MISSPELLING_EDITS_MAX: usize = 2;
 
 impl Backend {
     pub(crate) fn of(settings: &Settings) -> Result<Self> {
-        Ok(match settings.get(BACKEND_CLASS).map(|it| class_name(it)) {
-            Some("S3Storage") => Self::S3,
-            Some("GcsStorage") => Self::Google,
-            Some("AzureBlobStorage") => Self::Azure,
-            Some("FileSystemStorage") => Self::Directory,
-            _ => bail!(
-                "rsm.config.{BACKEND_CLASS} is none of S3Storage, GcsStorage, AzureBlobStorage and FileSystemStorage"
-            ),
-        })
+        Ok(
+            match settings.get(BACKEND_CLASS).map(|class| class_name(class)) {
+                Some("S3Storage") => Self::S3,
+                Some("GcsStorage") => Self::Google,
+                Some("AzureBlobStorage") => Self::Azure,
+                Some("FileSystemStorage") => Self::Directory,
+                _ => bail!(
+                    "rsm.config.{BACKEND_CLASS} is none of S3Storage, GcsStorage, AzureBlobStorage and FileSystemStorage"
+                ),
+            },
+        )
     }
 
     /// Its settings, each with the client's option if the value is passed on unchanged.

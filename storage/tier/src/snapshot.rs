@@ -1,4 +1,5 @@
-//! Kafka's producer snapshot, version 1: the last batch and the open transaction of each producer. Pure.
+//! Kafka's producer snapshot, version 1: the last batch and the open transaction of each producer.
+//! Pure.
 
 use anyhow::ensure;
 use bytes::Bytes;
@@ -15,10 +16,10 @@ pub(crate) fn encode(producers: &Producers) -> Vec<u8> {
         let last = producer.marks().last();
         body.i64(id);
         body.i16(producer.epoch);
-        body.i32(last.map_or(-1, |it| it.last_sequence));
-        body.i64(last.map_or(-1, |it| it.last_offset));
+        body.i32(last.map_or(-1, |batch| batch.last_sequence));
+        body.i64(last.map_or(-1, |batch| batch.last_offset));
         body.i32(
-            last.and_then(|it| i32::try_from(it.last_offset - it.base_offset).ok())
+            last.and_then(|batch| i32::try_from(batch.last_offset - batch.base_offset).ok())
                 .unwrap_or(0),
         );
         body.i64(producer.last_timestamp);
@@ -37,7 +38,7 @@ pub(crate) fn decode(bytes: Bytes) -> anyhow::Result<Producers> {
     let (mut read, mut producers) = (Reader::new(bytes), Producers::default());
     ensure!(
         read.i16()? == VERSION && read.u32()? == crc32c::crc32c(&read.rest()),
-        "its producer snapshot is damaged"
+        "its producer snapshot is corrupt"
     );
     for _ in 0..read.i32()? {
         let (id, epoch, last_sequence, last_offset, delta, timestamp) = (
@@ -50,7 +51,7 @@ pub(crate) fn decode(bytes: Bytes) -> anyhow::Result<Producers> {
         );
         let mut producer = Producer::new(epoch, timestamp);
         producer.coordinator_epoch = read.i32()?;
-        producer.txn_first_offset = Some(read.i64()?).filter(|it| *it >= 0);
+        producer.txn_first_offset = Some(read.i64()?).filter(|offset| *offset >= 0);
         if last_offset >= 0 && delta >= 0 {
             producer.push(BatchMark {
                 first_sequence: last_sequence.wrapping_sub(delta) & i32::MAX,

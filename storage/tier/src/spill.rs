@@ -1,4 +1,5 @@
-//! The cache on disk: one file without a name, written round and round. Nothing of it outlives the process. Shell.
+//! The disk cache: one unnamed file that is written as a ring buffer. Nothing in it outlives the
+//! process. Shell.
 
 use std::collections::{HashMap, VecDeque};
 use std::fs;
@@ -23,7 +24,7 @@ struct Slot {
 struct Contents {
     slots: HashMap<ChunkId, Slot>,
     order: VecDeque<(u64, ChunkId)>,
-    /// Positions count on over all rounds.
+    /// The logical write position. It keeps growing when the file wraps around.
     end: u64,
 }
 
@@ -44,14 +45,14 @@ impl Spill {
         })
     }
 
-    /// The checksum tells of a slot that is not written yet, or written over.
+    /// The checksum detects a slot that has not been written yet or has been overwritten.
     pub(crate) async fn get(&self, id: ChunkId) -> Option<Bytes> {
         let slot = *self.contents.lock().await.slots.get(&id)?;
         self.file
             .read(slot.position % self.capacity, slot.bytes)
             .await
             .ok()
-            .filter(|it| crc32c::crc32c(it) == slot.crc)
+            .filter(|chunk| crc32c::crc32c(chunk) == slot.crc)
     }
 
     pub(crate) async fn put(&self, id: ChunkId, chunk: Bytes) {
@@ -70,7 +71,7 @@ impl Spill {
         contents.end = position + room;
         while let Some((_, oldest)) = contents
             .order
-            .pop_front_if(|it| it.0 + self.capacity < position + room)
+            .pop_front_if(|oldest| oldest.0 + self.capacity < position + room)
         {
             contents.slots.remove(&oldest);
         }
@@ -85,7 +86,7 @@ impl Spill {
         );
         drop(contents);
         if let Err(error) = self.file.write(position % self.capacity, chunk).await {
-            tracing::warn!("the cache of the remote tier cannot be written: {error}");
+            tracing::warn!("failed to write to the tiered storage disk cache: {error}");
         }
     }
 
