@@ -1,5 +1,5 @@
-//! How fast and how dear durable appends are: one shard, 16 partitions, batches of one size, a
-//! bounded number of unacknowledged batches per partition.
+//! Measures the throughput and cost of durable appends: one shard, 16 partitions, batches of one
+//! size, and a bounded number of unacknowledged batches per partition.
 //!
 //! `cargo run --release -p millrace-storage --example log_bench -- <directory> <batch bytes> <MiB>`
 

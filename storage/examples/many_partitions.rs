@@ -1,5 +1,5 @@
-//! What a checkpoint and a close cost when very many partitions have a little each: one small
-//! batch in every partition, then one partition is written to until the journal is half full.
+//! Measures the cost of a checkpoint and a shutdown when many partitions have little data each.
+//! Appends one small batch to every partition, then writes to one until the journal is half full.
 //!
 //! `cargo run --release -p millrace-storage --example many_partitions -- <directory> <partitions>`
 

@@ -1,4 +1,4 @@
-//! `FORMAT.md` says what the files are: its worked example is decoded with the broker's own code.
+//! Decodes the worked examples of `FORMAT.md` with the broker's own code.
 
 #![expect(clippy::unwrap_used, reason = "what fails here fails the test")]
 

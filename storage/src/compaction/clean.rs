@@ -93,7 +93,7 @@ pub enum CleanError {
     Batch(#[from] BatchError),
     #[error(transparent)]
     Read(#[from] ReadError),
-    #[error("the log changed meanwhile")]
+    #[error("the log changed during compaction")]
     Superseded,
 }
 

@@ -261,7 +261,7 @@ impl Journal {
             return Err(error);
         }
         tracing::info!(
-            "the journal grows to {} MiB, for {logs} partitions",
+            "grew the journal to {} MiB for {logs} partitions",
             wanted >> 20
         );
         self.space.borrow_mut().lengthen(wanted);

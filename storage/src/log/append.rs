@@ -49,7 +49,7 @@ pub struct Appended {
 pub enum AppendError {
     #[error(transparent)]
     Sequence(#[from] SequenceError),
-    #[error("the leader's batch is damaged: {0}")]
+    #[error("the leader's batch is corrupt: {0}")]
     Damaged(#[from] BatchError),
     /// The batch begins before the log end offset, or its offsets are implausible.
     #[error("the leader's batch begins at offset {got}, the log ends at {end}")]
@@ -59,7 +59,7 @@ pub enum AppendError {
     #[error("batch of {bytes} bytes, at most {bytes_max} are allowed")]
     BatchTooLarge { bytes: usize, bytes_max: usize },
     /// Wait with [`Store::admit`] and append again.
-    #[error("the journal has no room just now")]
+    #[error("the journal is temporarily full")]
     JournalFull,
     #[error("no space left on the disk")]
     DiskFull,

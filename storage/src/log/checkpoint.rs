@@ -100,7 +100,7 @@ impl Log {
     }
 
     /// Queues a journal note of the synced position, if the checkpoint wrote no recovery point.
-    pub(crate) fn hand_in_note(self: &Rc<Self>) {
+    pub(crate) fn queue_note(self: &Rc<Self>) {
         let mut state = self.state.borrow_mut();
         if let Note::Synced(point) = state.note {
             state.note = Note::Waiting(point);
@@ -394,5 +394,5 @@ impl PointFiles {
 
 /// The error for a log that is offline after an earlier failure.
 pub(super) fn fenced() -> io::Error {
-    io::Error::other("the log is fenced")
+    io::Error::other("the log is offline")
 }

@@ -249,8 +249,11 @@ impl Log {
     pub(crate) fn fail(&self, why: &str) {
         let failed = std::mem::replace(&mut self.state.borrow_mut().failed, true);
         if !failed && !self.deleted.get() {
-            self.store.has_fenced_log.set(true);
-            tracing::error!("{}: fenced, a restart is needed: {why}", self.id);
+            self.store.has_offline_log.set(true);
+            tracing::error!(
+                "{}: partition offline (fenced) after a storage error, a restart is needed: {why}",
+                self.id
+            );
         }
         self.appended.fail();
         self.durable.fail();

@@ -30,7 +30,7 @@ impl ReadError {
 
 /// A corrupt byte range of a segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct DamagedPlace {
+pub(crate) struct CorruptRange {
     pub(crate) positions: Range<u64>,
     /// The first offset that the range held.
     pub(crate) first_offset: i64,
@@ -127,7 +127,7 @@ impl Log {
         let Some(segment) = state.by_base_mut(job.base_offset) else {
             return false;
         };
-        let places = holes.iter().map(|hole| DamagedPlace {
+        let places = holes.iter().map(|hole| CorruptRange {
             positions: hole.position..hole.position + hole.bytes,
             first_offset: hole.first_offset,
         });
@@ -140,7 +140,7 @@ impl Log {
         &self,
         base: i64,
         range: &Range<u64>,
-    ) -> Result<Option<DamagedPlace>, ReadError> {
+    ) -> Result<Option<CorruptRange>, ReadError> {
         let state = self.state.borrow();
         let segment = state.by_base(base);
         let place = segment.and_then(|segment| first_within(&segment.damaged, range));
@@ -171,7 +171,7 @@ impl Log {
     }
 }
 
-fn first_within<'a>(places: &'a [DamagedPlace], range: &Range<u64>) -> Option<&'a DamagedPlace> {
+fn first_within<'a>(places: &'a [CorruptRange], range: &Range<u64>) -> Option<&'a CorruptRange> {
     places
         .iter()
         .find(|place| place.positions.start < range.end && range.start < place.positions.end)
@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn a_read_meets_the_first_place_that_it_touches() {
-        let place = |positions| DamagedPlace {
+        let place = |positions| CorruptRange {
             positions,
             first_offset: 7,
         };

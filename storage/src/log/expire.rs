@@ -172,7 +172,9 @@ impl Log {
             match retire(&self.store.ring, its_files).await {
                 Ok(retired) => files.extend(retired),
                 // The next open removes them.
-                Err(error) => tracing::warn!("{}: segment {base} stays: {error}", self.id),
+                Err(error) => {
+                    tracing::warn!("{}: failed to delete segment {base}: {error}", self.id)
+                }
             }
         }
         self.remove_later(files);

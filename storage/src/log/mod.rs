@@ -380,12 +380,12 @@ impl Log {
         if let Some(segment) = self.state.borrow_mut().by_base_mut(segment_base) {
             segment.pages_written(range);
         }
-        self.look_at_blocks_again();
+        self.retry_block_eviction();
         self.changed.notify();
     }
 
     /// Retries the release of blocks that could not be freed earlier.
-    fn look_at_blocks_again(&self) {
+    fn retry_block_eviction(&self) {
         let waiting = std::mem::take(&mut self.state.borrow_mut().blocks_waiting);
         self.store.release_when_due(&self.this, waiting);
     }

@@ -61,7 +61,9 @@ impl Move {
         let (ring, future) = (&target.ring, future(&target, &log.id));
         // An older copy must not be found in the target once the metadata assigns the log to it.
         if target.is_listed(&log.id) || Log::exists(&target, &log.id) {
-            return Err(io::Error::other("an older copy of the partition is there"));
+            return Err(io::Error::other(
+                "the target directory already has an older copy of the partition",
+            ));
         }
         // A log without records may have no directory yet. After a crash the copy alone would look like a lost disk.
         log.dir.ensure(&log.store).await?;
@@ -153,7 +155,7 @@ impl Move {
         let (source, old) = (Rc::clone(&log.store), Rc::clone(&log.dir));
         let _using = old.enter()?;
         if log.has_failed() {
-            return Err(io::Error::other("the log is fenced"));
+            return Err(io::Error::other("the log is offline"));
         }
         if self.next_segment().is_some() {
             return Ok(false);
@@ -187,7 +189,7 @@ impl Move {
         match displace(ring, &old.path, directory::MOVED_SUFFIX).await {
             Ok(renamed) => remove_in_background(source, renamed),
             Err(error) => tracing::warn!(
-                "{} has moved, and is removed at the next start: {error}",
+                "failed to remove {} after its log moved; the next startup removes it: {error}",
                 old.path.display()
             ),
         }

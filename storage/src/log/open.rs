@@ -23,7 +23,9 @@ use crate::log::settle::{make_durable, settle_aborted, settle_segment};
 use crate::log::snapshot::{self, RecoveryPoint};
 use crate::log::state::State;
 use crate::log::tail::Tail;
-use crate::log::tail_scan::{DurableEnd, EndReason, Found, TailScan, judge_begin, judge_cut};
+use crate::log::tail_scan::{
+    DurableEnd, EndReason, Found, TailScan, check_log_start, check_truncation,
+};
 use crate::log::tiered;
 use crate::log::transactions::{TransactionEnd, Unsettled};
 use crate::log::units::{page_floor, to_usize};
@@ -183,7 +185,7 @@ async fn load(
     let epochs = read_epochs(ring, dir).map_err(io)?;
     let mut durable = rules.durable;
     durable.note_offset(synced);
-    judge_begin(first_kept, offsets, durable).map_err(|source| OpenError::Damaged {
+    check_log_start(first_kept, offsets, durable).map_err(|source| OpenError::Damaged {
         path: dir.to_owned(),
         source,
     })?;
@@ -252,9 +254,11 @@ impl Loaded {
         let (base, scan, reason) = end;
         // Records before the log start offset need not exist.
         if self.durable.offset() > self.offsets.log_start {
-            judge_cut(base, &scan, self.durable, reason).map_err(|source| OpenError::Damaged {
-                path: dir.to_owned(),
-                source,
+            check_truncation(base, &scan, self.durable, reason).map_err(|source| {
+                OpenError::Damaged {
+                    path: dir.to_owned(),
+                    source,
+                }
             })?;
         }
         Ok(())

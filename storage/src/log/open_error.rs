@@ -27,7 +27,7 @@ pub enum OpenError {
     },
     /// The inventory lists the partition, but its files are missing.
     #[error(
-        "{path} is gone, or empty, with records that were acknowledged: give it back, or let the log begin without them (`millrace log repair`)"
+        "{path} is gone, or empty, but had acknowledged records: restore it, or start the log without them (`millrace log repair`)"
     )]
     Missing { path: PathBuf },
     /// A repair is in progress; the next `millrace log repair` finishes it.

@@ -130,7 +130,7 @@ pub(crate) async fn take_name(ring: &Ring, dir: &Path) -> io::Result<PathBuf> {
 pub(crate) async fn set_aside(ring: &Ring, dir: &Path) -> io::Result<()> {
     let stray = displace(ring, dir, directory::STRAY_SUFFIX).await?;
     tracing::warn!(
-        "{} was in the place of a partition, and is not known to belong to a deleted topic: it is kept as {}",
+        "found stray partition directory {}, which is not known to belong to a deleted topic: it is kept as {}",
         dir.display(),
         stray.display()
     );

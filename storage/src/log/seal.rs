@@ -32,7 +32,10 @@ impl Log {
             let active = log.state.borrow().active_base();
             match log.seal_before(active).await {
                 Err(error) if !log.deleted.get() => {
-                    tracing::warn!("{}: the next checkpoint seals: {error}", log.id);
+                    tracing::warn!(
+                        "{}: failed to seal a segment; the next checkpoint retries: {error}",
+                        log.id
+                    );
                 }
                 Ok(()) | Err(_) => {}
             }
@@ -105,7 +108,7 @@ impl Log {
             };
         }
         self.store.sealed_used(&self.this, base);
-        self.look_at_blocks_again();
+        self.retry_block_eviction();
         Ok(())
     }
 

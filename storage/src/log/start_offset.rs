@@ -110,7 +110,7 @@ impl Log {
     pub(super) async fn save_offsets(&self, offsets: PartitionOffsets) -> io::Result<()> {
         let mut saved = self.replace_offsets(offsets).await;
         if saved.as_ref().is_err_and(is_full) {
-            self.store.give_up_last_reserve();
+            self.store.release_last_reserve();
             saved = self.replace_offsets(offsets).await;
         }
         match &saved {

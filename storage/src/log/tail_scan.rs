@@ -180,7 +180,7 @@ pub struct Damaged {
 ///
 /// # Errors
 /// Records that were durable are gone.
-pub fn judge_begin(
+pub fn check_log_start(
     first_segment: Option<i64>,
     offsets: PartitionOffsets,
     durable: DurableEnd,
@@ -203,7 +203,7 @@ pub fn judge_begin(
 ///
 /// # Errors
 /// Records that were durable would be lost.
-pub fn judge_cut(
+pub fn check_truncation(
     segment_base: i64,
     scan: &TailScan,
     durable: DurableEnd,
@@ -239,7 +239,7 @@ pub(crate) mod tests {
                 first_dirty: 0,
                 gaps_below,
             };
-            judge_begin(first, offsets, DurableEnd(durable)).is_ok()
+            check_log_start(first, offsets, DurableEnd(durable)).is_ok()
         };
         assert!(judge(Some(0), 0, 0, 90));
         assert!(!judge(Some(40), 0, 0, 90), "the first segment is gone");
@@ -361,8 +361,8 @@ pub(crate) mod tests {
     fn damage_below_the_durable_end_is_not_cut() {
         let mut durable = DurableEnd::default();
         durable.note_offset(5);
-        assert!(judge_cut(0, &TailScan::new(999, 4, 0), durable, EndReason::Zeros).is_err());
-        assert!(judge_cut(0, &TailScan::new(999, 5, 0), durable, EndReason::Zeros).is_ok());
+        assert!(check_truncation(0, &TailScan::new(999, 4, 0), durable, EndReason::Zeros).is_err());
+        assert!(check_truncation(0, &TailScan::new(999, 5, 0), durable, EndReason::Zeros).is_ok());
     }
 
     proptest! {

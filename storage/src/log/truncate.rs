@@ -34,7 +34,7 @@ use crate::log::{Log, OpenError, directory, is_full};
 #[derive(Debug, Error)]
 pub enum TruncateError {
     /// The log is unchanged, and the error is retriable.
-    #[error("the log cannot be written out: {0}")]
+    #[error("the log cannot be flushed: {0}")]
     Io(#[from] io::Error),
     #[error("a write or sync failed, a restart is needed")]
     StorageFailed,

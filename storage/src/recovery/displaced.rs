@@ -37,7 +37,7 @@ pub(super) async fn sort_out_displaced(
         } else if let Some(before) = directory::name_before(name, DELETED_SUFFIX) {
             if is_of_known_topic(ring, &path, &before, topics)? {
                 tracing::warn!(
-                    "{} was being deleted, but the metadata has its topic: it stays as it is",
+                    "kept {}: it was being deleted, but its topic exists in the metadata",
                     path.display()
                 );
                 continue;
@@ -113,7 +113,7 @@ async fn restore_stray(
             }
             DirectoryTopic::Is(_) | DirectoryTopic::Nothing | DirectoryTopic::Unreadable => {
                 tracing::warn!(
-                    "{} belongs to a topic, but {} is in its place",
+                    "cannot restore stray directory {} of a known topic, because {} exists",
                     stray.display(),
                     place.display()
                 );
@@ -124,7 +124,7 @@ async fn restore_stray(
     ring.rename(stray, place).await?;
     ring.sync_dir(place.parent().unwrap_or(place)).await?;
     tracing::warn!(
-        "{} has its place back: the metadata knows its topic again",
+        "restored {} from a stray directory: the metadata knows its topic again",
         place.display()
     );
     Ok(())

@@ -17,7 +17,7 @@ use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 
 /// The inventory of a data directory during recovery.
-pub(super) struct Stock<'a> {
+pub(super) struct RecoveryInventory<'a> {
     ring: &'a Ring,
     data_dir: &'a Path,
     topics: Topics<'a>,
@@ -30,7 +30,7 @@ pub(super) struct Stock<'a> {
     changed: bool,
 }
 
-impl<'a> Stock<'a> {
+impl<'a> RecoveryInventory<'a> {
     /// Reads the inventory and drops deleted topics. If it is missing or corrupt, every partition
     /// on disk is added.
     pub(super) async fn take(

@@ -23,7 +23,7 @@ use protocol::types::Uuid;
 use thiserror::Error;
 
 pub use self::format_mark::{FormatMarkError, check_format, mark_in_cluster, mark_spread};
-use self::inventory::Stock;
+use self::inventory::RecoveryInventory;
 use self::journal_scan::JournalScan;
 use self::redo::{Outcome, Redo};
 pub use crate::inventory::ListedPartition;
@@ -54,7 +54,7 @@ pub enum RecoveryError {
     },
     /// The corrupt part may hold acknowledged records.
     #[error(
-        "{path}: commit {sequence} is damaged, but commit {later} after it is not: acknowledged records are lost; `millrace log verify` tells which, and `millrace log repair` keeps the rest"
+        "{path}: commit {sequence} is damaged, but commit {later} after it is not: acknowledged records are lost; `millrace log verify` lists them, and `millrace log repair` keeps the rest"
     )]
     DamagedJournal {
         path: PathBuf,
@@ -125,7 +125,7 @@ pub async fn recover(
     displaced::sort_out_displaced(ring, data_dir, &topics)
         .await
         .map_err(io)?;
-    let stock = Stock::take(ring, data_dir, topics).await;
+    let stock = RecoveryInventory::take(ring, data_dir, topics).await;
     let mut stock = stock.map_err(io)?;
     let missing = stock.missing();
     let mut redo = Redo::new(ring, pool, data_dir, topics, &stock);
@@ -189,7 +189,7 @@ pub async fn recover(
 async fn keep_entries(
     ring: &Ring,
     pool: &ExtentPool,
-    stock: &Stock<'_>,
+    stock: &RecoveryInventory<'_>,
     journals: &[JournalScan],
     fenced: &[(PartitionKey, OpenError)],
 ) -> Result<(), RecoveryError> {
@@ -218,7 +218,7 @@ impl RecoveryReport {
         if self.fenced.contains(&(key.topic_id, key.partition)) {
             return;
         }
-        tracing::error!("a partition stays out of service: {error}");
+        tracing::error!("partition offline (out of service) after log recovery: {error}");
         self.fenced.push((key.topic_id, key.partition));
         let name = match &error {
             OpenError::Io { path, .. }

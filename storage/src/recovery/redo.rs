@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::inventory::Stock;
+use super::inventory::RecoveryInventory;
 use super::journal_scan::{JournalScan, ScannedCommit};
 use super::{PartitionKey, RecoveryReport, Topics};
 use crate::journal::format::EntryHeader;
@@ -36,7 +36,7 @@ pub(super) struct Redo<'a> {
     pool: &'a ExtentPool,
     data_dir: &'a Path,
     topics: Topics<'a>,
-    stock: &'a Stock<'a>,
+    stock: &'a RecoveryInventory<'a>,
     targets: BTreeMap<PartitionKey, Target>,
     /// What was read and is not written yet.
     held: BTreeMap<PartitionKey, Held>,
@@ -87,11 +87,11 @@ impl<'a> Redo<'a> {
         pool: &'a ExtentPool,
         data_dir: &'a Path,
         topics: Topics<'a>,
-        stock: &'a Stock<'a>,
+        stock: &'a RecoveryInventory<'a>,
     ) -> Self {
         ring.allow_threads(THREADS);
         if let Err(error) = ring.sync_together(data_dir) {
-            tracing::debug!("files are synced one by one: {error}");
+            tracing::debug!("cannot batch syncs; syncing files individually: {error}");
         }
         Self {
             ring,
@@ -184,7 +184,7 @@ impl<'a> Redo<'a> {
         match self.reason_to_skip(key, &dir) {
             Ok(None) => {}
             Ok(Some(refused)) => return Ok(Target::Fenced(refused)),
-            Err(source) if concerns_all(&source) => return Err(source),
+            Err(source) if affects_all_partitions(&source) => return Err(source),
             Err(source) => return Ok(Target::Fenced(OpenError::Io { path: dir, source })),
         }
         let adopted = match adopt_dir(self.ring, self.pool, &dir, key.topic_id).await {
@@ -198,7 +198,7 @@ impl<'a> Redo<'a> {
                 has_appends: false,
                 durable: DurableEnd::default(),
             })),
-            Err(source) if concerns_all(&source) => Err(source),
+            Err(source) if affects_all_partitions(&source) => Err(source),
             Err(source) => Ok(Target::Fenced(OpenError::Io { path: dir, source })),
         }
     }
@@ -230,7 +230,7 @@ impl<'a> Redo<'a> {
         for (key, written) in tasks::for_each(writes, AT_ONCE, write_one).await {
             match written {
                 Ok(()) => {}
-                Err((_, source)) if concerns_all(&source) => return Err(source),
+                Err((_, source)) if affects_all_partitions(&source) => return Err(source),
                 // The other partitions go on without this one.
                 Err((path, source)) => {
                     let fenced = Target::Fenced(OpenError::Io { path, source });
@@ -299,6 +299,6 @@ pub(super) struct Outcome {
 }
 
 /// Whether an error affects all partitions: a lack of space, quota, descriptors or memory.
-pub(super) fn concerns_all(error: &io::Error) -> bool {
+pub(super) fn affects_all_partitions(error: &io::Error) -> bool {
     is_full(error) || is_shortage(error)
 }

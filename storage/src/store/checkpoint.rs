@@ -42,7 +42,7 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
         store.checkpoint_asked.set(false);
         if let Err(error) = store.checkpoint().await {
             // Nothing is lost, because the journal keeps what the segments lack, but it fills up.
-            tracing::error!("shard {}: checkpoint: {error}", store.options.shard);
+            tracing::error!("shard {}: checkpoint failed: {error}", store.options.shard);
             tasks::sleep(RETRY_AFTER).await;
             store.ask_for_checkpoint();
         }
@@ -113,7 +113,7 @@ impl Store {
                 self.memory.grow(to_usize(more.min(unwritten)));
                 self.events.room.notify();
             }
-            Err(error) => tracing::debug!("the journal stays as it is: {error}"),
+            Err(error) => tracing::debug!("failed to grow the journal: {error}"),
         }
     }
 
@@ -148,12 +148,12 @@ impl Store {
         self.salvaged.set(self.salvaged.get() + 1);
         for (log, _) in fenced {
             tracing::error!(
-                "{}: fenced; the next start replays it from {}",
+                "{}: partition offline; the next startup replays its journal entries from {}",
                 log.id(),
                 to.display()
             );
         }
-        tracing::info!("{entries} journal entries of fenced logs copied");
+        tracing::info!("copied {entries} journal entries of offline logs to a salvage file");
         Ok(done)
     }
 
@@ -201,7 +201,7 @@ impl Store {
     fn list_again(&self, unfinished: Vec<(Rc<Log>, io::Error)>) -> Option<io::Error> {
         let mut first = None;
         for (log, error) in unfinished {
-            tracing::error!("{}: not written out: {error}", log.id());
+            tracing::error!("{}: failed to flush the log: {error}", log.id());
             if is_full(&error) {
                 self.set_disk_full();
             }

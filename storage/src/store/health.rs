@@ -9,12 +9,12 @@ use crate::journal;
 impl Store {
     /// Whether a write has failed, of the journal or of any log. A log whose directory was deleted says nothing about the disk.
     pub fn has_failed_write(&self) -> bool {
-        if self.failed.get() || !self.has_fenced_log.get() {
+        if self.failed.get() || !self.has_offline_log.get() {
             return self.failed.get();
         }
         let mut fenced = self.open_logs();
         fenced.retain(|log| log.is_fenced());
-        self.has_fenced_log.set(!fenced.is_empty());
+        self.has_offline_log.set(!fenced.is_empty());
         fenced.iter().any(|log| !log.is_directory_missing())
     }
 

@@ -107,7 +107,9 @@ impl Store {
             self.inventory.deleted.borrow_mut().insert(found.id);
         }
         if let Err(error) = self.write_line(line(Change::Removed, id)).await {
-            tracing::warn!("{id}: the inventory lists it until the next start: {error}");
+            tracing::warn!(
+                "{id}: failed to remove the partition from the inventory; the next startup does it: {error}"
+            );
         }
     }
 

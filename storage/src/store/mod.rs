@@ -122,7 +122,7 @@ pub struct Store {
     /// Corrupt partitions that have not been reported to the broker yet.
     pub(crate) corrupt: RefCell<BTreeSet<PartitionId>>,
     failed: Cell<bool>,
-    pub(crate) has_fenced_log: Cell<bool>,
+    pub(crate) has_offline_log: Cell<bool>,
     /// Appends are rejected, and the remaining data is being flushed.
     closing: Cell<bool>,
     stopping: Cell<bool>,
@@ -178,7 +178,7 @@ impl Store {
     ) -> Result<Rc<Self>, StoreError> {
         ring.make_dirs(&options.data_dir)?;
         if let Err(error) = ring.sync_together(&options.data_dir) {
-            tracing::debug!("files are synced one by one: {error}");
+            tracing::debug!("cannot batch syncs; syncing files individually: {error}");
         }
         let path = options.data_dir.join(journal::file_name(options.shard));
         let journal_options = JournalOptions {
@@ -215,7 +215,7 @@ impl Store {
             rewriting_salvage: Semaphore::new(1),
             corrupt: RefCell::default(),
             failed: Cell::default(),
-            has_fenced_log: Cell::default(),
+            has_offline_log: Cell::default(),
             closing: Cell::default(),
             stopping: Cell::default(),
             events: Rc::default(),
@@ -351,7 +351,10 @@ impl Store {
     /// Takes all logs of the store offline after a journal failure.
     fn fail(&self, why: &str) {
         self.failed.set(true);
-        tracing::error!("shard {}: storage fenced: {why}", self.options.shard);
+        tracing::error!(
+            "shard {}: storage fenced, its partitions are offline: {why}",
+            self.options.shard
+        );
         for log in self.open_logs() {
             log.fail(why);
         }

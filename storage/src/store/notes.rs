@@ -64,7 +64,7 @@ impl Store {
             return; // a failed store commits nothing more
         }
         for log in logs {
-            log.hand_in_note();
+            log.queue_note();
         }
         let noted = || self.failed.get() || self.notes.waiting.get() == 0;
         self.events.room.until(noted).await;

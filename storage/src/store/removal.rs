@@ -36,7 +36,10 @@ impl Store {
         if !self.is_disk_full()
             && let Err(error) = shorten(&self.ring, path).await
         {
-            tracing::debug!("{} is removed at once: {error}", path.display());
+            tracing::debug!(
+                "cannot truncate {} in steps; unlinking it at once: {error}",
+                path.display()
+            );
         }
         self.ring.unlink_if_there(path).await
     }
@@ -53,7 +56,7 @@ impl Store {
         }
         if has_others {
             tracing::warn!(
-                "{} has files that no log has made: they stay",
+                "kept directory {}: it has files that do not belong to the log",
                 path.display()
             );
             return Ok(());

@@ -70,7 +70,9 @@ impl Store {
     pub(crate) fn set_disk_full(&self) {
         if !self.disk_space.full.replace(true) {
             let data_dir = self.options.data_dir.display();
-            tracing::error!("no space left in {data_dir}: appends are refused until there is");
+            tracing::error!(
+                "no space left in {data_dir}: appends are refused until space is freed"
+            );
             self.give_up(&self.disk_space.reserve);
             self.events.space.notify();
             // Wake the appends that wait for room in the journal, so that they see the full disk.
@@ -81,14 +83,14 @@ impl Store {
     fn give_up(&self, reserve: &Path) {
         match self.ring.unlink_now(reserve) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                tracing::warn!("the reserve cannot be given up: {error}");
+                tracing::warn!("failed to delete the disk space reserve: {error}");
             }
             Ok(()) | Err(_) => {}
         }
     }
 
     /// Releases the last reserve, so that a small write that frees space can be retried.
-    pub(crate) fn give_up_last_reserve(&self) {
+    pub(crate) fn release_last_reserve(&self) {
         self.set_disk_full();
         self.give_up(&self.disk_space.last_reserve);
     }

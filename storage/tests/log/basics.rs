@@ -1,4 +1,4 @@
-//! Append, read, roll, reopen, after a clean stop and after none.
+//! Append, read, roll and reopen, after clean and unclean shutdowns.
 
 use std::pin::pin;
 use std::rc::Rc;

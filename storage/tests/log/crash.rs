@@ -1,5 +1,5 @@
-//! A child process that appends to many partitions is killed at a random moment, over and over,
-//! with another number of shards each time. What it was told is durable must be there.
+//! Repeatedly kills a child process that appends to many partitions, at a random moment and with a
+//! different number of shards each time. Every record reported as durable must survive.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};

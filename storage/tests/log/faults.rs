@@ -1,5 +1,5 @@
-//! Journals and segments that were damaged between two starts: what a crash can do is repaired,
-//! what it cannot do is refused.
+//! Journals and segments that are corrupted while the store is down. Recovery repairs what a crash
+//! can cause, and rejects anything else.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt as _;

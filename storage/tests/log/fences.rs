@@ -1,5 +1,5 @@
-//! One partition whose files cannot be used does not keep the others from being served, and loses
-//! nothing that the journals have.
+//! A partition with unusable files goes offline without affecting the others, and loses none of its
+//! journal entries.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! A log that is filled from its leader's: it holds the same bytes and knows the same of producers and transactions.
+//! A follower's log has the same bytes, producer state and transaction state as its leader's.
 
 use std::rc::Rc;
 

@@ -1,5 +1,4 @@
-//! Directories that the store did not write, and backups made of hard links: whatever it does among them, every byte of
-//! theirs is there afterwards.
+//! The store never modifies foreign directories or backups made of hard links.
 
 #![expect(
     clippy::disallowed_types,

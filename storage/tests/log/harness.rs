@@ -1,5 +1,5 @@
-//! A data directory, and what it takes to work in it as a broker would: recover, open, append,
-//! read, stop cleanly or not at all.
+//! A test data directory and the operations that a broker performs on it: recover, open, append,
+//! read, and shut down cleanly or crash.
 
 use std::fs::File;
 use std::os::fd::AsFd as _;

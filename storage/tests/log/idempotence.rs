@@ -1,4 +1,4 @@
-//! Producers' batches sent twice, before and after stops.
+//! Duplicate batches from idempotent producers, before and after restarts.
 
 use protocol::records::{BatchBuilder, BatchOptions};
 use storage::log::{AppendError, Appended, Log, LogConfig, Origin, SequenceError};

@@ -1,5 +1,5 @@
-//! What a shard needs of the process follows what it has to do: few descriptors are enough for many logs, and
-//! deleted logs leave the memory.
+//! Resource use of a shard: few file descriptors suffice for many logs, and deleted logs free their
+//! memory.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,5 +1,5 @@
-//! A partition's directory that is lost, or emptied: its log does not begin again as if there never had
-//! been one, the others are served, and when it is given back everything is there.
+//! A partition whose directory is lost or emptied does not silently restart as an empty log. The
+//! other partitions are served, and restoring the directory restores its records.
 
 use std::fs;
 use std::path::{Path, PathBuf};

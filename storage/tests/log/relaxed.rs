@@ -1,5 +1,5 @@
-//! `durability=relaxed`: acknowledged from memory. A clean stop keeps everything, a crash a
-//! prefix, and what comes after a hole never returns.
+//! `durability=relaxed` acknowledges from memory. A clean shutdown keeps everything, a crash keeps
+//! a prefix, and records after a hole never reappear.
 
 use std::path::Path;
 use std::time::Duration;

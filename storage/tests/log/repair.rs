@@ -1,5 +1,5 @@
-//! Damage is found without a broker, told as it is, and repaired: what is whole stays, with its
-//! offsets, and no offset is given out twice.
+//! Offline verification and repair: corruption is found and reported accurately, valid batches keep
+//! their offsets, and no offset is reused.
 
 use std::path::{Path, PathBuf};
 

@@ -1,5 +1,5 @@
-//! Segments leave the log by age, by size and by the start offset: for good, with their files,
-//! and without a reader noticing.
+//! Retention deletes segments by age, by size and by the log start offset: permanently, with their
+//! files, and without disturbing readers.
 
 use std::path::Path;
 use std::rc::Rc;

@@ -1,4 +1,4 @@
-//! Bit rot in sealed segments: the scrub finds it, and what it found is not read any more.
+//! The scrubber finds corruption in sealed segments, and the corrupt ranges are no longer served.
 
 use std::fs;
 use std::os::unix::fs::FileExt as _;

@@ -1,5 +1,5 @@
-//! The log start offset moves forward for good: after a clean stop, after none, with the files
-//! that it needs damaged or missing.
+//! The log start offset never moves back: after a clean or unclean shutdown, or when the files that
+//! it needs are corrupt or missing.
 
 use std::path::Path;
 use std::rc::Rc;

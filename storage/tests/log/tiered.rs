@@ -39,7 +39,10 @@ fn what_leaves_the_disk_stays_in_the_log_until_its_start_moves() {
         log.advance_start_offset(7).await.unwrap();
     });
     with_log(&dir, async |log| {
-        assert_eq!([6, 7, 60].map(|it| log.is_remote(it)), [false, true, false]);
+        assert_eq!(
+            [6, 7, 60].map(|offset| log.is_remote(offset)),
+            [false, true, false]
+        );
         assert_eq!(log.epoch_of(7), Some(0));
         assert_eq!(log.truncate(20).await.unwrap(), 7);
     });

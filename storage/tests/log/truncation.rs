@@ -1,5 +1,5 @@
-//! A follower's log that is cut, or begins anew, against one that never had more: both are the same, at once, after more
-//! records, and after a stop of either kind.
+//! Compares a truncated or restarted follower log with one that never had the extra records. They
+//! must be equal immediately, after more appends, and after a clean or unclean shutdown.
 
 use std::rc::Rc;
 use std::time::Duration;

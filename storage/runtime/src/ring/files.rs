@@ -138,7 +138,7 @@ impl Ring {
                 }))
                 .await;
             match result {
-                Err(error) if is_shortage(&error) => self.pass_shortage(&error).await,
+                Err(error) if is_shortage(&error) => self.wait_out_shortage(&error).await,
                 result => {
                     return result.map(|_| File {
                         handle: self.0.handle(completion.result),

@@ -210,7 +210,7 @@ impl Ring {
         if let Driver::Kernel(kernel) = &self.0.driver
             && let Err(error) = kernel.allow_threads(count)
         {
-            tracing::debug!("the ring keeps the kernel's number of threads: {error}");
+            tracing::debug!("failed to set the number of io_uring worker threads: {error}");
         }
     }
 
@@ -450,7 +450,7 @@ impl Drop for Inner {
         if let (Driver::Kernel(kernel), Some(buffers)) = (&self.driver, &self.buffers)
             && let Err(error) = kernel.unregister(buffers)
         {
-            tracing::error!("the receive buffers stay registered: {error}");
+            tracing::error!("failed to unregister the io_uring receive buffers: {error}");
         }
     }
 }

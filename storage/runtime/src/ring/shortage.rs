@@ -52,7 +52,7 @@ impl Ring {
     }
 
     /// Closes idle files, or else backs off, before an open is retried.
-    pub(super) async fn pass_shortage(&self, error: &io::Error) {
+    pub(super) async fn wait_out_shortage(&self, error: &io::Error) {
         if !self.closes_idle() {
             self.warn_of_shortage(error);
             tasks::sleep(PAUSE).await;
@@ -82,7 +82,7 @@ impl Ring {
         if warned.get().is_none_or(|at| now >= at + WARN_EVERY) {
             warned.set(Some(now));
             tracing::warn!(
-                "files wait to be opened: {error}; a higher limit helps (ulimit -n, LimitNOFILE)"
+                "files wait to be opened: {error}; raise the limit (ulimit -n, LimitNOFILE)"
             );
         }
     }

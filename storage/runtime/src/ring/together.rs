@@ -96,7 +96,7 @@ fn run(sync: impl Fn() -> io::Result<()>, requests: &Receiver<Sender<bool>>) {
         waiting.extend(std::iter::from_fn(|| requests.try_recv().ok()));
         let synced = sync();
         if let Err(error) = &synced {
-            tracing::warn!("the file system cannot be synced as a whole: {error}");
+            tracing::warn!("syncfs failed; syncing files individually from now on: {error}");
             requests.close();
             waiting.extend(std::iter::from_fn(|| requests.try_recv().ok()));
         }
