@@ -1,4 +1,4 @@
-//! Consensus for the cluster metadata, using Apache Kafka's protocol (KRaft, KIP-595): a variant of Raft in which
+//! Consensus for the cluster metadata, using Apache Kafka's protocol (`KRaft`, KIP-595): a variant of Raft in which
 //! followers fetch the log. It is a pure state machine with no clock, I/O, threads or randomness of its own. Its nodes
 //! and Kafka's can be voters in the same quorum.
 //!

@@ -30,12 +30,12 @@ const LAG_CHECK_INTERVAL_MAX: Duration = Duration::from_secs(5);
 
 /// The partitions with an ISR change to send to the controller.
 #[derive(Debug, Default)]
-pub(crate) struct InSyncChanges {
+pub(crate) struct IsrChanges {
     queued: RefCell<BTreeSet<PartitionId>>,
     is_sending: Cell<bool>,
 }
 
-impl InSyncChanges {
+impl IsrChanges {
     /// Queues the proposed ISR change of a partition, and starts the sending task if necessary.
     pub(crate) fn note(&self, shard: &Rc<Shard>, id: PartitionId) {
         self.queued.borrow_mut().insert(id);

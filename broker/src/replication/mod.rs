@@ -25,7 +25,7 @@ use crate::metadata::image::{ClusterImage, PartitionImage, TopicImage};
 use crate::partition::Partition;
 use crate::partition::table::PartitionId;
 use crate::replication::fetcher::Fetchers;
-use crate::replication::in_sync::InSyncChanges;
+use crate::replication::in_sync::IsrChanges;
 use crate::replication::leaving::Leaving;
 use crate::replication::peers::Peers;
 use crate::replication::throttle::Throttles;
@@ -35,7 +35,7 @@ use crate::shard::{OPEN_AGAIN_AFTER, Shard};
 #[derive(Default)]
 pub(crate) struct Replication {
     pub(crate) fetchers: Fetchers,
-    pub(crate) changes: InSyncChanges,
+    pub(crate) changes: IsrChanges,
     pub(crate) leaving: Leaving,
     pub(crate) peers: Peers,
     throttles: Throttles,
