@@ -1,4 +1,4 @@
-//! The commands: from options to a run, to what is printed, to the exit code. Shell.
+//! Runs each command, prints its result and chooses the exit code. Shell.
 
 use std::io::{self, Write};
 use std::process::ExitCode;
@@ -28,7 +28,7 @@ use crate::workload::{Workload, presets};
 
 /// What the shell expects of a program that SIGINT ended.
 const INTERRUPTED: u8 = 130;
-/// What a verification does unless it is told otherwise.
+/// The default workload of `verify`.
 const VERIFICATION: &str = "
 name: verify
 partitionsPerTopic: 8
@@ -111,7 +111,7 @@ fn run(arguments: &RunArguments) -> Result<ExitCode, Failure> {
     run_one(&workload, &options)
 }
 
-/// The workload and how it is run; a driver file's brokers count where none are named.
+/// The workload and the run's options. A driver file's bootstrap servers replace the default ones.
 fn resolve(arguments: &RunArguments, base: Workload) -> Result<(Workload, RunOptions), Failure> {
     let (workload, bootstrap) = arguments.load.workload(base).map_err(Failure::Usage)?;
     let mut options = arguments.target.options();
@@ -129,11 +129,11 @@ fn run_one(workload: &Workload, options: &RunOptions) -> Result<ExitCode, Failur
     let outcome = conduct::conduct(setup, target, options, &mut live, &interrupted)?;
     setup::clean_up(options, &made);
     let report = Report::new(&outcome);
-    tell(options, &report, &outcome.series, &text::of_run(&outcome))?;
+    print_result(options, &report, &outcome.series, &text::of_run(&outcome))?;
     Ok(code_of(&outcome, &outcome.complaints()))
 }
 
-/// What must be there before a load begins: the report's directory too.
+/// Checks and sets up what a run needs before the load starts, including the report directory.
 fn begin(options: &RunOptions) -> Result<(Arc<AtomicBool>, Live), Failure> {
     if let Some(directory) = &options.report {
         files::prepare(directory)?;
@@ -146,7 +146,12 @@ fn begin(options: &RunOptions) -> Result<(Arc<AtomicBool>, Live), Failure> {
 }
 
 /// Prints the result, and writes the report where one is wanted.
-fn tell(options: &RunOptions, report: &Report, series: &Series, text: &str) -> Result<(), Failure> {
+fn print_result(
+    options: &RunOptions,
+    report: &Report,
+    series: &Series,
+    text: &str,
+) -> Result<(), Failure> {
     if options.json {
         print(&(report.to_text() + "\n"))?;
     } else {
@@ -193,7 +198,7 @@ fn search_with(
     let found = search::search(workload, options, holding, &mut live, &interrupted)?;
     let shown = found.steps.get(found.best.unwrap_or(0));
     if let (Some(report), Some(step)) = (Report::of_search(&found), shown) {
-        tell(
+        print_result(
             options,
             &report,
             &step.outcome.series,
@@ -223,7 +228,7 @@ fn verify(arguments: &RunArguments) -> Result<ExitCode, Failure> {
         ..Report::new(&verified.first)
     };
     let text = text::of_verification(&verified);
-    tell(&options, &report, &verified.first.series, &text)?;
+    print_result(&options, &report, &verified.first.series, &text)?;
     Ok(code_of(&verified.first, &verified.complaints()))
 }
 

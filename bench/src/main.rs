@@ -1,6 +1,8 @@
-//! The load generator: a Kafka client of our own on the broker's runtime, so that it costs little
-//! beside the broker it measures. The table of contents; `arguments` reads the command line,
-//! `workload` is what a run does, `load` does it, `run` conducts it, `report` tells it.
+//! The load generator: our own Kafka client on the broker's runtime, so that it uses little CPU
+//! next to the broker that it measures.
+//!
+//! `arguments` parses the command line, `workload` describes a load, `load` generates it, `run`
+//! coordinates a run, and `report` presents the results.
 
 mod arguments;
 mod client;

@@ -1,4 +1,4 @@
-//! The options that say what a load is. Pure, but for reading the files they name.
+//! The command-line options that define a workload. Pure, but for reading the files they name.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,20 +14,21 @@ use crate::workload::{Settings, Workload, driver, knobs, presets};
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct LoadArguments {
-    /// A preset (see `list`) or a workload file, also of the OpenMessaging Benchmark
+    /// A preset (see `list`) or a workload file, which may be in the OpenMessaging Benchmark's
+    /// format
     #[arg(value_name = "PRESET|FILE")]
     pub(crate) workload: Option<String>,
-    /// A driver file of the OpenMessaging Benchmark: client settings
+    /// An OpenMessaging Benchmark driver file with client settings
     #[arg(long, value_name = "FILE")]
     pub(crate) driver: Option<PathBuf>,
-    /// The preset at its published size instead of one for two cores
+    /// Use the preset's published size instead of its size for two cores
     #[arg(long)]
     pub(crate) full: bool,
 
-    /// New topics
+    /// Number of topics to create
     #[arg(long, value_name = "N", help_heading = "Topology")]
     pub(crate) topics: Option<u32>,
-    /// A topic that exists, instead of new ones
+    /// Use an existing topic instead of creating new ones
     #[arg(long, value_name = "NAME", help_heading = "Topology")]
     pub(crate) topic: Vec<String>,
     /// Partitions of each new topic
@@ -35,32 +36,32 @@ pub(crate) struct LoadArguments {
     pub(crate) partitions: Option<u32>,
     #[arg(long, value_name = "N", help_heading = "Topology")]
     pub(crate) replication_factor: Option<i16>,
-    /// A setting of the new topics
+    /// A topic configuration for the new topics
     #[arg(long, value_name = "NAME=VALUE", value_parser = pair, help_heading = "Topology")]
     pub(crate) topic_config: Vec<(String, String)>,
-    /// Producers of each topic, each with a connection of its own
+    /// Producers per topic, each with its own connection
     #[arg(long, value_name = "N", help_heading = "Topology")]
     pub(crate) producers: Option<u32>,
-    /// Consumers of each subscription
+    /// Consumers per subscription
     #[arg(long, value_name = "N", help_heading = "Topology")]
     pub(crate) consumers: Option<u32>,
-    /// Subscriptions of each topic: each reads everything
+    /// Subscriptions per topic; each one consumes all records
     #[arg(long, value_name = "N", help_heading = "Topology")]
     pub(crate) subscriptions: Option<u32>,
-    /// Consumers are members of groups and commit; else partitions are dealt out
+    /// Use consumer groups and commit offsets, instead of assigning partitions manually
     #[arg(long, help_heading = "Topology")]
     pub(crate) groups: bool,
-    /// Connections beside the load that only say that they are there
+    /// Additional idle connections, which only send keep-alive requests
     #[arg(long, value_name = "N", help_heading = "Topology")]
     pub(crate) idle_connections: Option<u32>,
 
-    /// Records or bytes a second of the whole load: 200k/s, 500MB/s
+    /// Total rate in records or bytes per second: 200k/s, 500MB/s
     #[arg(long, value_name = "RATE", value_parser = units::rate, conflicts_with = "closed", help_heading = "Load")]
     pub(crate) rate: Option<Rate>,
-    /// No schedule: an answer makes room for the next batch
+    /// Closed loop: send the next batch when a response arrives, instead of on a schedule
     #[arg(long, help_heading = "Load")]
     pub(crate) closed: bool,
-    /// Gaps between records: fixed or poisson
+    /// Distribution of the time between records: fixed or poisson
     #[arg(
         long,
         value_name = "KIND",
@@ -71,40 +72,41 @@ pub(crate) struct LoadArguments {
     /// How the rate changes: 'ramp 0.5..2', 'steps 1,2,4', 'sine 0.5 10'
     #[arg(long, value_name = "PROFILE", help_heading = "Load")]
     pub(crate) profile: Option<Profile>,
-    /// Unanswered batches of a producer in a closed load; else what its requests in flight can carry
+    /// Unacknowledged batches per producer in a closed loop; by default, as many as its in-flight
+    /// requests can carry
     #[arg(long, value_name = "N", help_heading = "Load")]
     pub(crate) outstanding: Option<u32>,
-    /// End after so many records instead of a time
+    /// Stop after this many records instead of after a duration
     #[arg(long, value_name = "N", value_parser = units::whole, help_heading = "Load")]
     pub(crate) records: Option<u64>,
     #[arg(long, value_name = "TIME", value_parser = units::duration, help_heading = "Load")]
     pub(crate) duration: Option<Duration>,
-    /// The load before anything is measured
+    /// How long the load runs before measurement starts
     #[arg(long, value_name = "TIME", value_parser = units::duration, help_heading = "Load")]
     pub(crate) warm_up: Option<Duration>,
-    /// What is written before consumers begin: 10GB
+    /// Bytes to produce before consumers start: 10GB
     #[arg(long, value_name = "BYTES", value_parser = units::quantity, help_heading = "Load")]
     pub(crate) backlog: Option<f64>,
 
-    /// Bytes of a value: 1024, 'uniform 100..2000', 'normal 1000 50', 'lognormal 500 0.5'
+    /// Value size in bytes: 1024, 'uniform 100..2000', 'normal 1000 50', 'lognormal 500 0.5'
     #[arg(long, value_name = "SIZES", help_heading = "Data")]
     pub(crate) record_size: Option<Sizes>,
-    /// random, zeros, text or 'ratio 0.5' (that part random)
+    /// random, zeros, text or 'ratio 0.5' (that fraction is random)
     #[arg(long, value_name = "KIND", help_heading = "Data")]
     pub(crate) content: Option<Content>,
-    /// The value of every record
+    /// Use this file as the value of every record
     #[arg(long, value_name = "FILE", help_heading = "Data")]
     pub(crate) payload_file: Option<PathBuf>,
     /// none, 'round-robin N', 'uniform N', 'zipf S N' or sequential
     #[arg(long, value_name = "KEYS", help_heading = "Data")]
     pub(crate) keys: Option<Keys>,
-    /// This part of the records has no value
+    /// Fraction of records that are tombstones (null value)
     #[arg(long, value_name = "RATIO", help_heading = "Data")]
     pub(crate) tombstones: Option<f64>,
-    /// Headers of each record
+    /// Headers per record
     #[arg(long, value_name = "N", help_heading = "Data")]
     pub(crate) headers: Option<u32>,
-    /// Decides all that is random
+    /// Seed for all random choices
     #[arg(long, value_name = "N", help_heading = "Data")]
     pub(crate) seed: Option<u64>,
 
@@ -115,17 +117,17 @@ pub(crate) struct LoadArguments {
     /// A consumer setting under its Java name: fetch.min.bytes, isolation.level, ...
     #[arg(short = 'C', long, value_name = "NAME=VALUE", value_parser = pair, help_heading = "Clients")]
     pub(crate) consumer_config: Vec<(String, String)>,
-    /// Records of a transaction, with a transactional.id
+    /// Records per transaction, if transactional.id is set
     #[arg(long, value_name = "N", help_heading = "Clients")]
     pub(crate) transaction_records: Option<u32>,
-    /// This part of the transactions is aborted
+    /// Fraction of transactions to abort
     #[arg(long, value_name = "RATIO", help_heading = "Clients")]
     pub(crate) abort_ratio: Option<f64>,
 }
 
 impl LoadArguments {
-    /// The workload, and the brokers that a driver file names. The options change the workload
-    /// that is named, or else `base`.
+    /// Returns the workload, and the bootstrap servers if a driver file names them. The options
+    /// override the named workload, or `base` if none is named.
     pub(crate) fn workload(&self, base: Workload) -> Result<(Workload, Option<String>), String> {
         let mut workload = self.named(base)?;
         let mut bootstrap = None;

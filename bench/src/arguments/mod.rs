@@ -1,4 +1,4 @@
-//! The command line's grammar and its help. Pure: texts in, a command out.
+//! The command-line syntax and its help. Pure: parses arguments into a command.
 
 mod load;
 
@@ -21,8 +21,8 @@ use crate::workload::units;
 #[command(
     name = "millrace-bench",
     version,
-    about = "Load for anything that speaks Kafka's protocol, and what it took to serve it",
-    long_about = "Load for anything that speaks Kafka's protocol, and what it took to serve it.\n\n\
+    about = "A load generator and benchmark for Kafka-compatible brokers",
+    long_about = "A load generator and benchmark for Kafka-compatible brokers.\n\n\
                   In an open load every record has an intended start, and its response time counts \
                   from there: a broker that stalls\ncannot hide it by making the generator wait. \
                   The service time, from the sending of the request, stands beside it.\nEvery \
@@ -33,10 +33,10 @@ use crate::workload::units;
         millrace-bench run singles --broker-pid 1234          a preset, with the broker's cost\n  \
         millrace-bench run --producers 8 --consumers 4 --rate 50k/s --duration 1m --report out\n  \
         millrace-bench run workload.yaml --driver kafka.yaml  files of the OpenMessaging Benchmark\n  \
-        millrace-bench search --slo 'p99<20ms,errors=0'       the highest rate that is good enough\n  \
+        millrace-bench search --slo 'p99<20ms,errors=0'       the highest rate that meets the SLO\n  \
         millrace-bench compare out-a out-b                    two reports, side by side\n\n\
         MB are 10^6 bytes and MiB 2^20; bytes are of record values.\n\n\
-        Exit codes: 0 everything was right, 1 something failed or was wrong, 2 wrong usage, \
+        Exit codes: 0 success, 1 an error or a failed check, 2 wrong usage, \
         130 interrupted."
 )]
 struct CommandLine {
@@ -46,21 +46,21 @@ struct CommandLine {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// A first impression: 20 s, one screen, no arguments
+    /// Run a 20 s load with default settings and print a one-screen summary
     Quick(TargetArguments),
     /// Run a load: a preset, a workload file, or options alone
     Run(Box<RunArguments>),
-    /// Find the highest rate that meets limits, and how latency grows on the way there
+    /// Find the highest rate that meets an SLO, and show latency at each rate tried
     Search(Box<SearchArguments>),
-    /// Produce and read again in several ways, and account for every record
+    /// Produce records, consume them in several ways, and account for every one
     Verify(Box<RunArguments>),
-    /// Name the presets
+    /// List the presets
     List,
     /// Print a preset as a workload file
     Show(ShowArguments),
-    /// Measure the generator itself, and show that a stall cannot hide
+    /// Measure the generator's own limits, and check that a stall shows in its latencies
     SelfTest(SelfTestArguments),
-    /// Serve as what no broker can do without: receive, check, write durably, answer
+    /// Run a minimal baseline broker that only receives, validates, writes durably and responds
     Floor(FloorArguments),
     /// Compare report directories
     Compare(CompareArguments),
@@ -68,7 +68,7 @@ pub(crate) enum Command {
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct TargetArguments {
-    /// Brokers of the cluster
+    /// Bootstrap servers
     #[arg(
         long,
         visible_alias = "bootstrap-server",
@@ -76,28 +76,28 @@ pub(crate) struct TargetArguments {
         default_value = "127.0.0.1:9092"
     )]
     pub(crate) bootstrap: String,
-    /// A broker's process on this machine: its CPU, memory and disk are measured
+    /// Process id of a local broker whose CPU, memory and disk usage to measure
     #[arg(long, value_name = "PID")]
     pub(crate) broker_pid: Option<u32>,
-    /// Threads of the generator
+    /// Number of generator threads
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=256))]
     pub(crate) threads: u16,
     /// Write a report into this directory
     #[arg(long, value_name = "DIR")]
     pub(crate) report: Option<PathBuf>,
-    /// Leave the topics that were made
+    /// Do not delete the topics that the run created
     #[arg(long)]
     pub(crate) keep_topics: bool,
-    /// How long a broker may be away before the run does without it
+    /// How long to retry an unavailable broker before giving up on it
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = units::duration)]
     pub(crate) give_up: Duration,
     /// Print one JSON object instead of text
     #[arg(long)]
     pub(crate) json: bool,
-    /// Show nothing while the run goes on
+    /// Do not show progress during the run
     #[arg(long)]
     pub(crate) quiet: bool,
-    /// Run a command while the load is on: '30s: kill -9 1234'
+    /// Run a command at a given time during the load: '30s: kill -9 1234'
     #[arg(long, value_name = "TIME: COMMAND")]
     pub(crate) fault: Vec<Fault>,
 }
@@ -112,10 +112,10 @@ pub(crate) struct RunArguments {
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct SearchArguments {
-    /// What must be met: p99<20ms, e2e.p99.9<1s, errors=0, backlog<1s
+    /// The limits to meet: p99<20ms, e2e.p99.9<1s, errors=0, backlog<1s
     #[arg(long, value_name = "LIMITS", default_value = DEFAULT_SLO)]
     pub(crate) slo: Slo,
-    /// The first rate, in records a second
+    /// The initial rate, in records per second
     #[arg(long, value_name = "RATE", default_value = "5k", value_parser = units::quantity)]
     pub(crate) from: f64,
     /// How long each rate is held, after it has settled
@@ -127,21 +127,21 @@ pub(crate) struct SearchArguments {
     pub(crate) run: RunArguments,
 }
 
-/// What a search without limits, and a workload that asks for the highest rate, must meet.
+/// The SLO of a search without `--slo`, and of a workload that requests the highest rate.
 pub(crate) const DEFAULT_SLO: &str = "p99<100ms,errors=0,backlog<1s";
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ShowArguments {
     /// The preset's name
     pub(crate) name: String,
-    /// At its published size instead of one for two cores
+    /// Use the preset's published size instead of its size for two cores
     #[arg(long)]
     pub(crate) full: bool,
 }
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct SelfTestArguments {
-    /// How long each ceiling is measured
+    /// How long each throughput limit is measured
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = units::duration)]
     pub(crate) hold: Duration,
     /// How long the sink stalls in the middle of a fixed rate
@@ -154,30 +154,30 @@ pub(crate) struct SelfTestArguments {
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct FloorArguments {
-    /// Where producers find it
+    /// The address to listen on
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:9092")]
     pub(crate) listen: SocketAddr,
-    /// A new file of 256 MiB, which it writes over and over and which goes with it
+    /// A 256 MiB file to create and overwrite cyclically; it does not outlive the process
     #[arg(long, value_name = "FILE")]
     pub(crate) data: PathBuf,
-    /// Keep a file for each partition in this directory instead, as a log needs them
+    /// Write one file per partition in this directory instead, as a real log must
     #[arg(long, value_name = "DIR")]
     pub(crate) logs: Option<PathBuf>,
 }
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct CompareArguments {
-    /// Report directories, the first is what the others are compared with. Several runs of one
-    /// side are given with commas between them
+    /// Report directories; the first is the baseline. Separate repeated runs of one side with
+    /// commas
     #[arg(required = true, num_args = 2.., value_name = "DIR[,DIR...]")]
     pub(crate) reports: Vec<String>,
-    /// What must not happen: 'throughput<-3%,p99>+10%'
+    /// Fail on any of these regressions: 'throughput<-3%,p99>+10%'
     #[arg(long, value_name = "LIMITS", allow_hyphen_values = true)]
     pub(crate) fail_if: Option<String>,
     /// Print a Markdown table
     #[arg(long)]
     pub(crate) markdown: bool,
-    /// Write a page with the figures over each other
+    /// Write an HTML page with overlaid charts
     #[arg(long, value_name = "FILE")]
     pub(crate) html: Option<PathBuf>,
 }
@@ -207,7 +207,7 @@ pub(crate) fn parse(
     Ok(CommandLine::try_parse_from(arguments)?.command)
 }
 
-/// An error of usage that only shows when the options are put together.
+/// A usage error that only appears when options are combined.
 pub(crate) fn conflict(why: &str) -> clap::Error {
     CommandLine::command().error(ErrorKind::ArgumentConflict, why)
 }

@@ -1,6 +1,8 @@
-//! The cluster and the topics that are loaded: makes topics, finds who leads their partitions,
-//! asks for offsets and for settings. Shell. A topic just made has no leaders for a moment, and a
-//! leader may not yet know that it is one: both are waited for.
+//! Admin requests of the load generator: creates topics, finds partition leaders, lists offsets and
+//! describes configs. Shell.
+//!
+//! A new topic briefly has no leaders, and a leader may not know yet that it is one. Both cases are
+//! retried.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -27,17 +29,18 @@ use runtime::{clock, tasks};
 
 use super::CLIENT_ID;
 
-/// How long leaders are waited for, and how often they are asked for.
+/// How long to wait for leaders, and the backoff between attempts.
 const READY_LIMIT: Duration = Duration::from_secs(60);
-const PAUSE: Duration = Duration::from_millis(20);
+const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 const REQUEST_LIMIT_MS: i32 = 30_000;
-/// Topics and partitions of one request: brokers bound what a request may make.
+/// The topics and partitions per request. Brokers limit how many one request may create.
 const TOPICS_AT_A_TIME: usize = 500;
 const PARTITIONS_AT_A_TIME: usize = 5000;
 const RESOURCE_TOPIC: i8 = 2;
 const RESOURCE_BROKER: i8 = 4;
 
-/// What `ListOffsets` calls the first offset of a log, and the one after its last.
+/// The special `ListOffsets` timestamps for the first offset of a log and for the one after its
+/// last.
 pub(crate) const EARLIEST: i64 = -2;
 pub(crate) const LATEST: i64 = -1;
 
@@ -55,7 +58,7 @@ pub(crate) enum ClusterError {
         partition: i32,
         refusal: Refusal,
     },
-    #[error("the answer says nothing about topic {0}")]
+    #[error("topic {0} is missing from the response")]
     Missing(String),
     #[error("the broker that leads partition {0} is not in the cluster's list")]
     UnknownBroker(i32),
@@ -73,7 +76,7 @@ impl ClusterError {
     }
 }
 
-/// A topic and where the leaders of its partitions are, by partition.
+/// A topic and the addresses of its leaders, indexed by partition.
 #[derive(Debug, Clone)]
 pub(crate) struct Topic {
     pub(crate) name: String,
@@ -82,7 +85,7 @@ pub(crate) struct Topic {
     pub(crate) leaders: Vec<SocketAddr>,
 }
 
-/// A topic to make.
+/// The topics to create.
 #[derive(Debug, Clone)]
 pub(crate) struct NewTopics {
     pub(crate) names: Vec<String>,
@@ -92,12 +95,12 @@ pub(crate) struct NewTopics {
     pub(crate) configs: BTreeMap<String, String>,
 }
 
-/// The cluster in a few words, for the report.
+/// A summary of the cluster for the report.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Identity {
     pub(crate) cluster_id: Option<String>,
     pub(crate) brokers: usize,
-    /// An address of each broker.
+    /// The node id of each broker.
     pub(crate) node_ids: Vec<i32>,
 }
 
@@ -113,7 +116,7 @@ pub(crate) fn resolve(address: &str) -> Result<SocketAddr, ClusterError> {
     Ok(*others.iter().find(accepts).unwrap_or(last))
 }
 
-/// A connection to the first of the bootstrap servers that answers.
+/// Connects to the first reachable bootstrap server.
 pub(crate) async fn bootstrap(ring: &Ring, servers: &str) -> Result<Connection, ClusterError> {
     let mut last = ClusterError::Address(servers.to_owned(), io::ErrorKind::InvalidInput.into());
     for server in servers.split(',').map(str::trim).filter(|s| !s.is_empty()) {
@@ -132,7 +135,7 @@ pub(crate) async fn bootstrap(ring: &Ring, servers: &str) -> Result<Connection, 
     Err(last)
 }
 
-/// Makes topics; those that exist are left as they are.
+/// Creates topics. Existing ones are left unchanged.
 pub(crate) async fn create(
     connection: &mut Connection,
     new: &NewTopics,
@@ -174,7 +177,7 @@ pub(crate) async fn create(
     Ok(())
 }
 
-/// Deletes topics; what cannot be deleted stays.
+/// Deletes topics, ignoring per-topic errors.
 pub(crate) async fn delete(
     connection: &mut Connection,
     names: &[String],
@@ -194,7 +197,8 @@ pub(crate) async fn delete(
     Ok(())
 }
 
-/// Finds topics, in the order of their names; `patiently` waits for ones that were just made.
+/// Fetches the metadata of topics, in the order of `names`. With `patiently`, it retries until
+/// newly created topics are ready.
 pub(crate) async fn find(
     connection: &mut Connection,
     names: &[String],
@@ -202,16 +206,16 @@ pub(crate) async fn find(
 ) -> Result<Vec<Topic>, ClusterError> {
     let began = clock::monotonic();
     loop {
-        let found = ask_metadata(connection, names).await;
+        let found = fetch_metadata(connection, names).await;
         let over = !patiently || clock::monotonic().saturating_sub(began) > READY_LIMIT;
         match found {
-            Err(error) if error.may_pass() && !over => tasks::sleep(PAUSE).await,
+            Err(error) if error.may_pass() && !over => tasks::sleep(RETRY_BACKOFF).await,
             Ok(_) | Err(_) => return found,
         }
     }
 }
 
-async fn ask_metadata(
+async fn fetch_metadata(
     connection: &mut Connection,
     names: &[String],
 ) -> Result<Vec<Topic>, ClusterError> {
@@ -288,7 +292,7 @@ fn leaders(
     Ok(leaders)
 }
 
-/// Who is asked here.
+/// Fetches the cluster id and the brokers.
 pub(crate) async fn identity(connection: &mut Connection) -> Result<Identity, ClusterError> {
     let response = connection.call(&metadata_request(None)).await?;
     let node_ids: Vec<i32> = response.brokers.iter().map(|b| b.node_id).collect();
@@ -299,7 +303,7 @@ pub(crate) async fn identity(connection: &mut Connection) -> Result<Identity, Cl
     })
 }
 
-/// The settings of a broker and of a topic that the broker tells, by name.
+/// The configs of a broker and of a topic, as `DescribeConfigs` returns them.
 pub(crate) async fn configs(
     connection: &mut Connection,
     node_id: i32,
@@ -329,7 +333,7 @@ pub(crate) async fn configs(
     Ok(told)
 }
 
-/// Every partition of the topics under the address of its leader: place of the topic, partition.
+/// Groups all partitions by their leader's address, as pairs of topic index and partition.
 pub(crate) fn by_leader(topics: &[Topic]) -> BTreeMap<SocketAddr, Vec<(usize, i32)>> {
     let mut by_leader: BTreeMap<SocketAddr, Vec<(usize, i32)>> = BTreeMap::new();
     for (place, topic) in topics.iter().enumerate() {
@@ -343,8 +347,8 @@ pub(crate) fn by_leader(topics: &[Topic]) -> BTreeMap<SocketAddr, Vec<(usize, i3
     by_leader
 }
 
-/// The offsets of all partitions of the topics, as their leaders say; waits until the brokers
-/// know what they lead.
+/// Lists the offsets of all partitions at their leaders. Retries until the brokers know that they
+/// are the leaders.
 pub(crate) async fn offsets(
     ring: &Ring,
     topics: &[Topic],
@@ -356,10 +360,11 @@ pub(crate) async fn offsets(
         let mut connection = Connection::open(ring.clone(), leader, CLIENT_ID).await?;
         let began = clock::monotonic();
         loop {
-            let listed = ask_offsets(&mut connection, topics, &partitions, timestamp).await;
+            let listed =
+                list_offsets_at_leader(&mut connection, topics, &partitions, timestamp).await;
             let over = clock::monotonic().saturating_sub(began) > READY_LIMIT;
             match listed {
-                Err(error) if error.may_pass() && !over => tasks::sleep(PAUSE).await,
+                Err(error) if error.may_pass() && !over => tasks::sleep(RETRY_BACKOFF).await,
                 Err(error) => return Err(error),
                 Ok(listed) => {
                     for ((topic, partition), offset) in partitions.iter().zip(listed) {
@@ -373,7 +378,7 @@ pub(crate) async fn offsets(
     Ok(offsets)
 }
 
-async fn ask_offsets(
+async fn list_offsets_at_leader(
     connection: &mut Connection,
     topics: &[Topic],
     partitions: &[(usize, i32)],

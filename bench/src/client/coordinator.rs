@@ -1,5 +1,5 @@
-//! The brokers that coordinate groups and transactions: finds them, and asks for producer ids.
-//! Shell. A coordinator that is only just loading is waited for.
+//! Finds group and transaction coordinators, and requests producer ids. Shell. Retries while a
+//! coordinator is loading.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -13,9 +13,9 @@ use runtime::{clock, tasks};
 use super::CLIENT_ID;
 use super::cluster::{self, ClusterError};
 
-/// How long a coordinator is waited for, and how often it is asked.
+/// How long to wait for a coordinator, and the backoff between attempts.
 const READY_LIMIT: Duration = Duration::from_secs(30);
-const PAUSE: Duration = Duration::from_millis(50);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 const TRANSACTION_LIMIT_MS: i32 = 60_000;
 
 #[derive(Debug, thiserror::Error)]
@@ -30,14 +30,14 @@ pub(crate) enum CoordinatorError {
     NoProducerId(Refusal),
 }
 
-/// What is coordinated.
+/// The type of coordinator.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Coordinated {
     Group,
     Transaction,
 }
 
-/// Who a producer is to the broker.
+/// A producer id and its epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ProducerId {
     pub(crate) id: i64,
@@ -58,7 +58,7 @@ pub(crate) async fn connect(
         let over = clock::monotonic().saturating_sub(began) > READY_LIMIT;
         match found {
             Err(CoordinatorError::None(_, refusal)) if refusal.is_retriable() && !over => {
-                tasks::sleep(PAUSE).await;
+                tasks::sleep(RETRY_BACKOFF).await;
             }
             Err(error) => return Err(error),
             Ok(address) => return Ok(Connection::open(ring.clone(), address, CLIENT_ID).await?),
@@ -88,7 +88,7 @@ async fn find(
     Ok(cluster::resolve(&format!("{host}:{port}"))?)
 }
 
-/// Asks for a producer id, or for the next epoch of a transactional id's.
+/// Sends `InitProducerId`, to get a producer id or bump the epoch of a transactional id.
 pub(crate) async fn producer_id(
     connection: &mut Connection,
     transactional_id: Option<&str>,
@@ -109,7 +109,7 @@ pub(crate) async fn producer_id(
                     epoch: response.producer_epoch,
                 });
             }
-            Err(refusal) if refusal.is_retriable() && !over => tasks::sleep(PAUSE).await,
+            Err(refusal) if refusal.is_retriable() && !over => tasks::sleep(RETRY_BACKOFF).await,
             Err(refusal) => return Err(CoordinatorError::NoProducerId(refusal)),
         }
     }

@@ -1,5 +1,5 @@
-//! Membership of a classic consumer group: join, sync, heartbeat, commit, leave. Shell. The
-//! member that the coordinator makes leader divides the partitions by ranges over each topic.
+//! Membership of a classic consumer group: join, sync, heartbeat, commit, leave. Shell. The group
+//! leader assigns the partitions of each topic in ranges.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -30,10 +30,10 @@ use super::cluster::Topic;
 
 const SESSION_LIMIT_MS: i32 = 45_000;
 const REBALANCE_LIMIT_MS: i32 = 60_000;
-const PAUSE: Duration = Duration::from_millis(50);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 const PROTOCOL_TYPE: &str = "consumer";
 const PROTOCOL: &str = "range";
-/// The format of subscriptions and assignments that everyone reads.
+/// The version of subscriptions and assignments that every client can read.
 const FORMAT: i16 = 0;
 /// Versions 9 and older of the offset APIs name topics; newer ones have only ids.
 const OFFSETS_BY_NAME: i16 = 9;
@@ -52,7 +52,7 @@ pub(crate) enum MembershipError {
     Unreadable { group: String, source: DecodeError },
 }
 
-/// Topic's place and partition.
+/// A topic index and a partition.
 pub(crate) type Place = (usize, i32);
 
 #[derive(Debug)]
@@ -73,10 +73,10 @@ impl Member {
         }
     }
 
-    /// Joins or joins again; what this member is to read.
+    /// Joins or rejoins the group, and returns this member's assignment.
     pub(crate) async fn join(&mut self, topics: &[Topic]) -> Result<Vec<Place>, MembershipError> {
         loop {
-            let joined = self.ask_to_join(topics).await?;
+            let joined = self.send_join_group(topics).await?;
             let refused = match Refusal::check(joined.error_code) {
                 Ok(()) => {
                     self.member_id.clone_from(&joined.member_id);
@@ -99,11 +99,11 @@ impl Member {
             } else if !refused.is(ErrorCode::RebalanceInProgress) && !refused.is_retriable() {
                 return Err(self.refused("joining", refused));
             }
-            tasks::sleep(PAUSE).await;
+            tasks::sleep(RETRY_BACKOFF).await;
         }
     }
 
-    async fn ask_to_join(
+    async fn send_join_group(
         &mut self,
         topics: &[Topic],
     ) -> Result<JoinGroupResponse, MembershipError> {
@@ -163,7 +163,7 @@ impl Member {
         Ok(Ok(places))
     }
 
-    /// Says that this member lives; false when it must join again.
+    /// Sends a heartbeat. Returns false if the member must rejoin.
     pub(crate) async fn heartbeat(&mut self) -> Result<bool, MembershipError> {
         let request = HeartbeatRequest {
             group_id: self.group.clone(),
@@ -175,7 +175,7 @@ impl Member {
         self.is_member(response.error_code, "a heartbeat")
     }
 
-    /// Commits where reading goes on; false when this member must join again.
+    /// Commits offsets. Returns false if the member must rejoin.
     pub(crate) async fn commit(
         &mut self,
         topics: &[Topic],
@@ -217,7 +217,7 @@ impl Member {
         Ok(true)
     }
 
-    /// What the group has committed of these places.
+    /// Fetches the group's committed offsets for these partitions.
     pub(crate) async fn committed(
         &mut self,
         topics: &[Topic],
@@ -272,7 +272,7 @@ impl Member {
         Ok(committed)
     }
 
-    /// Leaves, so that the others need not wait for the session to end.
+    /// Leaves the group, so that the other members need not wait for the session timeout.
     pub(crate) async fn leave(&mut self) -> Result<(), MembershipError> {
         let request = LeaveGroupRequest {
             group_id: self.group.clone(),
@@ -309,7 +309,7 @@ impl Member {
     }
 }
 
-/// The partitions of each topic in ranges, one a member; Pure.
+/// The range assignor: each member gets one range of each topic's partitions. Pure.
 fn divide(members: &[&str], topics: &[Topic]) -> BTreeMap<String, Vec<TopicPartition>> {
     let mut sorted = members.to_vec();
     sorted.sort_unstable();
@@ -354,7 +354,7 @@ fn assignments(members: &[&str], topics: &[Topic]) -> Vec<SyncGroupRequestAssign
     divide(members, topics).into_iter().map(of_member).collect()
 }
 
-/// Behind its version, as groups hand such messages around.
+/// Encodes a message with the version prefix that the consumer protocol uses.
 fn versioned<M: Message>(message: &M) -> Bytes {
     let mut writer = Writer::new();
     writer.i16(FORMAT);

@@ -1,10 +1,10 @@
-//! What the load generator asks of a cluster: its topics, the coordinators of groups and transactions. Shell, around
-//! small rules; the connections are those of the crate `client`.
+//! The load generator's requests to a cluster: topics, and group and transaction coordinators.
+//! Shell, around small rules. The connections come from the `client` crate.
 
 pub(crate) mod cluster;
 pub(crate) mod coordinator;
 pub(crate) mod membership;
 pub(crate) mod produce_frame;
 
-/// What brokers are told of who asks.
+/// The `client.id` of all requests.
 pub(crate) const CLIENT_ID: &str = "millrace-bench";

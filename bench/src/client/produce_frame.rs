@@ -1,5 +1,5 @@
-//! A Produce request whose batches are sent from where they lie: only what is around them is
-//! written. Pure. Versions 3 to 13.
+//! Encodes a Produce request (versions 3 to 13) without copying its batches: only the fields around
+//! them are written. Pure.
 
 use bytes::Bytes;
 use client::set_length;
@@ -27,7 +27,7 @@ pub(crate) struct TopicBatches<'a> {
     pub(crate) batches: Vec<(i32, Bytes)>,
 }
 
-/// The frame with its length, as parts.
+/// Returns the frame, including its length prefix, as parts to send.
 pub(crate) fn encode(
     header: &RequestHeader,
     terms: &ProduceTerms,
@@ -65,7 +65,7 @@ pub(crate) fn encode(
     frame.finish(batch_bytes)
 }
 
-/// What is written, cut where batches lie between.
+/// The encoded fields, and the positions at which batches are inserted.
 struct Frame {
     writer: Writer,
     /// Batches, and how much was written before each.

@@ -1,4 +1,4 @@
-//! The figures that are compared, and the statistics of repeated runs. Pure.
+//! The metrics that are compared, and the statistics of repeated runs. Pure.
 
 use crate::report::json::Report;
 
@@ -80,7 +80,7 @@ fn ms(report: &Report, kind: &str, quantile: &str) -> Option<f64> {
     Some(report.latency(kind, quantile)? / 1000.0)
 }
 
-/// A figure of one side's runs.
+/// One metric over the runs of one side.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Sample {
     pub(crate) count: usize,
@@ -88,15 +88,15 @@ pub(crate) struct Sample {
     pub(crate) low: f64,
     pub(crate) high: f64,
     mean: f64,
-    /// Of the values.
+    /// The sample variance.
     variance: f64,
 }
 
-/// How far another side is from the first, as a part of the first.
+/// The change of a side relative to the first side, as a fraction.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Change {
     pub(crate) part: f64,
-    /// Where the true change lies with 95 %, when the runs were repeated.
+    /// The 95 % confidence interval of the change, if the runs were repeated.
     pub(crate) interval: Option<(f64, f64)>,
 }
 

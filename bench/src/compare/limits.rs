@@ -1,4 +1,4 @@
-//! What a comparison must not show: changes that are a failure. Pure.
+//! The regression limits of `--fail-if`. Pure.
 
 use std::str::FromStr;
 
@@ -8,7 +8,7 @@ use super::figures::FIGURES;
 #[derive(Debug, Clone, PartialEq)]
 struct Limit {
     figure: &'static str,
-    /// Changes above this part are wrong, or below it.
+    /// Whether a change above `part` is a failure, rather than one below it.
     above: bool,
     part: f64,
 }

@@ -1,4 +1,4 @@
-//! Report directories side by side: what changed, how sure that is, and what makes them hard to
+//! Compares report directories: what changed, with what confidence, and what makes them hard to
 //! compare. Shell for reading; the figures and the tables are pure.
 
 mod figures;
@@ -130,7 +130,7 @@ fn warnings(sides: &[Side]) -> Vec<String> {
     warnings
 }
 
-/// The workload without what may differ.
+/// The workload without the fields that may differ between comparable runs.
 fn essence(report: &Report) -> crate::workload::Workload {
     let mut workload = report.workload.clone();
     workload.existing_topics.clear();

@@ -1,7 +1,9 @@
-//! What a producer collects until it is sent: batches by partition, requests by broker. Pure.
-//! The rules are the Java client's: a batch goes when it is full or has lingered, a request takes
-//! one batch of each partition, and without a key a partition is kept for a batch's worth of
-//! bytes.
+//! The record accumulator of a producer: collects records into batches per partition, and batches
+//! into requests per broker. Pure.
+//!
+//! It follows the Java client: a batch is sent when it is full or `linger.ms` has passed, a request
+//! takes one batch per partition, and records without a key stick to one partition for a batch's
+//! worth of bytes.
 
 use std::collections::VecDeque;
 
@@ -13,10 +15,10 @@ use crate::client::coordinator::ProducerId;
 
 use crate::workload::knobs::ProducerKnobs;
 
-/// Which lane, and its batch.
+/// A lane index and one of its batches.
 pub(crate) type Loaded = (usize, Batch);
 
-/// A partition as one producer sees it.
+/// One producer's state for one partition.
 #[derive(Debug)]
 pub(crate) struct Lane {
     pub(crate) partition: i32,
@@ -25,7 +27,7 @@ pub(crate) struct Lane {
     ready: VecDeque<Batch>,
     next_sequence: i32,
     next_number: u64,
-    /// Where the next batch is stored at the earliest.
+    /// The lowest base offset that the next batch can get.
     pub(crate) next_offset: i64,
     /// The last request that took a batch of this lane.
     round: u64,
@@ -52,7 +54,7 @@ pub(crate) struct Accumulator {
     pub(crate) buffered: usize,
     /// Batches that are not acknowledged, open ones included.
     pub(crate) outstanding: usize,
-    /// Nothing is sent while a transaction is made ready.
+    /// Set while a transaction is being prepared, during which nothing is sent.
     pub(crate) held: bool,
     sticky: usize,
     sticky_bytes: usize,
@@ -60,8 +62,8 @@ pub(crate) struct Accumulator {
 }
 
 impl Accumulator {
-    /// `links` says for each partition which broker's connection leads to it; the producer begins
-    /// with the partition `first`.
+    /// `links` maps each partition to the connection to its leader. The producer starts with the
+    /// partition `first`.
     pub(crate) fn new(knobs: &ProducerKnobs, links: &[usize], first: usize) -> Self {
         let lane = |(partition, link): (i32, &usize)| Lane {
             partition,
@@ -96,7 +98,7 @@ impl Accumulator {
         }
     }
 
-    /// Who the producer is from now on; sequences begin again.
+    /// Sets the producer id and epoch, and resets the sequence numbers.
     pub(crate) fn identify(&mut self, identity: Option<ProducerId>) {
         let none = ProducerId {
             id: NO_PRODUCER_ID,
@@ -123,8 +125,8 @@ impl Accumulator {
         self.lanes[lane].next_number
     }
 
-    /// Puts a record into a lane's batch. True when who sends should have a look: a batch became
-    /// ready, or one began to linger.
+    /// Appends a record to a lane's batch. Returns true if the sender should be woken, because a
+    /// batch became ready or started to linger.
     pub(crate) fn append(&mut self, lane: usize, record: &NewRecord<'_>, now: u64) -> bool {
         let bytes = record.size_bytes();
         let open = self.lanes[lane].open.as_ref();
@@ -203,8 +205,8 @@ impl Accumulator {
         Some(batch)
     }
 
-    /// The batches of the next request to a broker, or none that is due. With `flush` nothing
-    /// lingers.
+    /// Takes the batches for the next request to a broker; empty if none is due. `flush` ignores
+    /// `linger.ms`.
     pub(crate) fn take_request(&mut self, link: usize, now: u64, flush: bool) -> Vec<Loaded> {
         if self.held || !self.is_due(link, now, flush) {
             return Vec::new();
@@ -251,7 +253,8 @@ impl Accumulator {
         Some(open.opened + self.linger)
     }
 
-    /// The lane whose batch was opened first; entries of batches that are closed go.
+    /// The lane with the oldest open batch. Discards queue entries of batches that have been
+    /// closed.
     fn first_open(&mut self, link: usize) -> Option<usize> {
         loop {
             let (lane, opened) = *self.queues[link].open.front()?;
@@ -263,13 +266,13 @@ impl Accumulator {
         }
     }
 
-    /// A batch is acknowledged, or given up.
+    /// Accounts for a batch that was acknowledged or has failed.
     pub(crate) fn settle(&mut self, batch: &Batch) {
         self.buffered -= batch.bytes.len();
         self.outstanding -= 1;
     }
 
-    /// Gives up what was never sent; how many records that were.
+    /// Drops all unsent batches, and returns the number of their records.
     pub(crate) fn abandon(&mut self) -> u64 {
         let mut records = 0;
         for lane in 0..self.lanes.len() {
@@ -285,7 +288,7 @@ impl Accumulator {
         self.lanes[lane].link
     }
 
-    /// A record for this lane needs no new batch.
+    /// Whether the lane has an open batch.
     pub(crate) fn is_open(&self, lane: usize) -> bool {
         self.lanes[lane].open.is_some()
     }

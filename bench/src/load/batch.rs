@@ -1,9 +1,9 @@
-//! A batch while records are put into it, and after it is closed until it is acknowledged. Pure.
+//! A producer batch: open while records are appended, then closed until it is acknowledged. Pure.
 
 use bytes::Bytes;
 use protocol::records::{BatchBuilder, Header};
 
-/// About what a record needs beside its key and value.
+/// The approximate size of a record without its key and value.
 const RECORD_OVERHEAD_BYTES: usize = 24;
 
 /// A record to send.
@@ -15,7 +15,7 @@ pub(crate) struct NewRecord<'a> {
     /// When it was due, in nanoseconds of the monotonic clock.
     pub(crate) intended: u64,
     pub(crate) timestamp_ms: i64,
-    /// It carries a number, by which it is found again.
+    /// Whether it carries a sequence number, by which consumers identify it.
     pub(crate) numbered: bool,
 }
 
@@ -38,7 +38,7 @@ pub(crate) struct OpenBatch {
     value_bytes: u64,
 }
 
-/// A batch that is sent as it is, again if it must be.
+/// A closed batch. A retry sends the same bytes.
 #[derive(Debug, Clone)]
 pub(crate) struct Batch {
     pub(crate) bytes: Bytes,
@@ -47,7 +47,7 @@ pub(crate) struct Batch {
     /// The number of its first record, by producer and partition, and how many have one.
     first_number: u64,
     numbered: u64,
-    /// Of the values.
+    /// The total size of the values.
     pub(crate) value_bytes: u64,
 }
 
@@ -92,7 +92,7 @@ impl Batch {
         self.intended.len() as u64
     }
 
-    /// The numbers of its records: first, and the one behind the last.
+    /// The half-open range of its records' numbers.
     pub(crate) fn numbers(&self) -> (u64, u64) {
         (self.first_number, self.first_number + self.numbered)
     }

@@ -1,5 +1,4 @@
-//! One consumer: reads the partitions that it was dealt, or those that its group gives it.
-//! Shell.
+//! One consumer. It reads manually assigned partitions, or those that its group assigns. Shell.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -18,10 +17,10 @@ use crate::client::coordinator::{self, Coordinated, CoordinatorError};
 use crate::client::membership::{Member, MembershipError};
 use crate::measure::now;
 
-/// Before the run begins members ask often whether the group has changed.
+/// The heartbeat interval before the run starts, short so that members notice rebalances quickly.
 const SETTLING: Duration = Duration::from_millis(100);
-/// How often a member looks whether it is to stop.
-const LOOK: Duration = Duration::from_millis(50);
+/// How often a member checks whether it should stop.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Debug, thiserror::Error)]
 enum ConsumerError {
@@ -40,7 +39,7 @@ struct Reads {
     stop: Rc<Cell<bool>>,
 }
 
-/// Reads until the run is over and files what came.
+/// Consumes until the run ends, and records what it received.
 pub(crate) async fn run(here: Rc<Here>, plan: ConsumerPlan) {
     match &plan.reading {
         Reading::Assigned(led) => {
@@ -100,7 +99,7 @@ async fn run_member(
     while !here.consumers_stop() {
         let assigned = member.join(topics).await?;
         let committed = member.committed(topics, &assigned).await?;
-        // The conductor is gone only when nobody listens any more.
+        // Sending fails only if the conductor has stopped listening.
         drop(here.out.send(Message::Assigned {
             group: group.to_owned(),
             member: plan.number,
@@ -109,7 +108,7 @@ async fn run_member(
         let positions = assigned.iter().map(|(_, partition)| {
             let (start, end) = bounds(here, plan.topic, *partition);
             let offset = committed.get(&(0, *partition)).copied();
-            // What this member read itself it need not read again.
+            // A member need not consume again what it has already consumed itself.
             let offset = offset.max(last.get(partition).copied()).unwrap_or(start);
             Position::new(*partition, offset, end)
         });
@@ -184,7 +183,7 @@ async fn stay(
                 return Ok(());
             }
         }
-        tasks::sleep(LOOK).await;
+        tasks::sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }

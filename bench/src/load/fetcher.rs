@@ -1,5 +1,5 @@
-//! Reads some partitions of one topic from the broker that leads them: one Fetch at a time, in a
-//! fetch session. Shell.
+//! Fetches some partitions of one topic from their leader, one request at a time, in a fetch
+//! session. Shell.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -16,12 +16,12 @@ use protocol::messages::fetch_response::FetchResponse;
 use runtime::tasks;
 
 use super::here::Here;
-use super::position::{AT_ONCE_BYTES, Answer, Arrived, Position, ReadError};
+use super::position::{AT_ONCE_BYTES, Arrived, PartitionCursor, Position, ReadError};
 use crate::client::CLIENT_ID;
 use crate::measure::now;
 
-const PAUSE: Duration = Duration::from_millis(50);
-/// The epoch of a request that asks for a session, and of one that wants none.
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+/// The session epochs that request a new fetch session, and no session.
 const NEW_SESSION: i32 = 0;
 const NO_SESSION: i32 = -1;
 
@@ -33,7 +33,7 @@ pub(crate) enum FetchError {
     Fetch(Refusal),
     #[error("partition {partition}: {refusal}")]
     Refused { partition: i32, refusal: Refusal },
-    #[error("an answer is about partition {0}, which was not asked for")]
+    #[error("the Fetch response has partition {0}, which was not requested")]
     Foreign(i32),
     #[error(transparent)]
     Read(#[from] ReadError),
@@ -67,12 +67,13 @@ pub(crate) struct Fetcher {
     topic: usize,
     leader: SocketAddr,
     positions: Vec<Position>,
-    /// The place of a partition among the positions.
+    /// Maps a partition to its index in `positions`.
     places: HashMap<i32, usize>,
-    /// Positions that the broker does not know yet.
+    /// The indexes of the positions that have changed since the last request.
     moved: Vec<usize>,
     session: Session,
-    /// Where members of groups see how far this one is; and when it is to end.
+    /// The fetch offsets, shared with the group member that commits them. It sets `stop` to end the
+    /// fetcher.
     pub(crate) progress: Rc<RefCell<BTreeMap<i32, i64>>>,
     pub(crate) stop: Rc<Cell<bool>>,
 }
@@ -104,7 +105,7 @@ impl Fetcher {
         }
     }
 
-    /// Reads until it is enough; what it got is its positions'.
+    /// Fetches until it is done or fails. The returned positions record what it received.
     pub(crate) async fn run(mut self) -> Vec<Position> {
         let mut failing: Option<u64> = None;
         while !self.is_done() {
@@ -112,23 +113,24 @@ impl Fetcher {
             let Err(error) = self.read_all().await else {
                 break;
             };
-            // A while without failure lies between two that belong together only if it is short.
-            if failing.is_some_and(|since| before.saturating_sub(since) > 2 * self.patience()) {
+            // After a long enough time without errors, this error starts a new retry period.
+            if failing.is_some_and(|since| before.saturating_sub(since) > 2 * self.retry_timeout())
+            {
                 failing = None;
             }
             let since = *failing.get_or_insert_with(now);
-            if !error.may_pass() || now().saturating_sub(since) > self.patience() {
+            if !error.may_pass() || now().saturating_sub(since) > self.retry_timeout() {
                 self.here.consumer_failed(&error);
                 break;
             }
             self.session.epoch = NEW_SESSION;
             self.session.id = 0;
-            tasks::sleep(PAUSE).await;
+            tasks::sleep(RETRY_BACKOFF).await;
         }
         self.positions
     }
 
-    fn patience(&self) -> u64 {
+    fn retry_timeout(&self) -> u64 {
         u64::try_from(self.here.setup.give_up.as_nanos()).unwrap_or(u64::MAX)
     }
 
@@ -144,18 +146,18 @@ impl Fetcher {
             if self.is_done() {
                 return Ok(());
             }
-            tasks::sleep(PAUSE).await;
+            tasks::sleep(RETRY_BACKOFF).await;
         }
         while !self.is_done() {
             let request = self.request();
             let sent = now();
             let response = connection.call(&request).await?;
-            self.take(&response, sent, now()).await?;
+            self.process_response(&response, sent, now()).await?;
         }
         Ok(())
     }
 
-    /// All positions at first, later those that the session does not know.
+    /// Builds a full fetch at first, and then incremental fetches with the positions that changed.
     fn request(&mut self) -> FetchRequest {
         let knobs = &self.here.setup.consumer;
         let stop_at_ends = self.here.setup.stop_at_ends;
@@ -199,9 +201,9 @@ impl Fetcher {
         }
     }
 
-    /// Checks an answer and notes what came. That can take milliseconds, in which the producers of this
-    /// thread have their turns: else their latencies would be this reader's work.
-    async fn take(
+    /// Validates a response and records its contents. That can take milliseconds, so it yields to
+    /// the thread's producers; otherwise their latencies would include this consumer's work.
+    async fn process_response(
         &mut self,
         response: &FetchResponse,
         sent: u64,
@@ -227,7 +229,7 @@ impl Fetcher {
             let place = self.places.get(&partition);
             let place = *place.ok_or(FetchError::Foreign(partition))?;
             let before = self.positions[place].offset;
-            let mut answer = Answer::new(data);
+            let mut answer = PartitionCursor::new(data);
             while let Some(arrived) =
                 self.positions[place].advance(&mut answer, self.here.setup.run)?
             {

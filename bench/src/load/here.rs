@@ -1,4 +1,5 @@
-//! What the tasks of one thread share: its ring, its counts, its part of the account. Shell.
+//! The state that the tasks of one thread share: its ring, its counters and its part of the ledger.
+//! Shell.
 
 use std::cell::{Cell, RefCell};
 use std::fmt;
@@ -28,11 +29,11 @@ pub(crate) struct Here {
     pub(crate) failures: RefCell<Failures>,
     pub(crate) promises: RefCell<Promises>,
     pub(crate) receipts: RefCell<Receipts>,
-    /// All values are long enough to be found again.
+    /// Whether all values are long enough to carry a stamp.
     pub(crate) all_stamped: bool,
-    /// A consumer ended before its time.
+    /// Whether a consumer has failed.
     pub(crate) readers_failed: Cell<bool>,
-    /// Records that were changed on the way.
+    /// The number of corrupt records received.
     pub(crate) damaged: Cell<u64>,
     /// When the last record was acknowledged or read.
     pub(crate) last: Cell<u64>,
@@ -74,7 +75,7 @@ impl Here {
         })
     }
 
-    /// Counts what happens now.
+    /// Updates the counters for an event at time `at`.
     pub(crate) fn count(&self, at: u64, add: impl Fn(&mut Counts)) {
         add(&mut self.interval.borrow_mut().counts);
         if self.control.is_measured(at) {
@@ -95,9 +96,9 @@ impl Here {
         self.say(format!("error: {why}"));
     }
 
-    /// Something that the user wants to know while the run goes on.
+    /// Shows a note to the user during the run.
     pub(crate) fn say(&self, what: String) {
-        // The conductor is gone only when nobody listens any more.
+        // Sending fails only if the conductor has stopped listening.
         drop(self.out.send(Message::Note(what)));
     }
 
@@ -109,7 +110,7 @@ impl Here {
         self.control.consumers_stop.load(Ordering::Relaxed)
     }
 
-    /// A moment of the monotonic clock on the wall clock, in nanoseconds since the epoch.
+    /// Converts a monotonic time to nanoseconds since the Unix epoch.
     pub(crate) fn on_wall(&self, at: u64) -> u64 {
         self.setup.epoch + at
     }

@@ -1,4 +1,4 @@
-//! Connections that do nothing but say now and then that they are there. Shell.
+//! Idle connections, which only send a periodic `ApiVersions` request. Shell.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -13,11 +13,11 @@ use crate::client::cluster::{self, ClusterError};
 
 /// As often as members of groups send heartbeats.
 const INTERVAL: Duration = Duration::from_secs(3);
-/// Connections that are opened at a time: the queue of new ones may be short.
+/// Connections that are opened at once. The broker's listen backlog may be short.
 const OPENING_MAX: u32 = 64;
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Opens so many connections.
+/// Opens `count` connections.
 pub(crate) async fn open(here: &Here, count: u32) -> Result<Vec<Connection>, ClusterError> {
     let mut connections = Vec::new();
     if count == 0 {
@@ -53,8 +53,8 @@ pub(crate) async fn keep(here: Rc<Here>, mut connection: Connection, number: usi
             if here.consumers_stop() {
                 return connection.outlet.close();
             }
-            tasks::sleep(LOOK).await;
-            waited += LOOK;
+            tasks::sleep(POLL_INTERVAL).await;
+            waited += POLL_INTERVAL;
         }
         wait = INTERVAL;
         let answered: Result<_, ConnectionError> = connection.call(&request).await;

@@ -1,14 +1,16 @@
-//! The account of every record: what producers were promised, what consumers got. Pure.
-//! Records are numbered by producer and partition from 0, so an account is a few ranges.
+//! The ledger of all records: which were acknowledged to producers, and which consumers received.
+//! Pure.
+//!
+//! Records are numbered from 0 per producer and partition, so a few ranges describe them all.
 
 use std::collections::BTreeMap;
 
-/// Numbers, as ranges: start, and the end that is not inside.
+/// A set of numbers, stored as half-open ranges.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Ranges(Vec<(u64, u64)>);
 
 impl Ranges {
-    /// Adds one number; false when it was there.
+    /// Adds a number. Returns false if it was already present.
     #[inline]
     pub(crate) fn insert(&mut self, number: u64) -> bool {
         match self.0.last_mut() {
@@ -50,7 +52,7 @@ impl Ranges {
         true
     }
 
-    /// Adds a range of which nothing was there yet.
+    /// Adds a range of numbers that are not present yet.
     pub(crate) fn extend(&mut self, start: u64, end: u64) {
         match self.0.last_mut() {
             Some((_, last)) if *last == start => *last = end,
@@ -101,17 +103,17 @@ impl Ranges {
     }
 }
 
-/// Producer, and the place of the partition among all of the run.
+/// A producer, and the index of a partition among all partitions of the run.
 pub(crate) type Route = (u32, usize);
 
-/// What a producer was promised for one partition.
+/// One producer's acknowledged and aborted records in one partition.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Promised {
     pub(crate) acked: Ranges,
     pub(crate) aborted: Ranges,
 }
 
-/// What the readers of one subscription got of one producer's records of one partition.
+/// The records that one subscription received from one producer in one partition.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Got {
     numbers: Ranges,
@@ -135,7 +137,7 @@ impl Got {
         true
     }
 
-    /// What another thread's members of the same subscription got.
+    /// Registers a received record. Returns false for a duplicate.
     pub(crate) fn merge(&mut self, other: &Self) {
         self.duplicates += other.duplicates + self.numbers.common_with(&other.numbers);
         self.out_of_order += other.out_of_order;
@@ -148,25 +150,26 @@ pub(crate) type Promises = BTreeMap<Route, Promised>;
 /// By subscription.
 pub(crate) type Receipts = BTreeMap<u32, BTreeMap<Route, Got>>;
 
-/// The verdict about a run's records.
+/// The result of comparing produced and consumed records.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Verdict {
     pub(crate) acked: u64,
-    /// Different records, added over the subscriptions.
+    /// Distinct records, summed over the subscriptions.
     pub(crate) received: u64,
     /// Acknowledged, but a subscription never got them.
     pub(crate) lost: u64,
     pub(crate) duplicated: u64,
     pub(crate) out_of_order: u64,
-    /// Got although their transaction was aborted.
+    /// Received although their transaction was aborted.
     pub(crate) aborted_seen: u64,
-    /// Got without an acknowledgement: the broker stored what it could not confirm.
+    /// Received but never acknowledged: the broker stored them, but could not confirm it.
     pub(crate) unconfirmed: u64,
     pub(crate) damaged: u64,
 }
 
 impl Verdict {
-    /// Balances the accounts. `complete` when the readers were to read everything.
+    /// Compares both sides of the ledger. `complete` means that consumers were expected to read
+    /// everything.
     pub(crate) fn new(promises: &Promises, receipts: &Receipts, complete: bool) -> Self {
         let nothing = Got::default();
         let mut verdict = Self::default();
@@ -197,7 +200,7 @@ impl Verdict {
         verdict
     }
 
-    /// Something happened that a broker must not do.
+    /// Whether the broker violated a delivery guarantee.
     pub(crate) fn is_violated(&self, duplicates_allowed: bool) -> bool {
         let wrong = self.lost + self.out_of_order + self.aborted_seen + self.damaged;
         wrong > 0 || (self.duplicated > 0 && !duplicates_allowed)

@@ -1,6 +1,8 @@
-//! One producer's connection to one broker: requests go out as long as fewer than allowed are in
-//! flight, and answers settle their batches. Shell. When the connection breaks, or the broker
-//! says that a batch may succeed later, what is unanswered is sent again in its old order.
+//! One producer's connection to one broker. It sends requests up to the in-flight limit, and
+//! completes batches as responses arrive. Shell.
+//!
+//! After a disconnect or a retriable error, unacknowledged batches are resent in their original
+//! order.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -24,8 +26,8 @@ use crate::client::CLIENT_ID;
 use crate::client::produce_frame::{self, TopicBatches};
 use crate::measure::now;
 
-/// Between two attempts to reach a broker, or to store a batch.
-const PAUSE: Duration = Duration::from_millis(50);
+/// The backoff before reconnecting or retrying a batch.
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Why a link cannot go on.
 #[derive(Debug, thiserror::Error)]
@@ -34,13 +36,13 @@ pub(crate) enum LinkError {
     Connection(#[from] ConnectionError),
     #[error("partition {partition}: {refusal}")]
     Refused { partition: i32, refusal: Refusal },
-    #[error("an answer is not about the partition that was written to")]
+    #[error("the Produce response does not match the request's partitions")]
     Foreign,
     #[error("partition {0}: records were stored before ones that were sent earlier")]
     Backwards(i32),
 }
 
-/// A request under way.
+/// An in-flight request.
 #[derive(Debug)]
 struct InFlight {
     batches: Vec<Loaded>,
@@ -52,13 +54,13 @@ pub(crate) struct Link {
     number: usize,
     address: SocketAddr,
     in_flight: RefCell<VecDeque<InFlight>>,
-    /// To be sent again, before anything else.
+    /// Batches to retry, which are sent before any others.
     again: RefCell<VecDeque<Loaded>>,
-    /// Something to send, or room for it.
+    /// Raised when there is something to send, or room for another request.
     pub(crate) send: Signal,
-    /// A request is under way.
+    /// Raised when a request has been sent.
     sent: Signal,
-    /// Since when nothing is stored although it should be.
+    /// When the current series of failures started.
     failing: Cell<Option<u64>>,
 }
 
@@ -79,8 +81,8 @@ impl Link {
         Ok(Connection::open(own.here.ring.clone(), self.address, CLIENT_ID).await?)
     }
 
-    /// Sends until the producer has no more. The connection is made anew when it breaks, until
-    /// the broker was away for too long.
+    /// Sends until the producer is done. Reconnects after a failure, until the broker has been
+    /// unavailable for too long.
     pub(crate) async fn run(
         self: Rc<Self>,
         own: Rc<Producer>,
@@ -89,22 +91,26 @@ impl Link {
         let mut next = Some(connection);
         loop {
             let error = match self.reconnect(&own, &mut next).await {
-                Ok(connection) => match self.use_up(&own, connection).await {
+                Ok(connection) => match self.run_connection(&own, connection).await {
                     Ok(()) => return Ok(()),
                     Err(error) => error,
                 },
                 Err(error) => error,
             };
-            let passes = matches!(&error, LinkError::Connection(broken) if broken.may_pass());
-            if !passes || own.is_stopped() || !self.has_patience(&own, &error) {
+            let is_retriable = matches!(&error, LinkError::Connection(broken) if broken.may_pass());
+            if !is_retriable || own.is_stopped() || !self.may_retry(&own, &error) {
                 return Err(error);
             }
-            self.take_back();
-            tasks::sleep(PAUSE).await;
+            self.requeue_in_flight();
+            tasks::sleep(RETRY_BACKOFF).await;
         }
     }
 
-    async fn use_up(&self, own: &Producer, connection: Connection) -> Result<(), LinkError> {
+    async fn run_connection(
+        &self,
+        own: &Producer,
+        connection: Connection,
+    ) -> Result<(), LinkError> {
         let version = own.version(connection.outlet.version::<ProduceRequest>()?);
         let Connection { outlet, inlet, .. } = connection;
         let sending = self.send_all(own, outlet, version);
@@ -112,8 +118,8 @@ impl Link {
         future::or(sending, receiving).await
     }
 
-    /// Whether failing may still go on; says once why nothing is stored just now.
-    fn has_patience(&self, own: &Producer, why: &LinkError) -> bool {
+    /// Whether the `--give-up` timeout still allows a retry. Reports the first error of a series.
+    fn may_retry(&self, own: &Producer, why: &LinkError) -> bool {
         let limit = own.here.setup.give_up;
         let since = self.failing.get().unwrap_or_else(|| {
             let seconds = limit.as_secs();
@@ -135,8 +141,8 @@ impl Link {
         }
     }
 
-    /// What is unanswered goes again, before what was to go again already.
-    fn take_back(&self) {
+    /// Moves the in-flight batches to the front of the retry queue.
+    fn requeue_in_flight(&self) {
         let mut again = self.again.borrow_mut();
         for request in self.in_flight.borrow_mut().drain(..).rev() {
             for loaded in request.batches.into_iter().rev() {
@@ -153,7 +159,8 @@ impl Link {
     ) -> Result<(), LinkError> {
         let in_flight_max = own.here.setup.producer.in_flight as usize;
         loop {
-            // One moment for both looks: a batch that has lingered by the second one only would be forgotten.
+            // Both checks use the same time. Otherwise a batch whose linger time ends between them
+            // would be missed.
             let at = now();
             let in_flight = self.in_flight.borrow().len();
             let batches = if in_flight < in_flight_max {
@@ -169,15 +176,15 @@ impl Link {
                 return Ok(());
             }
             let deadline = own.accumulator.borrow_mut().linger_deadline(self.number);
-            // What cannot go although it has lingered waits for an answer.
+            // A batch that cannot be sent although its linger time is over waits for a response.
             let is_ahead = |deadline: &u64| in_flight < in_flight_max && *deadline > at;
             let deadline = deadline.filter(is_ahead);
             self.send.wait_until(deadline).await;
         }
     }
 
-    /// The batches of the next request. Those that go again go first, alone, when nothing else
-    /// is in flight: so they keep their order.
+    /// The batches of the next request. Retries go first, alone, and only when nothing is in
+    /// flight, which preserves their order.
     fn next_request(&self, own: &Producer, in_flight: usize, at: u64) -> Vec<Loaded> {
         if self.again.borrow().is_empty() {
             let flush = own.is_flushing();
@@ -216,7 +223,7 @@ impl Link {
         if own.terms.acks == 0
             && let Some(request) = self.in_flight.borrow_mut().pop_back()
         {
-            // Nobody will ever say more about them.
+            // With `acks=0` there is no response.
             let now = now();
             own.here.count(now, |counts| counts.requests += 1);
             for (lane, batch) in request.batches {
@@ -260,14 +267,14 @@ impl Link {
             own.here.count(now, |counts| counts.requests += 1);
             let delayed = self.settle(own, request, &response, now)?;
             if delayed {
-                tasks::sleep(PAUSE).await;
+                tasks::sleep(RETRY_BACKOFF).await;
             }
             self.send.raise();
             own.room.raise();
         }
     }
 
-    /// Settles the batches of a request; true when some have to go again.
+    /// Completes the batches of a request. Returns true if some must be retried.
     fn settle(
         &self,
         own: &Producer,
@@ -296,7 +303,7 @@ impl Link {
                 Err(refusal) if refusal.is_retriable() || is_behind_a_delayed_one => {
                     self.again.borrow_mut().push_back((lane, batch));
                     let refused = LinkError::Refused { partition, refusal };
-                    if !self.has_patience(own, &refused) {
+                    if !self.may_retry(own, &refused) {
                         return Err(refused);
                     }
                     delayed = true;
@@ -313,10 +320,9 @@ impl Link {
         Ok(delayed)
     }
 
-    /// What was sent or was to be sent again, when the link has ended: it stays without an
-    /// answer.
+    /// Takes the in-flight and retry batches after the link has ended. They stay unacknowledged.
     pub(crate) fn abandon(&self) -> Vec<Loaded> {
-        self.take_back();
+        self.requeue_in_flight();
         self.again.borrow_mut().drain(..).collect()
     }
 }

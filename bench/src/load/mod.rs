@@ -21,12 +21,12 @@ use protocol::records::{Compression, compress};
 
 use crate::workload::Workload;
 
-/// What the values of a workload are like.
+/// Properties of a workload's record values.
 #[derive(Debug)]
 pub(crate) struct Sample {
     /// Some are too short for a stamp.
     pub(crate) has_unstamped: bool,
-    /// What zstd leaves of them, as a part.
+    /// Their size after zstd compression, as a fraction of the original.
     pub(crate) compressibility: f64,
     pub(crate) mean_bytes: f64,
 }

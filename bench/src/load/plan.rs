@@ -1,5 +1,5 @@
-//! Who does what: the producers and consumers of a run, dealt out to threads, and what all
-//! threads know. Pure.
+//! The plan of a run: distributes producers and consumers over threads, and defines the state that
+//! all threads share. Pure.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -20,38 +20,38 @@ pub(crate) struct Setup {
     /// Where consumers begin, and where the logs ended, by topic and partition.
     pub(crate) starts: Vec<Vec<i64>>,
     pub(crate) ends: Vec<Vec<i64>>,
-    /// Tells this run's records from others.
+    /// An id that distinguishes this run's records from others.
     pub(crate) run: u32,
     /// Nanoseconds since the epoch at 0 of the monotonic clock.
     pub(crate) epoch: u64,
-    /// How long a broker may be away before the run does without it.
+    /// How long to retry an unavailable broker before giving up on it.
     pub(crate) give_up: Duration,
     /// Consumers end at `ends`.
     pub(crate) stop_at_ends: bool,
 }
 
 impl Setup {
-    /// The place of a partition among all of the run.
+    /// The index of a partition among all partitions of the run.
     pub(crate) fn place(&self, topic: usize, partition: i32) -> usize {
         let before = self.topics[..topic].iter().map(|topic| topic.leaders.len());
         before.sum::<usize>() + usize::try_from(partition).unwrap_or(0)
     }
 }
 
-/// What the conductor of the run tells the threads.
+/// The atomics through which the conductor controls the worker threads.
 #[derive(Debug)]
 pub(crate) struct Control {
     /// When the run begins, in nanoseconds of the monotonic clock; 0 until that is known.
     pub(crate) begin: AtomicU64,
-    /// What is measured, and when producers end.
+    /// The measurement window. Producers stop at its end.
     pub(crate) measure_from: AtomicU64,
     pub(crate) measure_until: AtomicU64,
     /// Consumers may read.
     pub(crate) released: AtomicBool,
     pub(crate) producers_stop: AtomicBool,
     pub(crate) consumers_stop: AtomicBool,
-    /// So far: records that every subscription is to read, bytes acknowledged, and records read
-    /// by all subscriptions.
+    /// Running totals: records that each subscription must read, bytes acknowledged, and records
+    /// received by all subscriptions.
     pub(crate) owed: AtomicU64,
     pub(crate) acked_bytes: AtomicU64,
     pub(crate) received: AtomicU64,
@@ -84,9 +84,9 @@ impl Control {
 pub(crate) struct ProducerPlan {
     pub(crate) number: u32,
     pub(crate) topic: usize,
-    /// Records a second, or a closed load.
+    /// Records per second, or `None` for a closed loop.
     pub(crate) rate: Option<f64>,
-    /// Where in the first gap it begins, so that producers alternate.
+    /// The start time within the first interval, which staggers the producers.
     pub(crate) phase: f64,
     pub(crate) records: Option<u64>,
 }
@@ -106,7 +106,7 @@ pub(crate) struct ConsumerPlan {
 pub(crate) enum Reading {
     /// These partitions, by leader.
     Assigned(Vec<Led>),
-    /// What the group gives it.
+    /// The partitions that this consumer group assigns.
     Group(String),
 }
 
@@ -118,7 +118,7 @@ pub(crate) struct Share {
     pub(crate) idle: u32,
 }
 
-/// The run dealt out to threads.
+/// Distributes the run over the threads.
 pub(crate) fn shares(setup: &Setup, threads: usize) -> Vec<Share> {
     let mut shares: Vec<Share> = (0..threads).map(|_| Share::default()).collect();
     for (number, producer) in producers(setup).into_iter().enumerate() {
@@ -177,7 +177,7 @@ fn consumers(setup: &Setup) -> Vec<ConsumerPlan> {
     consumers
 }
 
-/// The partitions of the `number`-th of so many readers.
+/// The partitions of consumer `number` out of `of` consumers.
 fn dealt(leaders: &[SocketAddr], number: usize, of: usize) -> Vec<Led> {
     let own = (0..).zip(leaders).skip(number).step_by(of);
     by_leader(own.map(|(partition, leader)| (partition, *leader)))

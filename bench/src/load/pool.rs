@@ -1,17 +1,17 @@
-//! The values of the records: made once, of the sizes and the content that the workload asks for,
-//! so that a record costs a stamp and a copy. Shell only for reading a payload file.
+//! A pool of record values with the workload's sizes and content. They are generated once, so that
+//! a record costs only a stamp and a copy. Shell only for reading a payload file.
 
 use crate::workload::Workload;
 
 use super::stamp::{self, STAMP_BYTES, Stamp};
 
-/// All values together, unless one alone has more.
+/// The total size of the pool, unless a single value is larger.
 const POOL_BYTES: usize = 16 << 20;
 
 #[derive(Debug)]
 struct Value {
     bytes: Vec<u8>,
-    /// Of what follows the stamp.
+    /// The CRC of the bytes after the stamp.
     rest_crc: u32,
 }
 

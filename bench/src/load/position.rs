@@ -1,5 +1,5 @@
-//! Where a reader is in a partition, and what it finds there: every batch's CRC is checked, that
-//! offsets rise, and every record of the run is noted in the account. Pure.
+//! A consumer's position in a partition. Verifies each batch's CRC and that offsets increase, and
+//! enters every record of the run in the ledger. Pure.
 
 use std::iter::Peekable;
 use std::vec::IntoIter;
@@ -15,10 +15,10 @@ use super::ledger::Got;
 use super::stamp::{Seen, Stamp};
 
 const BATCH_BYTES_MAX: usize = 256 << 20;
-/// Some 50 us of work.
+/// The bytes processed between two yields, about 50 us of work.
 pub(super) const AT_ONCE_BYTES: usize = 64 << 10;
 
-/// What cannot be right.
+/// Invalid data in a Fetch response.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReadError {
     #[error("partition {partition}, batch at offset {offset}: {source}")]
@@ -43,26 +43,26 @@ pub(crate) enum ReadError {
     NoBatch { partition: i32, offset: i64 },
 }
 
-/// What one answer brought of one partition.
+/// The records read in one step from a partition's response data.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Arrived {
     pub(crate) records: u64,
-    /// Of the values.
+    /// The total size of the values.
     pub(crate) bytes: u64,
     pub(crate) damaged: u64,
     /// When the records of this run were due, on the wall clock.
     pub(crate) intended: Vec<u64>,
 }
 
-/// What an answer has of one partition, read piece by piece.
-pub(crate) struct Answer<'a> {
+/// A cursor over one partition's data in a Fetch response.
+pub(crate) struct PartitionCursor<'a> {
     batches: BatchIter<'a>,
     is_empty: bool,
     /// First offsets and producers of aborted transactions, in order.
     aborted: Peekable<IntoIter<(i64, i64)>>,
 }
 
-impl<'a> Answer<'a> {
+impl<'a> PartitionCursor<'a> {
     pub(crate) fn new(data: &'a PartitionData) -> Self {
         let log = data.records.as_deref().unwrap_or_default();
         let aborted = data.aborted_transactions.iter().flatten();
@@ -84,7 +84,7 @@ pub(crate) struct Position {
     pub(crate) offset: i64,
     /// Where the log ended when the run began.
     pub(crate) end: i64,
-    /// What came of each producer.
+    /// The records received from each producer.
     pub(crate) got: HashMap<u32, Got>,
     /// Producers whose transaction at this offset was aborted.
     aborting: Vec<i64>,
@@ -100,11 +100,12 @@ impl Position {
         }
     }
 
-    /// Goes behind the next batches of an answer, those of [`AT_ONCE_BYTES`]; `None` when it has no more.
-    /// The first batch may begin before the offset asked for, where that lies inside it.
+    /// Consumes the next batches of a response, about [`AT_ONCE_BYTES`] of them. Returns `None`
+    /// when there are no more. The first batch may start before the fetch offset, if it contains
+    /// that offset.
     pub(crate) fn advance(
         &mut self,
-        answer: &mut Answer<'_>,
+        answer: &mut PartitionCursor<'_>,
         run: u32,
     ) -> Result<Option<Arrived>, ReadError> {
         let partition = self.partition;
@@ -170,7 +171,7 @@ impl Position {
             offset,
             source,
         })?;
-        // A batch is one producer's.
+        // All records of a batch come from one producer.
         let mut producer: Option<(u32, &mut Got)> = None;
         for record in RecordIter::new(&payload) {
             let record = record.map_err(|source| ReadError::Record {
@@ -259,7 +260,7 @@ mod tests {
             records: Some(Bytes::from(log)),
             ..PartitionData::default()
         };
-        let arrived = position.advance(&mut Answer::new(&data), RUN);
+        let arrived = position.advance(&mut PartitionCursor::new(&data), RUN);
         arrived.map(Option::unwrap_or_default)
     }
 
@@ -328,7 +329,7 @@ mod tests {
             batch(13, &[value(2)], 9),
         ];
         let data = with_aborted(&log);
-        let arrived = position.advance(&mut Answer::new(&data), RUN);
+        let arrived = position.advance(&mut PartitionCursor::new(&data), RUN);
         let arrived = arrived.unwrap().unwrap();
         assert_eq!((arrived.records, position.offset), (2, 14));
     }
@@ -339,7 +340,7 @@ mod tests {
         let of = |offset, producer| batch(offset, &value(), producer);
         let log = [of(10, 9), of(11, 8), of(12, 9), of(13, 8)];
         let data = with_aborted(&log);
-        let (mut position, mut answer) = (start(), Answer::new(&data));
+        let (mut position, mut answer) = (start(), PartitionCursor::new(&data));
         for end in [12, 14] {
             let arrived = position.advance(&mut answer, RUN).unwrap().unwrap();
             assert_eq!((arrived.records, position.offset), (1, end));

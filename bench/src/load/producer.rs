@@ -1,5 +1,5 @@
-//! One producer: makes records when they are due, or when there is room in a closed load, and
-//! keeps account of what it was promised. Shell.
+//! One producer. It creates records on schedule, or when there is room in a closed loop, and tracks
+//! which were acknowledged. Shell.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -25,10 +25,10 @@ use crate::measure::now;
 use crate::workload::arrivals::{Arrivals, Plan, Schedule};
 use crate::workload::keys::KeySource;
 
-/// Records that are made before others have their turn.
+/// The records created before yielding to other tasks.
 const RECORDS_A_TURN: u32 = 2000;
-/// How often a producer that nobody answers looks whether it is to stop.
-const LOOK_NANOS: u64 = 100_000_000;
+/// How often a waiting producer checks whether it should stop.
+const POLL_INTERVAL_NANOS: u64 = 100_000_000;
 const HEADER_KEYS: [&str; 4] = ["trace-id", "content-type", "source", "version"];
 const HEADER_VALUE: &[u8] = b"00-4bf92f3577b34da6";
 
@@ -53,7 +53,7 @@ pub(crate) struct Producer {
     /// Something was acknowledged, or the producer is to stop.
     pub(crate) room: Signal,
     pub(crate) transactions: Option<Transactions>,
-    /// What a transaction has stored and not yet ended.
+    /// The acknowledged batches of the open transaction.
     pub(crate) stored: RefCell<Vec<Loaded>>,
     promised: RefCell<Vec<Promised>>,
     drawn: RefCell<Drawn>,
@@ -63,7 +63,7 @@ pub(crate) struct Producer {
     failed: Cell<bool>,
 }
 
-/// What chance decides.
+/// The producer's random state.
 #[derive(Debug)]
 struct Drawn {
     random: fastrand::Rng,
@@ -79,7 +79,7 @@ pub(crate) struct Prepared {
     connections: Vec<Connection>,
 }
 
-/// Connects a producer, and gets it an identity where it needs one.
+/// Connects a producer, and gets it a producer id if it needs one.
 pub(crate) async fn prepare(here: Rc<Here>, plan: ProducerPlan) -> Result<Prepared, ProducerError> {
     let mut producer = Producer::new(here, plan);
     let mut connections = Vec::with_capacity(producer.links.len());
@@ -104,7 +104,7 @@ pub(crate) async fn prepare(here: Rc<Here>, plan: ProducerPlan) -> Result<Prepar
 }
 
 impl Prepared {
-    /// Runs the producer to its end and files its account.
+    /// Runs the producer to completion and enters its results in the ledger.
     pub(crate) async fn run(self) {
         let own = self.producer;
         let connections = own.links.iter().cloned().zip(self.connections);
@@ -179,8 +179,8 @@ impl Producer {
         Ok(())
     }
 
-    /// An open load: a record is made at its time, or as soon after it as can be; none is left
-    /// out, and none is put off because of the broker.
+    /// The open loop: creates each record at its scheduled time, or as soon after it as possible.
+    /// No record is skipped or rescheduled because of the broker.
     async fn make_on_schedule(&self, rate: f64) {
         let begin = self.here.control.begin.load(Ordering::Relaxed);
         let workload = &self.here.setup.workload;
@@ -214,22 +214,22 @@ impl Producer {
             if made == RECORDS_A_TURN {
                 tasks::yield_now().await;
             } else if due <= now && !self.is_out_of_time(due) {
-                self.room.wait_until(Some(now + LOOK_NANOS)).await;
+                self.room.wait_until(Some(now + POLL_INTERVAL_NANOS)).await;
             } else {
                 let until = self.here.control.measure_until.load(Ordering::Relaxed);
-                let next = due.min(until).min(now + LOOK_NANOS);
+                let next = due.min(until).min(now + POLL_INTERVAL_NANOS);
                 tasks::sleep_until(Duration::from_nanos(next)).await;
             }
         }
     }
 
-    /// A closed load: what is answered makes room for the next batch.
+    /// The closed loop: each response makes room for the next batch.
     async fn make_when_there_is_room(&self) {
         let setup = &self.here.setup;
         let partitions = self.promised.borrow().len();
         let limit = match setup.workload.outstanding {
             Some(batches) => batches as usize,
-            None => setup.producer.batches_under_way(partitions),
+            None => setup.producer.batches_in_flight(partitions),
         };
         while !self.is_done() && !self.is_out_of_time(now()) {
             let mut at = now();
@@ -239,7 +239,7 @@ impl Producer {
                     let accumulator = self.accumulator.borrow();
                     (accumulator.outstanding, accumulator.is_open(lane))
                 };
-                // A record that an open batch has no room for begins one above the limit.
+                // A record that does not fit its open batch starts one batch beyond the limit.
                 if outstanding > limit || (outstanding == limit && !is_open) {
                     break;
                 }
@@ -248,7 +248,7 @@ impl Producer {
                 }
                 self.make(at, at);
             }
-            self.room.wait_until(Some(at + LOOK_NANOS)).await;
+            self.room.wait_until(Some(at + POLL_INTERVAL_NANOS)).await;
         }
     }
 
@@ -307,7 +307,7 @@ impl Producer {
         lane
     }
 
-    /// The broker has a batch.
+    /// Handles the acknowledgement of a batch.
     pub(crate) fn acknowledged(&self, lane: usize, batch: Batch, sent: u64, now: u64) {
         self.accumulator.borrow_mut().settle(&batch);
         let records = batch.records();
@@ -320,12 +320,13 @@ impl Producer {
         } else {
             self.confirmed(lane, &batch, now);
         }
-        self.look_for_the_end();
+        self.wake_if_drained();
     }
 
-    /// The records of a batch will be read by everyone.
+    /// Records a batch that every consumer must receive: it is acknowledged and, if transactional,
+    /// committed.
     pub(crate) fn confirmed(&self, lane: usize, batch: &Batch, now: u64) {
-        // a closed load makes the records of a batch at one time
+        // A closed loop creates the records of a batch at the same time.
         for due_together in batch.intended.chunk_by(|one, next| one == next) {
             let (intended, records) = (due_together[0], due_together.len() as u64);
             let response = now.saturating_sub(intended);
@@ -341,7 +342,7 @@ impl Producer {
         });
         let control = &self.here.control;
         let (first, end) = batch.numbers();
-        // What carries no number cannot be told apart: then all are counted on both sides.
+        // Unnumbered records cannot be identified. If there are any, both sides count all records.
         let owed = if self.here.all_stamped {
             end - first
         } else {
@@ -356,7 +357,7 @@ impl Producer {
         }
     }
 
-    /// The records of a batch must not be read by anyone who reads what is committed.
+    /// Records an aborted batch, which no `read_committed` consumer may receive.
     pub(crate) fn aborted(&self, lane: usize, batch: &Batch, now: u64) {
         let records = batch.records();
         self.here.count(now, |counts| counts.aborted += records);
@@ -366,12 +367,12 @@ impl Producer {
         }
     }
 
-    /// A batch was refused for good.
+    /// Handles a batch that failed with a non-retriable error.
     pub(crate) fn given_up(&self, batch: &Batch) {
         self.accumulator.borrow_mut().settle(batch);
         let records = batch.records();
         self.here.count(now(), |counts| counts.failed += records);
-        self.look_for_the_end();
+        self.wake_if_drained();
     }
 
     pub(crate) fn check_offset(
@@ -381,7 +382,7 @@ impl Producer {
         records: u64,
     ) -> Result<(), LinkError> {
         let lane = &mut self.accumulator.borrow_mut().lanes[lane];
-        // A duplicate that the broker recognised may be answered without its offset.
+        // The response to a duplicate batch may have no offset.
         if base_offset < 0 {
             return Ok(());
         }
@@ -393,8 +394,8 @@ impl Producer {
         Ok(())
     }
 
-    /// Wakes who waits for everything to be answered.
-    fn look_for_the_end(&self) {
+    /// Wakes the tasks that wait for all batches to complete, if none is outstanding.
+    fn wake_if_drained(&self) {
         if self.accumulator.borrow().outstanding == 0 {
             self.room.raise();
             for link in &self.links {
@@ -403,7 +404,7 @@ impl Producer {
         }
     }
 
-    /// From now on nothing lingers, or it does again.
+    /// While flushing, batches are sent without waiting for `linger.ms`.
     pub(crate) fn set_flushing(&self, flushing: bool) {
         self.flushing.set(flushing);
         for link in &self.links {
@@ -472,7 +473,7 @@ impl Producer {
         self.flushing.get()
     }
 
-    /// Nothing is unanswered.
+    /// Whether no batch is outstanding.
     pub(crate) fn is_empty(&self) -> bool {
         self.accumulator.borrow().outstanding == 0
     }
@@ -481,7 +482,7 @@ impl Producer {
         self.here.setup.producer.idempotent
     }
 
-    /// The version of its Produce requests, of a broker that knows this one.
+    /// The Produce version to use, given the highest that the broker supports.
     pub(crate) fn version(&self, newest: i16) -> i16 {
         match &self.transactions {
             Some(transactions) => transactions.produce_version(newest),

@@ -1,5 +1,5 @@
-//! What stands at the front of a value: who sent it, which one it is, when it was due, and the
-//! checksum of the whole value. Pure. Values that are too short for it are sent without.
+//! The stamp at the start of a record value: the producer, a sequence number, the intended send
+//! time, and a checksum of the whole value. Pure. Values that are too short have no stamp.
 
 /// Bytes of a stamp.
 pub(crate) const STAMP_BYTES: usize = 28;
@@ -16,18 +16,19 @@ pub(crate) struct Stamp {
     pub(crate) intended: u64,
 }
 
-/// What a value turned out to be.
+/// The result of checking a value.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Seen {
     Whole(Stamp),
-    /// Bytes of ours, but changed on the way.
+    /// A value of this run with a wrong checksum.
     Damaged,
     /// Of another run, or of another program.
     Foreign,
 }
 
 impl Stamp {
-    /// Writes the stamp to the front of `value`, whose bytes behind the stamp have this checksum.
+    /// Writes the stamp to the front of `value`, whose remaining bytes have the checksum
+    /// `rest_crc`.
     pub(crate) fn write(&self, value: &mut [u8], rest_crc: u32) {
         let mut bytes = [0; COVERED_BYTES];
         bytes[..4].copy_from_slice(&self.run.to_be_bytes());

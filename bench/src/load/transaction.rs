@@ -1,6 +1,7 @@
-//! A transactional producer: so many records, then their end, one transaction after another.
-//! Shell. Speaks both protocols: in the newer one the broker adds partitions by itself and every
-//! transaction has an epoch of its own.
+//! A transactional producer, which runs one fixed-size transaction after another. Shell.
+//!
+//! It supports both transaction protocols. In the newer one, the broker adds partitions implicitly
+//! and every transaction bumps the epoch.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -22,11 +23,11 @@ use crate::measure::now;
 const OLDER_ADD: i16 = 3;
 const OLDER_END: i16 = 4;
 const OLDER_PRODUCE: i16 = 11;
-/// The level of the cluster's feature from which the newer protocol is spoken.
+/// The feature, and its level, that enables the newer protocol.
 const FEATURE: &str = "transaction.version";
 const NEWER_LEVEL: i16 = 2;
-/// The last transaction may not be over everywhere yet.
-const PAUSE_NANOS: u64 = 2_000_000;
+/// The retry backoff, needed because the previous transaction may still be completing.
+const RETRY_BACKOFF_NANOS: u64 = 2_000_000;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TransactionError {
@@ -50,7 +51,8 @@ pub(crate) struct Transactions {
 }
 
 impl Transactions {
-    /// Finds the coordinator and gets an identity; what an earlier producer left is aborted.
+    /// Finds the coordinator and gets a producer id, which aborts any transaction that an earlier
+    /// producer left open.
     pub(crate) async fn begin(here: &Here, id: String) -> Result<Self, TransactionError> {
         let bootstrap = &here.setup.bootstrap;
         let ring = &here.ring;
@@ -81,7 +83,7 @@ impl Transactions {
         }
     }
 
-    /// Says which partitions the transaction writes to; the newer protocol does without.
+    /// Sends `AddPartitionsToTxn`, which the newer protocol does not need.
     async fn add(
         &self,
         coordinator: &mut Connection,
@@ -120,7 +122,7 @@ impl Transactions {
         }
     }
 
-    /// Ends the transaction; who the producer is in the next one.
+    /// Commits or aborts the transaction, and stores the producer id and epoch for the next one.
     async fn end(
         &self,
         coordinator: &mut Connection,
@@ -157,7 +159,7 @@ impl Transactions {
 }
 
 async fn pause() {
-    tasks::sleep_until(Duration::from_nanos(now() + PAUSE_NANOS)).await;
+    tasks::sleep_until(Duration::from_nanos(now() + RETRY_BACKOFF_NANOS)).await;
 }
 
 /// Runs transactions until the producer is done.

@@ -1,5 +1,5 @@
-//! One thread of the load: its ring, its producers and consumers, and what it tells the
-//! conductor. Shell.
+//! A worker thread, with its ring, its producers and consumers, and its messages to the conductor.
+//! Shell.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -20,19 +20,19 @@ use crate::measure::failures::Failures;
 use crate::measure::interval::{Counts, INTERVAL_NANOS, Interval, Series};
 use crate::measure::now;
 
-/// Producers that connect at a time: the queue of new connections may be short.
+/// Producers that connect at once. The broker's listen backlog may be short.
 const CONNECTING_MAX: usize = 32;
-const LOOK: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Socket buffers that all connections of a thread share.
 const RECEIVE_BUFFERS: u16 = 512;
 
-/// What a thread tells the conductor.
+/// A message from a worker thread to the conductor.
 #[derive(Debug)]
 pub(crate) enum Message {
     /// Everything is connected; members of groups may still be settling.
     Ready,
     Note(String),
-    /// What a member of a group is to read.
+    /// A group member has received its assignment.
     Assigned {
         group: String,
         member: usize,
@@ -48,7 +48,7 @@ pub(crate) enum Message {
     Broken(String),
 }
 
-/// What a thread has at the end.
+/// The final results of a thread.
 #[derive(Debug)]
 pub(crate) struct Account {
     pub(crate) series: Series,
@@ -121,13 +121,13 @@ async fn run(here: &Rc<Here>, share: Share) {
     tell(here, Message::Done(Box::new(account(here))));
 }
 
-/// Waits for the begin, then runs the producers to their end.
+/// Waits for the start signal, then runs the producers to their end.
 async fn conduct(here: &Rc<Here>, prepared: Vec<Prepared>) {
     while here.control.begin.load(Ordering::Acquire) == 0 {
         if here.producers_stop() {
             return tell(here, Message::ProducersDone);
         }
-        tasks::sleep_until(Duration::from_nanos(now()) + LOOK).await;
+        tasks::sleep_until(Duration::from_nanos(now()) + POLL_INTERVAL).await;
     }
     let begin = here.control.begin.load(Ordering::Acquire);
     tasks::spawn(report_intervals(Rc::clone(here), begin)).detach();
@@ -165,6 +165,6 @@ fn account(here: &Here) -> Account {
 }
 
 fn tell(here: &Here, message: Message) {
-    // The conductor is gone only when nobody listens any more.
+    // Sending fails only if the conductor has stopped listening.
     drop(here.out.send(message));
 }

@@ -1,9 +1,9 @@
-//! What went wrong, counted by its words. Pure.
+//! Counts errors by their message. Pure.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Different failures that are kept word by word; the rest is only counted.
+/// The number of distinct messages that are kept. Further ones only add to the total.
 const WORDS_MAX: usize = 20;
 
 #[derive(Debug, Clone, Default)]

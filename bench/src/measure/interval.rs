@@ -5,16 +5,16 @@ use super::latencies::Latencies;
 /// The length of an interval.
 pub(crate) const INTERVAL_NANOS: u64 = 1_000_000_000;
 
-/// The kinds of latency that are told apart.
+/// One histogram for each kind of latency.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Series {
-    /// From the intended start of a record to its acknowledgement: the figure that counts.
+    /// From the intended start of a record to its acknowledgement: the primary metric.
     pub(crate) response: Latencies,
     /// From the sending of its request to the acknowledgement.
     pub(crate) service: Latencies,
     /// How late the generator made a record.
     pub(crate) slip: Latencies,
-    /// From the intended start to the receiving.
+    /// From the intended start until a consumer receives the record.
     pub(crate) end_to_end: Latencies,
     /// Of Fetch requests that brought records.
     pub(crate) fetch: Latencies,
@@ -28,11 +28,11 @@ pub(crate) struct Counts {
     /// Records made.
     pub(crate) sent: u64,
     pub(crate) acked: u64,
-    /// Of the acknowledged values.
+    /// The size of the acknowledged values.
     pub(crate) acked_bytes: u64,
-    /// Of the acknowledged batches, as they were sent.
+    /// The size of the acknowledged batches, as they were sent.
     pub(crate) batch_bytes: u64,
-    /// Produce requests answered.
+    /// Completed Produce requests.
     pub(crate) requests: u64,
     /// Records that are not acknowledged and will not be.
     pub(crate) failed: u64,

@@ -51,7 +51,7 @@ impl Latencies {
         self.0.is_empty()
     }
 
-    /// Microseconds that this part of the latencies does not exceed.
+    /// The latency at a quantile, in microseconds.
     pub(crate) fn at(&self, quantile: f64) -> u64 {
         self.0.value_at_quantile(quantile)
     }

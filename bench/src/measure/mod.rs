@@ -1,4 +1,4 @@
-//! What is measured: latencies, counts an interval, and what processes cost.
+//! Measurements: latencies, counters per interval, and the resource usage of processes.
 
 pub(crate) mod failures;
 pub(crate) mod interval;

@@ -1,5 +1,5 @@
-//! What a process has cost so far, as the kernel counts it below /proc. Shell around pure
-//! parsing. CPU time comes in ticks of 10 ms.
+//! The cumulative resource usage of a process, read from /proc. Shell around pure parsing. CPU time
+//! comes in ticks of 10 ms.
 
 use std::fs;
 use std::io;
@@ -14,7 +14,7 @@ pub(crate) struct Cost {
     pub(crate) system_seconds: f64,
     pub(crate) rss_bytes: u64,
     pub(crate) peak_rss_bytes: u64,
-    /// Of the threads that live.
+    /// Summed over the threads that are still alive.
     pub(crate) voluntary_switches: u64,
     pub(crate) involuntary_switches: u64,
     /// From and to storage, not the page cache.
@@ -27,10 +27,10 @@ impl Cost {
         self.user_seconds + self.system_seconds
     }
 
-    /// What a process has cost.
+    /// Reads the resource usage of a process.
     ///
     /// # Errors
-    /// There is no such process, or it is another user's.
+    /// The process does not exist, or belongs to another user.
     pub(crate) fn of(pid: u32) -> io::Result<Self> {
         let read = |name: &str| fs::read_to_string(format!("/proc/{pid}/{name}"));
         let mut cost = Self::default();
@@ -38,7 +38,7 @@ impl Cost {
         let status = read("status")?;
         cost.rss_bytes = field(&status, "VmRSS:") * 1024;
         cost.peak_rss_bytes = field(&status, "VmHWM:") * 1024;
-        // A process of another user hides this one.
+        // This file is unreadable for another user's process.
         let io = read("io").unwrap_or_default();
         cost.read_bytes = field(&io, "read_bytes:");
         cost.written_bytes = field(&io, "write_bytes:");
@@ -51,7 +51,8 @@ impl Cost {
     }
 
     fn take_stat(&mut self, stat: &str) {
-        // Behind the name, which may hold anything: state is the first field, user time the 12th.
+        // After the name, which may contain any character, state is the first field, user time the
+        // 12th.
         let behind = stat.rsplit_once(')').map_or("", |(_, behind)| behind);
         let mut times = behind.split_whitespace().skip(11);
         let mut seconds = || {
@@ -63,7 +64,7 @@ impl Cost {
     }
 }
 
-/// What was added between two samples; the memory is the later one's.
+/// The usage between two samples. Memory figures are those of the later sample.
 impl Sub for Cost {
     type Output = Self;
 
@@ -84,7 +85,7 @@ impl Sub for Cost {
     }
 }
 
-/// The number behind a line's name; 0 when there is none.
+/// The number after a line's name; 0 when there is none.
 fn field(text: &str, name: &str) -> u64 {
     let mut lines = text.lines();
     let value = lines.find_map(|line| line.strip_prefix(name));

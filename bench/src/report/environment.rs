@@ -1,4 +1,4 @@
-//! What a run was made on: machine, kernel, limits. Shell.
+//! The environment of a run: machine, kernel and limits. Shell.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,14 +11,14 @@ pub(crate) struct Environment {
     pub(crate) processor: String,
     pub(crate) cores: usize,
     pub(crate) memory_bytes: u64,
-    /// The governors of the cores' frequencies, and whether there is a boost, where told.
+    /// The CPU frequency governor of the first core, if the kernel reports one.
     pub(crate) governor: Option<String>,
     /// Processors that this process may use.
     pub(crate) allowed_cores: String,
     /// The control group's limits, when there are any.
     pub(crate) cgroup_cpu_max: Option<String>,
     pub(crate) cgroup_memory_max: Option<String>,
-    /// How often the control group was held back so far.
+    /// How often the control group was throttled so far.
     pub(crate) cgroup_throttled: u64,
     pub(crate) clock_source: Option<String>,
     pub(crate) load_average: String,
@@ -77,7 +77,7 @@ impl Environment {
     }
 }
 
-/// What stands behind a line's name and colon, or blank.
+/// The value after a line's name and its colon or space.
 fn field(text: &str, name: &str) -> Option<String> {
     let line = text.lines().find(|line| line.starts_with(name))?;
     let value = line[name.len()..].trim_start_matches([' ', '\t', ':']);

@@ -21,7 +21,7 @@ pub(crate) struct WriteError {
     source: io::Error,
 }
 
-/// Makes the directory before the run, so that the run is not for nothing.
+/// Creates the directory before the run, so that a write error does not waste the run.
 pub(crate) fn prepare(directory: &Path) -> Result<(), WriteError> {
     let failed = |source| WriteError {
         path: directory.to_owned(),

@@ -39,13 +39,13 @@ pub(crate) struct Report {
     pub(crate) latency_us: BTreeMap<String, BTreeMap<String, f64>>,
     pub(crate) broker: Option<CostFigures>,
     pub(crate) generator: CostFigures,
-    /// The part of its threads' time that the generator was busy.
+    /// The fraction of its threads' time that the generator was busy.
     pub(crate) generator_share: f64,
     pub(crate) account: Account,
     pub(crate) errors: u64,
     pub(crate) failures: BTreeMap<String, u64>,
     pub(crate) complaints: Vec<String>,
-    /// What zstd leaves of the values.
+    /// The size of the values after zstd compression, as a fraction of the original.
     pub(crate) compressibility: f64,
     pub(crate) target: TargetFigures,
     pub(crate) environment: Environment,
@@ -78,7 +78,7 @@ pub(crate) struct CostFigures {
 /// Every record of the run.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Account {
-    /// Readers were to get everything, so that losses show.
+    /// Whether consumers were expected to read everything, so that losses are detected.
     pub(crate) is_complete: bool,
     pub(crate) acked: u64,
     pub(crate) received: u64,

@@ -1,4 +1,4 @@
-//! What a run is told as: text, one JSON object, and a directory of files with a page of charts.
+//! The output of a run: text, a JSON object, and a directory of files with a page of charts.
 
 mod environment;
 pub(crate) mod files;

@@ -32,11 +32,11 @@ pub(crate) struct Axes<'a> {
     pub(crate) x: &'a str,
     pub(crate) y: &'a str,
     pub(crate) y_scale: Scale,
-    /// Places and names of the ticks of x; else they are chosen.
+    /// Positions and labels of the ticks of x; else they are chosen.
     pub(crate) x_ticks: Option<Vec<(f64, String)>>,
 }
 
-/// From values to places in the picture.
+/// Maps values to coordinates in the chart.
 struct Frame {
     x: (f64, f64),
     y: (f64, f64),

@@ -1,5 +1,5 @@
-//! Conducts a run: starts the threads, tells them when to begin and to end, gathers what they
-//! count, samples what processes cost. Shell, around the rules of `phases`.
+//! Coordinates a run: starts and stops the worker threads, collects their counters, and samples the
+//! resource usage of processes. Shell, around the rules of `phases`.
 
 use std::collections::BTreeMap;
 use std::process::{Child, Command, Stdio};
@@ -25,9 +25,9 @@ use crate::measure::interval::{Counts, INTERVAL_NANOS, Interval, Series};
 use crate::measure::now;
 use crate::measure::process::Cost;
 
-/// Between saying when the run begins and that moment.
+/// The delay between announcing the start time and the start.
 const LEAD_NANOS: u64 = 20_000_000;
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long threads may take to connect, and to end.
 const CONNECT_LIMIT_NANOS: u64 = 120_000_000_000;
 const END_LIMIT_NANOS: u64 = 60_000_000_000;
@@ -97,10 +97,10 @@ impl Total {
     }
 }
 
-/// Samples of what processes cost.
+/// Samples of resource usage.
 #[derive(Debug, Default)]
 struct Costs {
-    /// At the begin and at the end of what is measured: broker and generator.
+    /// The broker's and the generator's usage at the start and at the end of the measurement.
     from: Option<(Cost, Cost)>,
     until: Option<(Cost, Cost)>,
     /// At the last interval.
@@ -119,7 +119,7 @@ pub(crate) fn conduct(
     conduct_owing(setup, target, options, live, (interrupted, Promises::new()))
 }
 
-/// As [`conduct`], of a load whose readers are also to get what was promised before.
+/// Like [`conduct`], but consumers must also receive the records that were acknowledged earlier.
 pub(crate) fn conduct_owing(
     setup: Setup,
     target: Target,
@@ -182,7 +182,7 @@ pub(crate) fn conduct_owing(
 impl Conductor<'_> {
     fn run(&mut self, messages: &Receiver<Message>) -> Result<(), SetupError> {
         loop {
-            match messages.recv_timeout(self.until_next_look()) {
+            match messages.recv_timeout(self.until_next_poll()) {
                 Ok(message) => self.take(message)?,
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
@@ -193,13 +193,16 @@ impl Conductor<'_> {
         }
     }
 
-    /// Moments that matter are met more exactly than others.
-    fn until_next_look(&self) -> Duration {
+    /// The time until the next poll, shortened so as to wake exactly at the start and end of the
+    /// measurement.
+    fn until_next_poll(&self) -> Duration {
         let now = now();
         let moments = [&self.control.measure_from, &self.control.measure_until];
         let next = moments.into_iter().map(|at| at.load(Ordering::Relaxed));
         let next = next.filter(|at| *at > now && *at < u64::MAX).min();
-        next.map_or(LOOK, |at| Duration::from_nanos(at - now).min(LOOK))
+        next.map_or(POLL_INTERVAL, |at| {
+            Duration::from_nanos(at - now).min(POLL_INTERVAL)
+        })
     }
 
     fn take(&mut self, message: Message) -> Result<(), SetupError> {
@@ -222,7 +225,7 @@ impl Conductor<'_> {
         Ok(())
     }
 
-    /// Decides what follows; true when the run is over.
+    /// Advances the run's state machine. Returns true when the run is over.
     fn look(&mut self) -> Result<bool, SetupError> {
         let now = now();
         if self.interrupted.load(Ordering::Relaxed) && self.ended == Ended::Whole {
@@ -241,9 +244,9 @@ impl Conductor<'_> {
             return Ok(true);
         }
         match &mut self.phase {
-            Phase::Connecting => self.look_whether_connected(now)?,
-            Phase::Running => self.look_whether_produced(now),
-            Phase::Draining(_) => self.look_whether_drained(now),
+            Phase::Connecting => self.check_connected(now)?,
+            Phase::Running => self.check_produced(now),
+            Phase::Draining(_) => self.check_drained(now),
             Phase::Ending => {
                 if now.saturating_sub(self.phase_began) > END_LIMIT_NANOS {
                     let why = "the threads of the load do not end".to_owned();
@@ -254,7 +257,7 @@ impl Conductor<'_> {
         Ok(false)
     }
 
-    fn look_whether_connected(&mut self, now: u64) -> Result<(), SetupError> {
+    fn check_connected(&mut self, now: u64) -> Result<(), SetupError> {
         if self.ready < self.threads || !self.groups.are_settled(self.members, now) {
             if now.saturating_sub(self.phase_began) > CONNECT_LIMIT_NANOS {
                 let why = "the connections are not up, or a group has not settled".to_owned();
@@ -284,7 +287,7 @@ impl Conductor<'_> {
         Ok(())
     }
 
-    fn look_whether_produced(&mut self, now: u64) {
+    fn check_produced(&mut self, now: u64) {
         let workload = &self.setup.workload;
         let backlog = workload.consumer_backlog_size_gb * 1e9;
         let written = self.control.acked_bytes.load(Ordering::Relaxed) as f64;
@@ -315,7 +318,7 @@ impl Conductor<'_> {
         }
     }
 
-    fn look_whether_drained(&mut self, now: u64) {
+    fn check_drained(&mut self, now: u64) {
         let subscriptions = u64::from(self.setup.workload.subscriptions_per_topic);
         let owed = self.control.owed.load(Ordering::Relaxed);
         let received = self.control.received.load(Ordering::Relaxed);
@@ -354,7 +357,7 @@ impl Conductor<'_> {
         }
     }
 
-    /// Seconds since the begin of the run.
+    /// Seconds since the start of the run.
     fn second(&self) -> f64 {
         if self.began == 0 {
             return 0.0;
@@ -403,7 +406,7 @@ impl Conductor<'_> {
         }
     }
 
-    /// What comes from now on is not measured.
+    /// Ends the measurement window.
     fn close_measurement(&mut self, now: u64) {
         let until = self.control.measure_until.load(Ordering::Relaxed);
         self.control
@@ -453,7 +456,7 @@ impl Conductor<'_> {
         self.timeline.push(point);
     }
 
-    /// Everything between the begin and the end of what is measured.
+    /// The length of the measurement window.
     fn measured_seconds(&self, last: u64) -> f64 {
         let from = self.control.measure_from.load(Ordering::Relaxed);
         let until = self.control.measure_until.load(Ordering::Relaxed);

@@ -39,9 +39,9 @@ impl Live {
         }
     }
 
-    /// Something worth knowing at once.
+    /// Shows a note immediately.
     pub(crate) fn note(&mut self, text: &str) {
-        // What many say is said once.
+        // Identical notes are shown only once.
         if self.notes.len() > NOTES_MAX || self.notes.iter().any(|note| note == text) {
             return;
         }
@@ -112,7 +112,7 @@ impl Live {
 }
 
 fn print(line: &str) {
-    // Who does not want to see it has closed it.
+    // A closed standard error is not a failure.
     drop(writeln!(io::stderr(), "{line}"));
 }
 

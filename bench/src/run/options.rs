@@ -7,11 +7,11 @@ use std::time::Duration;
 pub(crate) struct RunOptions {
     pub(crate) bootstrap: String,
     pub(crate) threads: usize,
-    /// A broker on this machine, whose cost is told.
+    /// A broker on this machine, whose resource usage is reported.
     pub(crate) broker_pid: Option<u32>,
     pub(crate) report: Option<PathBuf>,
     pub(crate) keep_topics: bool,
-    /// How long a broker may be away before the run does without it.
+    /// How long to retry an unavailable broker before giving up on it.
     pub(crate) give_up: Duration,
     pub(crate) json: bool,
     pub(crate) quiet: bool,

@@ -1,4 +1,4 @@
-//! What a run came to. Pure.
+//! The results of a run. Pure.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ const BUSY_SHARE: f64 = 0.8;
 /// Why a run ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ended {
-    /// It did all that it was to do.
+    /// The run completed.
     Whole,
     /// The user stopped it.
     Interrupted,
@@ -25,13 +25,13 @@ pub(crate) enum Ended {
     NotDrained,
 }
 
-/// Who was measured.
+/// The cluster that was measured.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Target {
     pub(crate) bootstrap: String,
     pub(crate) cluster_id: Option<String>,
     pub(crate) brokers: usize,
-    /// The level of its metadata, where it tells one: its version.
+    /// The finalized feature levels, if reported. `metadata.version` identifies the release.
     pub(crate) features: BTreeMap<String, i16>,
     pub(crate) broker_config: BTreeMap<String, String>,
     pub(crate) topic_config: BTreeMap<String, String>,
@@ -46,17 +46,17 @@ pub(crate) struct Outcome {
     pub(crate) threads: usize,
     pub(crate) began_ms: i64,
     pub(crate) ended: Ended,
-    /// How long was measured.
+    /// The length of the measurement window.
     pub(crate) seconds: f64,
     pub(crate) counts: Counts,
     pub(crate) series: Series,
     pub(crate) failures: Failures,
-    /// What producers were promised, for who reads it again.
+    /// The acknowledged and aborted records, for verifying a later read.
     pub(crate) promises: Promises,
     pub(crate) verdict: Verdict,
-    /// Readers were to get everything, so that losses would show.
+    /// Whether consumers were expected to read everything, so that losses are detected.
     pub(crate) is_accounted: bool,
-    /// Some values were too short to be found again.
+    /// Some values were too short to carry a stamp.
     pub(crate) has_unstamped: bool,
     pub(crate) timeline: Vec<Point>,
     pub(crate) broker: Option<Cost>,
@@ -117,7 +117,7 @@ impl Outcome {
         }
     }
 
-    /// The part of its threads' time that the generator was busy.
+    /// The fraction of its threads' time that the generator was busy.
     pub(crate) fn generator_share(&self) -> f64 {
         let cores = self.threads.max(1) as f64;
         self.per_second(self.generator.cpu_seconds()) / cores
@@ -127,7 +127,7 @@ impl Outcome {
         self.generator_share() > BUSY_SHARE
     }
 
-    /// What became of records that were acknowledged, and must not.
+    /// Describes each violated delivery guarantee.
     pub(crate) fn broken_promises(&self) -> Vec<String> {
         let verdict = &self.verdict;
         let duplicated = if self.may_duplicate() {
@@ -151,7 +151,7 @@ impl Outcome {
             .collect()
     }
 
-    /// Why the run is not good; nothing when it is.
+    /// The reasons why the run failed; empty if it passed.
     pub(crate) fn complaints(&self) -> Vec<String> {
         let mut complaints = self.broken_promises();
         if self.counts.failed > 0 {

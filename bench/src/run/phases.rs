@@ -1,13 +1,13 @@
-//! Where a run is, and what follows. Pure: messages and times in, decisions out.
+//! Decides when a run moves to its next phase. Pure: messages and times in, decisions out.
 
 use std::collections::BTreeMap;
 
 /// How long groups must not have changed before the run begins.
 const SETTLED_NANOS: u64 = 400_000_000;
-/// How long after the last record that was expected more are waited for, where more may come.
+/// How long to wait for further records after the last expected one, if there may be more.
 const QUIET_NANOS: u64 = 1_000_000_000;
 
-/// Who reads what in the consumer groups.
+/// The partition assignments of the consumer groups.
 #[derive(Debug, Default)]
 pub(crate) struct Groups {
     /// Group, and how many partitions it is to have.
@@ -42,7 +42,7 @@ impl Groups {
     }
 }
 
-/// Whether the readers have everything.
+/// Tracks whether the consumers have caught up.
 #[derive(Debug, Default)]
 pub(crate) struct Drain {
     received: u64,

@@ -1,5 +1,5 @@
-//! The search for the highest rate that is good enough: bracketing, then bisection. The rule is
-//! pure; the shell around it runs the loads.
+//! The search for the highest rate that meets an SLO: bracketing, then bisection. The rule is pure;
+//! the shell around it runs the loads.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -56,7 +56,7 @@ impl Search {
         self.next = match (self.met, self.missed) {
             (Some(met), None) => met * FACTOR,
             (None, Some(missed)) => missed / FACTOR,
-            // The middle of factors, not of sums.
+            // The geometric mean.
             (Some(met), Some(missed)) => (met * missed).sqrt(),
             (None, None) => self.next,
         };
@@ -68,7 +68,7 @@ impl Search {
 pub(crate) struct Step {
     pub(crate) offered: f64,
     pub(crate) outcome: Outcome,
-    /// Why it was not good enough.
+    /// Why the SLO was missed.
     pub(crate) missed: Option<String>,
 }
 
@@ -80,7 +80,7 @@ pub(crate) struct Found {
     pub(crate) best: Option<usize>,
 }
 
-/// What is held at each rate.
+/// The SLO, the first rate, and how long each rate is held.
 #[derive(Debug)]
 pub(crate) struct Holding<'a> {
     pub(crate) slo: &'a Slo,

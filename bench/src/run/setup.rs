@@ -1,5 +1,5 @@
-//! Before a run: the topics are made, their leaders and offsets found, and who is measured is
-//! written down. Shell.
+//! Prepares a run: creates the topics, finds their leaders and offsets, and describes the cluster.
+//! Shell.
 
 use std::fs;
 
@@ -29,7 +29,7 @@ pub(crate) enum SetupError {
     Threads(String),
 }
 
-/// Makes everything ready; the names of the topics that were made come with it.
+/// Prepares a run. Also returns the names of the topics that it created.
 pub(crate) fn prepare(
     workload: &Workload,
     options: &RunOptions,
@@ -90,7 +90,8 @@ async fn prepare_on(
     Ok((setup, target, made))
 }
 
-/// A broker that does not tell everything is measured all the same.
+/// Describes the cluster. Errors are ignored, so that a broker without these APIs can still be
+/// measured.
 async fn describe(first: &mut Connection, options: &RunOptions, names: &[String]) -> Target {
     let identity = cluster::identity(first).await.unwrap_or_default();
     let node = identity.node_ids.first().copied().unwrap_or(0);

@@ -1,4 +1,4 @@
-//! What a load must meet: limits on latencies, errors and backlog. Pure.
+//! The SLO of a load: limits on latencies, errors and backlog. Pure.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,7 +6,7 @@ use std::str::FromStr;
 use super::outcome::{Ended, Outcome};
 use crate::workload::units;
 
-/// Below this part of the offered rate a run did not keep up.
+/// Below this fraction of the offered rate a run did not keep up.
 const KEPT_UP: f64 = 0.97;
 
 #[derive(Debug, Clone, Copy, PartialEq)]

@@ -26,7 +26,7 @@ pub(crate) struct Figures {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Point {
-    /// Where the interval begins, from the begin of the run.
+    /// The start of the interval, in seconds since the start of the run.
     pub(crate) second: u64,
     pub(crate) counts: Counts,
     pub(crate) response: Figures,

@@ -1,5 +1,5 @@
-//! The verification: a load whose every record is read by plain readers and by members of a
-//! group, then everything once more from the beginning, then at random places. Shell.
+//! The verification: a load whose every record is read by plain readers and by members of a group,
+//! then everything once more from the beginning, then at random offsets. Shell.
 
 use std::sync::atomic::AtomicBool;
 
@@ -17,10 +17,10 @@ use super::setup::{self, SetupError};
 use crate::client::CLIENT_ID;
 use crate::client::cluster::{self, ClusterError, Topic};
 use crate::load::ledger::Verdict;
-use crate::load::position::{Answer, Position};
+use crate::load::position::{PartitionCursor, Position};
 use crate::workload::Workload;
 
-/// Random places that are read of each topic.
+/// The number of reads at random offsets per topic.
 const RANDOM_READS: usize = 200;
 const RANDOM_READ_BYTES: i32 = 64 << 10;
 
@@ -30,7 +30,7 @@ pub(crate) struct Verified {
     pub(crate) first: Outcome,
     /// From the beginning, afterwards.
     pub(crate) again: Option<Verdict>,
-    /// Random places read, and what was wrong.
+    /// The number of reads at random offsets, and the errors found.
     pub(crate) random_reads: usize,
     pub(crate) wrong: Vec<String>,
     /// The broker has consumer groups, so that members of one read too.
@@ -187,7 +187,7 @@ async fn read_one(ring: &Ring, topic: &Topic, partition: usize, offset: i64) -> 
         return Err(failed(&format!("error code {}", data.error_code)));
     }
     let mut position = Position::new(partition, offset, i64::MAX);
-    let read = position.advance(&mut Answer::new(data), 0);
+    let read = position.advance(&mut PartitionCursor::new(data), 0);
     read.map_err(|error| failed(&error))?;
     if position.offset == offset {
         return Err(failed(&"no record where one was written"));

@@ -1,6 +1,8 @@
-//! What no broker can do without: it receives what is there, checks it, writes it to the disk in one
-//! durable write, answers, and hands it on to those who consume it. One thread; it keeps no log and can only be
-//! read at its end. Its cost is the floor that a broker's cost is held against. Shell.
+//! The floor: a minimal broker that serves as the baseline for a real broker's cost. Shell.
+//!
+//! It receives all pending requests, validates them, stores them with one durable write, responds,
+//! and passes the records on to consumers. It has one thread and keeps no log, so it can only be
+//! consumed at the end.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, IoSlice, Read, Write};
@@ -23,21 +25,21 @@ use super::partition_files::PartitionFiles;
 use super::sink::Sink;
 use super::tail::{Fetch, Tail};
 
-/// What one write can take.
+/// The maximum size of one write.
 const ROUND_BYTES: usize = 16 << 20;
-/// What a request may have. A connection is received from when there is room for what has come of its requests
-/// and for the rest of the last one.
+/// The maximum size of a request. A connection is read only if the round has room for one read of
+/// this size and for the rest of the last request in it.
 const REQUEST_BYTES_MAX: usize = 4 << 20;
 /// The file is written over and over, so that its size never changes.
 const FILE_BYTES: u64 = 256 << 20;
-/// How a request begins that brings records; the others need no write.
+/// The first bytes of a Produce request, the only kind that needs a write.
 const PRODUCE: [u8; 2] = ApiKey::Produce.code().to_be_bytes();
-/// How a request begins that may have to wait for records.
+/// The first bytes of a Fetch request, which may have to wait for records.
 const FETCH: [u8; 2] = ApiKey::Fetch.code().to_be_bytes();
-/// How a run begins.
+/// The first bytes of a `CreateTopics` request, which marks the start of a run.
 const CREATE_TOPICS: [u8; 2] = ApiKey::CreateTopics.code().to_be_bytes();
-/// How often waiting requests are looked at where nothing comes.
-const LOOK: Timespec = Timespec {
+/// How often delayed fetches are checked while no request arrives.
+const POLL_INTERVAL: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 50_000_000,
 };
@@ -50,18 +52,18 @@ struct Request {
     place: Range<usize>,
 }
 
-/// A consumer's request that has had no answer yet.
+/// A delayed Fetch request.
 struct Waiting {
     connection: usize,
     fetch: Fetch,
-    /// When it gets one that says nothing.
+    /// When it expires and gets an empty response.
     due: Duration,
 }
 
 struct Floor {
     listener: TcpListener,
     epoll: OwnedFd,
-    /// By the number that their events have; closed ones are gone.
+    /// Indexed by epoll token. Closed connections are `None`.
     connections: Vec<Option<TcpStream>>,
     round: ExtentWriter,
     file: File,
@@ -69,15 +71,15 @@ struct Floor {
     /// Where each partition has a file, instead of the one for all.
     files: Option<PartitionFiles>,
     sink: Sink,
-    /// Of the topics that were made last.
+    /// The recent records of the most recently created topics.
     tail: Tail,
     waiting: Vec<Waiting>,
 }
 
-/// Serves until the process is ended; says on standard output where, once it listens.
+/// Serves until the process is killed. Prints its address on standard output once it listens.
 ///
 /// # Errors
-/// It cannot listen, or not write to the file.
+/// It cannot listen, or cannot write to the file.
 pub(crate) fn serve(listen: SocketAddr, path: &Path, logs: Option<&Path>) -> io::Result<()> {
     let listener = TcpListener::bind(listen)?;
     let address = listener.local_addr()?;
@@ -119,7 +121,7 @@ pub(crate) fn serve(listen: SocketAddr, path: &Path, logs: Option<&Path>) -> io:
 }
 
 impl Floor {
-    /// Serves everybody who has sent something.
+    /// Serves one round of requests from all readable connections.
     fn turn(&mut self) -> io::Result<()> {
         let (mut requests, end) = self.receive_all()?;
         let is_fetch = |request: &mut Request| self.begins(request, &FETCH);
@@ -155,10 +157,10 @@ impl Floor {
         Ok(())
     }
 
-    /// Waits for something to come; returns the requests, and how much of the round they take.
+    /// Waits for requests. Returns them, and the bytes of the round's buffer that they occupy.
     fn receive_all(&mut self) -> io::Result<(Vec<Request>, usize)> {
         let mut events: Vec<Event> = Vec::with_capacity(EVENTS_MAX);
-        let timeout = (!self.waiting.is_empty()).then_some(&LOOK);
+        let timeout = (!self.waiting.is_empty()).then_some(&POLL_INTERVAL);
         epoll::wait(&self.epoll, spare_capacity(&mut events), timeout)?;
         let mut requests = Vec::new();
         let mut end = 0;
@@ -168,7 +170,7 @@ impl Floor {
                 self.accept()?;
             } else if ROUND_BYTES - end > 2 * REQUEST_BYTES_MAX {
                 let connection = usize::try_from(number).unwrap_or(usize::MAX);
-                // A connection that fails is the client's affair.
+                // A failed connection is simply closed.
                 if self.receive(connection, &mut end, &mut requests).is_err() {
                     self.connections[connection] = None;
                 }
@@ -185,7 +187,7 @@ impl Floor {
         self.round.slice(request.place.clone()).into_bytes()
     }
 
-    /// The answer to anything but a fetch; the tail takes the records.
+    /// Handles any request except Fetch. Produced records are appended to the tail.
     fn answer(&mut self, request: &Request) -> Option<Vec<u8>> {
         if self.begins(request, &CREATE_TOPICS) {
             self.tail = Tail::default();
@@ -200,7 +202,7 @@ impl Floor {
         self.sink.answer(frame, take)
     }
 
-    /// Answers the consumers for whom there is something, or who have waited long enough.
+    /// Completes the delayed fetches that have data or have expired.
     fn serve_waiting(&mut self) {
         let now = clock::monotonic();
         for waiting in std::mem::take(&mut self.waiting) {
@@ -211,7 +213,7 @@ impl Floor {
         }
     }
 
-    /// Sends an answer; a connection that has none, or does not take it, is closed.
+    /// Sends a response. Closes the connection if there is no response, or if the write fails.
     fn send(&mut self, connection: usize, answer: Option<Vec<Bytes>>) {
         let connection = &mut self.connections[connection];
         let sent = match (answer, connection.as_mut()) {
@@ -275,7 +277,7 @@ impl Floor {
     }
 }
 
-/// Waits until the range is there, when it is not; returns how much is.
+/// Blocks until the missing range has been read. Returns the number of bytes now in `room`.
 fn fill(stream: &mut TcpStream, room: &mut [u8], missing: Range<usize>) -> io::Result<usize> {
     if missing.is_empty() {
         return Ok(missing.start);

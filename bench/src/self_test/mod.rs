@@ -19,10 +19,10 @@ use crate::run::setup::{self, SetupError};
 use crate::workload::Workload;
 use sink::{Sink, Stall};
 
-/// What two cores must give, one of them the sink's.
+/// The minimum rates on two cores, one of which runs the sink.
 const RECORDS_BAR: f64 = 1e6;
 const BYTES_BAR: f64 = 1e9;
-/// What the p99 of the response times must show of the stall.
+/// The fraction of the stall that the p99 response time must show.
 const STALL_BAR: f64 = 0.9;
 /// How much longer the fixed rate goes on than the stall.
 const STALL_PARTS: f64 = 3.0;

@@ -120,7 +120,7 @@ impl PartitionFile {
         }
     }
 
-    /// What is to be written; the last page stays, because there will be more in it.
+    /// Returns the next write. The last, partial page is kept, because more will be appended to it.
     fn take(&mut self, ring: &Ring, pool: &ExtentPool, path: &Path) -> io::Result<PageWrite> {
         self.is_written_to = false;
         let file = match &self.file {

@@ -1,6 +1,6 @@
-//! A broker that stores nothing: it checks and acknowledges what it gets, at offsets that rise, and can
-//! stall once. Shell: one thread a connection, so that it costs what a bare receiver costs. The floor answers
-//! with it too.
+//! A broker that stores nothing: it checks and acknowledges what it gets, at offsets that rise, and
+//! can stall once. Shell: one thread a connection, so that it costs what a bare receiver costs. The
+//! floor also uses it to handle requests.
 
 use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -51,7 +51,7 @@ const SERVED: [(ApiKey, i16, i16); 7] = [
 /// A pause of the whole sink, once.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Stall {
-    /// From the first record on.
+    /// The time from the first record to the stall.
     pub(crate) after: Duration,
     pub(crate) length: Duration,
 }
@@ -59,7 +59,7 @@ pub(crate) struct Stall {
 #[derive(Debug)]
 pub(crate) struct Sink {
     pub(crate) port: u16,
-    /// Of every topic: as many as the last one that was made has.
+    /// The partition count of every topic, taken from the topic that was created last.
     partitions: AtomicI32,
     stall: Option<Stall>,
     /// When the first record came, in nanoseconds of the monotonic clock.
@@ -68,7 +68,7 @@ pub(crate) struct Sink {
 }
 
 impl Sink {
-    /// Answers for a server on this port.
+    /// A request handler for a server on this port.
     pub(crate) fn new(port: u16, stall: Option<Stall>) -> Self {
         Self {
             port,
@@ -87,7 +87,7 @@ impl Sink {
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let sink = Arc::clone(&accepting);
-                // A connection that fails is the client's affair.
+                // A failed connection is simply closed.
                 thread::spawn(move || drop(sink.serve(stream)));
             }
         });
@@ -116,8 +116,9 @@ impl Sink {
         }
     }
 
-    /// The answer to a request without its length; `None` where the connection is to be closed. `take` gets each
-    /// batch with its topic and partition, and says at which offset it is.
+    /// Handles a request frame without its length prefix. Returns the response, or `None` to close
+    /// the connection. `take` receives each batch with its topic and partition, and returns its
+    /// base offset.
     pub(crate) fn answer(
         &self,
         frame: Bytes,

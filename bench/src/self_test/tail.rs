@@ -1,4 +1,5 @@
-//! What was produced last, for those who consume from the floor: one copy in, none out. Pure.
+//! The most recent batches, for consumers of the floor. Each is copied once on append and never on
+//! fetch. Pure.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -14,7 +15,8 @@ use protocol::records::{BatchHeader, patch_base_offset};
 
 /// What is kept of a partition that is read.
 const READ_BYTES_MAX: usize = 16 << 20;
-/// What is kept of all partitions before anybody reads: for consumers that come a little later than producers.
+/// The bytes kept over all partitions before the first fetch, for consumers that start a little
+/// after the producers.
 const UNREAD_BYTES_MAX: usize = 16 << 20;
 
 #[derive(Debug, Default)]
@@ -27,7 +29,7 @@ pub(crate) struct Tail {
 /// The last batches of one partition.
 #[derive(Debug, Default)]
 struct Log {
-    /// Each with the offset behind it.
+    /// Each batch with the offset that follows it.
     batches: VecDeque<(i64, Bytes)>,
     /// Where the first of them begins.
     start: i64,
@@ -35,7 +37,7 @@ struct Log {
     bytes: usize,
 }
 
-/// A consumer's request, which waits until there is something for it.
+/// A Fetch request, which waits until there are records for it.
 #[derive(Debug)]
 pub(crate) struct Fetch {
     correlation_id: i32,
@@ -64,7 +66,7 @@ impl Tail {
         base_offset
     }
 
-    /// The pieces of an answer; none when there is nothing to say yet.
+    /// The pieces of the response, or `None` if the fetch should keep waiting.
     pub(crate) fn answer(&mut self, fetch: &Fetch, is_late: bool) -> Option<Vec<Bytes>> {
         self.is_read = true;
         let mut response = FetchResponse::new(ErrorCode::None, 0);

@@ -1,5 +1,5 @@
-//! When records are due: the intended starts of an open load, made before anything is sent and
-//! never changed by what the broker does. Pure.
+//! The schedule of an open-loop load. Intended start times never depend on what the broker does.
+//! Pure.
 
 use std::fmt;
 use std::str::FromStr;
@@ -19,7 +19,7 @@ pub(crate) enum Arrivals {
     Fixed,
     /// Independent of each other: exponential gaps.
     Poisson,
-    /// No schedule: what is answered makes room for more.
+    /// No schedule: each response makes room for more records.
     Closed,
 }
 
@@ -140,12 +140,12 @@ pub(crate) struct Plan {
     pub(crate) rate: f64,
     /// Seconds that the whole run takes.
     pub(crate) whole: f64,
-    /// Where in the first gap this producer begins, so that the producers alternate: 0 to 1.
+    /// The start time within the first interval, from 0 to 1, which staggers the producers.
     pub(crate) phase: f64,
     pub(crate) seed: u64,
 }
 
-/// The intended starts, one after another, in nanoseconds from the begin of the run.
+/// The intended starts, one after another, in nanoseconds from the start of the run.
 #[derive(Debug)]
 pub(crate) struct Schedule {
     plan: Plan,
@@ -170,7 +170,7 @@ impl Schedule {
         units::to_whole(self.next * NANOS)
     }
 
-    /// The record that was due is made.
+    /// Moves on to the next record.
     pub(crate) fn advance(&mut self) {
         self.next += self.gap();
     }

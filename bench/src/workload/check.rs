@@ -7,7 +7,7 @@ const ACTORS_MAX: u64 = 50_000;
 const PARTITIONS_MAX: u64 = 1_000_000;
 
 impl Workload {
-    /// What is wrong with the workload as a whole.
+    /// Validates the workload as a whole.
     pub(crate) fn check(&self) -> Result<(), String> {
         let producer = ProducerKnobs::new(&self.producer_config)?;
         ConsumerKnobs::new(&self.consumer_config)?;

@@ -19,7 +19,7 @@ pub(crate) enum Content {
     Zeros,
     /// Words, which compress about as logs do.
     Text,
-    /// This part random, the rest zeros.
+    /// This fraction is random, and the rest is zeros.
     Ratio(f64),
 }
 

@@ -1,5 +1,5 @@
-//! A driver file of the OpenMessaging Benchmark for Kafka: client settings beside a workload.
-//! Pure, but for reading the file. What is about that benchmark's own JVM is passed over.
+//! A driver file of the OpenMessaging Benchmark for Kafka: client settings beside a workload. Pure,
+//! but for reading the file. Settings for that benchmark's own JVM are ignored.
 
 use std::path::Path;
 

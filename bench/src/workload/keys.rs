@@ -15,11 +15,11 @@ const CARDINALITY_MAX: u64 = 1 << 20;
 pub(crate) enum Keys {
     /// No key: the producer chooses the partitions.
     None,
-    /// So many keys in turn.
+    /// This many keys, in turn.
     RoundRobin(u32),
-    /// So many keys, all alike.
+    /// This many keys, uniformly distributed.
     Uniform(u32),
-    /// So many keys, the n-th with a share of 1/n^s.
+    /// This many keys, the n-th with a share of 1/n^s.
     Zipf(u32, f64),
     /// Every record has a key of its own.
     Sequential,

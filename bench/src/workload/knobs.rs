@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use protocol::records::Compression;
 
-/// What brokers remember of an idempotent producer: more in flight could be stored out of order.
+/// Brokers remember this many batches of an idempotent producer. With more in flight, they could be
+/// stored out of order.
 const IDEMPOTENT_IN_FLIGHT_MAX: u32 = 5;
 
 /// Accepted and without effect: the load generator decides these itself.
@@ -47,14 +48,15 @@ pub(crate) struct ProducerKnobs {
     pub(crate) buffer_memory: u64,
     pub(crate) max_request_size: u64,
     pub(crate) request_timeout_ms: i32,
-    /// Each producer's is this with its number behind.
+    /// The prefix of each producer's transactional id, to which the run id and its number are
+    /// appended.
     pub(crate) transactional_id: Option<String>,
 }
 
 impl ProducerKnobs {
-    /// What a producer that always has something to send has on the way: as many requests as it may, each with
-    /// a batch for every partition, as far as they fit. Without batches a request has one record.
-    pub(crate) fn batches_under_way(&self, partitions: usize) -> usize {
+    /// The batches that a saturated producer has in flight: the maximum number of requests, each
+    /// with one batch per partition as far as they fit. Without batching, a request has one record.
+    pub(crate) fn batches_in_flight(&self, partitions: usize) -> usize {
         let fit = self
             .max_request_size
             .checked_div(self.batch_size)
@@ -247,12 +249,12 @@ mod tests {
 
     #[test]
     fn a_request_has_a_batch_for_each_partition_that_fits() {
-        assert_eq!(producer("").unwrap().batches_under_way(16), 5 * 16);
-        assert_eq!(producer("").unwrap().batches_under_way(1_000), 5 * 64);
+        assert_eq!(producer("").unwrap().batches_in_flight(16), 5 * 16);
+        assert_eq!(producer("").unwrap().batches_in_flight(1_000), 5 * 64);
         let large = producer("batch.size=1048576 max.request.size=1100000").unwrap();
-        assert_eq!(large.batches_under_way(16), 5);
+        assert_eq!(large.batches_in_flight(16), 5);
         let single = producer("batch.size=0 max.in.flight.requests.per.connection=1").unwrap();
-        assert_eq!(single.batches_under_way(100), 1);
+        assert_eq!(single.batches_in_flight(100), 1);
     }
 
     #[test]

@@ -25,7 +25,7 @@ use sizes::Sizes;
 
 pub(crate) type Settings = BTreeMap<String, String>;
 
-/// Everything about a load except where it goes.
+/// The description of a load, independent of the target cluster.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub(crate) struct Workload {
@@ -43,7 +43,7 @@ pub(crate) struct Workload {
     pub(crate) producers_per_topic: u32,
     pub(crate) subscriptions_per_topic: u32,
     pub(crate) consumer_per_subscription: u32,
-    /// Subscriptions are consumer groups with members; else the partitions are dealt out.
+    /// Whether subscriptions are consumer groups. Otherwise partitions are assigned manually.
     pub(crate) groups: bool,
     /// Connections beside the load that do nothing.
     pub(crate) idle_connections: u32,
@@ -52,8 +52,8 @@ pub(crate) struct Workload {
     pub(crate) producer_rate: f64,
     pub(crate) arrivals: Arrivals,
     pub(crate) profile: Profile,
-    /// Batches of a producer that may be unanswered in a closed load; without it as many as
-    /// its requests in flight can carry.
+    /// The unacknowledged batches per producer in a closed loop. By default, as many as its
+    /// in-flight requests can carry.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) outstanding: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -295,7 +295,7 @@ pub(crate) fn find(name: &str, full: bool) -> Result<Workload, String> {
     Ok(workload)
 }
 
-/// Puts what a second text says over a workload.
+/// Overrides the workload's fields with those of a YAML text.
 fn overlay(text: &str, workload: &mut Workload) -> Result<(), String> {
     let texts = [workload.to_yaml().as_str(), text].map(|yaml| {
         let read = serde_saphyr::from_str::<serde_json::Map<String, serde_json::Value>>(yaml);
