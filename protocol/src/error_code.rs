@@ -42,7 +42,7 @@ macro_rules! error_codes {
                 }
             }
 
-            /// True when clients may repeat the request as it was.
+            /// True when the error is retriable: clients may resend the same request.
             pub const fn is_retriable(self) -> bool {
                 match self {
                     $(Self::$variant => error_codes!(@$retry),)*

@@ -122,7 +122,7 @@ fn batch(dice: &mut Dice) -> Vec<u8> {
     builder.build().to_vec()
 }
 
-/// Reads a batch in every way there is; its CRC may be right although its content is damaged.
+/// Reads a batch in every way there is; its CRC may be right although its content is corrupt.
 fn read_batch(bytes: &[u8]) {
     for is_compacted in [false, true] {
         let rules = ProduceRules {

@@ -297,7 +297,7 @@ fn produce_responses_of_every_version_are_read_alike() {
             let endpoints_expected = if version >= 10 { endpoints.len() } else { 0 };
             assert_eq!(got.node_endpoints.len(), endpoints_expected);
             let mut outcomes = outcomes.iter();
-            // a topic of which nothing was asked is not answered
+            // a topic without requested partitions is left out of the response
             let asked = sent.topic_data.iter();
             let asked: Vec<_> = asked
                 .filter(|topic| !topic.partition_data.is_empty())

@@ -295,7 +295,7 @@ mod tests {
         assert_eq!(position.got[&1].duplicates, 1);
     }
 
-    /// An answer with these batches, of which producer 9 has aborted those from offset 10 on.
+    /// A response with these batches, of which producer 9 has aborted those from offset 10 on.
     fn with_aborted(log: &[Vec<u8>]) -> PartitionData {
         PartitionData {
             records: Some(log.concat().into()),

@@ -39,7 +39,7 @@ const WITHOUT_EFFECT: [&str; 22] = [
 pub(crate) struct ProducerKnobs {
     pub(crate) batch_size: u64,
     pub(crate) linger_ms: f64,
-    /// -1 all in-sync replicas, 1 the leader, 0 nobody.
+    /// -1 all in-sync replicas, 1 the leader, 0 no acknowledgement.
     pub(crate) acks: i16,
     pub(crate) compression: Compression,
     pub(crate) compression_level: Option<i32>,

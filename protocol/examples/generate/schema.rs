@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-/// A run of versions; empty when the first is above the last.
+/// A range of versions; empty when the first is above the last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Versions {
     pub(crate) first: i16,
@@ -52,7 +52,7 @@ impl Versions {
         }
     }
 
-    /// The smallest run that covers both.
+    /// The smallest range that covers both.
     pub(crate) fn hull(self, other: Self) -> Self {
         match (self.is_empty(), other.is_empty()) {
             (true, _) => other,
@@ -65,7 +65,7 @@ impl Versions {
     }
 }
 
-/// What stands before a message's name.
+/// The kind of a message, which precedes its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Request,
@@ -138,7 +138,7 @@ impl Message {
     }
 }
 
-/// A line that is no schema.
+/// A syntax error in a schema.
 #[derive(Debug)]
 pub(crate) struct SchemaError {
     pub(crate) line: usize,

@@ -58,12 +58,15 @@ fn scram_takes_the_right_proof_alone() {
             .map(|denied| denied.cause)
             .unwrap_or_default()
     };
-    assert_eq!(cause("pencil", credential(scram), |it| it), "");
-    assert_eq!(cause("pen", credential(scram), |it| it), "wrong password");
-    assert!(cause("", scram.decoy("s", "a"), |it| it).starts_with("no such user"));
-    let empty = |it: String| format!("{},p=", it.split(",p=").next().unwrap());
+    assert_eq!(cause("pencil", credential(scram), |message| message), "");
+    assert_eq!(
+        cause("pen", credential(scram), |message| message),
+        "wrong password"
+    );
+    assert!(cause("", scram.decoy("s", "a"), |message| message).starts_with("no such user"));
+    let empty = |message: String| format!("{},p=", message.split(",p=").next().unwrap());
     assert_eq!(cause("pencil", credential(scram), empty), "wrong password");
-    let twice = |it: String| it.replace(",r=", ",r=rOprNGfwEbeRWgbNEkqO");
+    let twice = |message: String| message.replace(",r=", ",r=rOprNGfwEbeRWgbNEkqO");
     assert!(cause("pencil", credential(scram), twice).contains("librdkafka"));
     for wrong in [
         "y,,n=a,r=x",

@@ -211,7 +211,7 @@ mod tests {
         })
     }
 
-    /// What is passed over must be what the careful way finds right, and the rest what it finds next.
+    /// The fast path must accept only what the general path accepts, and leave it exactly the rest.
     fn check(payload: &[u8], records_count: i32, needs_keys: bool) -> Passed {
         let (passed, rest) = pass_over(payload, &header(records_count), needs_keys, &ALLOWED);
         let mut careful = RecordIter::new(payload);

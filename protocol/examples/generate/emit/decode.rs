@@ -43,7 +43,7 @@ pub(super) fn decode(scope: &Scope<'_>) -> String {
     format!("let mut message = Self::default();\n{plain}{section}Ok(message)\n")
 }
 
-/// Reads the field in those of its versions.
+/// Reads the field in the versions that have it.
 fn read_field(scope: &Scope<'_>, field: &Field, versions: Versions) -> String {
     match When::of(field.nullable, versions) {
         When::Always => read(scope, &field.ty, true, versions),

@@ -67,7 +67,7 @@ pub(super) fn rust_type(ty: &Type) -> String {
     }
 }
 
-/// The default as an expression, and whether it is what Rust takes by itself.
+/// The default as an expression, and whether it equals Rust's own default.
 pub(super) fn default(field: &Field, nullable: bool) -> (String, bool) {
     let given = field.default.as_deref();
     if nullable {

@@ -208,7 +208,7 @@ fn implementation(scope: &Scope<'_>) -> String {
     )
 }
 
-/// The way to the field that quotas fill in, whatever the API.
+/// The accessor of the throttle time field, which quotas fill in for any API.
 fn throttle_time(scope: &Scope<'_>) -> &'static str {
     if scope.is_message() && scope.fields().any(|field| field.name == "throttle_time_ms") {
         "\nfn throttle_time_ms(&mut self) -> Option<&mut i32> {\nSome(&mut self.throttle_time_ms)\n}\n"
@@ -217,7 +217,7 @@ fn throttle_time(scope: &Scope<'_>) -> &'static str {
     }
 }
 
-/// True when the word stands in the text, other than as a part or as a field.
+/// True when the text has the word, not counting parts of longer words and field accesses.
 fn mentions(text: &str, word: &str) -> bool {
     let is_part = |character: char| character.is_alphanumeric() || "_.".contains(character);
     text.match_indices(word).any(|(start, _)| {
