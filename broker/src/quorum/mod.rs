@@ -1,4 +1,4 @@
-//! The KRaft controller quorum. The control thread runs one executor with this node's Raft state machine and,
+//! The controller quorum (Raft). The control thread runs one executor with this node's Raft state machine and,
 //! while this node leads, the active controller. This module starts and stops the thread. Shell: other threads
 //! send it requests through a queue and receive its events on a channel. No executor type leaves this folder.
 
