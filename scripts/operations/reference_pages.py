@@ -70,7 +70,7 @@ def exercise(port: int) -> None:
 def metrics_page(exposition: str) -> str:
     described = re.findall(r"(?m)^# HELP (\w+) (.*)\n# TYPE \w+ (\w+)$", exposition)
     names = {name for name, _, _ in described}
-    labels = defaultdict(set)
+    labels: defaultdict[str, set[str]] = defaultdict(set)
     for series, text in re.findall(r"(?m)^(\w+)\{(.*)\} \S+$", exposition):
         name = series if series in names else HISTOGRAM_SUFFIX.sub("", series)
         labels[name] |= set(re.findall(r'(\w+)="(?:\\.|[^"\\])*"', text))
