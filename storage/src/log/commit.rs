@@ -251,7 +251,7 @@ impl Log {
         if !failed && !self.deleted.get() {
             self.store.has_offline_log.set(true);
             tracing::error!(
-                "{}: partition offline (fenced) after a storage error, a restart is needed: {why}",
+                "{}: partition fenced and offline after a storage error, a restart is needed: {why}",
                 self.id
             );
         }
