@@ -158,7 +158,7 @@ fn run(steps: &[(usize, String, usize, i64)]) {
                 (record.lock, record.deliveries) = (lock.clone(), deliveries);
             }
         } else if let Some(first) = (state.start_offset..END - count).nth(*ahead) {
-            let acknowledge_type = [
+            let ack_type = [
                 AcknowledgeType::Accept,
                 AcknowledgeType::Release,
                 AcknowledgeType::Reject,
@@ -169,20 +169,15 @@ fn run(steps: &[(usize, String, usize, i64)]) {
                 .all(|(_, record)| record.lock.as_ref().is_some_and(|lock| lock.0 == *member));
             assert_eq!(
                 window
-                    .acknowledge(
-                        member,
-                        &vec![(first..first + count, acknowledge_type)],
-                        &RULES,
-                        now
-                    )
+                    .acknowledge(member, &vec![(first..first + count, ack_type)], &RULES, now)
                     .is_ok(),
                 is_own
             );
             for (_, record) in model.range_mut(first..first + count).filter(|_| is_own) {
-                if acknowledge_type == AcknowledgeType::Renew {
+                if ack_type == AcknowledgeType::Renew {
                     record.lock.clone_from(&lock);
                 } else {
-                    record.unlock(acknowledge_type != AcknowledgeType::Release);
+                    record.unlock(ack_type != AcknowledgeType::Release);
                 }
             }
         }
