@@ -55,7 +55,7 @@ use crate::{disks, tiering};
 const RECOVERY_POOL_BYTES: usize = 16 << 20;
 
 /// The fraction of the shutdown timeout in which other brokers take over this broker's leaderships.
-const CONTROLLED_SHUTDOWN_FRACTION: f64 = 0.3;
+const HANDOVER_FRACTION: f64 = 0.3;
 
 /// Runs the broker until it is shut down.
 ///
@@ -84,11 +84,8 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     let monitor = shards.monitor(&settings, &security);
     let serve_http = |socket| http::start(&settings, socket, Arc::clone(&monitor));
     let http = http.map(serve_http).transpose()?;
-    if settings
-        .listeners
-        .iter()
-        .any(|listener| listener.controller)
-    {
+    let is_controller = |listener: &Listener| listener.controller;
+    if settings.listeners.iter().any(is_controller) {
         storage::recovery::mark_in_cluster(&settings.data_dir)?;
     }
     let mut should_stop = || fatal.is_raised() || signals.pending().next().is_some();
@@ -129,11 +126,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     }
     monitor.enter(Stage::Stopping);
     if !fatal.is_raised() {
-        link.leave(
-            settings
-                .shutdown_timeout
-                .mul_f64(CONTROLLED_SHUTDOWN_FRACTION),
-        );
+        link.leave(settings.shutdown_timeout.mul_f64(HANDOVER_FRACTION));
     }
     let is_clean = stop(&lanes, threads);
     link.stop(is_clean);

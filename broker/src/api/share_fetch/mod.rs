@@ -104,13 +104,10 @@ pub(super) async fn fetch(mut call: Call) -> Result<Answer, CloseReason> {
     let mut acks = acks!(request);
     acks.retain(|_, acks| !acks.as_ref().is_ok_and(Vec::is_empty));
     let (mut partitions, mut reported) = (Vec::new(), Deliveries::new());
-    let entered = check(&call, &request, &acks).and_then(|session_key| {
-        enter(
-            &call,
-            &session_key,
-            request.share_session_epoch,
-            |session| (partitions, reported) = update(&call, session, &request),
-        )
+    let entered = check(&call, &request, &acks).and_then(|key| {
+        enter(&call, &key, request.share_session_epoch, |session| {
+            (partitions, reported) = update(&call, session, &request)
+        })
     });
     Ok(pending(held_bytes, async move {
         let entered = match entered {
