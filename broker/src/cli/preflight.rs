@@ -16,11 +16,8 @@ pub(super) fn check_stores(settings: &Settings) -> anyhow::Result<()> {
     for listener in &settings.listeners {
         if listener.protocol.has_tls() && (!listener.controller || needs_controller_listeners) {
             let name = &listener.endpoint.name;
-            TlsServer::load(
-                &OfListener::new(layers, name),
-                listener.protocol.has_logins(),
-            )
-            .with_context(|| format!("listener {name}"))?;
+            TlsServer::load(&OfListener::new(layers, name), listener.protocol.has_sasl())
+                .with_context(|| format!("listener {name}"))?;
         }
     }
     let name = cluster::listener(layers);

@@ -28,7 +28,7 @@ pub(crate) enum Authentication {
 
 impl Authentication {
     pub(crate) fn of(settings: &Settings, listener: &Listener) -> Self {
-        let has_sasl = listener.protocol.has_logins();
+        let has_sasl = listener.protocol.has_sasl();
         let requires_certificate = client_auth(&of_listener(settings, listener), has_sasl)
             .filter(|_| listener.protocol.has_tls());
         match (has_sasl, requires_certificate) {

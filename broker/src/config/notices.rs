@@ -158,7 +158,7 @@ fn unused_security(
         own if own.starts_with("ssl.") && none_has(SecurityProtocol::has_tls) => {
             Some("no listener has TLS")
         }
-        own if own.starts_with("sasl.") && none_has(SecurityProtocol::has_logins) => {
+        own if own.starts_with("sasl.") && none_has(SecurityProtocol::has_sasl) => {
             Some("no listener uses SASL")
         }
         "sasl.jaas.config" if name == row.name => {
@@ -193,7 +193,7 @@ fn unused_by_listener(
     };
     if row.name.starts_with("ssl.") && !protocol.has_tls() {
         Some("no effect: this listener does not use TLS; see listener.security.protocol.map")
-    } else if row.name.starts_with("sasl.") && !protocol.has_logins() {
+    } else if row.name.starts_with("sasl.") && !protocol.has_sasl() {
         Some("no effect: this listener does not use SASL; see listener.security.protocol.map")
     } else {
         None

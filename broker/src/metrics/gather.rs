@@ -116,13 +116,8 @@ pub(super) async fn listed(shard: Rc<Shard>) -> Listed {
             coordinator.look(|groups: &Groups| groups.summary_after(last.as_deref(), room))
         {
             room -= group.offsets.len();
-            elsewhere.extend(
-                group
-                    .offsets
-                    .iter()
-                    .map(|offset| offset.0)
-                    .filter(is_elsewhere),
-            );
+            let consumed = group.offsets.iter().map(|offset| offset.0);
+            elsewhere.extend(consumed.filter(is_elsewhere));
             pieces.spend(2 + group.offsets.len()).await;
             let id = mem::take(&mut group.listed.group_id);
             group.listed.group_id = short(&id).to_owned();

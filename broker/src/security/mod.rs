@@ -175,11 +175,9 @@ fn load_listener(
 ) -> anyhow::Result<ListenerSecurity> {
     let tls = protocol
         .has_tls()
-        .then(|| TlsServer::load(settings, protocol.has_logins()));
+        .then(|| TlsServer::load(settings, protocol.has_sasl()));
     let before = before.and_then(|before| before.logins.as_deref());
-    let logins = protocol
-        .has_logins()
-        .then(|| Logins::load(settings, before));
+    let logins = protocol.has_sasl().then(|| Logins::load(settings, before));
     Ok(ListenerSecurity {
         tls: tls.transpose()?.map(Arc::new),
         logins: logins.transpose()?.map(Arc::new),

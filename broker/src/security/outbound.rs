@@ -55,7 +55,7 @@ fn load(
         .then(|| client_config(settings).map(Arc::new))
         .transpose()?;
     let credentials = match kept {
-        None if protocol.has_logins() => Some(Arc::new(credentials::load(settings, mechanism)?)),
+        None if protocol.has_sasl() => Some(Arc::new(credentials::load(settings, mechanism)?)),
         kept => kept,
     };
     Ok(client::Security { tls, credentials })

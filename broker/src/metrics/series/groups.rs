@@ -63,36 +63,17 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         .collect();
     let shards = scrape.shards.iter();
     let share_lags: Vec<_> = shards.flat_map(|shard| shard.share_lags.clone()).collect();
+    let help = "Committed offset of the group.";
     by_partition(
         scrape,
         out,
-        (
-            "consumergroup",
-            "current_offset",
-            "Committed offset of the group.",
-        ),
+        ("consumergroup", "current_offset", help),
         &offsets,
     );
-    by_partition(
-        scrape,
-        out,
-        (
-            "consumergroup",
-            "lag",
-            "Consumer lag: records between the committed offset and the high watermark.",
-        ),
-        &lags,
-    );
-    by_partition(
-        scrape,
-        out,
-        (
-            "sharegroup",
-            "lag",
-            "Share group lag: records that have not been fully processed.",
-        ),
-        &share_lags,
-    );
+    let help = "Consumer lag: records between the committed offset and the high watermark.";
+    by_partition(scrape, out, ("consumergroup", "lag", help), &lags);
+    let help = "Share group lag: records that have not been fully processed.";
+    by_partition(scrape, out, ("sharegroup", "lag", help), &share_lags);
 }
 
 fn by_partition(

@@ -229,16 +229,9 @@ fn controller(scrape: &Scrape<'_>, out: &mut Exposition) {
         "Number of partitions in the cluster.",
         image.topics.partition_count() as f64,
     );
-    one(
-        "activebrokercount",
-        "Number of active (unfenced) brokers.",
-        brokers(false),
-    );
-    one(
-        "fencedbrokercount",
-        "Number of fenced brokers.",
-        brokers(true),
-    );
+    let (active, fenced) = (brokers(false), brokers(true));
+    one("activebrokercount", "Number of unfenced brokers.", active);
+    one("fencedbrokercount", "Number of fenced brokers.", fenced);
     one(
         "metadataerrorcount",
         "1 if the metadata log has failed, otherwise 0.",
@@ -285,7 +278,7 @@ fn quorum(scrape: &Scrape<'_>, out: &mut Exposition) {
         |family| {
             for (_, role) in (0..)
                 .zip(ROLES)
-                .filter(|role| f64::from(role.0) == tally(Tally::QuorumRole))
+                .filter(|(index, _)| f64::from(*index) == tally(Tally::QuorumRole))
             {
                 family.add(&[("current_state", &role)], 1.0);
             }
@@ -337,7 +330,10 @@ fn quorum(scrape: &Scrape<'_>, out: &mut Exposition) {
         "Longest time without a quorum leader, in milliseconds.",
         tally(Tally::QuorumElectionMicrosMax) / 1e3,
     );
+    quorum_channel(scrape, out);
+}
 
+fn quorum_channel(scrape: &Scrape<'_>, out: &mut Exposition) {
     for (name, which) in [
         ("request", Tally::QuorumRequests),
         ("response", Tally::QuorumResponses),
@@ -347,7 +343,7 @@ fn quorum(scrape: &Scrape<'_>, out: &mut Exposition) {
         out.one(
             &format!("kafka_server_raftchannelmetrics_{name}_total"),
             "Requests, responses or bytes, as named, on the connections to other controllers.",
-            tally(which),
+            scrape.tally(which),
         );
     }
 }

@@ -61,7 +61,7 @@ impl Materials {
             };
             certified.with_context(name).map(Arc::new)
         });
-        let is_used = client_auth(settings, settings.protocol().has_logins()).is_some();
+        let is_used = client_auth(settings, settings.protocol().has_sasl()).is_some();
         Ok(Self {
             own: own.collect::<Result<_, _>>()?,
             trusted: trusted(settings, is_used)?,

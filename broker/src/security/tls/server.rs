@@ -39,7 +39,7 @@ impl TlsServer {
     ///
     /// # Errors
     /// The error names the invalid setting.
-    pub(crate) fn load(settings: &OfListener<'_>, has_logins: bool) -> anyhow::Result<Self> {
+    pub(crate) fn load(settings: &OfListener<'_>, has_sasl: bool) -> anyhow::Result<Self> {
         let provider = Arc::new(provider(settings)?);
         let materials = Materials::load(settings, &provider)?;
         let is_served = !materials.own.is_empty();
@@ -58,7 +58,7 @@ impl TlsServer {
             })?;
         let asks =
             |required: &bool| materials.asks_for_certificates(*required, settings.listener());
-        let client_auth = client_auth(settings, has_logins).filter(asks);
+        let client_auth = client_auth(settings, has_sasl).filter(asks);
         let verifier: Arc<dyn ClientCertVerifier> = match client_auth {
             None => {
                 let algorithms = provider.signature_verification_algorithms;
@@ -166,9 +166,9 @@ pub(super) fn versions(
 }
 
 /// Whether certificates of clients are required; `None` when none is asked for.
-pub(crate) fn client_auth(settings: &OfListener<'_>, has_logins: bool) -> Option<bool> {
+pub(crate) fn client_auth(settings: &OfListener<'_>, has_sasl: bool) -> Option<bool> {
     let name = "ssl.client.auth";
-    let text = match has_logins {
+    let text = match has_sasl {
         true => settings.own(name).unwrap_or_default(),
         false => settings.text(name),
     };
