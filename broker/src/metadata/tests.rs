@@ -1,4 +1,4 @@
-//! What clients are told of a small cluster, and what records do to an image.
+//! Tests the responses that describe a small cluster, and how records change an image.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_topics_request::CreateTopicsRequest;

@@ -174,7 +174,7 @@ pub(super) mod tests {
 
     use super::*;
 
-    /// A record that has nothing but its type.
+    /// A record frame with a type and no message.
     pub(in crate::quorum) fn bare(key: u32) -> Bytes {
         let mut writer = Writer::new();
         for varint in [1, key, 0, 0] {

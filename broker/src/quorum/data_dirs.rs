@@ -387,7 +387,7 @@ mod tests {
             ],
             vec![("recovery-point-offset-checkpoint", "0\n0\n")],
             vec![(vote.as_str(), KAFKAS_VOTE)],
-            // after a former version has tried it
+            // An older Millrace release has already tried to start on it.
             vec![("format.version", ""), (vote.as_str(), KAFKAS_VOTE)],
         ] {
             let folder = tempfile::tempdir().unwrap();

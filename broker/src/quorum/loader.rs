@@ -247,7 +247,7 @@ pub(super) mod tests {
             (loader.image.feature("a"), loader.image.applied.offset),
             (1, 0)
         );
-        // it is read again from before its batch after a fault
+        // After an error, the log is read again from before the failed batch.
         loader.rewind();
         let log = [
             vec![bare(BEGIN), level("b", 2)],
@@ -313,7 +313,7 @@ pub(super) mod tests {
         let news = loader.load(position, &snapshot, 1).unwrap();
         assert_eq!(news.image.brokers, expected.brokers);
         assert_eq!(loader.image.applied, position);
-        // a cluster that was made anew has the id, and none of the topics
+        // A recreated cluster has the same id but none of the topics.
         let anew = snapshot_of(&ClusterImage::empty("c".into()));
         let foreign = loader.load(position, &anew, 1);
         assert!(matches!(foreign, Err(LoadFault::Foreign)));

@@ -159,7 +159,8 @@ mod tests {
             prop_assert_eq!(&decoded.batches[..], &whole.batches[..decoded.batches.len()]);
         }
 
-        /// The leader epoch is outside the checksum, as in every batch; the node itself refuses one that cannot be.
+        /// As in every batch, the checksum does not cover the leader epoch. The Raft node itself rejects an
+        /// impossible one.
         #[test]
         fn damage_before_the_last_batch_is_refused((first, mut log) in log(), at in any::<prop::sample::Index>()) {
             let starts: Vec<usize> = BatchIter::new(&log).map(|batch| batch.0).collect();

@@ -1,4 +1,4 @@
-//! The control thread as a whole: starts, restarts, crashes and damage, on real directories.
+//! Tests the control thread on real directories: startup, restarts, crashes and corruption.
 
 use std::fs;
 use std::path::Path;
@@ -24,7 +24,7 @@ use crate::quorum::{
 };
 use crate::random::random_source;
 
-/// The images of a control thread, first the one that has its broker.
+/// The images that a control thread publishes, starting with the one that has its broker's registration.
 pub(super) type Published = mpsc::Receiver<Arc<ClusterImage>>;
 
 pub(super) fn options(data_dir: &Path) -> ControlOptions {
@@ -48,7 +48,7 @@ pub(super) fn options(data_dir: &Path) -> ControlOptions {
     }
 }
 
-/// A control thread with a broker that is registered, and does no more.
+/// A control thread with a broker that only registers.
 pub(super) struct Running {
     control: Control,
     first: Arc<ClusterImage>,
@@ -108,7 +108,7 @@ pub(super) fn start(data_dir: &Path) -> (Running, Published) {
     start_with(options(data_dir)).unwrap()
 }
 
-/// Asks again until this node is the active controller.
+/// Retries a request until this node is the active controller.
 fn answer_of(handle: &ControlHandle, request: &ControlRequest) -> ControlResponse {
     loop {
         let (sender, receiver) = mpsc::channel();
@@ -143,7 +143,7 @@ pub(super) fn create(control: &Running, topics: Vec<CreatableTopic>) {
     );
 }
 
-/// What was published last, once everything that is answered by now is there.
+/// The latest published image, after waiting for the changes of all completed requests.
 fn newest(running: &Running, published: &Published) -> Arc<ClusterImage> {
     create(running, vec![topic("the-last", 1, 1)]);
     let has_last = |image: &Arc<ClusterImage>| image.topic("the-last").is_some();
@@ -159,7 +159,7 @@ fn newest(running: &Running, published: &Published) -> Arc<ClusterImage> {
         .unwrap_or(image)
 }
 
-/// The images without what each start changes: the registration and the position.
+/// Compares images, ignoring what each startup changes: the registration and the position.
 fn same_content(left: &ClusterImage, right: &ClusterImage) -> bool {
     (
         &left.topics,
@@ -310,7 +310,7 @@ fn a_snapshot_takes_the_place_of_the_log_behind_it() {
     }
     let before = newest(&control, &published);
     control.stop();
-    // the log behind the last snapshot but one stays for slow followers
+    // The log after the previous snapshot is retained for slow followers.
     assert_eq!(metadata_files(directory.path(), ".checkpoint").len(), 2);
     let segments = metadata_files(directory.path(), ".log");
     assert!(segments.len() <= 3, "{segments:?}");
@@ -387,8 +387,8 @@ fn a_directory_of_another_node_is_refused() {
     assert!(start_with(other).is_err());
 }
 
-/// Catches the executor's wrong choice to poll for completions, at 4 ms a write: with it no attempt is
-/// prompt, without it one of them is also on a busy machine.
+/// Detects an executor that wrongly polls for completions, which costs 4 ms per write. With polling no attempt
+/// is fast; without it at least one is, even on a busy machine.
 #[test]
 fn a_commit_takes_no_longer_than_the_disk_does() {
     const WRITES: u32 = 10;

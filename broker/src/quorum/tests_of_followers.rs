@@ -1,4 +1,4 @@
-//! What another node gets of the metadata log, from a control thread on a real directory.
+//! Tests fetching the metadata log from a control thread on a real directory.
 
 use std::path::Path;
 use std::sync::mpsc;
@@ -87,7 +87,7 @@ fn fetch(control: &Running, at: Position) -> PartitionData {
     partition_of(ask(control, request(at, 0)))
 }
 
-/// Fetches until there is nothing more, as a node does that knows no epoch yet.
+/// Fetches to the end of the log, like a node that does not know the epoch yet.
 fn follow(control: &Running, mut at: Position) -> (Position, Bytes) {
     let mut log = Vec::new();
     loop {

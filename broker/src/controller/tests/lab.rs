@@ -1,4 +1,5 @@
-//! A controller with its brokers: asks the rules, applies their records as another node reads them, and checks each.
+//! A test harness for the controller: it calls the handlers, applies their records as another node would, and
+//! checks each record.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,7 +38,7 @@ use crate::metadata::image::{ClusterImage, NO_LEADER, PartitionImage, ResourceTy
 use crate::metadata::records::MetadataRecord;
 
 const SESSION: u64 = 9;
-/// The controller's own.
+/// The controller's own broker.
 pub(super) const OWN: i32 = 1;
 
 /// A controller with its brokers, of which 1 runs in its process.
@@ -187,7 +188,7 @@ impl Lab {
         response
     }
 
-    /// The controller's process starts anew; what it knew of the others is gone.
+    /// Restarts the controller's process, which loses the broker sessions.
     pub(super) fn restart(&mut self, was_clean: bool) -> usize {
         let request = self.request(OWN, was_clean);
         let (records, _) = self.ask(|image, situation| {
@@ -235,7 +236,7 @@ impl Lab {
         self.sessions.ended(id);
     }
 
-    /// The leader of the partition says who is in sync.
+    /// Sends `AlterPartition` with a new ISR, as the partition's leader.
     pub(super) fn alter(
         &mut self,
         index: usize,
@@ -318,7 +319,7 @@ impl Lab {
     }
 }
 
-/// A change of a partition moves its epochs by one, and none is written that changes nothing.
+/// Checks that a partition change bumps its epochs by one, and that no record is written without a change.
 fn check_record(before: &ClusterImage, record: &MetadataRecord, after: &ClusterImage) {
     if let MetadataRecord::BrokerRegistrationChange(_) = record {
         assert_ne!(before.brokers, after.brokers, "changes nothing: {record:?}");

@@ -1,4 +1,4 @@
-//! Random lives of brokers and partitions, and what must hold whatever happens in them.
+//! Checks the controller's invariants over random histories of brokers and partitions.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -94,7 +94,7 @@ fn run(lab: &mut Lab, upkeep: &mut Upkeep, step: Step) {
 #[derive(Clone, Debug)]
 struct Life {
     steps: Vec<Step>,
-    /// Of the metadata, from Kafka 3.3 on.
+    /// The `metadata.version` level, from Kafka 3.3 on.
     level: i16,
     has_elr: bool,
     unclean: bool,

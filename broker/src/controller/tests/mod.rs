@@ -1,4 +1,4 @@
-//! What the rules promise is what the records do: every request against a small cluster.
+//! Tests each controller request, and the effect of its records, against a small cluster.
 
 mod lab;
 mod lives;
@@ -59,7 +59,7 @@ pub(crate) fn settings() -> ControllerSettings {
 
 const NEWEST: i16 = 30;
 
-/// Asks a rule that needs more than the image, at the given second.
+/// Calls a handler that needs more than the image, at the given second.
 pub(crate) fn at<R>(
     sessions: &mut Sessions,
     image: &ClusterImage,

@@ -1,4 +1,4 @@
-//! Brokers that come and go, and what that does to their partitions: each rule with Kafka's answers.
+//! Tests how brokers that join and leave affect their partitions, against Kafka's responses.
 
 use std::time::Duration;
 

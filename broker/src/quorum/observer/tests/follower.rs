@@ -1,4 +1,4 @@
-//! What a leader can answer, hostile answers too, and what it does to a follower.
+//! Tests the follower against valid and hostile leader responses.
 
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ fn level(feature_level: i16) -> Bytes {
     .encode(30)
 }
 
-/// An answer of the leader in epoch 3.
+/// A response from the leader of epoch 3.
 fn data(high_watermark: i64, records: &[Bytes]) -> PartitionData {
     PartitionData {
         high_watermark,
@@ -61,7 +61,7 @@ fn answer(data: PartitionData) -> FetchResponse {
     }
 }
 
-/// Offset, epoch of the record before it, epoch of the leader.
+/// The next fetch's offset, last fetched epoch and current leader epoch.
 fn asks_for(follower: &Follower) -> (i64, i32, i32) {
     let OutboundRequest::Records(request) = follower.question() else {
         panic!("{:?}", follower.question())
@@ -125,7 +125,7 @@ fn only_what_is_committed_is_applied_and_in_whole_batches() {
         .unwrap();
     assert_eq!((follower.applied_offset(), level_of(&follower)), (0, 1));
     assert!(!follower.is_caught_up());
-    // a watermark that goes back is an old one
+    // A lower high watermark is stale.
     for watermark in [1, -1, 3] {
         follower
             .process_fetch_response(answer(data(watermark, &[])))
@@ -217,7 +217,7 @@ fn answers_that_break_a_rule_change_nothing() {
             .process_fetch_response(FetchResponse::default())
             .is_err()
     );
-    // The batch is from an epoch later than this leader's.: left out, not refused
+    // A batch from an epoch later than the leader's is skipped without an error.
     let step = follower.process_fetch_response(answer(data(9, &[batch(2, 4, &[level(9)])])));
     assert!(matches!(
         step,
@@ -228,7 +228,7 @@ fn answers_that_break_a_rule_change_nothing() {
     ));
 }
 
-/// A part of the snapshot that ends at 9.
+/// A chunk of the snapshot whose end offset is 9.
 fn part(size: usize, position: usize, bytes: Bytes) -> snapshot::FetchSnapshotResponse {
     let partition = snapshot::PartitionSnapshot {
         snapshot_id: snapshot::SnapshotId {
@@ -319,7 +319,7 @@ fn a_snapshot_that_is_not_what_was_asked_for_is_given_up() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
-    /// Whatever comes, the applied offset only rises and the next question is one that a leader takes.
+    /// For any responses, the applied offset never falls and the next request is valid.
     #[test]
     fn no_sequence_of_answers_takes_back_what_is_applied(
         answers in prop::collection::vec(

@@ -1,4 +1,4 @@
-//! A broker's life with a controller that answers over a connection: it joins, asks, and leaves.
+//! Tests a broker's lifecycle against a remote controller: registration, forwarding and controlled shutdown.
 
 use std::path::Path;
 use std::sync::mpsc;
@@ -81,7 +81,7 @@ fn start(options: ObserverOptions) -> Result<Observer, JoinError> {
     started.map(|observer| observer.expect("nobody stops it"))
 }
 
-/// Asks for a topic; whether the controller has made it.
+/// Requests a topic and returns whether the controller created it.
 fn creates(observer: &Observer, name: &str) -> bool {
     let request = CreateTopicsRequest {
         topics: vec![CreatableTopic {

@@ -1,4 +1,4 @@
-//! The observer against leaders that keep to the protocol and leaders that do not.
+//! Tests the observer against leaders that follow the protocol and leaders that violate it.
 
 mod follower;
 mod joining;

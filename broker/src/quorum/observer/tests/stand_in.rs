@@ -1,4 +1,4 @@
-//! A controller for tests: what a broker asks of one, over a real connection, and on request what none should do.
+//! A mock controller that serves a broker's requests over a real connection, and misbehaves on demand.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Read as _, Write as _};
@@ -55,11 +55,11 @@ const SERVED: [ApiKey; 9] = [
     ApiKey::BrokerHeartbeat,
 ];
 
-/// What it does instead of an answer, once.
+/// A fault that replaces one response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trick {
     HangUp,
-    /// Bytes that are no message.
+    /// Bytes that are not a valid message.
     Rubbish,
     /// `NOT_CONTROLLER`, and `UNKNOWN_SERVER_ERROR` where that does not exist.
     Refuse,
@@ -67,7 +67,7 @@ pub(super) enum Trick {
 
 type Asked = (Bytes, Sender<Option<Bytes>>);
 
-/// One with a port of its own; its threads end with the test's process.
+/// A mock controller on its own port. Its threads end with the test process.
 pub(super) struct StandIn {
     pub(super) port: u16,
     tricks: Sender<(ApiKey, Trick)>,
@@ -111,7 +111,7 @@ impl StandIn {
         }
     }
 
-    /// How often an API was asked for since this was called last.
+    /// The number of requests for an API since the previous call.
     pub(super) fn count(&self, key: ApiKey) -> usize {
         self.seen.try_iter().filter(|seen| *seen == key).count()
     }
@@ -127,7 +127,7 @@ fn bind() -> io::Result<TcpListener> {
     bound.ok_or_else(|| io::ErrorKind::AddrInUse.into())
 }
 
-/// Ends with the connection, whoever closes it.
+/// Serves a connection until either side closes it.
 fn serve(mut stream: TcpStream, asks: &Sender<Asked>) -> Option<()> {
     loop {
         let mut length = [0; 4];
