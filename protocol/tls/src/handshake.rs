@@ -113,13 +113,15 @@ impl Handshake {
         }
     }
 
-    /// # Errors The configuration is invalid.
+    /// # Errors
+    /// The configuration is invalid.
     pub fn server(config: Arc<ServerConfig>) -> Result<Self, rustls::Error> {
         let side = Side::Server(UnbufferedServerConnection::new(config)?);
         Ok(Self::new(side))
     }
 
-    /// # Errors The configuration is invalid.
+    /// # Errors
+    /// The configuration is invalid.
     pub fn client(
         config: Arc<ClientConfig>,
         server: ServerName<'static>,
