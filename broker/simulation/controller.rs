@@ -15,7 +15,7 @@ use super::world::{MachineId, World};
 use crate::controller::first_features::first_records;
 use crate::controller::sessions::Sessions;
 use crate::controller::upkeep::Upkeep;
-use crate::controller::{ControllerSettings, Situation};
+use crate::controller::{ControllerContext, ControllerSettings};
 use crate::metadata::delta::{ImageChange, MetadataDelta};
 use crate::metadata::image::{ClusterImage, LogPosition, NO_LEADER};
 use crate::metadata::records::MetadataRecord;
@@ -170,11 +170,11 @@ impl Controller {
     /// Asks a rule of the active controller.
     fn decide<R>(
         &self,
-        rule: impl FnOnce(&ClusterImage, &mut Situation<'_>, &mut dyn FnMut() -> u64) -> R,
+        rule: impl FnOnce(&ClusterImage, &mut ControllerContext<'_>, &mut dyn FnMut() -> u64) -> R,
     ) -> R {
         let State { active, random, .. } = &mut *self.state.borrow_mut();
         let active = active.as_mut().unwrap();
-        let mut situation = Situation {
+        let mut situation = ControllerContext {
             settings: &self.settings,
             sessions: &mut active.sessions,
             now: self.world.now(),
@@ -279,7 +279,7 @@ impl Controller {
                 let Some(active) = active.as_mut() else {
                     return;
                 };
-                let mut situation = Situation {
+                let mut situation = ControllerContext {
                     settings: &self.settings,
                     sessions: &mut active.sessions,
                     now: self.world.now(),

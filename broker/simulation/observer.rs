@@ -28,7 +28,8 @@ use crate::metadata::difference::change_between;
 use crate::metadata::image::ClusterImage;
 use crate::quorum::observer::incarnation::{NO_EPOCH, successor_epoch};
 use crate::quorum::{
-    self, AskedOfController, ControlHandle, ControlQueue, ControlRequest, ControlResponse, Envelope,
+    self, ControlHandle, ControlQueue, ControlRequest, ControlResponse, ControllerApi,
+    ControllerCall,
 };
 
 /// Before a controller is asked again.
@@ -290,13 +291,13 @@ impl Observer {
         }
     }
 
-    async fn answer(self: Rc<Self>, envelope: Envelope) {
-        let Envelope { request, reply, .. } = envelope;
+    async fn answer(self: Rc<Self>, envelope: ControllerCall) {
+        let ControllerCall { request, reply, .. } = envelope;
         let is_change = !matches!(
             request,
             ControlRequest::AllocateProducerIds(..) | ControlRequest::AlterPartition(..)
         );
-        let response = self.ask_controller(&request).await;
+        let response = self.send_to_controller(&request).await;
         if is_change {
             let committed = self.around.controller.image().applied.offset;
             let has_it = || self.image.borrow().applied.offset >= committed;
@@ -305,12 +306,15 @@ impl Observer {
         reply(response);
     }
 
-    async fn ask<R: AskedOfController>(&self, request: R, version: i16) -> Option<R::Response> {
-        R::answer(self.ask_controller(&request.into_control(version)).await)
+    async fn ask<R: ControllerApi>(&self, request: R, version: i16) -> Option<R::Response> {
+        R::answer(
+            self.send_to_controller(&request.into_control(version))
+                .await,
+        )
     }
 
     /// Asks whoever is active, again when that changes.
-    async fn ask_controller(&self, request: &ControlRequest) -> ControlResponse {
+    async fn send_to_controller(&self, request: &ControlRequest) -> ControlResponse {
         let asked = tasks::timeout(TIME_LIMIT, async {
             loop {
                 if let Some(response) = self.ask_once(request).await {

@@ -151,7 +151,7 @@ fn raise_limits(settings: &Settings) {
         (
             Resource::LockedMemory,
             host::LOCKED_MEMORY_WANTED,
-            host::LOCKED_MEMORY_LEAST,
+            host::LOCKED_MEMORY_MIN,
         ),
     ];
     for (resource, wanted, least) in wanted {

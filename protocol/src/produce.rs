@@ -120,7 +120,7 @@ impl ProduceRequest {
     }
 
     /// Releases the received body, and with it all records. Keeps what the response needs.
-    pub fn let_go_of_records(&mut self) {
+    pub fn release_records(&mut self) {
         for partition in &mut self.partitions {
             partition.records = None;
         }

@@ -28,7 +28,7 @@ pub struct ScrubJob {
 
 /// The result of scrubbing a segment.
 #[derive(Debug)]
-pub enum Scrubbed {
+pub enum ScrubResult {
     Sound,
     /// The segment no longer exists.
     Gone,
@@ -54,7 +54,7 @@ pub async fn scrub(
     pool: &ExtentPool,
     job: &ScrubJob,
     budget: &mut Budget,
-) -> Scrubbed {
+) -> ScrubResult {
     let opened = SegmentScan::open(ring, pool, &job.path, job.base_offset, job.bytes).await;
     let mut scan = match opened {
         Ok(scan) => scan,
@@ -64,7 +64,7 @@ pub async fn scrub(
     loop {
         let position = scan.position();
         match scan.next().await {
-            Ok(None) => return Scrubbed::Sound,
+            Ok(None) => return ScrubResult::Sound,
             Ok(Some((header, batch))) => {
                 if header.base_offset < next_offset {
                     return damaged(job, position);
@@ -79,22 +79,22 @@ pub async fn scrub(
 
 /// Handles a scan that failed at `position`. Unreadable pages also count as a corrupt range, so the
 /// data around them is still served.
-fn failed(job: &ScrubJob, position: u64, error: ScanError) -> Scrubbed {
+fn failed(job: &ScrubJob, position: u64, error: ScanError) -> ScrubResult {
     match error {
-        ScanError::Io(error) if error.kind() == io::ErrorKind::NotFound => Scrubbed::Gone,
+        ScanError::Io(error) if error.kind() == io::ErrorKind::NotFound => ScrubResult::Gone,
         ScanError::Io(error) => match holes_of(job) {
-            Ok(holes) if !holes.is_empty() => Scrubbed::Damaged(holes),
-            Ok(_) | Err(_) => Scrubbed::Unreadable { position, error },
+            Ok(holes) if !holes.is_empty() => ScrubResult::Damaged(holes),
+            Ok(_) | Err(_) => ScrubResult::Unreadable { position, error },
         },
         ScanError::Damaged { .. } => damaged(job, position),
     }
 }
 
 /// Locates every corrupt range of a segment. This is rare, so it may be slow.
-fn damaged(job: &ScrubJob, position: u64) -> Scrubbed {
+fn damaged(job: &ScrubJob, position: u64) -> ScrubResult {
     match holes_of(job) {
-        Ok(holes) => Scrubbed::Damaged(holes),
-        Err(error) => Scrubbed::Unreadable { position, error },
+        Ok(holes) => ScrubResult::Damaged(holes),
+        Err(error) => ScrubResult::Unreadable { position, error },
     }
 }
 

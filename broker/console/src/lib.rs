@@ -26,9 +26,9 @@ pub trait Node: Send + Sync + 'static {
     /// The metrics in the Prometheus text format. `None` while the node is starting or hangs.
     fn metrics(&self) -> Option<String>;
     /// The liveness check: why the process should be restarted, or `None` if it is healthy.
-    fn illness(&self) -> Option<&'static str>;
+    fn liveness_failure(&self) -> Option<&'static str>;
     /// The readiness check: why the node should not get clients now, or `None` if it is ready.
-    fn hindrance(&self) -> Option<&'static str>;
+    fn readiness_failure(&self) -> Option<&'static str>;
     /// Records a sample for [`Self::history`]. Called every few seconds.
     fn sample(&self);
     /// The samples of the last hour.

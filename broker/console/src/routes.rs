@@ -132,13 +132,13 @@ impl Routes {
         match path {
             "/healthz" => {
                 self.work(&self.checks, address, move |node| {
-                    probe_reply(node.illness())
+                    probe_reply(node.liveness_failure())
                 })
                 .await
             }
             "/readyz" => {
                 self.work(&self.checks, address, move |node| {
-                    probe_reply(node.hindrance())
+                    probe_reply(node.readiness_failure())
                 })
                 .await
             }

@@ -9,16 +9,16 @@ use std::time::Duration;
 use protocol::codec::Message as _;
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::quorum::AskedOfController;
+use crate::quorum::ControllerApi;
 use crate::security::principal::Requester;
 
-pub(crate) async fn forward<R: AskedOfController>(call: Call) -> Result<Outcome, CloseReason> {
+pub(crate) async fn forward<R: ControllerApi>(call: Call) -> Result<Outcome, CloseReason> {
     let request: R = call.request()?;
     Ok(call.respond(&ask(&call, request, call.header.api_version).await?))
 }
 
 /// Forwards the request as its principal, and mutes the connection for the returned throttle time.
-pub(super) async fn ask<R: AskedOfController>(
+pub(super) async fn ask<R: ControllerApi>(
     call: &Call,
     request: R,
     version: i16,

@@ -11,7 +11,7 @@ use protocol::messages::api_versions_response::{
 };
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::client_metrics::software::names_its_software;
+use crate::client_metrics::software::has_valid_software;
 use crate::metadata::image::ClusterImage;
 use crate::net::response::Response;
 
@@ -26,7 +26,7 @@ pub(crate) fn handle(call: &Call) -> Result<Outcome, CloseReason> {
         return Ok(unsupported(call));
     }
     let request: ApiVersionsRequest = call.request()?;
-    if !names_its_software(&request, version) {
+    if !has_valid_software(&request, version) {
         let error_code = ErrorCode::InvalidRequest.into();
         return Ok(call.respond(&ApiVersionsResponse {
             error_code,

@@ -16,7 +16,7 @@ use crate::metadata::refusal::Refusal;
 use crate::metadata::topic_names;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
-use crate::shard::owners::ask_owners;
+use crate::shard::owners::query_owners;
 
 /// The transaction start offset of a producer without an open transaction, as in Kafka.
 const NO_OFFSET: i64 = -1;
@@ -57,7 +57,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             partitions,
         });
     }
-    let found = ask_owners(shard, queries, read_producers).await;
+    let found = query_owners(shard, queries, read_producers).await;
     for ((topic, partition), found) in positions.into_iter().zip(found) {
         let result = &mut response.topics[topic].partitions[partition];
         *result = match found {

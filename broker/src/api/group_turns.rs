@@ -18,7 +18,7 @@ use crate::group::consumer::requests::Sender;
 use crate::group::consumer::step::Refusal;
 use crate::group::share::ShareGroup;
 use crate::group::share::states::Change;
-use crate::group::turn::{ByTurns, IfMissing, Turn};
+use crate::group::turn::{IfMissing, Turn, TurnBasedGroup};
 use crate::metadata::acls::Operation::Describe;
 use crate::metadata::image::ClusterImage;
 use crate::partition::table::PartitionId;
@@ -66,7 +66,7 @@ where
 }
 
 /// Reads the group's durable state.
-pub(super) async fn read<G: ByTurns + 'static, R: Send + 'static>(
+pub(super) async fn read<G: TurnBasedGroup + 'static, R: Send + 'static>(
     shard: &Rc<Shard>,
     group_id: &str,
     look: fn(&G, &ClusterImage) -> R,
@@ -100,7 +100,7 @@ pub(super) fn sender(call: &Call) -> Sender {
 }
 
 impl Coordinator {
-    pub(super) async fn turn<G: ByTurns, R>(
+    pub(super) async fn turn<G: TurnBasedGroup, R>(
         &self,
         if_missing: IfMissing,
         act: impl FnOnce(&mut G, &mut Turn<'_>) -> Result<R, Refusal>,

@@ -17,7 +17,7 @@ use crate::coordinator::running::TIMED_OUT;
 use crate::group::Groups;
 use crate::group::answer::Answer;
 use crate::group::classic::requests::check_join;
-use crate::group::classic::{Joining, Protocol, join_refused};
+use crate::group::classic::{Joining, Protocol, join_error_response};
 use crate::group::parked::Parked;
 use crate::shard::Shard;
 
@@ -47,7 +47,9 @@ pub(crate) async fn handle(mut call: Call) -> Result<api::Answer, CloseReason> {
     let outcome = async move {
         let joined = match parked.answered(call.connection.ended()).await {
             Some(Answer::Join(joined)) => joined,
-            Some(Answer::Sync(_)) | None => join_refused(&member_id, ErrorCode::NotCoordinator),
+            Some(Answer::Sync(_)) | None => {
+                join_error_response(&member_id, ErrorCode::NotCoordinator)
+            }
         };
         call.respond::<JoinGroupResponse>(&joined)
     };
@@ -113,5 +115,5 @@ fn joining(call: &Call, shard: &Shard, request: JoinGroupRequest, parked: &Parke
 }
 
 fn error_response(call: &Call, member_id: &str, error: ErrorCode) -> api::Answer {
-    api::Answer::Ready(call.respond(&join_refused(member_id, error)))
+    api::Answer::Ready(call.respond(&join_error_response(member_id, error)))
 }

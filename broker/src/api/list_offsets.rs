@@ -25,7 +25,7 @@ use crate::partition::table::PartitionId;
 use crate::partition::{Isolation, Partition};
 use crate::replication::peers;
 use crate::shard::Shard;
-use crate::shard::owners::ask_owners;
+use crate::shard::owners::query_owners;
 use crate::tiering::read;
 
 const LATEST: i64 = -1;
@@ -180,7 +180,7 @@ pub(crate) async fn high_watermarks(
     let own = by_leader
         .remove(&shard.settings.node_id)
         .unwrap_or_default();
-    let found = ask_owners(
+    let found = query_owners(
         shard,
         own.iter()
             .map(|id| (*id, (latest(id), Isolation::ReadUncommitted)))
@@ -230,7 +230,7 @@ async fn lookup_all(
     queries: Vec<(PartitionId, (ListOffsetsPartition, Isolation))>,
     timeout_ms: i32,
 ) -> Vec<Result<TimestampOffset, ErrorCode>> {
-    let mut all = ask_owners(shard, queries.clone(), lookup_local).await;
+    let mut all = query_owners(shard, queries.clone(), lookup_local).await;
     let deadline = clock::monotonic()
         + match timeout_ms {
             1.. => Duration::from_millis(timeout_ms.unsigned_abs().into()),

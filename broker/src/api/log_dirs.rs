@@ -24,7 +24,7 @@ use crate::host::log_dir::LogDir;
 use crate::metadata::image::ClusterImage;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
-use crate::shard::owners::ask_owners;
+use crate::shard::owners::query_owners;
 
 pub(crate) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeLogDirsRequest = call.request()?;
@@ -32,7 +32,7 @@ pub(crate) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     let image = shard.image();
     let requested = requested(&image, &request);
     let queries = requested.iter().map(|(_, _, id)| (*id, ())).collect();
-    let sizes = ask_owners(shard, queries, size).await;
+    let sizes = query_owners(shard, queries, size).await;
     let mut by_dir = vec![BTreeMap::<&str, Vec<_>>::new(); shard.disks.all.len()];
     for ((topic, ..), logs) in requested.into_iter().zip(sizes) {
         for (at, log) in logs {

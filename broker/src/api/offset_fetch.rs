@@ -21,7 +21,7 @@ use crate::coordinator;
 use crate::coordinator::long_request::parts;
 use crate::group::Groups;
 use crate::group::offset_commit::TOPIC_IDS_FROM_VERSION;
-use crate::group::offset_fetch::{Fetcher, TopicFound, TopicWanted};
+use crate::group::offset_fetch::{Fetcher, RequestedOffsets, TopicOffsetsResult};
 use crate::metadata::acls::Operation::Describe;
 use crate::metadata::image::ClusterImage;
 use crate::shard::Shard;
@@ -136,9 +136,9 @@ async fn fetch_group(
 async fn fetch(
     shard: &Rc<Shard>,
     fetcher: Fetcher,
-    wanted: Option<Vec<TopicWanted>>,
+    wanted: Option<Vec<RequestedOffsets>>,
     known_since: i64,
-) -> Result<Vec<TopicFound>, ErrorCode> {
+) -> Result<Vec<TopicOffsetsResult>, ErrorCode> {
     let place = coordinator::place_of::<Groups>(shard, &fetcher.group_id)?;
     let fetch = move |shard: Rc<Shard>| async move {
         let groups = coordinator::active::<Groups>(&shard, place.index).await?;
@@ -172,7 +172,7 @@ async fn fetch(
     shard.ask(place.owner, fetch).await
 }
 
-fn entries(topic: &TopicWanted) -> usize {
+fn entries(topic: &RequestedOffsets) -> usize {
     1 + topic.partitions.len()
 }
 
@@ -184,7 +184,7 @@ fn named(
     topic: &OffsetFetchRequestTopics,
     version: i16,
     unknown: &mut Vec<OffsetFetchResponseTopics>,
-) -> Option<TopicWanted> {
+) -> Option<RequestedOffsets> {
     let known = if version < TOPIC_IDS_FROM_VERSION {
         Ok((topic.name.as_str().into(), None))
     } else {
@@ -195,7 +195,7 @@ fn named(
     };
     let wanted = known.and_then(|(name, id)| {
         rights.topic(Describe, &name)?;
-        Ok(TopicWanted {
+        Ok(RequestedOffsets {
             name,
             id,
             partitions: topic.partition_indexes.clone(),
@@ -206,7 +206,7 @@ fn named(
         .ok()
 }
 
-fn topic_found(found: TopicFound, version: i16) -> OffsetFetchResponseTopics {
+fn topic_found(found: TopicOffsetsResult, version: i16) -> OffsetFetchResponseTopics {
     let offsets = found.offsets.into_iter();
     let partitions = offsets.map(|found| OffsetFetchResponsePartitions {
         partition_index: found.partition,

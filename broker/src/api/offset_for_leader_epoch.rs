@@ -16,7 +16,7 @@ use crate::api::{Call, CloseReason, Outcome};
 use crate::metadata::acls::Operation::{ClusterAction, Describe};
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
-use crate::shard::owners::ask_owners;
+use crate::shard::owners::query_owners;
 
 /// The largest epoch not above the requested one, and its end offset; `None` if there is none.
 type EpochEnd = Option<(i32, i64)>;
@@ -48,7 +48,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             partitions,
         });
     }
-    let found = ask_owners(shard, queries, lookup).await;
+    let found = query_owners(shard, queries, lookup).await;
     for ((topic, partition), found) in positions.into_iter().zip(found) {
         let result = &mut response.topics[topic].partitions[partition];
         *result = partition_result(result.partition, found);

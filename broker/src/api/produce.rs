@@ -29,8 +29,8 @@ use crate::metrics::meters::OfTopic;
 use crate::net::response::Response;
 use crate::partition::config::produce_rules;
 use crate::partition::table::PartitionId;
-use crate::partition::{Admission, ByPlace, InLog, Until, wait_for_all};
-use crate::replication::leader::has_enough_in_sync;
+use crate::partition::{Admission, InLog, IndexedResults, Until, wait_for_all};
+use crate::replication::leader::has_min_isr;
 use crate::shard::{Shard, append_order};
 use crate::txn::admission::{self, Client, Entrance};
 use crate::txn::transaction::ProducerIdentity;
@@ -58,7 +58,7 @@ struct Append {
 }
 
 /// The pending results of the appends on one shard.
-type Appends = Pin<Box<dyn Future<Output = ByPlace<Appended>>>>;
+type Appends = Pin<Box<dyn Future<Output = IndexedResults<Appended>>>>;
 
 /// Appends the batches of the request. The returned future yields the acknowledgement.
 pub(crate) async fn handle(mut call: Call) -> Result<Answer, CloseReason> {
@@ -113,7 +113,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<Answer, CloseReason> {
     }
     // The logs have the records now. Release the buffer, so that the next request reuses it while it is in the CPU
     // cache.
-    request.let_go_of_records();
+    request.release_records();
     let acknowledged = async move {
         for appends in pending {
             for (place, appended) in appends.await {
@@ -175,7 +175,7 @@ async fn check(
         return Err(ErrorCode::InvalidRequiredAcks.into());
     }
     let min_isr = config.min_insync_replicas as usize;
-    if request.acks == ACKS_ALL && !has_enough_in_sync(partition_state, min_isr) {
+    if request.acks == ACKS_ALL && !has_min_isr(partition_state, min_isr) {
         return Err(ErrorCode::NotEnoughReplicas.into());
     }
     let rules = ProduceRules {

@@ -13,7 +13,7 @@ use crate::api::{self, Call, CloseReason};
 use crate::coordinator;
 use crate::group::Groups;
 use crate::group::answer::{Answer, Token};
-use crate::group::classic::{Syncing, sync_refused};
+use crate::group::classic::{Syncing, sync_error_response};
 use crate::group::parked::Parked;
 use crate::shard::Shard;
 
@@ -39,7 +39,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<api::Answer, CloseReason> {
     let outcome = async move {
         let synced = match parked.answered(call.connection.ended()).await {
             Some(Answer::Sync(synced)) => synced,
-            Some(Answer::Join(_)) | None => sync_refused(ErrorCode::NotCoordinator),
+            Some(Answer::Join(_)) | None => sync_error_response(ErrorCode::NotCoordinator),
         };
         call.respond::<SyncGroupResponse>(&synced)
     };
@@ -80,5 +80,5 @@ async fn send_to_coordinator(
 }
 
 fn error_response(call: &Call, error: ErrorCode) -> api::Answer {
-    api::Answer::Ready(call.respond(&sync_refused(error)))
+    api::Answer::Ready(call.respond(&sync_error_response(error)))
 }

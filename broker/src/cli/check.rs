@@ -83,7 +83,7 @@ pub(super) fn check(arguments: &CheckArguments) -> anyhow::Result<u8> {
         (
             "locked memory",
             Resource::LockedMemory,
-            host::LOCKED_MEMORY_LEAST,
+            host::LOCKED_MEMORY_MIN,
         ),
     ] {
         let allowed = host::raise(resource, wanted)?;
@@ -240,14 +240,14 @@ fn machine_checks(data: &Path) -> anyhow::Result<Vec<(String, String, Option<Str
         ),
         (
             "wall clock".into(),
-            if host::is_clock_set() {
+            if host::is_clock_synchronized() {
                 "synchronized"
             } else {
                 "runs free"
             }
             .into(),
             unless(
-                host::is_clock_set(),
+                host::is_clock_synchronized(),
                 "run an NTP client: retention goes by this clock",
             ),
         ),

@@ -5,7 +5,7 @@ use protocol::messages::api_versions_request::ApiVersionsRequest;
 const NAMED_FROM_VERSION: i16 = 3;
 
 /// Whether both fields are valid, if the request's version has them.
-pub(crate) fn names_its_software(request: &ApiVersionsRequest, version: i16) -> bool {
+pub(crate) fn has_valid_software(request: &ApiVersionsRequest, version: i16) -> bool {
     version < NAMED_FROM_VERSION
         || (is_software_name(&request.client_software_name)
             && is_software_name(&request.client_software_version))

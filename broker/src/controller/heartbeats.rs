@@ -7,7 +7,7 @@ use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 use protocol::types::Uuid;
 
 use crate::controller::broker_changes::change_broker;
-use crate::controller::{Outcome, Situation};
+use crate::controller::{ControllerContext, Outcome};
 use crate::metadata::image::{BrokerImage, ClusterImage};
 use crate::metadata::records::{CORDONED_DIRECTORIES, DIRECTORIES};
 
@@ -24,7 +24,7 @@ enum State {
 pub(crate) fn broker_heartbeat(
     image: &ClusterImage,
     request: &BrokerHeartbeatRequest,
-    situation: &mut Situation<'_>,
+    situation: &mut ControllerContext<'_>,
 ) -> Outcome<BrokerHeartbeatResponse> {
     let (id, own) = (request.broker_id, situation.settings.node_id);
     let broker = image.brokers.get(&id);
@@ -76,7 +76,7 @@ fn next_state(
     image: &ClusterImage,
     broker: &BrokerImage,
     request: &BrokerHeartbeatRequest,
-    situation: &Situation<'_>,
+    situation: &ControllerContext<'_>,
 ) -> State {
     let sessions = &situation.sessions;
     let leads = || {

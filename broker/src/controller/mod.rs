@@ -67,7 +67,7 @@ impl ControllerSettings {
 
 /// The context of a request, apart from the image.
 #[derive(Debug)]
-pub(crate) struct Situation<'a> {
+pub(crate) struct ControllerContext<'a> {
     pub(crate) settings: &'a ControllerSettings,
     /// Broker liveness, which the heartbeat and registration handlers update.
     pub(crate) sessions: &'a mut Sessions,

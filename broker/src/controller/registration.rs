@@ -18,7 +18,7 @@ use protocol::messages::metadata::register_controller_record::{
 
 use crate::controller::broker_changes::partition_changes;
 use crate::controller::replication_rules::ReplicationRules;
-use crate::controller::{ControllerSettings, Outcome, Situation};
+use crate::controller::{ControllerContext, ControllerSettings, Outcome};
 use crate::metadata::delta::{after, with_registration};
 use crate::metadata::image::{ClusterImage, METADATA_VERSION, PartitionImage, directories};
 use crate::metadata::records::{CONTROLLER_REGISTRATION, DIRECTORIES, MetadataRecord};
@@ -34,7 +34,7 @@ const NODES_MAX: usize = 10_000;
 pub(crate) fn register_broker(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
-    situation: &mut Situation<'_>,
+    situation: &mut ControllerContext<'_>,
 ) -> Outcome<BrokerRegistrationResponse> {
     let is_own = request.broker_id == situation.settings.node_id && !situation.forwarded;
     if is_own && situation.is_sole_controller {
@@ -87,7 +87,7 @@ fn refused(code: ErrorCode) -> Outcome<BrokerRegistrationResponse> {
 fn start_own_broker(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
-    situation: &Situation<'_>,
+    situation: &ControllerContext<'_>,
 ) -> Outcome<BrokerRegistrationResponse> {
     match own_records(image, request, situation) {
         Err(code) => refused(code),
@@ -104,7 +104,7 @@ fn start_own_broker(
 fn own_records(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
-    situation: &Situation<'_>,
+    situation: &ControllerContext<'_>,
 ) -> Result<(i64, Vec<MetadataRecord>), ErrorCode> {
     let settings = situation.settings;
     let mut record = checked_record(image, request)?;
@@ -174,7 +174,7 @@ fn resume(rules: &ReplicationRules<'_>, own: i32) -> Vec<MetadataRecord> {
 fn checked_broker(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
-    situation: &Situation<'_>,
+    situation: &ControllerContext<'_>,
 ) -> Result<RegisterBrokerRecord, ErrorCode> {
     if request.cluster_id != *image.cluster_id {
         return Err(ErrorCode::InconsistentClusterId);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::controller::broker_changes::fence_broker;
 use crate::controller::elections::{balance_leaders, elect_unclean_leaders};
-use crate::controller::{ControllerSettings, Situation};
+use crate::controller::{ControllerContext, ControllerSettings};
 use crate::metadata::image::ClusterImage;
 use crate::metadata::records::MetadataRecord;
 
@@ -58,7 +58,7 @@ impl Upkeep {
     pub(crate) fn next_duty(
         &mut self,
         image: &ClusterImage,
-        situation: &mut Situation<'_>,
+        situation: &mut ControllerContext<'_>,
     ) -> Option<(Duty, Vec<MetadataRecord>)> {
         let (now, settings) = (situation.now, situation.settings);
         if now >= self.check_sessions_at {

@@ -46,7 +46,7 @@ pub(crate) async fn ensure(shard: &Rc<Shard>, wanted: &InternalTopic) -> Option<
         ..Default::default()
     };
     let newest = CreateTopicsRequest::VERSIONS.max;
-    let response = shard.ask_controller(request, newest).await;
+    let response = shard.send_to_controller(request, newest).await;
     let result = response.and_then(|mut response| response.topics.pop());
     if result.as_ref().is_some_and(|result| result.error_code == 0) {
         let (topic, partitions) = (wanted.name, wanted.partitions);

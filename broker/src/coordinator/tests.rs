@@ -183,7 +183,7 @@ fn records_that_another_leader_may_have_replaced_are_not_acknowledged() {
                 leader_epoch,
                 ..Default::default()
             };
-            partition.take_up(&placed, 1, A_MOMENT);
+            partition.become_leader_or_follower(&placed, 1, A_MOMENT);
         };
         let epoch = partition.leader_epoch();
         let waiting = Rc::clone(&partition);
@@ -209,7 +209,7 @@ fn a_load_that_waits_for_other_replicas_ends_with_its_epoch() {
             leader_epoch: running.epoch,
             ..Default::default()
         };
-        partition.take_up(&placed, 1, A_MINUTE);
+        partition.become_leader_or_follower(&placed, 1, A_MINUTE);
         partition.log().set_replicated(0);
         let request = InitRequest {
             transactional_id: "id".to_owned(),
@@ -225,7 +225,9 @@ fn a_load_that_waits_for_other_replicas_ends_with_its_epoch() {
         tasks::sleep(A_MOMENT).await;
         assert!(!loading.is_finished(), "the follower has nothing");
         (placed.leader, placed.leader_epoch) = (2, 2);
-        running.partition.take_up(&placed, 1, A_MINUTE);
+        running
+            .partition
+            .become_leader_or_follower(&placed, 1, A_MINUTE);
         assert!(matches!(
             tasks::timeout(A_MINUTE, loading).await,
             Ok(Err(_))
@@ -272,7 +274,9 @@ fn a_coordinator_that_could_not_write_is_loaded_again_unasked() {
             leader: 2,
             ..Default::default()
         };
-        running.partition.take_up(&led_elsewhere, 1, A_MOMENT);
+        running
+            .partition
+            .become_leader_or_follower(&led_elsewhere, 1, A_MOMENT);
         let request = InitRequest {
             transactional_id: "id".to_owned(),
             timeout_ms: 1000,

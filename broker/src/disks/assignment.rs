@@ -63,7 +63,7 @@ pub(super) async fn send(shard: &Shard, assignments: &[(PartitionId, Uuid)]) -> 
                 .map(|(id, topics)| DirectoryData { id, topics })
                 .collect(),
         };
-        shard.ask_controller(request, 0).await;
+        shard.send_to_controller(request, 0).await;
     }
     true
 }

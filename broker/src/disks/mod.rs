@@ -191,7 +191,7 @@ pub(crate) fn has_space_for(shard: &Shard, assignment: &PartitionImage, bytes: u
         .directory(shard.settings.node_id)
         .and_then(|id| disks.with_id(id))
         .unwrap_or(0)];
-    if disk.space.wants_look(bytes) {
+    if disk.space.needs_space_check(bytes) {
         disk.check_space(shard);
     }
     !disk.space.is_short()

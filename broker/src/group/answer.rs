@@ -4,7 +4,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::join_group_response::JoinGroupResponse;
 use protocol::messages::sync_group_response::SyncGroupResponse;
 
-use crate::group::classic::{join_refused, sync_refused};
+use crate::group::classic::{join_error_response, sync_error_response};
 
 /// Identifies a waiting request. Its holder must send exactly one [`Answer`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -34,8 +34,8 @@ impl Reply {
     pub(crate) fn refused(self) -> Self {
         let error = ErrorCode::NotCoordinator;
         let answer = match self.answer {
-            Answer::Join(join) => Answer::Join(join_refused(&join.member_id, error)),
-            Answer::Sync(_) => Answer::Sync(sync_refused(error)),
+            Answer::Join(join) => Answer::Join(join_error_response(&join.member_id, error)),
+            Answer::Sync(_) => Answer::Sync(sync_error_response(error)),
         };
         Self { answer, ..self }
     }

@@ -25,7 +25,7 @@ pub(crate) struct Fetcher {
 
 /// The requested partitions of one topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct TopicWanted {
+pub(crate) struct RequestedOffsets {
     pub(crate) name: Arc<str>,
     /// Set if the request has a topic id. Otherwise the name refers to the current topic.
     pub(crate) id: Option<Uuid>,
@@ -34,7 +34,7 @@ pub(crate) struct TopicWanted {
 
 /// The result for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct OffsetFound {
+pub(crate) struct PartitionOffsetResult {
     pub(crate) partition: i32,
     pub(crate) offset: i64,
     pub(crate) leader_epoch: i32,
@@ -44,11 +44,11 @@ pub(crate) struct OffsetFound {
 
 /// The results for one topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct TopicFound {
+pub(crate) struct TopicOffsetsResult {
     pub(crate) name: Arc<str>,
     /// Zero if there is no such topic.
     pub(crate) id: Uuid,
-    pub(crate) offsets: Vec<OffsetFound>,
+    pub(crate) offsets: Vec<PartitionOffsetResult>,
 }
 
 impl Groups {
@@ -60,12 +60,12 @@ impl Groups {
         &self,
         fetcher: &Fetcher,
         image: &ClusterImage,
-    ) -> Result<Vec<TopicWanted>, ErrorCode> {
+    ) -> Result<Vec<RequestedOffsets>, ErrorCode> {
         let group = self.fetched_group(fetcher)?;
         let topics = group.into_iter().flat_map(|group| group.offsets.iter());
         // Skip deleted topics, whose offsets are about to be removed.
         let exist = topics.filter(|(_, of_topic)| image.topic_by_id(of_topic.topic_id).is_some());
-        let wanted = exist.map(|(name, of_topic)| TopicWanted {
+        let wanted = exist.map(|(name, of_topic)| RequestedOffsets {
             name: Arc::from(name.as_ref()),
             id: Some(of_topic.topic_id),
             partitions: of_topic.partitions.keys().copied().collect(),
@@ -80,12 +80,12 @@ impl Groups {
     pub(crate) fn fetch(
         &self,
         fetcher: &Fetcher,
-        topics: Vec<TopicWanted>,
+        topics: Vec<RequestedOffsets>,
         image: &ClusterImage,
-    ) -> Result<Vec<TopicFound>, ErrorCode> {
+    ) -> Result<Vec<TopicOffsetsResult>, ErrorCode> {
         let group = self.fetched_group(fetcher)?;
         let offsets = group.map(|group| &group.offsets);
-        let find = |wanted: TopicWanted| {
+        let find = |wanted: RequestedOffsets| {
             let by_name = || image.topic(&wanted.name).map(|topic| topic.id);
             let id = wanted.id.or_else(by_name).unwrap_or(Uuid::ZERO);
             let of_topic = offsets.and_then(|offsets| offsets.of_topic(&wanted.name));
@@ -95,15 +95,15 @@ impl Groups {
                 let is_unstable = fetcher.require_stable
                     && offsets.is_some_and(|all| all.is_pending(&wanted.name, partition));
                 if is_unstable {
-                    return OffsetFound::none(partition, ErrorCode::UnstableOffsetCommit);
+                    return PartitionOffsetResult::none(partition, ErrorCode::UnstableOffsetCommit);
                 }
                 let committed = of_topic.and_then(|known| known.partitions.get(&partition));
                 committed.map_or_else(
-                    || OffsetFound::none(partition, ErrorCode::None),
-                    |committed| OffsetFound::some(partition, committed),
+                    || PartitionOffsetResult::none(partition, ErrorCode::None),
+                    |committed| PartitionOffsetResult::some(partition, committed),
                 )
             });
-            TopicFound {
+            TopicOffsetsResult {
                 offsets: found.collect(),
                 name: wanted.name,
                 id,
@@ -124,7 +124,7 @@ impl Groups {
     }
 }
 
-impl OffsetFound {
+impl PartitionOffsetResult {
     fn some(partition: i32, committed: &Committed) -> Self {
         Self {
             partition,

@@ -26,9 +26,9 @@ use crate::group::answer::{Answer, Token};
 use crate::group::classic::{ClassicGroup, Joining, Leaving, Protocol, Syncing};
 use crate::group::consumer::step::Refusal;
 use crate::group::offset_commit::{Committed, Committer, OffsetToCommit};
-use crate::group::offset_fetch::{Fetcher, TopicWanted};
+use crate::group::offset_fetch::{Fetcher, RequestedOffsets};
 use crate::group::record::GroupRecord;
-use crate::group::turn::{ByTurns, IfMissing, Turn};
+use crate::group::turn::{IfMissing, Turn, TurnBasedGroup};
 use crate::group::{GroupDecision, Groups, Kind};
 use crate::metadata::image::ClusterImage;
 
@@ -165,7 +165,7 @@ impl Bed {
         self.groups.end_transaction(transaction, commits);
     }
 
-    pub(crate) fn turn<G: ByTurns, R>(
+    pub(crate) fn turn<G: TurnBasedGroup, R>(
         &mut self,
         act: impl FnOnce(&mut G, &mut Turn<'_>) -> Result<R, Refusal>,
     ) -> Result<R, ErrorCode> {
@@ -354,7 +354,7 @@ impl Bed {
             member_epoch: -1,
             require_stable: stable,
         };
-        let wanted = TopicWanted {
+        let wanted = RequestedOffsets {
             name: topic.into(),
             id: None,
             partitions: vec![partition],

@@ -33,7 +33,7 @@ pub(crate) struct Turn<'a> {
 }
 
 /// A group type whose operations run as a [`Turn`].
-pub(crate) trait ByTurns: Default {
+pub(crate) trait TurnBasedGroup: Default {
     const NAME: &str;
     /// Whether this type may replace an empty classic group and inherit its offsets.
     const REPLACES_CLASSIC: bool;
@@ -147,7 +147,7 @@ impl Groups {
     ///
     /// # Errors
     /// The group does not exist or has another type.
-    pub(crate) fn find<G: ByTurns>(&self, group_id: &str) -> Result<&G, Refusal> {
+    pub(crate) fn find<G: TurnBasedGroup>(&self, group_id: &str) -> Result<&G, Refusal> {
         let group = self.get(group_id);
         group.and_then(|group| G::of(&group.kind)).ok_or_else(|| {
             Refusal::new(
@@ -161,7 +161,7 @@ impl Groups {
     }
 
     /// Runs `act` on a group. A new group is added only if `act` writes a record.
-    pub(crate) fn turn<G: ByTurns, R>(
+    pub(crate) fn turn<G: TurnBasedGroup, R>(
         &mut self,
         (group_id, if_missing): (&str, IfMissing),
         (now, image): (Now, &ClusterImage),
@@ -202,7 +202,7 @@ impl Groups {
         decision
     }
 
-    fn check_group_type<G: ByTurns>(
+    fn check_group_type<G: TurnBasedGroup>(
         &self,
         group_id: &str,
         if_missing: IfMissing,
@@ -223,7 +223,7 @@ impl Groups {
     }
 
     /// Fences the members whose deadlines have passed, if the group has type `G`.
-    pub(super) fn fence_expired<G: ByTurns>(
+    pub(super) fn fence_expired<G: TurnBasedGroup>(
         &mut self,
         group_id: &str,
         at: (Now, &ClusterImage),
@@ -243,7 +243,7 @@ impl Groups {
         fenced.records
     }
 
-    pub(super) fn watch<G: ByTurns>(&mut self, group_id: &str, at: (Now, &ClusterImage)) {
+    pub(super) fn watch<G: TurnBasedGroup>(&mut self, group_id: &str, at: (Now, &ClusterImage)) {
         drop(
             self.turn((group_id, IfMissing::Refuse), at, |group: &mut G, turn| {
                 group.loaded(turn);

@@ -24,7 +24,7 @@ pub(crate) fn bind_to_this_process(command: &mut Command) -> &mut Command {
 }
 
 /// Sends SIGTERM to a child that has not been waited for.
-pub(crate) fn ask_to_stop(child: &Child) {
+pub(crate) fn send_sigterm(child: &Child) {
     let Ok(id) = libc::pid_t::try_from(child.id()) else {
         return;
     };

@@ -16,8 +16,8 @@ pub(crate) mod systemd;
 pub(crate) mod usage;
 
 pub(crate) use system::{
-    Resource, give_way, is_clock_set, is_ignored, pin_to_core, raise, reserve,
-    set_batch_scheduling, thread_time,
+    Resource, is_clock_synchronized, is_ignored, lower_thread_priority, pin_to_core, raise,
+    reserve, set_batch_scheduling, thread_time,
 };
 
 /// The descriptor limit that the broker requests: connections, and three files for each open partition.
@@ -29,4 +29,4 @@ pub(crate) const DESCRIPTORS_OF_FILES: u64 = 2_048;
 /// Memory that rings and their registered buffers may lock.
 pub(crate) const LOCKED_MEMORY_WANTED: u64 = 64 << 20;
 /// The locked memory that the control thread's rings register.
-pub(crate) const LOCKED_MEMORY_LEAST: u64 = 4 << 20;
+pub(crate) const LOCKED_MEMORY_MIN: u64 = 4 << 20;

@@ -229,7 +229,7 @@ pub(crate) fn thread_time() -> Duration {
 
 /// Lowers the priority of the calling thread, and of those that it spawns, below that of the shards. `niceness` is
 /// from 1 to 19.
-pub(crate) fn give_way(niceness: i32) {
+pub(crate) fn lower_thread_priority(niceness: i32) {
     // SAFETY: no memory is passed; 0 is the calling thread.
     if unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, niceness) } != 0 {
         tracing::warn!(
@@ -240,7 +240,7 @@ pub(crate) fn give_way(niceness: i32) {
 }
 
 /// Whether the wall clock is synchronized, for example by NTP.
-pub(crate) fn is_clock_set() -> bool {
+pub(crate) fn is_clock_synchronized() -> bool {
     let mut asked = MaybeUninit::<libc::timex>::zeroed();
     // SAFETY: the pointer is valid for writing, and with `modes` zero the call changes nothing.
     unsafe { libc::adjtimex(asked.as_mut_ptr()) != libc::TIME_ERROR }

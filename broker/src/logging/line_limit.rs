@@ -21,12 +21,12 @@ impl LineLimit {
     }
 
     /// Returns the number of lines suppressed since the last call.
-    pub(crate) fn take_untold(&self) -> u64 {
+    pub(crate) fn take_suppressed(&self) -> u64 {
         self.suppressed.swap(0, Ordering::Relaxed)
     }
 
     /// Whether another line may be logged in this second. If not, it is counted as suppressed.
-    pub(crate) fn takes_line(&self, second: u64) -> bool {
+    pub(crate) fn try_acquire_line(&self, second: u64) -> bool {
         if self.second.swap(second, Ordering::Relaxed) != second {
             self.lines.store(0, Ordering::Relaxed);
         }
@@ -45,7 +45,7 @@ mod tests {
     #[test]
     fn a_second_has_few_lines_and_the_rest_is_counted() {
         let log = LineLimit::new(10);
-        let told = |second| (0..25).filter(|_| log.takes_line(second)).count();
+        let told = |second| (0..25).filter(|_| log.try_acquire_line(second)).count();
         assert_eq!([told(7), told(8)], [10, 10]);
         assert_eq!(log.suppressed.load(Ordering::Relaxed), 30);
     }

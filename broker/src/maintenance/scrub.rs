@@ -11,7 +11,7 @@ use std::time::Duration;
 use runtime::clock;
 use runtime::ring::is_shortage;
 use storage::offline::Hole;
-use storage::scrub::{ScrubJob, Scrubbed};
+use storage::scrub::{ScrubJob, ScrubResult};
 
 use crate::maintenance::retention;
 use crate::maintenance::scrubber::Scrubber;
@@ -72,7 +72,7 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, totals
         }
         let found = loop {
             match scrubber.check(job.clone()).await {
-                Some(Scrubbed::Unreadable { error, .. }) if is_shortage(&error) => {
+                Some(ScrubResult::Unreadable { error, .. }) if is_shortage(&error) => {
                     runtime::tasks::sleep(CHECK_AGAIN_AFTER).await;
                 }
                 Some(found) => break found,
@@ -85,27 +85,27 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, totals
         totals.segments += 1;
         totals.bytes += job.bytes();
         match found {
-            Scrubbed::Gone
-                if is_in_log(partition, &job) && partition.log().note_damage(&job, &[]) =>
+            ScrubResult::Gone
+                if is_in_log(partition, &job) && partition.log().mark_corrupt_ranges(&job, &[]) =>
             {
                 let (segment, log) = (job.path.display(), partition.log());
                 tracing::error!(partition = %log.id(), %segment, "segment file is missing");
                 log.report_corruption();
             }
-            Scrubbed::Gone => {}
+            ScrubResult::Gone => {}
             // a range that was unreadable before may be readable again
-            Scrubbed::Sound => {
-                let _counts = partition.log().note_damage(&job, &[]);
+            ScrubResult::Sound => {
+                let _counts = partition.log().mark_corrupt_ranges(&job, &[]);
             }
-            Scrubbed::Damaged(holes) if partition.log().note_damage(&job, &holes) => {
+            ScrubResult::Damaged(holes) if partition.log().mark_corrupt_ranges(&job, &holes) => {
                 totals.damaged_places += holes.len();
                 log_corruption(partition, &job, &holes);
                 if !holes.is_empty() {
                     partition.log().report_corruption();
                 }
             }
-            Scrubbed::Damaged(_) => {}
-            Scrubbed::Unreadable { position, error } => {
+            ScrubResult::Damaged(_) => {}
+            ScrubResult::Unreadable { position, error } => {
                 totals.unreadable_segments += 1;
                 if is_in_log(partition, &job) {
                     partition.log().report_corruption();

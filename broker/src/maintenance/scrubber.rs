@@ -7,7 +7,7 @@ use async_channel::{Receiver, Sender};
 use runtime::extent::{ExtentPool, PoolOptions};
 use runtime::ring::{Ring, RingOptions};
 use storage::budget::Budget;
-use storage::scrub::{ScrubJob, Scrubbed, scrub};
+use storage::scrub::{ScrubJob, ScrubResult, scrub};
 
 use crate::maintenance::background;
 
@@ -17,7 +17,7 @@ const IDLE_BYTES_MAX: usize = 2 << 20;
 /// A segment to check.
 struct Work {
     job: ScrubJob,
-    done: Sender<Scrubbed>,
+    done: Sender<ScrubResult>,
 }
 
 /// A shard's handle for submitting segments. The thread exits when all handles are dropped.
@@ -42,7 +42,7 @@ impl Scrubber {
     }
 
     /// Queues a segment and waits for the result. Returns `None` if the thread has exited.
-    pub(crate) async fn check(&self, job: ScrubJob) -> Option<Scrubbed> {
+    pub(crate) async fn check(&self, job: ScrubJob) -> Option<ScrubResult> {
         let (done, result) = async_channel::bounded(1);
         self.works.send(Work { job, done }).await.ok()?;
         result.recv().await.ok()

@@ -69,7 +69,7 @@ pub(crate) fn start(
         tracing::warn!(%error, "cannot limit the send queues of HTTP connections");
     }
     thread::Builder::new().name("http".into()).spawn(move || {
-        host::give_way(NICENESS);
+        host::lower_thread_priority(NICENESS);
         if let Err(error) = console::serve(socket, monitor, host::memory::bytes()) {
             tracing::error!("HTTP server failed, metrics and console are unavailable: {error}");
         }

@@ -144,7 +144,7 @@ pub(crate) fn answered(connection: &Connection, timing: &Timing, sending: &Range
         return;
     }
     Tally::SlowRequests.add(1);
-    if SLOW_LINES.takes_line(sending.end.as_secs()) {
+    if SLOW_LINES.try_acquire_line(sending.end.as_secs()) {
         let [
             queue_ms,
             local_ms,

@@ -195,11 +195,11 @@ impl Node for Monitor {
         Some(out.text)
     }
 
-    fn illness(&self) -> Option<&'static str> {
+    fn liveness_failure(&self) -> Option<&'static str> {
         (self.stage() == Stage::Running && self.image_and_settings().is_none()).then_some(HANGS)
     }
 
-    fn hindrance(&self) -> Option<&'static str> {
+    fn readiness_failure(&self) -> Option<&'static str> {
         match self.stage() {
             Stage::Starting => Some("it is starting"),
             Stage::Stopping => Some("it is stopping"),

@@ -14,17 +14,17 @@ const LINES_A_SECOND_MAX: u64 = 10;
 
 static CLOSES: LineLimit = LineLimit::new(LINES_A_SECOND_MAX);
 
-/// Logs that the broker closed a connection and why, or counts it for [`sum_up`].
+/// Logs that the broker closed a connection and why, or counts it for [`log_suppressed`].
 pub(crate) fn closed(peer: SocketAddr, reason: &dyn Display) {
-    if CLOSES.takes_line(clock::monotonic().as_secs()) {
-        sum_up();
+    if CLOSES.try_acquire_line(clock::monotonic().as_secs()) {
+        log_suppressed();
         tracing::warn!(%peer, "connection closed: {}", one_line(reason));
     }
 }
 
 /// Logs the number of closes whose lines were suppressed.
-pub(crate) fn sum_up() {
-    let count = CLOSES.take_untold();
+pub(crate) fn log_suppressed() {
+    let count = CLOSES.take_suppressed();
     if count > 0 {
         tracing::warn!("{count} more connections closed (their log lines were suppressed)");
     }

@@ -34,7 +34,7 @@ use crate::net::outlet::Outlet;
 use crate::net::request_class::{Classifier, ListenerRole};
 use crate::net::response::Response;
 use crate::net::silence::silence;
-use crate::quorum::dead_broker::HeardBroker;
+use crate::quorum::dead_broker::BrokerIdAndEpoch;
 use crate::quota::client::Quotas;
 use crate::security::ListenerSecurity;
 use crate::security::audit::one_line;
@@ -68,7 +68,7 @@ pub(crate) struct Connection {
     pub(crate) taken: Cell<Taken>,
     pub(crate) client_id: RefCell<String>,
     /// The broker that sends its heartbeats on this connection.
-    pub(crate) heard_broker: Cell<Option<HeardBroker>>,
+    pub(crate) heard_broker: Cell<Option<BrokerIdAndEpoch>>,
     /// Anonymous until a client certificate or SASL authenticates the connection.
     caller: RefCell<Rc<Caller>>,
     /// The deadline of the authentication in progress.

@@ -79,7 +79,7 @@ impl InLog {
 
 /// Results with their index in the request. One is stored inline: most requests have one partition, and many such
 /// requests wait at a time.
-pub(crate) type ByPlace<T> = SmallVec<[(usize, Result<T, ErrorCode>); 1]>;
+pub(crate) type IndexedResults<T> = SmallVec<[(usize, Result<T, ErrorCode>); 1]>;
 
 /// The condition for acknowledging appended records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -92,9 +92,9 @@ pub(crate) enum Until {
 
 /// Waits until every append meets the condition or fails. One timeout covers all of them, and starts with this call.
 pub(crate) fn wait_for_all(
-    mut all: ByPlace<InLog>,
+    mut all: IndexedResults<InLog>,
     until: Until,
-) -> impl Future<Output = ByPlace<Appended>> {
+) -> impl Future<Output = IndexedResults<Appended>> {
     let appended_at = clock::monotonic();
     async move {
         for (_, in_log) in &mut all {
@@ -156,7 +156,7 @@ impl Bounds {
 }
 
 impl Partition {
-    /// Creates a partition that this broker leads as the only replica, until [`Partition::take_up`]
+    /// Creates a partition that this broker leads as the only replica, until [`Partition::become_leader_or_follower`]
     /// applies its assignment.
     pub(crate) fn new(log: Rc<Log>, leader_epoch: i32) -> Self {
         let role = ReplicaRole::alone(leader_epoch);

@@ -66,7 +66,12 @@ impl Partition {
     }
 
     /// Applies the partition's state from the metadata, unless its leader epoch is stale. `own` is this broker's id.
-    pub(crate) fn take_up(&self, assignment: &PartitionImage, own: i32, lag_max: Duration) {
+    pub(crate) fn become_leader_or_follower(
+        &self,
+        assignment: &PartitionImage,
+        own: i32,
+        lag_max: Duration,
+    ) {
         if assignment.leader_epoch < self.role.leader_epoch.get() {
             return;
         }

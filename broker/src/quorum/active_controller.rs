@@ -17,12 +17,12 @@ use crate::config::access::AccessSettings;
 use crate::controller::broker_changes::{fail_over, stop_own_broker};
 use crate::controller::sessions::Sessions;
 use crate::controller::upkeep::{Duty, Upkeep};
-use crate::controller::{ControllerSettings, Random, Situation};
+use crate::controller::{ControllerContext, ControllerSettings, Random};
 use crate::metadata::delta::{ApplyError, MetadataDelta};
 use crate::metadata::image::{ClusterImage, LogPosition};
 use crate::metadata::records::MetadataRecord;
 use crate::quorum::client_requests::ClientRequests;
-use crate::quorum::dead_broker::HeardBroker;
+use crate::quorum::dead_broker::BrokerIdAndEpoch;
 use crate::quorum::log_batches;
 use crate::quorum::queue::{ControllerCall, Reply};
 use crate::quorum::request::{ControlRequest, ControlResponse};
@@ -98,7 +98,7 @@ impl ActiveController {
         let (records, response) = match alone {
             Some(alone) if own_leaves => self.stop_own_broker(settings, alone),
             _ => {
-                let mut situation = Situation {
+                let mut situation = ControllerContext {
                     settings,
                     sessions: &mut self.sessions,
                     now: clock::monotonic(),
@@ -151,7 +151,7 @@ impl ActiveController {
     /// Fails over a broker whose process appears to be dead. Returns the batches to append.
     pub(super) fn fail_over(
         &mut self,
-        HeardBroker { id, epoch }: HeardBroker,
+        BrokerIdAndEpoch { id, epoch }: BrokerIdAndEpoch,
         settings: &ControllerSettings,
     ) -> Result<Vec<Batch>, ApplyError> {
         if !self.proposed.is_registered(id, epoch) {
@@ -175,7 +175,7 @@ impl ActiveController {
         &mut self,
         settings: &ControllerSettings,
     ) -> Result<Option<Vec<Batch>>, ApplyError> {
-        let mut situation = Situation {
+        let mut situation = ControllerContext {
             settings,
             sessions: &mut self.sessions,
             now: clock::monotonic(),

@@ -9,7 +9,7 @@ use super::request::{ControlRequest, ControlResponse, map};
 use crate::config::access::AccessSettings;
 use crate::controller::delegation_tokens::{Tokens, remove_expired};
 use crate::controller::mutation_quotas::Mutations;
-use crate::controller::{Outcome, Random, Situation};
+use crate::controller::{ControllerContext, Outcome, Random};
 use crate::metadata::image::ClusterImage;
 use crate::metadata::records::MetadataRecord;
 use crate::quota::Buckets;
@@ -36,7 +36,7 @@ impl ClientRequests {
         request: &ControlRequest,
         requester: &Requester,
         image: &ClusterImage,
-        situation: &mut Situation<'_>,
+        situation: &mut ControllerContext<'_>,
         random: Random<'_>,
     ) -> Outcome<ControlResponse> {
         let principal = &requester.caller.principal;

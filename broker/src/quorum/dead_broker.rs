@@ -35,7 +35,7 @@ static PROBES_IN_FLIGHT: AtomicU32 = AtomicU32::new(0);
 
 /// A broker id and the broker epoch of its heartbeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct HeardBroker {
+pub(crate) struct BrokerIdAndEpoch {
     pub(crate) id: i32,
     pub(crate) epoch: i64,
 }
@@ -103,7 +103,7 @@ fn is_advertised_directly(listener: &Listener) -> bool {
 }
 
 /// Probes a broker whose heartbeat connection has closed. `own` is the id of this controller.
-pub(crate) fn look_for_broker(
+pub(crate) fn probe_broker(
     control: &ControlHandle,
     image: &ClusterImage,
     own: i32,
@@ -158,7 +158,7 @@ fn start_probe(
         return;
     }
     let control = control.clone();
-    let heard = HeardBroker {
+    let heard = BrokerIdAndEpoch {
         id: broker.id,
         epoch: broker.epoch,
     };
@@ -215,7 +215,7 @@ fn refuses(host: &str, port: u16) -> io::Result<bool> {
 }
 
 /// Builds the shutdown heartbeat that the dead broker did not get to send.
-pub(crate) fn last_heartbeat(heard: HeardBroker) -> BrokerHeartbeatRequest {
+pub(crate) fn last_heartbeat(heard: BrokerIdAndEpoch) -> BrokerHeartbeatRequest {
     BrokerHeartbeatRequest {
         broker_id: heard.id,
         broker_epoch: heard.epoch,

@@ -67,9 +67,9 @@ use crate::quorum::raft_driver::{DriverError, QuorumEvent, RaftDriver};
 use crate::random::random_source;
 
 #[cfg(test)]
-pub(crate) use crate::quorum::queue::ControllerCall as Envelope;
+pub(crate) use crate::quorum::queue::ControllerCall;
 pub(crate) use crate::quorum::queue::{ControlHandle, ControlQueue, Event, channel};
-pub(crate) use crate::quorum::request::{AskedOfController, ControlRequest, ControlResponse};
+pub(crate) use crate::quorum::request::{ControlRequest, ControlResponse, ControllerApi};
 pub(crate) use crate::quorum::startup::ControlError;
 
 /// The maximum number of events that share one durable write.

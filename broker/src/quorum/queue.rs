@@ -14,7 +14,7 @@ use crossbeam_queue::ArrayQueue;
 use runtime::clock;
 
 use crate::metrics::tally::Tally;
-use crate::quorum::dead_broker::HeardBroker;
+use crate::quorum::dead_broker::BrokerIdAndEpoch;
 use crate::quorum::request::{ControlRequest, ControlResponse};
 use crate::quorum::rpc::outgoing::RaftResponse;
 use crate::security::principal::Requester;
@@ -63,7 +63,7 @@ pub(crate) enum Event {
         kraft_versions: Option<(i16, i16)>,
     },
     /// Nothing listens at the address of this broker.
-    BrokerGone(HeardBroker),
+    BrokerGone(BrokerIdAndEpoch),
     /// This node is shutting down and must resign. The sender is dropped once it no longer leads.
     Leave(SyncSender<()>),
 }

@@ -55,11 +55,11 @@ use crate::controller::replica_directories::assign_replicas_to_dirs;
 use crate::controller::scram_credentials::alter_user_scram_credentials;
 use crate::controller::topics::create_topics;
 use crate::controller::unregister_broker::unregister_broker;
-use crate::controller::{Outcome, Random, Situation};
+use crate::controller::{ControllerContext, Outcome, Random};
 use crate::metadata::image::ClusterImage;
 
 /// A request of an API that the controller handles.
-pub(crate) trait AskedOfController: Request {
+pub(crate) trait ControllerApi: Request {
     /// `version` is the API version of the original request. Some responses depend on it.
     fn into_control(self, version: i16) -> ControlRequest;
 
@@ -140,7 +140,7 @@ macro_rules! declare {
             }
         }
 
-        $(impl AskedOfController for $request {
+        $(impl ControllerApi for $request {
             fn into_control(self, version: i16) -> ControlRequest {
                 ControlRequest::$api(self, version)
             }
@@ -163,7 +163,7 @@ impl ControlRequest {
     pub(crate) fn decide(
         &self,
         image: &ClusterImage,
-        situation: &mut Situation<'_>,
+        situation: &mut ControllerContext<'_>,
         random: Random<'_>,
     ) -> Outcome<ControlResponse> {
         use ControlResponse as Response;

@@ -19,8 +19,8 @@ use crate::quorum::queue::Reply;
 use crate::quorum::raft_driver::QuorumEvent;
 use crate::quorum::startup::random_id;
 use crate::quorum::{
-    AskedOfController as _, Control, ControlError, ControlHandle, ControlOptions, ControlRequest,
-    ControlResponse, metadata_log,
+    Control, ControlError, ControlHandle, ControlOptions, ControlRequest, ControlResponse,
+    ControllerApi as _, metadata_log,
 };
 use crate::random::random_source;
 

@@ -61,7 +61,7 @@ async fn send_all(shard: Rc<Shard>) {
         }
         let request = request(&shard, &queued);
         let newest = AlterPartitionRequest::VERSIONS.max;
-        let cause = match shard.ask_controller(request, newest).await {
+        let cause = match shard.send_to_controller(request, newest).await {
             Some(response) if response.error_code == ErrorCode::None.code() => {
                 process_response(&shard, queued, &response);
                 continue;

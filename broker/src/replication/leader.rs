@@ -165,6 +165,6 @@ fn is_registered(image: &ClusterImage, follower: Follower) -> bool {
 }
 
 /// Whether the ISR is large enough to accept a write with `acks=all`.
-pub(crate) fn has_enough_in_sync(assignment: &PartitionImage, in_sync_min: usize) -> bool {
+pub(crate) fn has_min_isr(assignment: &PartitionImage, in_sync_min: usize) -> bool {
     assignment.isr.len() >= in_sync_min.min(assignment.replicas.len())
 }

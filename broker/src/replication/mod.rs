@@ -29,7 +29,7 @@ use crate::replication::in_sync::IsrChanges;
 use crate::replication::leaving::Leaving;
 use crate::replication::peers::Peers;
 use crate::replication::throttle::Throttles;
-use crate::shard::{OPEN_AGAIN_AFTER, Shard};
+use crate::shard::{OPEN_RETRY_BACKOFF, Shard};
 
 /// The replication state of one shard.
 #[derive(Default)]
@@ -84,7 +84,7 @@ fn partition_changed(
         || (has_replica && was_alone && assignment.replicas.len() <= 1)
     {
         if let Some(partition) = shard.partitions.get(id) {
-            take_up(shard, id, &partition);
+            apply_assignment(shard, id, &partition);
         }
         return;
     }
@@ -93,7 +93,11 @@ fn partition_changed(
         // the replica was reassigned to another broker, so its data is no longer needed
         if before.is_some_and(|before| before.replicas.contains(&own)) {
             if let Some(partition) = shard.partitions.get(id) {
-                partition.take_up(assignment, own, shard.settings.replication.lag_max);
+                partition.become_leader_or_follower(
+                    assignment,
+                    own,
+                    shard.settings.replication.lag_max,
+                );
             }
             shard.replication.leaving.add(shard, topic, index);
         }
@@ -108,9 +112,9 @@ pub(crate) async fn open(shard: Rc<Shard>, id: PartitionId) {
     while !shard.stop.is_requested() {
         shard.replication.leaving.until_gone(id).await;
         match shard.replica(id).await {
-            Ok(partition) => return take_up(&shard, id, &partition),
+            Ok(partition) => return apply_assignment(&shard, id, &partition),
             Err(_) if shard.partitions.may_open_later(id) => {
-                runtime::tasks::sleep(OPEN_AGAIN_AFTER).await;
+                runtime::tasks::sleep(OPEN_RETRY_BACKOFF).await;
             }
             Err(_) => return, // the cause has already been logged
         }
@@ -118,7 +122,7 @@ pub(crate) async fn open(shard: Rc<Shard>, id: PartitionId) {
 }
 
 /// Makes an open partition leader or follower, according to the current metadata image.
-pub(crate) fn take_up(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partition>) {
+pub(crate) fn apply_assignment(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partition>) {
     let image = shard.image();
     let topic = image.topic_by_id(id.0);
     let Some(assignment) = topic.and_then(|topic| topic.partition(id.1)) else {
@@ -133,7 +137,7 @@ pub(crate) fn take_up(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partiti
         runtime::tasks::spawn(apply_after_truncation(Rc::clone(shard), id)).detach();
         return;
     }
-    partition.take_up(assignment, own, shard.settings.replication.lag_max);
+    partition.become_leader_or_follower(assignment, own, shard.settings.replication.lag_max);
     if assignment.leader == own {
         shard.replication.fetchers.forget(id);
         leader::commit(shard, id, partition);
@@ -155,6 +159,6 @@ async fn apply_after_truncation(shard: Rc<Shard>, id: PartitionId) {
         partition.log().until_truncated().await;
     }
     if let Some(partition) = shard.partitions.get(id) {
-        take_up(&shard, id, &partition);
+        apply_assignment(&shard, id, &partition);
     }
 }

@@ -38,14 +38,14 @@ pub(crate) fn note(caller: &Caller, key: ApiKey, action: Action<'_>, rule: Rule<
     };
     if rule.allows() {
         tracing::debug!(target: AUDIT, "{}", line("Allowed"));
-    } else if DENIALS.takes_line(clock::monotonic().as_secs()) {
+    } else if DENIALS.try_acquire_line(clock::monotonic().as_secs()) {
         tracing::info!(target: AUDIT, "{}", line("Denied"));
     }
 }
 
 /// Logs the number of denials that the rate limit suppressed.
-pub(crate) fn sum_up() {
-    let count = DENIALS.take_untold();
+pub(crate) fn log_suppressed() {
+    let count = DENIALS.take_suppressed();
     if count > 0 {
         tracing::info!(target: AUDIT, "{count} more operations were denied");
     }

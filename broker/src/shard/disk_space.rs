@@ -62,7 +62,7 @@ impl DiskSpace {
     }
 
     /// Accounts for bytes about to be appended. Returns whether the disk must be checked first.
-    pub(crate) fn wants_look(&self, bytes: usize) -> bool {
+    pub(crate) fn needs_space_check(&self, bytes: usize) -> bool {
         let bytes = bytes as u64;
         if self.reserve_bytes == 0 || self.is_short.get() {
             return false;
@@ -94,19 +94,19 @@ mod tests {
     #[test]
     fn shards_look_again_before_they_can_have_used_what_is_above_the_reserve() {
         let space = DiskSpace::new(RESERVE, 2);
-        assert!(space.wants_look(1), "nobody has looked yet");
+        assert!(space.needs_space_check(1), "nobody has looked yet");
         assert_eq!(space.note_free(RESERVE + 400), None);
-        assert!(!space.wants_look(60) && !space.wants_look(40));
-        assert!(space.wants_look(1));
-        assert!(space.wants_look(1), "until somebody looks");
+        assert!(!space.needs_space_check(60) && !space.needs_space_check(40));
+        assert!(space.needs_space_check(1));
+        assert!(space.needs_space_check(1), "until somebody looks");
         assert_eq!(space.note_free(RESERVE + 40), None);
-        assert!(space.wants_look(11));
+        assert!(space.needs_space_check(11));
     }
 
     #[test]
     fn without_a_reserve_nothing_is_refused() {
         let space = DiskSpace::new(0, 2);
         assert_eq!(space.note_free(0), None);
-        assert!(!space.is_short() && !space.wants_look(usize::MAX));
+        assert!(!space.is_short() && !space.needs_space_check(usize::MAX));
     }
 }

@@ -30,7 +30,7 @@ use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 use storage::store::Store;
 
-pub(crate) use self::opening::{OPEN_AGAIN_AFTER, delete_log};
+pub(crate) use self::opening::{OPEN_RETRY_BACKOFF, delete_log};
 use crate::client_metrics::Telemetry;
 use crate::config::Settings;
 use crate::config::topic::TopicConfig;
@@ -51,7 +51,7 @@ use crate::metrics::tally;
 use crate::net::clients::Clients;
 use crate::partition::config::log_config;
 use crate::partition::table::{PartitionId, PartitionTable};
-use crate::quorum::{AskedOfController, ControlHandle, ControlRequest, ControlResponse};
+use crate::quorum::{ControlHandle, ControlRequest, ControlResponse, ControllerApi};
 use crate::random::random_source;
 use crate::replication::{self, Replication};
 use crate::security::SharedSecurity;
@@ -232,7 +232,7 @@ impl Shard {
 
     /// Sends a request to the controller, in its original or the newest version, and waits for the response.
     /// Returns `None` if the controller is unreachable or could not write.
-    pub(crate) async fn ask_controller<R: AskedOfController>(
+    pub(crate) async fn send_to_controller<R: ControllerApi>(
         &self,
         request: R,
         version: i16,
@@ -241,9 +241,9 @@ impl Shard {
         R::answer(self.submit(&self.control, request, None).await)
     }
 
-    /// Like [`Shard::ask_controller`], on behalf of a client. A request that arrived on a `controller_listener`, as
+    /// Like [`Shard::send_to_controller`], on behalf of a client. A request that arrived on a `controller_listener`, as
     /// those of other nodes do, goes to this process's controller, which handles it if it is responsible.
-    pub(crate) async fn send_to_controller_as<R: AskedOfController>(
+    pub(crate) async fn send_to_controller_as<R: ControllerApi>(
         &self,
         requester: Requester,
         controller_listener: Option<&str>,

@@ -18,7 +18,7 @@ use crate::replication;
 use crate::shard::Shard;
 
 /// The backoff for a partition that cannot be opened for lack of space, descriptors or memory.
-pub(crate) const OPEN_AGAIN_AFTER: Duration = Duration::from_millis(500);
+pub(crate) const OPEN_RETRY_BACKOFF: Duration = Duration::from_millis(500);
 
 /// The cost of deleting one log, in entries of long work.
 const DELETION_ENTRIES: usize = 50;
@@ -87,7 +87,7 @@ impl Shard {
                 });
                 if let Ok(partition) = &partition {
                     // The metadata may have changed meanwhile.
-                    replication::take_up(&shard, id, partition);
+                    replication::apply_assignment(&shard, id, partition);
                     moves::resume(&shard, partition.log());
                 }
                 let log = match shard.partitions.settle(id, partition) {
@@ -152,7 +152,7 @@ impl Shard {
         while !self.stop.is_requested() {
             match self.open_log(topic, partition).await {
                 Ok(log) => return Some(log),
-                Err(Unopened::ForNow) => runtime::tasks::sleep(OPEN_AGAIN_AFTER).await,
+                Err(Unopened::ForNow) => runtime::tasks::sleep(OPEN_RETRY_BACKOFF).await,
                 Err(Unopened::UntilRestart) => break,
             }
         }

@@ -64,7 +64,7 @@ pub(crate) fn in_order<R>(mut results: Vec<(usize, R)>) -> Vec<R> {
 
 /// Runs `lookup` for each query on the shard that owns its partition, on all shards concurrently. The results are
 /// in the order of the queries.
-pub(crate) async fn ask_owners<Q, R, F, Fut>(
+pub(crate) async fn query_owners<Q, R, F, Fut>(
     shard: &Rc<Shard>,
     queries: Vec<(PartitionId, Q)>,
     lookup: F,

@@ -251,8 +251,8 @@ async fn sweep(shard: Rc<Shard>) {
     let idle_max = shard.settings.limits.connection_idle_max;
     loop {
         runtime::tasks::sleep(SWEEP_INTERVAL).await;
-        close_log::sum_up();
-        audit::sum_up();
+        close_log::log_suppressed();
+        audit::log_suppressed();
         let now = clock::monotonic();
         let memory_is_stuck = shard.clients.is_request_memory_stuck();
         let mut any = false;

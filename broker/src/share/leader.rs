@@ -17,13 +17,13 @@ use super::acknowledgement::Acknowledgements;
 use super::partition::SharePartition;
 use super::session::Session;
 use super::state::ShareKey;
-use super::window::Appetite;
+use super::window::AcquireLimits;
 use crate::config::share_groups::DeliveryRules;
 use crate::metadata::delta::ImageChange;
 use crate::net::connection::Connection;
 use crate::partition::table::PartitionId;
 use crate::shard::Shard;
-use crate::shard::owners::{ask_owners, by_owner};
+use crate::shard::owners::{by_owner, query_owners};
 
 /// How long an acknowledgement may take to become durable before the member gets an error.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -44,7 +44,7 @@ pub(crate) type Deliveries = BTreeMap<PartitionId, Result<Delivery, ErrorCode>>;
 #[derive(Debug)]
 pub(super) struct FetchPass {
     pub(super) rules: DeliveryRules,
-    pub(super) appetite: Appetite,
+    pub(super) acquire_limits: AcquireLimits,
     pub(super) bytes: usize,
     pub(super) bytes_max: usize,
     /// Wakes the fetch. Closed when the pass is over or the fetch no longer waits for it.
@@ -57,7 +57,7 @@ pub(crate) struct Fetch {
     pub(crate) group: Arc<str>,
     pub(crate) partitions: Vec<PartitionId>,
     pub(crate) rules: DeliveryRules,
-    pub(crate) appetite: Appetite,
+    pub(crate) acquire_limits: AcquireLimits,
     pub(crate) bytes_max: usize,
     pub(crate) deadline: Duration,
 }
@@ -101,7 +101,7 @@ impl Fetch {
     async fn pass(&self, shard: &Rc<Shard>, wake: Sender<()>) -> Deliveries {
         let mut fetch_pass = FetchPass {
             rules: self.rules,
-            appetite: self.appetite.clone(),
+            acquire_limits: self.acquire_limits.clone(),
             bytes: 0,
             bytes_max: self.bytes_max,
             wake,
@@ -123,7 +123,7 @@ impl Fetch {
 
 impl FetchPass {
     fn wants_more(&self) -> bool {
-        self.appetite.records > 0 && self.bytes < self.bytes_max && !self.wake.is_closed()
+        self.acquire_limits.records > 0 && self.bytes < self.bytes_max && !self.wake.is_closed()
     }
 
     /// Acquires records from the partitions of one shard. Runs on that shard.
@@ -198,7 +198,7 @@ pub(crate) async fn acknowledge(
             .and_then(|partition| partition.acknowledge(&member, &acknowledgements, rules, &tell));
         future::ready((id, taken.map(|()| written)))
     };
-    PendingAcknowledgements(ask_owners(shard, all, take).await)
+    PendingAcknowledgements(query_owners(shard, all, take).await)
 }
 
 /// Releases the records of a closed session. `is_explicit` is true if the member closed the
@@ -227,7 +227,7 @@ async fn visit(
         }
         future::ready(())
     };
-    ask_owners(
+    query_owners(
         shard,
         ids.into_iter().map(|id| (id, ())).collect(),
         on_owner,

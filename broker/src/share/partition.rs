@@ -110,7 +110,7 @@ impl SharePartition {
         self.rules.set(fetch_pass.rules);
         self.sessions
             .borrow_mut()
-            .insert(fetch_pass.appetite.holder.session);
+            .insert(fetch_pass.acquire_limits.holder.session);
         self.settled
             .until(|| self.state_epoch.get().is_some() || self.ended.get().is_some())
             .await;
@@ -172,18 +172,18 @@ impl SharePartition {
                     window.archive_gap(offsets);
                     return true;
                 };
-                let before = fetch_pass.appetite.records;
+                let before = fetch_pass.acquire_limits.records;
                 let fits =
                     fetch_pass.bytes == 0 || fetch_pass.bytes + batch.len() <= fetch_pass.bytes_max;
                 let takes_more = fits
                     && window.acquire(
                         offsets,
-                        &mut fetch_pass.appetite,
+                        &mut fetch_pass.acquire_limits,
                         &mut delivery.acquired,
                         &fetch_pass.rules,
                         now,
                     );
-                if fetch_pass.appetite.records < before {
+                if fetch_pass.acquire_limits.records < before {
                     fetch_pass.bytes += batch.len();
                     delivery.batches.push(batch.clone());
                     delivery.end_offset = offsets.end;

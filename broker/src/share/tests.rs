@@ -10,7 +10,7 @@ use protocol::types::Uuid;
 use super::acknowledgement::{self, AcknowledgeType};
 use super::state::{Operation, ShareKey, State};
 use super::states::States;
-use super::window::{Appetite, Holder, Window};
+use super::window::{AcquireLimits, Holder, Window};
 use crate::config::share_groups::{DeliveryRules, Reset};
 use crate::coordinator::machine::{Machine as _, Replay};
 use crate::group::test_bed::settings;
@@ -68,7 +68,7 @@ fn fetch(
     is_exact: bool,
     now: Duration,
 ) -> Vec<(i64, i16)> {
-    let mut appetite = Appetite {
+    let mut acquire_limits = AcquireLimits {
         holder: Holder {
             member: member.into(),
             session: 0,
@@ -81,7 +81,7 @@ fn fetch(
     (first / BATCH..END / BATCH).all(|index| {
         window.acquire(
             &(index * BATCH..(index + 1) * BATCH),
-            &mut appetite,
+            &mut acquire_limits,
             &mut acquired,
             &RULES,
             now,

@@ -42,7 +42,7 @@ struct Span {
 
 /// Limits what one fetch may still acquire.
 #[derive(Clone, Debug)]
-pub(crate) struct Appetite {
+pub(crate) struct AcquireLimits {
     pub(crate) holder: Holder,
     pub(crate) records: i64,
     /// Whether `records` is a strict limit, even if that splits a record batch (KIP-1206).
@@ -107,13 +107,13 @@ impl Window {
     pub(super) fn acquire(
         &mut self,
         batch: &Range<i64>,
-        appetite: &mut Appetite,
+        acquire_limits: &mut AcquireLimits,
         acquired: &mut Vec<AcquiredRecords>,
         rules: &DeliveryRules,
         now: Duration,
     ) -> bool {
         let room_end = self.start.saturating_add(rules.locks_max);
-        if appetite.records <= 0 || batch.start >= self.end.max(room_end) {
+        if acquire_limits.records <= 0 || batch.start >= self.end.max(room_end) {
             return false;
         }
         self.extend(batch.end);
@@ -131,8 +131,8 @@ impl Window {
                 true if !acquired.is_empty() => return false,
                 true if deliveries >= rules.deliveries_max - 1 => 1,
                 true => ((batch.end - batch.start) >> (deliveries - suspect_from + 1))
-                    .clamp(1, appetite.records),
-                false if appetite.is_exact => appetite.records.min(room),
+                    .clamp(1, acquire_limits.records),
+                false if acquire_limits.is_exact => acquire_limits.records.min(room),
                 false if room <= 0 => 0,
                 false => i64::MAX,
             };
@@ -142,8 +142,8 @@ impl Window {
             let taken = offsets.start..offsets.end.min(offsets.start.saturating_add(most));
             let delivery_count = deliveries.saturating_add(1);
             let is_contiguous = |previous: &mut AcquiredRecords| {
-                let has_room =
-                    appetite.is_exact || taken.start - previous.first_offset < appetite.batch_size;
+                let has_room = acquire_limits.is_exact
+                    || taken.start - previous.first_offset < acquire_limits.batch_size;
                 (previous.last_offset + 1, previous.delivery_count) == (taken.start, delivery_count)
                     && has_room
             };
@@ -155,17 +155,17 @@ impl Window {
                 last_offset: taken.end - 1,
                 delivery_count,
             });
-            appetite.records -= taken.end - taken.start;
+            acquire_limits.records -= taken.end - taken.start;
             self.set(
                 taken,
-                RecordState::Locked(appetite.holder.clone(), now + rules.lock_time),
+                RecordState::Locked(acquire_limits.holder.clone(), now + rules.lock_time),
                 delivery_count,
             );
             if is_suspect {
                 return false;
             }
         }
-        appetite.records > 0
+        acquire_limits.records > 0
     }
 
     /// Archives offsets that have no deliverable record: compacted, deleted, aborted, or control

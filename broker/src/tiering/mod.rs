@@ -110,7 +110,7 @@ pub(crate) fn open(settings: &Settings) -> anyhow::Result<Option<Remote>> {
         directory: settings.data_dir.clone(),
         memory_bytes: settings.tiering.memory_bytes,
         threads: (settings.shards as usize).div_ceil(SHARDS_FOR_A_THREAD),
-        on_thread_start: || crate::host::give_way(NICE),
+        on_thread_start: || crate::host::lower_thread_priority(NICE),
     };
     let remote = Remote::start(&of_store(settings.layers()), &options).context("tiered storage")?;
     storage::recovery::mark_spread(&settings.data_dir)?;

@@ -16,7 +16,7 @@ use super::{coordinator, elsewhere};
 use crate::partition::table::PartitionId;
 use crate::partition::{Admission, Standing};
 use crate::shard::Shard;
-use crate::shard::owners::ask_owners;
+use crate::shard::owners::query_owners;
 
 /// The first versions of `Produce` and `TxnOffsetCommit` in which a client understands
 /// `TRANSACTION_ABORTABLE`, and in which it relies on the broker to add partitions.
@@ -79,7 +79,7 @@ pub(crate) async fn admit(
     let lookups = entrances
         .iter()
         .map(|entrance| (entrance.id, entrance.producer));
-    let standings = ask_owners(shard, lookups.collect(), standing).await;
+    let standings = query_owners(shard, lookups.collect(), standing).await;
     let mut request = None;
     for (entrance, standing) in entrances.iter().zip(&standings) {
         if let Ok(Standing::Closed(_)) = standing {

@@ -16,7 +16,7 @@ use crate::coordinator;
 use crate::group::Groups;
 use crate::metadata::image::GROUP_OFFSETS_TOPIC;
 use crate::partition::table::PartitionId;
-use crate::partition::{ByPlace, InLog, Partition, Until, wait_for_all};
+use crate::partition::{InLog, IndexedResults, Partition, Until, wait_for_all};
 use crate::shard::owners::{by_owner, in_order, on_owners};
 use crate::shard::{Shard, append_order};
 
@@ -77,7 +77,7 @@ async fn write_on_owner(
 fn append(
     shard: &Rc<Shard>,
     markers: Vec<(usize, Rc<Partition>, Marker)>,
-) -> impl Future<Output = ByPlace<Appended>> + use<> {
+) -> impl Future<Output = IndexedResults<Appended>> + use<> {
     let room = markers.len() as u64 * append_bytes(MARKER_BYTES);
     append_order::enter(shard, room, move |shard| {
         let now_ms = clock::now_ms();

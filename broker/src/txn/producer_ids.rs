@@ -63,7 +63,7 @@ async fn request_block(shard: &Rc<Shard>) -> Result<Range<i64>, ErrorCode> {
         broker_epoch,
     };
     let newest = AllocateProducerIdsRequest::VERSIONS.max;
-    if let Some(block) = shard.ask_controller(request, newest).await
+    if let Some(block) = shard.send_to_controller(request, newest).await
         && block.error_code == 0
     {
         let start = block.producer_id_start;

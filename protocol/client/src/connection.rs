@@ -206,7 +206,7 @@ impl Connection {
         request: &R,
         newest: i16,
     ) -> Result<R::Response, ConnectionError> {
-        self.renew_login().await?;
+        self.reauthenticate_if_due().await?;
         self.exchange(request, newest).await
     }
 
@@ -214,7 +214,7 @@ impl Connection {
     ///
     /// # Errors
     /// The connection has failed and cannot be reused.
-    pub async fn renew_login(&mut self) -> Result<(), ConnectionError> {
+    pub async fn reauthenticate_if_due(&mut self) -> Result<(), ConnectionError> {
         if let Some(renewal) = self
             .renewal
             .take_if(|pending| pending.due <= clock::monotonic())

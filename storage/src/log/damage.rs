@@ -119,7 +119,7 @@ impl Log {
     /// Records the result of a scrub, replacing the previous one: reads of these ranges fail from
     /// now on. Returns false if the segment was replaced or deleted in the meantime.
     #[must_use]
-    pub fn note_damage(&self, job: &ScrubJob, holes: &[Hole]) -> bool {
+    pub fn mark_corrupt_ranges(&self, job: &ScrubJob, holes: &[Hole]) -> bool {
         if self.swaps.get() != job.swaps || self.swapping.get() {
             return false;
         }

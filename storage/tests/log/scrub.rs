@@ -9,7 +9,7 @@ use std::time::Duration;
 use runtime::tasks::sleep;
 use storage::budget::Budget;
 use storage::log::{Log, LogConfig, ReadError};
-use storage::scrub::{Scrubbed, scrub};
+use storage::scrub::{ScrubResult, scrub};
 use storage::store::Store;
 
 use crate::harness::{
@@ -47,13 +47,13 @@ fn in_filled_log(test: impl AsyncFnOnce(Rc<Store>, Rc<Log>) + Send) {
     );
 }
 
-async fn check_all(store: &Store, log: &Log) -> Vec<Scrubbed> {
+async fn check_all(store: &Store, log: &Log) -> Vec<ScrubResult> {
     let mut found = Vec::new();
     for job in log.scrub_jobs() {
         let mut budget = Budget::new(1e9);
         let result = scrub(store.ring(), store.pool(), &job, &mut budget).await;
-        if let Scrubbed::Damaged(holes) = &result {
-            assert!(log.note_damage(&job, holes));
+        if let ScrubResult::Damaged(holes) = &result {
+            assert!(log.mark_corrupt_ranges(&job, holes));
         }
         found.push(result);
     }
@@ -74,7 +74,9 @@ fn sound_segments_are_found_sound() {
     in_filled_log(async |store, log| {
         let found = check_all(&store, &log).await;
         assert!(
-            found.iter().all(|found| matches!(found, Scrubbed::Sound)),
+            found
+                .iter()
+                .all(|found| matches!(found, ScrubResult::Sound)),
             "{found:?}"
         );
         store.close().await.unwrap();
@@ -103,7 +105,7 @@ fn what_is_damaged_is_not_read_and_all_the_rest_is() {
             flip(&jobs[1].path, size + 200);
             let damaged = jobs[1].base_offset + 10;
             let found = check_all(&store, &log).await;
-            let Scrubbed::Damaged(holes) = &found[1] else {
+            let ScrubResult::Damaged(holes) = &found[1] else {
                 panic!("{found:?}");
             };
             assert_eq!(holes.len(), 1);
@@ -113,7 +115,7 @@ fn what_is_damaged_is_not_read_and_all_the_rest_is() {
             assert!(
                 others
                     .into_iter()
-                    .all(|(_, found)| matches!(found, Scrubbed::Sound))
+                    .all(|(_, found)| matches!(found, ScrubResult::Sound))
             );
             let before = log.read(jobs[1].base_offset, 1 << 20, i64::MAX, true).await;
             let before = before.unwrap();
@@ -141,7 +143,7 @@ fn a_segment_that_was_cut_is_damaged_at_its_end() {
         let file = fs::OpenOptions::new().write(true).open(&job.path).unwrap();
         file.set_len(size).unwrap();
         let found = check_all(&store, &log).await;
-        let Scrubbed::Damaged(holes) = &found[0] else {
+        let ScrubResult::Damaged(holes) = &found[0] else {
             panic!("{found:?}");
         };
         assert_eq!((holes[0].position, holes[0].first_offset), (size, 10));
@@ -157,7 +159,7 @@ fn a_segment_that_was_deleted_meanwhile_is_gone() {
         log.delete().await.unwrap();
         let mut budget = Budget::new(1e9);
         let found = scrub(store.ring(), store.pool(), &job, &mut budget).await;
-        assert!(matches!(found, Scrubbed::Gone), "{found:?}");
+        assert!(matches!(found, ScrubResult::Gone), "{found:?}");
     });
 }
 

@@ -11,11 +11,11 @@ use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 
 use crate::api::admin::ask;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::quorum::dead_broker::{self, HeardBroker};
+use crate::quorum::dead_broker::{self, BrokerIdAndEpoch};
 use crate::shard::Shard;
 
 /// Whether this broker has an open connection on which it sends heartbeats.
-pub(super) async fn is_connected(shard: &Rc<Shard>, heard: HeardBroker) -> bool {
+pub(super) async fn is_connected(shard: &Rc<Shard>, heard: BrokerIdAndEpoch) -> bool {
     for index in 0..shard.mailbox.lanes().shards() {
         let is_here = move |shard: Rc<Shard>| async move {
             let connections = shard.clients.connections.borrow();
@@ -33,7 +33,7 @@ pub(super) async fn is_connected(shard: &Rc<Shard>, heard: HeardBroker) -> bool 
 
 pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: BrokerHeartbeatRequest = call.request()?;
-    let broker = HeardBroker {
+    let broker = BrokerIdAndEpoch {
         id: request.broker_id,
         epoch: request.broker_epoch,
     };
@@ -45,7 +45,7 @@ pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
 }
 
 /// Starts the check for a dead broker after its heartbeat connection has closed.
-pub(crate) fn look_for(shard: &Shard, heard: HeardBroker) {
+pub(crate) fn look_for(shard: &Shard, heard: BrokerIdAndEpoch) {
     let image = shard.image();
     let broker = image.brokers.get(&heard.id);
     let Some(broker) = broker.filter(|broker| broker.epoch == heard.epoch && !broker.fenced) else {
@@ -55,6 +55,6 @@ pub(crate) fn look_for(shard: &Shard, heard: HeardBroker) {
         && dead_broker::is_enabled(&shard.settings)
         && let Some(control) = &shard.own_controller
     {
-        dead_broker::look_for_broker(control, &image, shard.settings.node_id, broker);
+        dead_broker::probe_broker(control, &image, shard.settings.node_id, broker);
     }
 }

@@ -10,7 +10,7 @@ use super::heartbeat::is_connected;
 use crate::api::admin::{ask, forward};
 use crate::api::{Call, CloseReason, Outcome};
 use crate::metadata::image::BrokerImage;
-use crate::quorum::dead_broker::{HeardBroker, last_heartbeat};
+use crate::quorum::dead_broker::{BrokerIdAndEpoch, last_heartbeat};
 
 pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: BrokerRegistrationRequest = call.request()?;
@@ -18,7 +18,7 @@ pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let image = shard.image();
     let previous = image.brokers.get(&request.broker_id);
     if let Some(previous) = previous.filter(|previous| has_same_directories(&request, previous)) {
-        let heard = HeardBroker {
+        let heard = BrokerIdAndEpoch {
             id: previous.id,
             epoch: previous.epoch,
         };

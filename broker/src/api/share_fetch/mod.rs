@@ -25,7 +25,7 @@ use crate::partition::table::PartitionId;
 use crate::share::acknowledgement::{self, Acknowledgements};
 use crate::share::leader::{self, Deliveries, Delivery, Fetch};
 use crate::share::session::{FIRST_EPOCH, LAST_EPOCH, Session, Whose};
-use crate::share::window::{Appetite, Holder};
+use crate::share::window::{AcquireLimits, Holder};
 
 const BATCH_OPTIMIZED: i8 = 0;
 const RECORD_LIMIT: i8 = 1;
@@ -140,7 +140,7 @@ pub(super) async fn fetch(mut call: Call) -> Result<Answer, CloseReason> {
                 rules: entered.rules,
                 bytes_max,
                 deadline,
-                appetite: Appetite {
+                acquire_limits: AcquireLimits {
                     holder: entered.holder.clone(),
                     records: request.max_records.into(),
                     is_exact: request.share_acquire_mode == RECORD_LIMIT,

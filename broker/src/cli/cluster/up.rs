@@ -165,7 +165,7 @@ fn has_stop_signal(mut signals: impl Iterator<Item = i32>) -> bool {
 fn stop(mut nodes: Vec<Node>) -> anyhow::Result<()> {
     for node in &mut nodes {
         if !node.has_ended() {
-            child::ask_to_stop(&node.process);
+            child::send_sigterm(&node.process);
         }
     }
     let mut wrong = Vec::new();

@@ -53,7 +53,7 @@ Int "millrace.groups.per.coordinator.max" = "20000", ONE, ReadOnly, HONOURED,
 Int "millrace.transactional.ids.per.coordinator.max" = "20000", ONE, ReadOnly, HONOURED,
     "Maximum number of transactional ids per partition of the transaction state topic; further ids are rejected.";
 Long "millrace.producers.max" = "1000000", ONE, ReadOnly, HONOURED,
-    "Maximum number of idempotent producers whose state is kept, in total over all shards; the longest inactive are evicted first.";
+    "Maximum number of idempotent producers whose state is kept for each partition; the longest inactive are evicted first.";
 Long "millrace.disk.reserve.bytes" = "268435456", ZERO, ReadOnly, HONOURED,
     "Free disk space below which produce requests are rejected, so that deletion, offset commits and metadata still work; they are accepted again above 5/4 of this value.";
 Long "millrace.scrub.bytes.per.second" = "2097152", ZERO, ReadOnly, HONOURED,

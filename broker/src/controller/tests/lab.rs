@@ -23,7 +23,7 @@ use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
 use protocol::messages::metadata::topic_record::TopicRecord;
 use protocol::types::Uuid;
 
-use crate::controller::Situation;
+use crate::controller::ControllerContext;
 use crate::controller::alter_partition::alter_partition;
 use crate::controller::broker_changes::fence_broker;
 use crate::controller::elections::elect_leaders;
@@ -113,10 +113,13 @@ impl Lab {
         self.write(&records);
     }
 
-    pub(super) fn ask<R>(&mut self, ask: impl FnOnce(&ClusterImage, &mut Situation<'_>) -> R) -> R {
+    pub(super) fn ask<R>(
+        &mut self,
+        ask: impl FnOnce(&ClusterImage, &mut ControllerContext<'_>) -> R,
+    ) -> R {
         ask(
             &self.image,
-            &mut Situation {
+            &mut ControllerContext {
                 settings: &settings(),
                 sessions: &mut self.sessions,
                 now: Duration::from_secs(self.second),

@@ -35,7 +35,7 @@ use crate::controller::legacy_configs::alter_configs;
 use crate::controller::registration::register_broker;
 use crate::controller::sessions::Sessions;
 use crate::controller::topics::create_topics;
-use crate::controller::{ControllerSettings, Situation, TopicLimits, features};
+use crate::controller::{ControllerContext, ControllerSettings, TopicLimits, features};
 use crate::metadata::config_catalog::ConfigCatalog;
 use crate::metadata::delta::MetadataDelta;
 use crate::metadata::image::{ClusterImage, ConfigResource, LogPosition, ResourceType};
@@ -64,9 +64,9 @@ pub(crate) fn at<R>(
     sessions: &mut Sessions,
     image: &ClusterImage,
     second: u64,
-    ask: impl FnOnce(&mut Situation<'_>) -> R,
+    ask: impl FnOnce(&mut ControllerContext<'_>) -> R,
 ) -> R {
-    ask(&mut Situation {
+    ask(&mut ControllerContext {
         settings: &settings(),
         sessions,
         now: Duration::from_secs(second),
@@ -120,7 +120,7 @@ pub(crate) fn cluster(brokers: i32) -> ClusterImage {
             node_id: id,
             ..settings()
         };
-        let mut situation = Situation {
+        let mut situation = ControllerContext {
             settings: &settings,
             sessions: &mut Sessions::new(Duration::from_secs(9), id),
             now: Duration::ZERO,

@@ -88,8 +88,8 @@ impl Healing {
     }
 }
 
-fn takes_line() -> bool {
-    LINES.takes_line(clock::monotonic().as_secs())
+fn try_acquire_line() -> bool {
+    LINES.try_acquire_line(clock::monotonic().as_secs())
 }
 
 fn partition_in(image: &ClusterImage, (topic, index): PartitionId) -> Option<&PartitionImage> {
@@ -124,7 +124,7 @@ pub(crate) fn report(shard: &Shard, id: &LogId, fault: Fault) {
     {
         return;
     }
-    if takes_line() {
+    if try_acquire_line() {
         let cause = fault.description();
         tracing::warn!(partition = %id, cause, "replica cannot serve; another one leads if it can");
     }

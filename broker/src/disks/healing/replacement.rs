@@ -7,7 +7,7 @@ use std::sync::Arc;
 use runtime::tasks;
 use storage::log::{Log, LogId};
 
-use super::{Fault, INTERVAL, is_replicated, takes_line};
+use super::{Fault, INTERVAL, is_replicated, try_acquire_line};
 use crate::partition::table::PartitionId;
 use crate::replication;
 use crate::shard::Shard;
@@ -111,7 +111,7 @@ fn reopen(shard: &Rc<Shard>, id: &LogId) {
         replica.fault = None;
         replica.is_busy = false;
     });
-    if is_replicated(shard, id.partition_id()) && takes_line() {
+    if is_replicated(shard, id.partition_id()) && try_acquire_line() {
         tracing::info!(partition = %id, "replica is back in service");
     }
     tasks::spawn(replication::open(Rc::clone(shard), id.partition_id())).detach();

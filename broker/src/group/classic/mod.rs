@@ -124,16 +124,16 @@ impl Turn<'_> {
     }
 
     fn refuse_join(&mut self, token: Token, member_id: &str, error: ErrorCode) {
-        self.reply_join(token, join_refused(member_id, error));
+        self.reply_join(token, join_error_response(member_id, error));
     }
 
     fn refuse_sync(&mut self, token: Token, error: ErrorCode) {
-        self.reply_sync(token, sync_refused(error));
+        self.reply_sync(token, sync_error_response(error));
     }
 }
 
 /// Builds a `JoinGroup` error response.
-pub(crate) fn join_refused(member_id: &str, error: ErrorCode) -> JoinGroupResponse {
+pub(crate) fn join_error_response(member_id: &str, error: ErrorCode) -> JoinGroupResponse {
     JoinGroupResponse {
         error_code: error.into(),
         protocol_name: None,
@@ -143,7 +143,7 @@ pub(crate) fn join_refused(member_id: &str, error: ErrorCode) -> JoinGroupRespon
 }
 
 /// Builds a `SyncGroup` error response.
-pub(crate) fn sync_refused(error: ErrorCode) -> SyncGroupResponse {
+pub(crate) fn sync_error_response(error: ErrorCode) -> SyncGroupResponse {
     SyncGroupResponse {
         error_code: error.into(),
         ..SyncGroupResponse::default()
@@ -258,11 +258,11 @@ impl ClassicGroup {
     fn dismiss(&mut self, error: ErrorCode, replies: &mut Vec<Reply>) {
         for member in self.members.values_mut() {
             if let Some(token) = member.awaits_join.take() {
-                let answer = Answer::Join(join_refused(&member.id, error));
+                let answer = Answer::Join(join_error_response(&member.id, error));
                 replies.push(Reply { token, answer });
             }
             if let Some(token) = member.awaits_sync.take() {
-                let answer = Answer::Sync(sync_refused(error));
+                let answer = Answer::Sync(sync_error_response(error));
                 replies.push(Reply { token, answer });
             }
         }

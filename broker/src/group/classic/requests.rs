@@ -10,7 +10,7 @@ use crate::config::groups::GroupSettings;
 use crate::coordinator::machine::Now;
 use crate::group::answer::{Answer, Reply};
 use crate::group::classic::{
-    ClassicGroup, Joining, Leaving, Syncing, Turn, join_refused, sync_refused,
+    ClassicGroup, Joining, Leaving, Syncing, Turn, join_error_response, sync_error_response,
 };
 use crate::group::share::ShareGroup;
 use crate::group::streams::StreamsGroup;
@@ -49,7 +49,7 @@ impl Groups {
             return self.join_consumer(group_id, &joining, (now, image));
         }
         let refused = |member_id: &str, error: ErrorCode| {
-            let answer = Answer::Join(join_refused(member_id, error));
+            let answer = Answer::Join(join_error_response(member_id, error));
             let token = joining.token;
             GroupDecision {
                 effects: vec![Reply { token, answer }],
@@ -98,7 +98,7 @@ impl Groups {
         synced.unwrap_or_else(|| GroupDecision {
             effects: vec![Reply {
                 token,
-                answer: Answer::Sync(sync_refused(ErrorCode::UnknownMemberId)),
+                answer: Answer::Sync(sync_error_response(ErrorCode::UnknownMemberId)),
             }],
             ..GroupDecision::only(())
         })

@@ -12,7 +12,9 @@ use protocol::messages::leave_group_response::MemberResponse;
 
 use crate::coordinator::machine::Now;
 use crate::group::answer::{Answer, Reply};
-use crate::group::classic::{ClassicGroup, Joining, Leaving, Syncing, join_refused, sync_refused};
+use crate::group::classic::{
+    ClassicGroup, Joining, Leaving, Syncing, join_error_response, sync_error_response,
+};
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::heartbeat::{heartbeat, validate};
 use crate::group::consumer::records::ConsumerRecord;
@@ -248,7 +250,7 @@ impl Groups {
         });
         let member_id = joining.member_id.as_str();
         reply(joined, joining.token, |joined| {
-            Answer::Join(joined.unwrap_or_else(|error| join_refused(member_id, error)))
+            Answer::Join(joined.unwrap_or_else(|error| join_error_response(member_id, error)))
         })
     }
 
@@ -262,7 +264,7 @@ impl Groups {
             classic_member::sync(group, group_id, syncing, context)
         });
         reply(synced, syncing.token, |synced| {
-            Answer::Sync(synced.unwrap_or_else(sync_refused))
+            Answer::Sync(synced.unwrap_or_else(sync_error_response))
         })
     }
 

@@ -19,7 +19,7 @@ use super::{Assigned, Current, ShareGroup, ShareRecord, Target, each_of};
 use crate::group::consumer::requests::Sender;
 use crate::group::consumer::step::Refusal;
 use crate::group::lists::by_key;
-use crate::group::turn::{ByTurns as _, Turn, check_epoch, check_ids, require};
+use crate::group::turn::{Turn, TurnBasedGroup as _, check_epoch, check_ids, require};
 
 const LEAVING: i32 = -1;
 

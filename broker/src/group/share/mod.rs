@@ -27,7 +27,7 @@ use crate::group::Kind;
 use crate::group::consumer::subscription::hash_of;
 use crate::group::consumer::timers::Timers;
 use crate::group::stored::stored_records;
-use crate::group::turn::{ByTurns, Turn};
+use crate::group::turn::{Turn, TurnBasedGroup};
 use crate::metadata::image::ClusterImage;
 use crate::partition::table::PartitionId;
 
@@ -90,7 +90,7 @@ impl ShareGroup {
     }
 }
 
-impl ByTurns for ShareGroup {
+impl TurnBasedGroup for ShareGroup {
     const NAME: &str = "share";
     const REPLACES_CLASSIC: bool = false;
 

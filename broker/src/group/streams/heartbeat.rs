@@ -19,7 +19,7 @@ use super::tasks::{self, Tasks};
 use super::{Assigned, Epoch, StreamsGroup, StreamsRecord, Target, Topology};
 use crate::group::consumer::requests::Sender;
 use crate::group::consumer::step::Refusal;
-use crate::group::turn::{ByTurns as _, Turn, check_epoch, require};
+use crate::group::turn::{Turn, TurnBasedGroup as _, check_epoch, require};
 
 const STALE_TOPOLOGY: i8 = 0;
 const SHUTDOWN_APPLICATION: i8 = 4;

@@ -27,7 +27,7 @@ use crate::config::of_group::Membership;
 use crate::group::Kind;
 use crate::group::consumer::timers::Timers;
 use crate::group::stored::stored_records;
-use crate::group::turn::{ByTurns, Turn};
+use crate::group::turn::{Turn, TurnBasedGroup};
 use crate::metadata::image::ClusterImage;
 
 stored_records! {
@@ -97,7 +97,7 @@ impl StreamsGroup {
     }
 }
 
-impl ByTurns for StreamsGroup {
+impl TurnBasedGroup for StreamsGroup {
     const NAME: &str = "streams";
     const REPLACES_CLASSIC: bool = true;
 

@@ -20,7 +20,7 @@ use crate::config::cluster::ControllerAddress;
 use crate::host::resolver::resolve;
 use crate::metrics::tally::Tally;
 use crate::quorum::queue::{ControlHandle, Reply};
-use crate::quorum::{AskedOfController, ControlRequest, ControlResponse};
+use crate::quorum::{ControlRequest, ControlResponse, ControllerApi};
 use crate::security::SharedSecurity;
 use crate::security::principal::Requester;
 
@@ -98,7 +98,7 @@ impl Link {
     }
 
     /// Sends a request whose response is expected promptly.
-    pub(super) async fn ask<R: AskedOfController + Clone>(
+    pub(super) async fn ask<R: ControllerApi + Clone>(
         &mut self,
         request: &R,
     ) -> Result<R::Response, CallError> {

@@ -37,7 +37,7 @@ use crate::controller::features::SUPPORTED;
 use crate::logging::line_limit::LineLimit;
 use crate::metadata::acls::{CLUSTER_NAME, Operation, Resource};
 use crate::metadata::image::ClusterImage;
-use crate::quorum::AskedOfController;
+use crate::quorum::ControllerApi;
 use crate::quorum::queue::ControlHandle;
 use crate::security::authorizer::{Action, Rule};
 use crate::security::login::{Known, Session, Step, framed};
@@ -123,7 +123,7 @@ impl EarlyListener {
             };
             connections.retain(|accepted| !accepted.task.is_finished());
             if connections.len() == CONNECTIONS_MAX {
-                if FAILURE_LINES.takes_line(clock::monotonic().as_secs()) {
+                if FAILURE_LINES.try_acquire_line(clock::monotonic().as_secs()) {
                     tracing::warn!(
                         "connection closed: a starting controller keeps at most {CONNECTIONS_MAX} open"
                     );
@@ -217,7 +217,7 @@ impl EarlyListener {
         match step {
             Ok(step) => Some(step),
             Err(failure) => {
-                if FAILURE_LINES.takes_line(clock::monotonic().as_secs()) {
+                if FAILURE_LINES.try_acquire_line(clock::monotonic().as_secs()) {
                     let cause = audit::one_line(&failure);
                     tracing::warn!(peer = %peer.caller.address, "connection closed: {cause}");
                 }
@@ -295,7 +295,7 @@ impl EarlyListener {
         None
     }
 
-    async fn ask<R: AskedOfController>(
+    async fn ask<R: ControllerApi>(
         &self,
         header: &RequestHeader,
         mut reader: Reader,

@@ -29,7 +29,7 @@ use crate::metadata::snapshot::image_records;
 use crate::quorum::active_controller::{ActiveController, Alone};
 use crate::quorum::batches::{self, BatchFault};
 use crate::quorum::checkpoint::{CheckpointError, Contents};
-use crate::quorum::dead_broker::HeardBroker;
+use crate::quorum::dead_broker::BrokerIdAndEpoch;
 use crate::quorum::describe_quorum::describe_quorum;
 use crate::quorum::loader::{ImageUpdate, LoadFault, Loader};
 use crate::quorum::log_batches;
@@ -348,7 +348,11 @@ impl RaftDriver {
         Ok((!batches.is_empty()).then_some(Input::Append { context, batches }))
     }
 
-    fn fail_over(&mut self, heard: HeardBroker, room: Room) -> Result<Option<Input>, DriverError> {
+    fn fail_over(
+        &mut self,
+        heard: BrokerIdAndEpoch,
+        room: Room,
+    ) -> Result<Option<Input>, DriverError> {
         let Some(active) = self.active.as_mut().filter(|_| room != Room::None) else {
             return Ok(None);
         };

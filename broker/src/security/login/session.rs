@@ -24,7 +24,7 @@ use sasl::{Denied, Mechanism};
 
 use super::exchange::{Exchange, Identity, Known, Progress, kerberos_progress};
 use super::offered::{Check, Logins, Offered};
-use crate::client_metrics::software::names_its_software;
+use crate::client_metrics::software::has_valid_software;
 use crate::security::principal::Principal;
 
 /// A handshake within this time of the last re-authentication does not start another one.
@@ -158,7 +158,7 @@ impl Session {
             ) if frame.starts_with(&ApiKey::ApiVersions.code().to_be_bytes()) => {
                 let asked = read::<ApiVersionsRequest>(frame);
                 let knows_versions = asked.is_some_and(|(header, request)| {
-                    names_its_software(&request, header.api_version)
+                    has_valid_software(&request, header.api_version)
                 });
                 self.state = State::New { knows_versions };
                 Ok(Step::Serve)

@@ -94,7 +94,7 @@ impl Stalls {
             .entry((activity, id))
             .or_insert_with(|| History::new(now));
         let backoff = history.failed(now);
-        if history.is_warning_due() && STALL_LINES.takes_line(now.as_secs()) {
+        if history.is_warning_due() && STALL_LINES.try_acquire_line(now.as_secs()) {
             history.warned();
             tracing::warn!(
                 activity = %activity.name(),

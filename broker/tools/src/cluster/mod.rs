@@ -129,7 +129,11 @@ impl Cluster {
     ) -> Result<Vec<R::Response>> {
         let (ring, deadline) = (self.ring.clone(), self.deadline);
         for (node, _) in requests {
-            run_until(&ring, deadline, self.connection(*node)?.renew_login())??;
+            run_until(
+                &ring,
+                deadline,
+                self.connection(*node)?.reauthenticate_if_due(),
+            )??;
         }
         // After a failure all connections are dropped, because they may still have responses in flight.
         let mut connections = mem::take(&mut self.connections);

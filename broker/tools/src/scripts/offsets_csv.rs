@@ -67,7 +67,9 @@ pub(super) fn field(name: &str) -> String {
 }
 
 fn unquoted(field: &str) -> String {
-    let inner = field.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    let inner = field
+        .strip_prefix('"')
+        .and_then(|rest| rest.strip_suffix('"'));
     inner.map_or_else(|| field.to_owned(), |text| text.replace("\"\"", "\""))
 }
 
