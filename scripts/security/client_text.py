@@ -266,7 +266,7 @@ def logged_text(servers: Servers) -> str:
     change = {"name": "max.connections.per.ip.overrides", "config_operation": 0, "value": "x\0\nforged\r\x1b[2J\u202ey:1"}
     resource = {"resource_type": BROKER_RESOURCE, "resource_name": "", "configs": [change]}
     Caller(broker.port).must("IncrementalAlterConfigs", 1, {"resources": [resource]})
-    until("the name is logged", lambda: "is not found" in broker.log.read_text(), 60, broker)
+    until("the name is logged", lambda: "cannot resolve" in broker.log.read_text(), 60, broker)
     log = broker.log.read_bytes().decode()
     assert "\\nforged\\r" in log and not UNPRINTABLE.search(log), repr(log[-300:])
     return "a client's text cannot start a line of the log"
