@@ -17,7 +17,7 @@ use std::thread;
 use std::time::Duration;
 
 use thiserror::Error;
-use tools::text::needs_escape;
+use tools::text::{escaped, needs_escape};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Subscriber};
 use tracing_subscriber::EnvFilter;
@@ -173,17 +173,7 @@ fn write_lines(receiver: &Receiver<Message>, dropped: &AtomicU64, mut output: im
 /// Escapes an event so that it stays one line, whatever client-supplied text it contains. A JSON line is already
 /// escaped.
 fn escaped_line(event: &[u8]) -> String {
-    let event = String::from_utf8_lossy(event);
-    let mut line = String::with_capacity(event.len());
-    for character in event.trim_end_matches('\n').chars() {
-        if needs_escape(character) {
-            line.extend(character.escape_default());
-        } else {
-            line.push(character);
-        }
-    }
-    line.push('\n');
-    line
+    escaped(String::from_utf8_lossy(event).trim_end_matches('\n')) + "\n"
 }
 
 impl Drop for LogGuard {

@@ -25,7 +25,6 @@ const DEFAULT_REPLAY_CACHE_DIRECTORY: &str = "/var/tmp";
 #[derive(Debug)]
 pub(crate) struct KerberosServer {
     pub(super) acceptor: Arc<Acceptor>,
-    default_realm: Option<String>,
     short_names: ShortNames,
 }
 
@@ -53,7 +52,7 @@ impl KerberosServer {
         Self::new(
             settings,
             Arc::clone(&self.acceptor),
-            self.default_realm.clone(),
+            self.short_names.default_realm.clone(),
         )
     }
 
@@ -62,11 +61,10 @@ impl KerberosServer {
         acceptor: Arc<Acceptor>,
         default_realm: Option<String>,
     ) -> anyhow::Result<Self> {
-        let short_names = ShortNames::parse(settings.list(RULES), default_realm.clone())
+        let short_names = ShortNames::parse(settings.list(RULES), default_realm)
             .map_err(|reason| anyhow!("{}: {reason}", settings.name_of(RULES)))?;
         Ok(Self {
             acceptor,
-            default_realm,
             short_names,
         })
     }

@@ -38,7 +38,7 @@ impl<'a> KerberosName<'a> {
 #[derive(Debug)]
 pub(super) struct ShortNames {
     rules: Vec<Rule>,
-    default_realm: Option<String>,
+    pub(super) default_realm: Option<String>,
 }
 
 #[derive(Debug)]
