@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 
 use foldhash::HashMap;
+use protocol::partition_id::PartitionId;
 use protocol::records::{BatchHeader, BatchIter, RecordIter, records_of};
 use runtime::tasks;
 use storage::log::Log;
@@ -19,7 +20,6 @@ use super::machine::Machine;
 use super::plan::TABLE;
 use super::world::MachineId;
 use crate::partition::Partition;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
 const BYTES_MAX: usize = 1 << 20;

@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
+use config::Settings;
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 use runtime::tasks::{self, Scheduler};
@@ -17,7 +18,6 @@ use super::settings::{self, Tuning};
 use super::shards::{Assembly, Shards};
 use super::truth::Truth;
 use super::world::{MachineId, World};
-use crate::config::Settings;
 use crate::shard::Shard;
 
 /// Of a thousand starts with several shards, so many have another number of them than the plan says.

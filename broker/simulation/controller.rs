@@ -8,18 +8,19 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use controller::first_features::first_records;
+use controller::sessions::Sessions;
+use controller::upkeep::Upkeep;
+use controller::{ControllerContext, ControllerSettings};
+use metadata::delta::{ImageChange, MetadataDelta};
+use metadata::image::{ClusterImage, LogPosition, NO_LEADER};
+use metadata::records::MetadataRecord;
+use quorum::{ControlRequest, ControlResponse};
+
 use super::random::Random;
 use super::settings;
 use super::truth::Truth;
 use super::world::{MachineId, World};
-use crate::controller::first_features::first_records;
-use crate::controller::sessions::Sessions;
-use crate::controller::upkeep::Upkeep;
-use crate::controller::{ControllerContext, ControllerSettings};
-use crate::metadata::delta::{ImageChange, MetadataDelta};
-use crate::metadata::image::{ClusterImage, LogPosition, NO_LEADER};
-use crate::metadata::records::MetadataRecord;
-use crate::quorum::{ControlRequest, ControlResponse};
 
 /// The machines of the controllers.
 pub(crate) const CONTROLLERS: [MachineId; 3] = [201, 202, 203];

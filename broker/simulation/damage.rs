@@ -4,6 +4,9 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use metadata::image::{ClusterImage, PartitionImage};
+use protocol::partition_id::PartitionId;
+
 use super::cluster::Cluster;
 use super::disk::Disk;
 use super::host::{LOG_DIRS, empty_disk};
@@ -14,8 +17,6 @@ use super::plan::ReplicaDamage;
 use super::random::Random;
 use super::repair;
 use super::world::MachineId;
-use crate::metadata::image::{ClusterImage, PartitionImage};
-use crate::partition::table::PartitionId;
 
 /// A replaced process stands still until it is woken.
 const UNTIL_WOKEN: Duration = Duration::from_secs(1 << 20);

@@ -5,11 +5,12 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use metadata::image::PartitionImage;
+
 use super::clients::consumer::{Isolation, Positions};
 use super::clients::{Client, Site, all_topics};
 use super::plan::{TABLE, TopicPlan};
 use super::world::MachineId;
-use crate::metadata::image::PartitionImage;
 
 /// What a task of the simulation is waiting for, for the report if that never comes.
 #[derive(Debug, Default)]

@@ -4,8 +4,9 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use protocol::partition_id::PartitionId;
+
 use super::clients::consumer::Positions;
-use crate::partition::table::PartitionId;
 
 #[derive(Debug)]
 struct Commit {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::metadata::image::PartitionImage;
+use metadata::image::PartitionImage;
 
 /// Of one partition.
 #[derive(Debug, Default)]

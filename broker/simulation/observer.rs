@@ -6,12 +6,23 @@ use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::Settings;
+use controller::features;
+use host::log_dir::{LogDir, LogDirs, ids};
+use metadata::delta::MetadataDelta;
+use metadata::difference::change_between;
+use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_registration_request::{
     BrokerRegistrationRequest, Feature, Listener,
 };
 use protocol::types::Uuid;
+use quorum::link::incarnation::{NO_EPOCH, successor_epoch};
+use quorum::{
+    self, ControlHandle, ControlQueue, ControlRequest, ControlResponse, ControllerApi,
+    ControllerCall,
+};
 use runtime::event::Event;
 use runtime::tasks;
 
@@ -20,17 +31,6 @@ use super::network::{PORT, address_of};
 use super::settings::{self, LISTENER};
 use super::shards::Shards;
 use super::world::{MachineId, World};
-use crate::config::Settings;
-use crate::controller::features;
-use crate::host::log_dir::{LogDir, LogDirs, ids};
-use crate::metadata::delta::MetadataDelta;
-use crate::metadata::difference::change_between;
-use crate::metadata::image::ClusterImage;
-use crate::quorum::observer::incarnation::{NO_EPOCH, successor_epoch};
-use crate::quorum::{
-    self, ControlHandle, ControlQueue, ControlRequest, ControlResponse, ControllerApi,
-    ControllerCall,
-};
 
 /// Before a controller is asked again.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);

@@ -6,14 +6,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::Settings;
+use config::effective::Machine;
+use config::load::{Inputs, Override, load};
+use controller::{ControllerSettings, TopicLimits};
+use metadata::config_catalog::ConfigCatalog;
+
 use super::host::LOG_DIRS;
 use super::network::{PORT, address_of};
 use super::world::MachineId;
-use crate::config::Settings;
-use crate::config::effective::Machine;
-use crate::config::load::{Inputs, Override, load};
-use crate::controller::{ControllerSettings, TopicLimits};
-use crate::metadata::config_catalog::ConfigCatalog;
 
 pub(crate) const CLUSTER_ID: &str = "c2ltdWxhdGVkLWNsdXN0ZQ";
 pub(crate) const LISTENER: &str = "PLAINTEXT";

@@ -3,9 +3,9 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use crate::controller::upkeep::Duty;
-use crate::metadata::delta::ImageChange;
-use crate::metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
+use controller::upkeep::Duty;
+use metadata::delta::ImageChange;
+use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 
 #[derive(Debug, Default)]
 pub(crate) struct Tally(RefCell<BTreeMap<&'static str, u64>>);

@@ -7,6 +7,7 @@ use std::fmt;
 use std::ops::Range;
 use std::rc::Rc;
 
+use protocol::partition_id::PartitionId;
 use protocol::records::BatchHeader;
 
 use super::clients::consumer::{Got, Positions};
@@ -15,7 +16,6 @@ use super::clients::values::{Key, Source, Value};
 use super::group_offsets::GroupOffsets;
 use super::holders::Holders;
 use super::world::{MachineId, World};
-use crate::partition::table::PartitionId;
 
 /// What tells a batch from any other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

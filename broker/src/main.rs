@@ -3,25 +3,13 @@
 
 mod api;
 mod cli;
-mod client_metrics;
-mod config;
-mod controller;
-mod coordinator;
+mod coordinator_runtime;
 mod disks;
-mod group;
-mod host;
-mod logging;
 mod maintenance;
-mod metadata;
 mod metrics;
 mod net;
 mod partition;
-mod pattern;
-mod quorum;
-mod quota;
-mod random;
 mod replication;
-mod security;
 mod shard;
 mod share;
 #[cfg(test)]
@@ -38,7 +26,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> std::process::ExitCode {
     export_krb5_conf();
     // Registration is cheap only while no other thread exists.
-    quorum::membarrier::register();
+    quorum::driver::membarrier::register();
     cli::run(startup::run)
 }
 

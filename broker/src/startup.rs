@@ -11,9 +11,30 @@ use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::thread::JoinHandle;
 
 use anyhow::{Context, bail};
+use config::Settings;
+use config::effective::{Durability, Listener};
+use config::listeners::SecurityProtocol;
+use controller::configs::MIN_ISR;
+use controller::{ControllerSettings, TopicLimits};
+use host::directory::DirectoryLock;
+use host::fatal::Fatal;
+use host::file_system::FileSystem;
+use host::log_dir::LogDirs;
+use host::logging;
+use host::{Resource, cores};
+use metadata::config_catalog::ConfigCatalog;
+use metadata::delta::ImageChange;
+use metadata::image::{BrokerEndpoint, ClusterImage, ConfigResource};
+use protocol::partition_id::PartitionId;
+use quorum::format::data_dirs;
+use quorum::link::cluster_link::ClusterLink;
+use quorum::link::dead_broker::Detection;
+use quorum::link::{Observer, ObserverOptions};
+use quorum::{Control, ControlOptions};
 use runtime::clock;
 use runtime::extent::{ExtentPool, PoolOptions};
 use runtime::ring::{Notifier, Ring, RingOptions};
+use security::SharedSecurity;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use storage::recovery::{RecoveryReport, Topics};
@@ -21,31 +42,11 @@ use storage::store::{self, StoreOptions};
 use tier::Remote;
 
 use crate::cli::banner::{self, Started};
-use crate::config::Settings;
-use crate::config::effective::{Durability, Listener};
-use crate::config::listeners::SecurityProtocol;
-use crate::controller::configs::MIN_ISR;
-use crate::controller::{ControllerSettings, TopicLimits};
-use crate::host::directory::DirectoryLock;
-use crate::host::fatal::Fatal;
-use crate::host::file_system::FileSystem;
-use crate::host::log_dir::LogDirs;
-use crate::host::{self, Resource, cores};
-use crate::logging;
 use crate::maintenance::cleaner::Cleaner;
 use crate::maintenance::scrubber::Scrubber;
-use crate::metadata::config_catalog::ConfigCatalog;
-use crate::metadata::delta::ImageChange;
-use crate::metadata::image::{BrokerEndpoint, ClusterImage, ConfigResource};
 use crate::metrics::http;
 use crate::metrics::monitor::{Monitor, Stage};
 use crate::net::listener;
-use crate::partition::table::PartitionId;
-use crate::quorum::cluster_link::ClusterLink;
-use crate::quorum::dead_broker::Detection;
-use crate::quorum::observer::{Observer, ObserverOptions};
-use crate::quorum::{Control, ControlOptions, data_dirs};
-use crate::security::{self, SharedSecurity};
 use crate::shard::mailbox::Lanes;
 use crate::shard::run::{self, Assembly, ShardStart, StartReport};
 use crate::shard::{ACCEPTOR, Shard};
@@ -192,7 +193,7 @@ fn check_outbound(settings: &Settings, security: &SharedSecurity) -> anyhow::Res
         .as_ref()
         .ok()
         .and_then(|outbound| outbound.credentials.as_ref());
-    let name = crate::config::replication::listener(settings.layers());
+    let name = config::replication::listener(settings.layers());
     let mut own = settings.listeners.iter().zip(&security.listeners);
     let logins = own
         .find(|(listener, _)| listener.endpoint.name == name)

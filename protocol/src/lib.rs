@@ -3,6 +3,7 @@
 #![forbid(unsafe_code)]
 
 pub mod addressing;
+pub mod api_error;
 pub mod api_key;
 pub mod checksum;
 pub mod codec;
@@ -11,6 +12,7 @@ pub mod error_code;
 pub mod fetch;
 pub mod frame;
 pub mod messages;
+pub mod partition_id;
 pub mod partitioner;
 pub mod produce;
 pub mod records;

@@ -12,7 +12,7 @@ from logins import PLAIN, SCRAM_256, SCRAM_512, SECRET_MARK, Login, Scram
 from servers import Servers, until
 
 # Written by keytool, so that this test needs no JVM.
-JCEKS = pathlib.Path(__file__).resolve().parents[2] / "broker/src/security/tls/stores/samples/java.jceks"
+JCEKS = pathlib.Path(__file__).resolve().parents[2] / "broker/security/src/tls/stores/samples/java.jceks"
 PLAIN_LINE = "listener.name.{}.plain.sasl.jaas.config"
 
 

@@ -15,7 +15,7 @@ from logins import PLAIN, Login
 
 PASSWORD, OTHER = "changeit", "otherpass"
 # Written by keytool.
-SAMPLES = pathlib.Path(__file__).resolve().parents[2] / "broker/src/security/tls/stores/samples"
+SAMPLES = pathlib.Path(__file__).resolve().parents[2] / "broker/security/src/tls/stores/samples"
 JKS_MAGIC, JKS_VERSION, KEY_ENTRY, TRUSTED_ENTRY = 0xFEEDFEED, 2, 1, 2
 JKS_KEY_ALGORITHM = bytes.fromhex("300e060a2b060104012a021101010500")
 OCTET_STRING = 0x04

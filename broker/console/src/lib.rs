@@ -12,10 +12,9 @@ mod server;
 mod threads;
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
 
-use rustls::ServerConfig;
 use sasl::Mechanism;
+use security::tls::https::Https;
 use serde_json::Value;
 use tools::cluster::Route;
 
@@ -48,15 +47,6 @@ pub trait Node: Send + Sync + 'static {
     /// Returns freed memory to the operating system.
     fn release_freed_memory(&self);
     fn log_failed_authentication(&self, peer: Peer, reason: &str);
-}
-
-/// The TLS settings of the HTTP port.
-#[derive(Debug, Clone)]
-pub struct Https {
-    /// Its handshake succeeds without a client certificate.
-    pub config: Arc<ServerConfig>,
-    /// Applies to every path except the health probes.
-    pub requires_certificate: bool,
 }
 
 /// The caller of an HTTP request.

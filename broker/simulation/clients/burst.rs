@@ -6,12 +6,12 @@ use std::rc::Rc;
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::messages::produce_request::ProduceRequest;
+use protocol::partition_id::PartitionId;
 use protocol::records::BatchOptions;
 use runtime::tasks;
 
 use super::producer::{Acks, batch, request};
 use super::{ANSWER_LIMIT, Client, Leader, RETRY_PAUSE, Site};
-use crate::partition::table::PartitionId;
 use crate::simulation::finale::Progress;
 use crate::simulation::plan::TopicPlan;
 

@@ -6,11 +6,11 @@ use std::rc::Rc;
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::messages::fetch_response::{FetchResponse, PartitionData};
+use protocol::partition_id::PartitionId;
 use protocol::records::{BatchIter, ControlRecord, ControlType, RecordIter, records_of};
 
 use super::values::{Source, Value};
 use super::{Client, Leader, RETRY_PAUSE};
-use crate::partition::table::PartitionId;
 use crate::simulation::plan::TABLE;
 
 /// `isolation.level`.

@@ -6,11 +6,11 @@ use std::rc::Rc;
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
 use protocol::messages::init_producer_id_request::InitProducerIdRequest;
+use protocol::partition_id::PartitionId;
 use protocol::records::BatchOptions;
 
 use super::producer::{Acks, batch};
 use super::{Client, RETRY_PAUSE};
-use crate::partition::table::PartitionId;
 
 /// Who a producer is to the brokers.
 #[derive(Clone, Copy, Debug)]

@@ -24,6 +24,7 @@ use std::time::Duration;
 use client::Connection;
 use protocol::codec::Request;
 use protocol::messages::metadata_request::MetadataRequest;
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::ring::Ring;
 use runtime::tasks;
@@ -34,7 +35,6 @@ use super::network::{PORT, address_of};
 use super::plan::{OUTPUT, Plan, is_plain};
 use super::random::Random;
 use super::world::MachineId;
-use crate::partition::table::PartitionId;
 
 /// `request.timeout.ms`: then the connection is given up.
 const ANSWER_LIMIT: Duration = Duration::from_secs(3);

@@ -6,12 +6,12 @@ use bytes::Bytes;
 use protocol::error_code::ErrorCode;
 use protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::messages::produce_response::PartitionProduceResponse;
+use protocol::partition_id::PartitionId;
 use protocol::records::{BatchBuilder, BatchOptions};
 use runtime::clock;
 
 use super::values::{Source, Value};
 use super::{Client, Leader, RETRY_PAUSE, table};
-use crate::partition::table::PartitionId;
 use crate::simulation::plan::TABLE;
 
 /// What `acks` promises.

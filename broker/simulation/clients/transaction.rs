@@ -16,6 +16,7 @@ use protocol::messages::init_producer_id_request::InitProducerIdRequest;
 use protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
+use protocol::partition_id::PartitionId;
 use protocol::records::BatchOptions;
 
 use super::consumer::Positions;
@@ -23,7 +24,6 @@ use super::idempotent::ProducerId;
 use super::producer::{Acks, keyed_batch};
 use super::values::{Source, Value};
 use super::{Client, RETRY_PAUSE};
-use crate::partition::table::PartitionId;
 use crate::simulation::world::MachineId;
 
 /// What is coordinated.

@@ -6,12 +6,12 @@ use std::rc::Rc;
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::offset_fetch_request::{OffsetFetchRequest, OffsetFetchRequestGroup};
+use protocol::partition_id::PartitionId;
 
 use super::Client;
 use super::consumer::{Got, Isolation, Positions};
 use super::transaction::{Kind, Transactional, Trouble};
 use super::values::Source;
-use crate::partition::table::PartitionId;
 use crate::simulation::plan::{OUTPUT, is_plain};
 use crate::simulation::truth::Group;
 

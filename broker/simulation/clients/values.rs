@@ -1,8 +1,7 @@
 //! What records say: who wrote them, in which order, and of what.
 
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
-
-use crate::partition::table::PartitionId;
 
 /// The value of a record, which no other has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

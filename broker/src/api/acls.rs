@@ -3,6 +3,10 @@
 //!
 //! As in Kafka, an enum field with the value 0 (`UNKNOWN`) closes the connection.
 
+use controller::acls::{creations_refused, deletions_refused};
+use metadata::acl_filter::describe_acls;
+use metadata::acls::UNKNOWN;
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_acls_request::CreateAclsRequest;
 use protocol::messages::delete_acls_request::DeleteAclsRequest;
@@ -11,10 +15,6 @@ use protocol::messages::describe_acls_response::DescribeAclsResponse;
 
 use crate::api::admin::ask;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::controller::acls::{creations_refused, deletions_refused};
-use crate::metadata::acl_filter::describe_acls;
-use crate::metadata::acls::UNKNOWN;
-use crate::metadata::refusal::Refusal;
 
 const NO_AUTHORIZER: &str = "No Authorizer is configured.";
 
@@ -59,7 +59,7 @@ pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
         true => ask(&call, request, call.header.api_version).await?,
         false => creations_refused(
             &request,
-            Refusal::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER),
+            ApiError::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER),
         ),
     }))
 }
@@ -81,7 +81,7 @@ pub(crate) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
         true => ask(&call, request, call.header.api_version).await?,
         false => deletions_refused(
             &request,
-            Refusal::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER),
+            ApiError::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER),
         ),
     }))
 }

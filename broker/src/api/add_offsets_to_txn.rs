@@ -3,17 +3,17 @@
 
 use std::rc::Rc;
 
+use config::internal_topics::GROUP_OFFSETS_TOPIC;
+use coordinator::txn::partitions::PartitionsRequest;
+use coordinator::txn::transaction::{ProducerIdentity, Topics, TransactionVersion};
 use protocol::error_code::ErrorCode;
 use protocol::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
 use protocol::messages::add_offsets_to_txn_response::AddOffsetsToTxnResponse;
 
 use crate::api::{Call, CloseReason, Outcome, transactional};
-use crate::coordinator::key;
-use crate::metadata::image::GROUP_OFFSETS_TOPIC;
+use crate::coordinator_runtime::key;
 use crate::shard::Shard;
-use crate::txn::coordinator;
-use crate::txn::partitions::PartitionsRequest;
-use crate::txn::transaction::{ProducerIdentity, Topics, TransactionVersion};
+use crate::txn::requests;
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: AddOffsetsToTxnRequest = call.request()?;
@@ -46,5 +46,5 @@ async fn add(shard: &Rc<Shard>, request: AddOffsetsToTxnRequest) -> Result<(), E
         topics: Topics::from([(GROUP_OFFSETS_TOPIC.to_owned(), [index].into())]),
         version: TransactionVersion::Classic,
     };
-    coordinator::add_partitions(shard, request).await
+    requests::add_partitions(shard, request).await
 }

@@ -7,6 +7,10 @@
 use std::collections::HashSet;
 use std::rc::Rc;
 
+use coordinator::txn::partitions::PartitionsRequest;
+use coordinator::txn::transaction::{ProducerIdentity, Topics, TransactionVersion};
+use metadata::acls::Operation::Write;
+use metadata::image::{ClusterImage, is_internal_topic};
 use protocol::error_code::ErrorCode;
 use protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -17,12 +21,8 @@ use protocol::messages::add_partitions_to_txn_response::{
 };
 
 use crate::api::{Call, CloseReason, Outcome, transactional};
-use crate::metadata::acls::Operation::Write;
-use crate::metadata::image::{ClusterImage, is_internal_topic};
 use crate::shard::Shard;
-use crate::txn::coordinator;
-use crate::txn::partitions::PartitionsRequest;
-use crate::txn::transaction::{ProducerIdentity, Topics, TransactionVersion};
+use crate::txn::requests;
 
 pub(super) const BATCHED_FROM_VERSION: i16 = 4;
 
@@ -141,9 +141,9 @@ async fn add_existing(
         },
     };
     if transaction.verify_only {
-        return coordinator::missing_partitions(shard, request).await;
+        return requests::missing_partitions(shard, request).await;
     }
-    let added = coordinator::add_partitions(shard, request).await;
+    let added = requests::add_partitions(shard, request).await;
     added.map(|()| Topics::new())
 }
 

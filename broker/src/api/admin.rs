@@ -7,10 +7,10 @@
 use std::time::Duration;
 
 use protocol::codec::Message as _;
+use quorum::ControllerApi;
+use security::principal::Requester;
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::quorum::ControllerApi;
-use crate::security::principal::Requester;
 
 pub(crate) async fn forward<R: ControllerApi>(call: Call) -> Result<Outcome, CloseReason> {
     let request: R = call.request()?;

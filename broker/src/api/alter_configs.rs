@@ -1,11 +1,11 @@
 //! `AlterConfigs` (33): forwards the resources for which the client is authorized to the controller. Shell.
 
+use metadata::acls::Operation::AlterConfigs;
 use protocol::messages::alter_configs_request::AlterConfigsRequest;
 use protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
 
 use super::admin::{ask, take_denied};
 use super::{Call, CloseReason, Outcome};
-use crate::metadata::acls::Operation::AlterConfigs;
 
 pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: AlterConfigsRequest = call.request()?;

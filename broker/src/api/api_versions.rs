@@ -3,6 +3,8 @@
 //! This is the only API that responds to an unsupported version. The response uses version 0 and carries the error
 //! and the supported range (KIP-511), so that any client can find a common version.
 
+use metadata::client_metrics::software::has_valid_software;
+use metadata::image::ClusterImage;
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
 use protocol::messages::api_versions_request::ApiVersionsRequest;
@@ -11,8 +13,6 @@ use protocol::messages::api_versions_response::{
 };
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::client_metrics::software::has_valid_software;
-use crate::metadata::image::ClusterImage;
 use crate::net::response::Response;
 
 /// A longer client software name or version is not stored.

@@ -2,6 +2,8 @@
 
 use std::rc::Rc;
 
+use coordinator::group::Groups;
+use metadata::acls::Operation::Describe;
 use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
 use protocol::messages::consumer_group_describe_response::{
@@ -12,9 +14,7 @@ use crate::api::consumer_group_heartbeat::is_offered;
 use crate::api::describe_groups::ENTRIES_PER_GROUP;
 use crate::api::group_turns::authorize_group_topic;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator;
-use crate::group::Groups;
-use crate::metadata::acls::Operation::Describe;
+use crate::coordinator_runtime;
 use crate::shard::Shard;
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
@@ -47,9 +47,9 @@ async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, Error
     if group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    let place = coordinator::place_of::<Groups>(shard, &group_id)?;
+    let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let describe = move |shard: Rc<Shard>| async move {
-        let groups = coordinator::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
         let image = shard.image();
         let described = groups.read(&shard, |groups| groups.describe_consumer(&group_id, &image));
         described.await

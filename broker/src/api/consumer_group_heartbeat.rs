@@ -7,24 +7,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use config::pattern::Pattern;
+use coordinator::group::Groups;
+use coordinator::group::consumer::requests::{Heard, Sender};
+use coordinator::group::consumer::step::Refusal;
+use metadata::acls::Operation::Describe;
+use metadata::image::ClusterImage;
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use protocol::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
+use security::principal::Caller;
 
 use crate::api::group_turns;
 use crate::api::member::random_uuid;
 use crate::api::rights::Rights;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator;
-use crate::coordinator::running::Running;
-use crate::group::Groups;
-use crate::group::consumer::requests::{Heard, Sender};
-use crate::group::consumer::step::Refusal;
-use crate::metadata::acls::Operation::Describe;
-use crate::metadata::image::ClusterImage;
-use crate::pattern::Pattern;
-use crate::security::principal::Caller;
+use crate::coordinator_runtime;
+use crate::coordinator_runtime::running::Running;
 use crate::shard::Shard;
 use crate::shard::long_work::Pieces;
 
@@ -76,9 +76,9 @@ async fn send_to_coordinator(
         call.header.api_version,
         (*call.caller).clone(),
     );
-    let place = coordinator::place_of::<Groups>(shard, &request.group_id)?;
+    let place = coordinator_runtime::place_of::<Groups>(shard, &request.group_id)?;
     let heartbeat = move |shard: Rc<Shard>| async move {
-        let groups = coordinator::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
         let topics = groups.look(|groups| groups.subscribed_count(&request.group_id));
         shard.long_work.pieces().spend(topics).await;
         let image = shard.image();

@@ -3,6 +3,10 @@
 
 use std::collections::HashSet;
 
+use config::access::TokenSettings;
+use controller::delegation_tokens::{naming, owner};
+use metadata::acls::Operation::{CreateTokens, Describe, DescribeTokens};
+use metadata::acls::Resource;
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_delegation_token_request::CreateDelegationTokenRequest;
 use protocol::messages::create_delegation_token_response::CreateDelegationTokenResponse;
@@ -15,15 +19,11 @@ use protocol::messages::expire_delegation_token_response::ExpireDelegationTokenR
 use protocol::messages::metadata::delegation_token_record::DelegationTokenRecord;
 use protocol::messages::renew_delegation_token_request::RenewDelegationTokenRequest;
 use protocol::messages::renew_delegation_token_response::RenewDelegationTokenResponse;
+use security::delegation_token::{self, is_keeper, keepers};
+use security::principal::{USER, kind_and_name};
 
 use crate::api::admin::ask;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::config::access::TokenSettings;
-use crate::controller::delegation_tokens::{naming, owner};
-use crate::metadata::acls::Operation::{CreateTokens, Describe, DescribeTokens};
-use crate::metadata::acls::Resource;
-use crate::security::delegation_token::{is_keeper, keepers};
-use crate::security::principal::{USER, kind_and_name};
 
 const NOT_ALLOWED: ErrorCode = ErrorCode::DelegationTokenRequestNotAllowed;
 const NEVER: i64 = -1;
@@ -134,7 +134,7 @@ fn described(token: &DelegationTokenRecord, settings: &TokenSettings) -> Describ
         expiry_timestamp: token.expiration_timestamp,
         max_timestamp: token.max_timestamp,
         token_id: token.token_id.clone(),
-        hmac: settings.hmac(&token.token_id),
+        hmac: delegation_token::hmac(settings, &token.token_id),
         renewers: token.renewers.iter().map(named).collect(),
     }
 }

@@ -4,6 +4,10 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
+use coordinator::group::GroupDecision;
+use coordinator::group::Groups;
+use coordinator::group::share::ShareGroup;
+use metadata::acls::Operation::Delete;
 use protocol::error_code::ErrorCode;
 use protocol::messages::delete_groups_request::DeleteGroupsRequest;
 use protocol::messages::delete_groups_response::{DeletableGroupResult, DeleteGroupsResponse};
@@ -11,12 +15,8 @@ use protocol::messages::delete_groups_response::{DeletableGroupResult, DeleteGro
 use crate::api::admin::take_denied;
 use crate::api::share_group_offsets::delete_states;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator;
-use crate::coordinator::long_request::{LongRequest, PART};
-use crate::group::GroupDecision;
-use crate::group::Groups;
-use crate::group::share::ShareGroup;
-use crate::metadata::acls::Operation::Delete;
+use crate::coordinator_runtime;
+use crate::coordinator_runtime::long_request::{LongRequest, PART};
 use crate::shard::Shard;
 
 /// The number of groups of one request that are deleted concurrently.
@@ -58,9 +58,9 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
 }
 
 async fn delete(shard: &Rc<Shard>, group_id: String) -> Result<ErrorCode, ErrorCode> {
-    let place = coordinator::place_of::<Groups>(shard, &group_id)?;
+    let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let delete = move |shard: Rc<Shard>| async move {
-        let groups = coordinator::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
         let (group_id, more) = (&group_id, &Cell::new(true));
         let has_states = &|groups: &Groups| {
             groups

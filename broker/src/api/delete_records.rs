@@ -6,17 +6,17 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use metadata::acls::Operation::Delete;
 use protocol::error_code::ErrorCode;
 use protocol::messages::delete_records_request::DeleteRecordsRequest;
 use protocol::messages::delete_records_response::{
     DeleteRecordsPartitionResult, DeleteRecordsResponse, DeleteRecordsTopicResult,
 };
+use protocol::partition_id::PartitionId;
 use runtime::clock;
 use runtime::tasks::for_each;
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::metadata::acls::Operation::Delete;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::owners::{by_owner, in_order, on_owners};
 

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use controller::acls::{creations_refused, deletions_refused};
+use protocol::api_error::ApiError;
 use protocol::codec::Request;
 use protocol::error_code::ErrorCode;
 use protocol::messages::alter_client_quotas_request::AlterClientQuotasRequest;
@@ -41,9 +43,6 @@ use protocol::messages::write_txn_markers_request::WriteTxnMarkersRequest;
 use protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
-
-use crate::controller::acls::{creations_refused, deletions_refused};
-use crate::metadata::refusal::Refusal;
 
 pub(super) trait Deniable: Request {
     fn denied(self, error: ErrorCode) -> Self::Response;
@@ -140,13 +139,13 @@ impl Deniable for DescribeClientQuotasRequest {
 
 impl Deniable for CreateAclsRequest {
     fn denied(self, error: ErrorCode) -> Self::Response {
-        creations_refused(&self, Refusal::new(error, error.message()))
+        creations_refused(&self, ApiError::new(error, error.message()))
     }
 }
 
 impl Deniable for DeleteAclsRequest {
     fn denied(self, error: ErrorCode) -> Self::Response {
-        deletions_refused(&self, Refusal::new(error, error.message()))
+        deletions_refused(&self, ApiError::new(error, error.message()))
     }
 }
 

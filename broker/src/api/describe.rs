@@ -2,10 +2,17 @@
 //! `DescribeUserScramCredentials` (50), `DescribeCluster` (60) and `DescribeTopicPartitions` (75). The rules are
 //! pure and are in `metadata`.
 
-use crate::api::admin::take_denied;
-use crate::metadata::acls::Operation::{Describe, DescribeConfigs};
-use crate::metadata::client_quotas::describe_client_quotas;
-use crate::metadata::scram_credentials::describe_user_scram_credentials;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use host::logging::loggers::Loggers;
+use metadata::acls::Operation::{Describe, DescribeConfigs};
+use metadata::client_quotas::describe_client_quotas;
+use metadata::describe_cluster::{describe_cluster, describe_controllers};
+use metadata::describe_configs::Described;
+use metadata::describe_topic_partitions::describe_topic_partitions;
+use metadata::image::ResourceType;
+use metadata::scram_credentials::describe_user_scram_credentials;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_client_quotas_request::DescribeClientQuotasRequest;
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
@@ -17,18 +24,12 @@ use protocol::messages::describe_configs_response::{
 use protocol::messages::describe_topic_partitions_request::DescribeTopicPartitionsRequest;
 use protocol::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponseTopic;
 use protocol::messages::describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest;
+use quorum::ControlHandle;
 
+use crate::api::admin::take_denied;
 use crate::api::list_in_pieces::ListInPieces;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::logging::loggers::Loggers;
-use crate::metadata::describe_cluster::{describe_cluster, describe_controllers};
-use crate::metadata::describe_configs::Described;
-use crate::metadata::describe_topic_partitions::describe_topic_partitions;
-use crate::metadata::image::ResourceType;
-use crate::quorum::ControlHandle;
 use crate::shard::{LOGGERS_OWNER, Shard};
-use std::collections::BTreeSet;
-use std::rc::Rc;
 
 /// A resource has about 40 configs, each with a few synonyms.
 const RESOURCES_IN_A_PIECE: usize = 32;

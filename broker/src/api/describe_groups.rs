@@ -2,14 +2,14 @@
 
 use std::rc::Rc;
 
+use coordinator::group::Groups;
+use metadata::acls::Operation::Describe;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_groups_request::DescribeGroupsRequest;
 use protocol::messages::describe_groups_response::{DescribeGroupsResponse, DescribedGroup};
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator;
-use crate::group::Groups;
-use crate::metadata::acls::Operation::Describe;
+use crate::coordinator_runtime;
 use crate::shard::Shard;
 
 /// The cost of describing one group, in entries of long work.
@@ -39,9 +39,9 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
 async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, ErrorCode> {
     call.rights().group(Describe, &group_id)?;
     let (shard, version) = (&call.connection.shard, call.header.api_version);
-    let place = coordinator::place_of::<Groups>(shard, &group_id)?;
+    let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let describe = move |shard: Rc<Shard>| async move {
-        let groups = coordinator::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
         let described = groups.read(&shard, |groups| groups.describe_classic(&group_id, version));
         described.await
     };

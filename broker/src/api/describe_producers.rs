@@ -3,18 +3,18 @@
 
 use std::rc::Rc;
 
+use metadata::acls::Operation::Read;
+use metadata::topic_names;
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_producers_request::DescribeProducersRequest;
 use protocol::messages::describe_producers_response::{
     DescribeProducersResponse, PartitionResponse, ProducerState, TopicResponse,
 };
+use protocol::partition_id::PartitionId;
 use storage::log;
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::metadata::acls::Operation::Read;
-use crate::metadata::refusal::Refusal;
-use crate::metadata::topic_names;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
 
@@ -35,8 +35,8 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         let topic = image.topic(&requested.name).filter(|_| denial.is_none());
         let missing = topic_names::validate(&requested.name)
             .err()
-            .or_else(|| denial.map(|error| Refusal::new(error, error.message())))
-            .unwrap_or_else(|| Refusal::new(ErrorCode::UnknownTopicOrPartition, UNKNOWN_TOPIC));
+            .or_else(|| denial.map(|error| ApiError::new(error, error.message())))
+            .unwrap_or_else(|| ApiError::new(ErrorCode::UnknownTopicOrPartition, UNKNOWN_TOPIC));
         let mut partitions = Vec::with_capacity(requested.partition_indexes.len());
         for index in requested.partition_indexes {
             let found = topic.filter(|topic| topic.partition(index).is_some());

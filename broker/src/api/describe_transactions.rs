@@ -2,6 +2,8 @@
 
 use std::rc::Rc;
 
+use coordinator::txn::transactions::Transactions;
+use metadata::acls::Operation::Describe;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_transactions_request::DescribeTransactionsRequest;
 use protocol::messages::describe_transactions_response::{
@@ -9,10 +11,8 @@ use protocol::messages::describe_transactions_response::{
 };
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator::{active, place_of};
-use crate::metadata::acls::Operation::Describe;
+use crate::coordinator_runtime::{active, place_of};
 use crate::shard::Shard;
-use crate::txn::transactions::Transactions;
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeTransactionsRequest = call.request()?;

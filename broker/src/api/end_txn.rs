@@ -3,14 +3,14 @@
 //!
 //! From version 5 on, every transaction ends with an epoch bump, and the response carries the new epoch (KIP-890).
 
+use coordinator::txn::end::EndRequest;
+use coordinator::txn::transaction::{ProducerIdentity, TransactionVersion};
 use protocol::error_code::ErrorCode;
 use protocol::messages::end_txn_request::EndTxnRequest;
 use protocol::messages::end_txn_response::EndTxnResponse;
 
 use crate::api::{Call, CloseReason, Outcome, transactional};
-use crate::txn::coordinator;
-use crate::txn::end::EndRequest;
-use crate::txn::transaction::{ProducerIdentity, TransactionVersion};
+use crate::txn::requests;
 
 const BUMPS_EPOCH_FROM_VERSION: i16 = 5;
 
@@ -33,7 +33,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
                 TransactionVersion::Classic
             },
         };
-        coordinator::end(&call.connection.shard, request).await
+        requests::end(&call.connection.shard, request).await
     };
     let response = match ended {
         Ok(producer) => EndTxnResponse {

@@ -5,16 +5,16 @@
 
 use std::rc::Rc;
 
+use coordinator::share::state::ShareKey;
+use metadata::acls::Operation::{ClusterAction, Describe};
+use metadata::image::BrokerEndpoint;
 use protocol::error_code::ErrorCode;
 use protocol::messages::find_coordinator_request::FindCoordinatorRequest;
 use protocol::messages::find_coordinator_response::{Coordinator, FindCoordinatorResponse};
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator::{internal_topic, key};
-use crate::metadata::acls::Operation::{ClusterAction, Describe};
-use crate::metadata::image::BrokerEndpoint;
+use crate::coordinator_runtime::{internal_topic, key};
 use crate::shard::Shard;
-use crate::share::state::ShareKey;
 
 const KEY_TYPE_GROUP: i8 = 0;
 const KEY_TYPE_TRANSACTION: i8 = 1;

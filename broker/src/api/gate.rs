@@ -3,6 +3,9 @@
 //! Every API is listed here; an authorizer denies any that is not. The ACLs of the individual topics and
 //! groups in a request are checked by its handler, which returns an error code for each.
 
+use metadata::acls::Operation::{
+    self, Alter, AlterConfigs, ClusterAction, Delete, Describe, DescribeConfigs, Read, Write,
+};
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
 use protocol::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
@@ -55,9 +58,6 @@ use super::add_partitions_to_txn::BATCHED_FROM_VERSION;
 use super::denials::Deniable;
 use super::rights::Rights;
 use super::{Call, CloseReason, Outcome};
-use crate::metadata::acls::Operation::{
-    self, Alter, AlterConfigs, ClusterAction, Delete, Describe, DescribeConfigs, Read, Write,
-};
 
 /// The error response for an unauthorized request, or `None` if it is authorized.
 type Denial = Result<Option<Outcome>, CloseReason>;

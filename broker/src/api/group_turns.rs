@@ -4,27 +4,27 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use coordinator::group::Groups;
+use coordinator::group::consumer::requests::Sender;
+use coordinator::group::consumer::step::Refusal;
+use coordinator::group::share::ShareGroup;
+use coordinator::group::share::states::Change;
+use coordinator::group::turn::{IfMissing, Turn, TurnBasedGroup};
+use coordinator::share::state::ShareKey;
 use futures_lite::future;
+use metadata::acls::Operation::Describe;
+use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
+use protocol::partition_id::PartitionId;
 
 use crate::api::Call;
 use crate::api::member::java_address;
-use crate::coordinator::{
+use crate::coordinator_runtime::{
     self,
     running::{Detached, Running},
 };
-use crate::group::Groups;
-use crate::group::consumer::requests::Sender;
-use crate::group::consumer::step::Refusal;
-use crate::group::share::ShareGroup;
-use crate::group::share::states::Change;
-use crate::group::turn::{IfMissing, Turn, TurnBasedGroup};
-use crate::metadata::acls::Operation::Describe;
-use crate::metadata::image::ClusterImage;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::share::persister;
-use crate::share::state::ShareKey;
 
 /// Access to one group, on its coordinator's shard.
 pub(super) struct Coordinator {
@@ -49,11 +49,11 @@ where
         return Err(ErrorCode::InvalidGroupId.into());
     }
     let (place, group_id) = (
-        coordinator::place_of::<Groups>(shard, group_id)?,
+        coordinator_runtime::place_of::<Groups>(shard, group_id)?,
         group_id.into(),
     );
     let on_owner = move |shard: Rc<Shard>| async move {
-        let groups = coordinator::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
         // Detached, so that a share state change completes even if the client disconnects.
         Detached::run(act(Coordinator {
             shard,

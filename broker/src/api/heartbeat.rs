@@ -2,13 +2,13 @@
 
 use std::rc::Rc;
 
+use coordinator::group::Groups;
 use protocol::error_code::ErrorCode;
 use protocol::messages::heartbeat_request::HeartbeatRequest;
 use protocol::messages::heartbeat_response::HeartbeatResponse;
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator;
-use crate::group::Groups;
+use crate::coordinator_runtime;
 use crate::shard::Shard;
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
@@ -34,9 +34,9 @@ async fn send_to_coordinator(
     shard: &Rc<Shard>,
     request: HeartbeatRequest,
 ) -> Result<ErrorCode, ErrorCode> {
-    let place = coordinator::place_of::<Groups>(shard, &request.group_id)?;
+    let place = coordinator_runtime::place_of::<Groups>(shard, &request.group_id)?;
     let on_owner = move |shard: Rc<Shard>| async move {
-        let groups = coordinator::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
         let image = shard.image();
         let result = groups.write(&shard, |groups, now| {
             groups.heartbeat(&request, (now, &image))

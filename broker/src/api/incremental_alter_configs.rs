@@ -5,6 +5,12 @@ use std::collections::HashSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use config::of_listener::{LISTENER_PREFIX, OfListener};
+use controller::configs::{APPEND, DELETE, SET, SUBTRACT};
+use host::logging;
+use metadata::acls::Operation::AlterConfigs;
+use metadata::image::{ConfigResource, ResourceType};
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
@@ -14,13 +20,6 @@ use protocol::messages::incremental_alter_configs_response::IncrementalAlterConf
 
 use crate::api::admin::{ask, take_denied};
 use crate::api::{Call, CloseReason, Outcome};
-use crate::config::of_listener::{LISTENER_PREFIX, OfListener};
-use crate::controller::configs::{APPEND, DELETE, SET, SUBTRACT};
-use crate::logging;
-use crate::metadata::acls::Operation::AlterConfigs;
-use crate::metadata::image::{ConfigResource, ResourceType};
-use crate::metadata::refusal::Refusal;
-use crate::security;
 use crate::shard::{LOGGERS_OWNER, Shard};
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
@@ -36,7 +35,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             .err()?;
         Some(resource_response(
             resource,
-            Refusal::new(error, error.message()),
+            ApiError::new(error, error.message()),
         ))
     });
     let mut response = match call.connection.is_controller_listener() {
@@ -92,10 +91,10 @@ fn alter(
             alter_loggers(shard, &resource, validate_only)
         } else {
             let text = "Each resource must appear at most once.";
-            Err(Refusal::new(ErrorCode::InvalidRequest, text))
+            Err(ApiError::new(ErrorCode::InvalidRequest, text))
         };
         let refusal = altered.err();
-        let refusal = refusal.unwrap_or_else(|| Refusal::silent(ErrorCode::None));
+        let refusal = refusal.unwrap_or_else(|| ApiError::silent(ErrorCode::None));
         responses.push(resource_response(&resource, refusal));
     }
     responses
@@ -103,7 +102,7 @@ fn alter(
 
 fn resource_response(
     resource: &AlterConfigsResource,
-    refusal: Refusal,
+    refusal: ApiError,
 ) -> AlterConfigsResourceResponse {
     AlterConfigsResourceResponse {
         error_code: refusal.code.code(),
@@ -114,7 +113,7 @@ fn resource_response(
 }
 
 /// Validates changes to this broker's listener configs. Only this broker can read the files that they name.
-async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Result<(), Refusal> {
+async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Result<(), ApiError> {
     let is_own = resource.resource_type == ResourceType::Broker.code()
         && resource.resource_name.parse() == Ok(shard.settings.node_id);
     let of_listener = |config: &&AlterableConfig| {
@@ -139,7 +138,7 @@ async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Resu
             _ => own.remove(&change.name),
         };
     }
-    let refused = |text| Refusal::new(ErrorCode::InvalidRequest, text);
+    let refused = |text| ApiError::new(ErrorCode::InvalidRequest, text);
     let settings = shard.settings.with_dynamic(&cluster, &own);
     let settings = settings.map_err(|problems| {
         let reasons: Vec<_> = problems.iter().map(ToString::to_string).collect();
@@ -157,7 +156,7 @@ async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Resu
             if !changed.iter().any(applies) {
                 return Ok(());
             }
-            let layers = crate::config::load::with_current_stores(settings.layers());
+            let layers = config::load::with_current_stores(settings.layers());
             security::load_one(listener, &layers, Some(before)).map(drop)
         })
     };
@@ -171,7 +170,7 @@ fn alter_loggers(
     shard: &Shard,
     resource: &AlterConfigsResource,
     validate_only: bool,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     check_node(&resource.resource_name, shard.settings.node_id)?;
     let mut loggers = shard.loggers.borrow().clone();
     for config in &resource.configs {
@@ -186,10 +185,10 @@ fn alter_loggers(
                 };
                 let text =
                     format!("{operation} operation is not allowed for the BROKER_LOGGER resource");
-                return Err(Refusal::new(ErrorCode::InvalidRequest, text));
+                return Err(ApiError::new(ErrorCode::InvalidRequest, text));
             }
             // Kafka returns the same generic error for an unknown operation.
-            _ => return Err(Refusal::silent(ErrorCode::UnknownServerError)),
+            _ => return Err(ApiError::silent(ErrorCode::UnknownServerError)),
         }
     }
     if !validate_only {
@@ -200,11 +199,11 @@ fn alter_loggers(
     Ok(())
 }
 
-fn check_node(name: &str, node_id: i32) -> Result<(), Refusal> {
+fn check_node(name: &str, node_id: i32) -> Result<(), ApiError> {
     let text = match name.parse::<i32>() {
         Ok(id) if id == node_id => return Ok(()),
         Ok(_) => format!("Unexpected node id. Expected {node_id}, but received {name}"),
         Err(_) => format!("Node id must be an integer, but it is: {name}"),
     };
-    Err(Refusal::new(ErrorCode::InvalidRequest, text))
+    Err(ApiError::new(ErrorCode::InvalidRequest, text))
 }

@@ -5,15 +5,15 @@
 
 use std::rc::Rc;
 
+use coordinator::txn::init::InitRequest;
+use coordinator::txn::transaction::ProducerIdentity;
 use protocol::error_code::ErrorCode;
 use protocol::messages::init_producer_id_request::InitProducerIdRequest;
 use protocol::messages::init_producer_id_response::InitProducerIdResponse;
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::shard::Shard;
-use crate::txn::coordinator;
-use crate::txn::init::InitRequest;
-use crate::txn::transaction::ProducerIdentity;
+use crate::txn::requests;
 
 /// The value for "no producer id".
 const NONE: i64 = -1;
@@ -65,7 +65,7 @@ async fn init(
         timeout_ms,
         expected: (named.id != NONE).then_some(named),
     };
-    coordinator::init(shard, request).await
+    requests::init(shard, request).await
 }
 
 /// Clients before KIP-588 expect `INVALID_PRODUCER_EPOCH` instead of `PRODUCER_FENCED`.

@@ -6,19 +6,19 @@
 use std::rc::Rc;
 
 use bytes::Bytes;
+use coordinator::group::Groups;
+use coordinator::group::answer::Answer;
+use coordinator::group::classic::requests::check_join;
+use coordinator::group::classic::{Joining, Protocol, join_error_response};
 use protocol::error_code::ErrorCode;
 use protocol::messages::join_group_request::JoinGroupRequest;
 use protocol::messages::join_group_response::JoinGroupResponse;
 
 use crate::api::member::{java_address, random_uuid};
 use crate::api::{self, Call, CloseReason};
-use crate::coordinator;
-use crate::coordinator::running::TIMED_OUT;
-use crate::group::Groups;
-use crate::group::answer::Answer;
-use crate::group::classic::requests::check_join;
-use crate::group::classic::{Joining, Protocol, join_error_response};
-use crate::group::parked::Parked;
+use crate::coordinator_runtime;
+use crate::coordinator_runtime::parked::Parked;
+use crate::coordinator_runtime::running::TIMED_OUT;
 use crate::shard::Shard;
 
 const REBALANCE_TIMEOUT_FROM_VERSION: i16 = 1;
@@ -64,9 +64,9 @@ async fn send_to_coordinator(
     group_id: String,
     joining: Joining,
 ) -> Result<(), ErrorCode> {
-    let place = coordinator::place_of::<Groups>(shard, &group_id)?;
+    let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let join = move |shard: Rc<Shard>| async move {
-        let groups = coordinator::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
         let image = shard.image();
         let mut is_decided = false;
         let joined = groups.write(&shard, |groups, now| {

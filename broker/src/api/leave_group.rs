@@ -5,14 +5,14 @@
 
 use std::rc::Rc;
 
+use coordinator::group::Groups;
+use coordinator::group::classic::Leaving;
 use protocol::error_code::ErrorCode;
 use protocol::messages::leave_group_request::LeaveGroupRequest;
 use protocol::messages::leave_group_response::{LeaveGroupResponse, MemberResponse};
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator;
-use crate::group::Groups;
-use crate::group::classic::Leaving;
+use crate::coordinator_runtime;
 use crate::shard::Shard;
 
 const MANY_FROM_VERSION: i16 = 3;
@@ -53,9 +53,9 @@ async fn send_to_coordinator(
     group_id: String,
     leaving: Vec<Leaving>,
 ) -> Result<Vec<MemberResponse>, ErrorCode> {
-    let place = coordinator::place_of::<Groups>(shard, &group_id)?;
+    let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let leave = move |shard: Rc<Shard>| async move {
-        let groups = coordinator::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
         let image = shard.image();
         let left = groups.write(&shard, |groups, now| {
             groups.leave(&group_id, &leaving, (now, &image))

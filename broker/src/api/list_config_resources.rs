@@ -1,6 +1,7 @@
 //! `ListConfigResources` (74), versions 0-1: lists the resources whose configs can be described. Version 0 lists
 //! only client metrics subscriptions. Pure.
 
+use metadata::image::{ClusterImage, ResourceType};
 use protocol::error_code::ErrorCode;
 use protocol::messages::list_config_resources_request::ListConfigResourcesRequest;
 use protocol::messages::list_config_resources_response::{
@@ -8,7 +9,6 @@ use protocol::messages::list_config_resources_response::{
 };
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::metadata::image::{ClusterImage, ResourceType};
 
 const ALL: [ResourceType; 5] = [
     ResourceType::Group,

@@ -2,16 +2,16 @@
 
 use std::rc::Rc;
 
+use coordinator::group::Groups;
+use coordinator::group::describe::ListFilter;
+use metadata::acls::Operation::Describe;
+use metadata::acls::Resource;
 use protocol::error_code::ErrorCode;
 use protocol::messages::list_groups_request::ListGroupsRequest;
 use protocol::messages::list_groups_response::{ListGroupsResponse, ListedGroup};
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator;
-use crate::group::Groups;
-use crate::group::describe::ListFilter;
-use crate::metadata::acls::Operation::Describe;
-use crate::metadata::acls::Resource;
+use crate::coordinator_runtime;
 use crate::shard::Shard;
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
@@ -22,7 +22,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         types: request.types_filter,
     };
     let mut response = ListGroupsResponse::default();
-    for (owner, indexes) in coordinator::partitions_by_owner::<Groups>(shard) {
+    for (owner, indexes) in coordinator_runtime::partitions_by_owner::<Groups>(shard) {
         let filter = filter.clone();
         let list = move |shard: Rc<Shard>| list(shard, indexes, filter);
         match shard.ask(owner, list).await {
@@ -48,7 +48,7 @@ async fn list(
     let mut listed = Vec::new();
     let mut pieces = shard.long_work.pieces();
     for index in indexes {
-        match coordinator::active::<Groups>(&shard, index).await {
+        match coordinator_runtime::active::<Groups>(&shard, index).await {
             Ok(groups) => {
                 pieces.spend(groups.look(Groups::len)).await;
                 listed.extend(groups.read(&shard, |groups| groups.list(&filter)).await?);

@@ -8,20 +8,20 @@ use std::collections::HashSet;
 use std::rc::Rc;
 use std::time::Duration;
 
+use coordinator::group::lists::by_key;
+use metadata::acls::Operation::Describe;
 use protocol::error_code::ErrorCode;
 use protocol::messages::list_offsets_request::ListOffsetsTopic;
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
 use protocol::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
 };
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::{clock, tasks};
 use storage::log::TimestampOffset;
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::group::lists::by_key;
-use crate::metadata::acls::Operation::Describe;
-use crate::partition::table::PartitionId;
 use crate::partition::{Isolation, Partition};
 use crate::replication::peers;
 use crate::shard::Shard;

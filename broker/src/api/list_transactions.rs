@@ -3,20 +3,20 @@
 
 use std::rc::Rc;
 
+use config::pattern::Pattern;
+use coordinator::txn::describe::Filter;
+use coordinator::txn::transaction;
+use coordinator::txn::transactions::Transactions;
+use metadata::acls::Operation::Describe;
+use metadata::acls::Resource;
 use protocol::error_code::ErrorCode;
 use protocol::messages::list_transactions_request::ListTransactionsRequest;
 use protocol::messages::list_transactions_response::{ListTransactionsResponse, TransactionState};
 use runtime::clock;
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator::{active, partitions_by_owner};
-use crate::metadata::acls::Operation::Describe;
-use crate::metadata::acls::Resource;
-use crate::pattern::Pattern;
+use crate::coordinator_runtime::{active, partitions_by_owner};
 use crate::shard::Shard;
-use crate::txn::describe::Filter;
-use crate::txn::transaction;
-use crate::txn::transactions::Transactions;
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: ListTransactionsRequest = call.request()?;

@@ -7,6 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::rc::Rc;
 
+use host::directory::{Volume, volume};
+use host::log_dir::LogDir;
+use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::alter_replica_log_dirs_request::AlterReplicaLogDirsRequest;
 use protocol::messages::alter_replica_log_dirs_response::{
@@ -16,13 +19,10 @@ use protocol::messages::describe_log_dirs_request::DescribeLogDirsRequest;
 use protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
+use protocol::partition_id::PartitionId;
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::disks::moves;
-use crate::host::directory::{Volume, volume};
-use crate::host::log_dir::LogDir;
-use crate::metadata::image::ClusterImage;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
 

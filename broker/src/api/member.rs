@@ -2,7 +2,8 @@
 
 use std::net::IpAddr;
 
-use crate::security::principal::java_host;
+use security::principal::java_host;
+
 use crate::shard::Shard;
 
 /// A random UUID as Java writes it.

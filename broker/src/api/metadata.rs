@@ -3,6 +3,10 @@
 //! A missing topic is created before the response is built, so the first response already has its leader and the
 //! client need not retry.
 
+use controller::mutation_quotas::CREATION_REFUSED_FROM_VERSION;
+use metadata::acls::Operation::Describe;
+use metadata::acls::{Operation, Resource};
+use metadata::describe_topics::{describe_topics, missing_topics};
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use protocol::messages::metadata_request::MetadataRequest;
 use protocol::messages::metadata_response::{
@@ -13,10 +17,6 @@ use protocol::types::Uuid;
 use crate::api::admin::ask;
 use crate::api::topics::may_create;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::controller::mutation_quotas::CREATION_REFUSED_FROM_VERSION;
-use crate::metadata::acls::Operation::Describe;
-use crate::metadata::acls::{Operation, Resource};
-use crate::metadata::describe_topics::{describe_topics, missing_topics};
 
 /// The maximum number of topics that one request may auto-create. The others are reported as unknown, and the
 /// client retries.

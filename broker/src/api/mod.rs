@@ -69,18 +69,18 @@ use std::rc::Rc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use ::metadata::describe_topics::DescribeContext;
 use bytes::Bytes;
 use protocol::api_key::ApiKey;
 use protocol::codec::{DecodeError, Reader, Request};
 use protocol::frame::RequestHeader;
+use security::principal::Caller;
 
 use self::rights::Rights;
-use crate::metadata::describe_topics::DescribeContext;
+use crate::net::client_quotas::Rates;
 use crate::net::connection::Connection;
 use crate::net::frames::Frame;
 use crate::net::response::Response;
-use crate::quota::client::Rates;
-use crate::security::principal::Caller;
 use crate::shard::budget::Permit;
 use crate::shard::request_memory::{Charge, DECODED_BYTES_MAX};
 

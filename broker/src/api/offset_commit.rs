@@ -5,6 +5,12 @@
 
 use std::rc::Rc;
 
+use coordinator::group::offset_commit::{
+    Committed, Committer, OffsetToCommit, TOPIC_IDS_FROM_VERSION,
+};
+use coordinator::group::{GroupDecision, Groups};
+use coordinator::machine::Now;
+use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::offset_commit_request::{OffsetCommitRequest, OffsetCommitRequestTopic};
 use protocol::messages::offset_commit_response::{
@@ -13,13 +19,9 @@ use protocol::messages::offset_commit_response::{
 
 use crate::api::rights::Rights;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator;
-use crate::coordinator::long_request::{LongRequest, PART};
-use crate::coordinator::machine::Now;
-use crate::coordinator::running::Running;
-use crate::group::offset_commit::{Committed, Committer, OffsetToCommit, TOPIC_IDS_FROM_VERSION};
-use crate::group::{GroupDecision, Groups};
-use crate::metadata::image::ClusterImage;
+use crate::coordinator_runtime;
+use crate::coordinator_runtime::long_request::{LongRequest, PART};
+use crate::coordinator_runtime::running::Running;
 use crate::shard::Shard;
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
@@ -115,10 +117,10 @@ async fn commit(
     retention_ms: i64,
     (offsets, known_since): (Vec<OffsetToCommit>, i64),
 ) -> Result<Vec<ErrorCode>, ErrorCode> {
-    let place = coordinator::place_of::<Groups>(shard, &committer.group_id)?;
+    let place = coordinator_runtime::place_of::<Groups>(shard, &committer.group_id)?;
     let commit = move |shard: Rc<Shard>| async move {
-        let groups = coordinator::active::<Groups>(&shard, place.index).await?;
-        let image = coordinator::image_since(&shard, known_since).await;
+        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
+        let image = coordinator_runtime::image_since(&shard, known_since).await;
         let commit = |groups: &mut Groups, now, offsets| {
             groups.commit(&committer, retention_ms, offsets, (now, &image))
         };

@@ -4,6 +4,9 @@
 
 use std::rc::Rc;
 
+use coordinator::group::Groups;
+use coordinator::group::delete::OffsetsToDelete;
+use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::offset_delete_request::{OffsetDeleteRequest, OffsetDeleteRequestTopic};
 use protocol::messages::offset_delete_response::{
@@ -12,11 +15,8 @@ use protocol::messages::offset_delete_response::{
 
 use crate::api::rights::Rights;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator;
-use crate::coordinator::long_request::{LongRequest, parts};
-use crate::group::Groups;
-use crate::group::delete::OffsetsToDelete;
-use crate::metadata::image::ClusterImage;
+use crate::coordinator_runtime;
+use crate::coordinator_runtime::long_request::{LongRequest, parts};
 use crate::shard::Shard;
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
@@ -88,9 +88,9 @@ async fn delete(
     if group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    let place = coordinator::place_of::<Groups>(shard, &group_id)?;
+    let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let delete = move |shard: Rc<Shard>| async move {
-        let groups = coordinator::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
         let group_id = &group_id;
         let mut request = LongRequest::new(&groups, &shard);
         // There is always at least one part, because the group is validated with it.

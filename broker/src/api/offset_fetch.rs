@@ -5,6 +5,11 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
+use coordinator::group::Groups;
+use coordinator::group::offset_commit::TOPIC_IDS_FROM_VERSION;
+use coordinator::group::offset_fetch::{Fetcher, RequestedOffsets, TopicOffsetsResult};
+use metadata::acls::Operation::Describe;
+use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::offset_fetch_request::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
@@ -17,13 +22,8 @@ use protocol::types::Uuid;
 
 use crate::api::rights::Rights;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator;
-use crate::coordinator::long_request::parts;
-use crate::group::Groups;
-use crate::group::offset_commit::TOPIC_IDS_FROM_VERSION;
-use crate::group::offset_fetch::{Fetcher, RequestedOffsets, TopicOffsetsResult};
-use crate::metadata::acls::Operation::Describe;
-use crate::metadata::image::ClusterImage;
+use crate::coordinator_runtime;
+use crate::coordinator_runtime::long_request::parts;
 use crate::shard::Shard;
 
 const GROUPS_FROM_VERSION: i16 = 8;
@@ -139,10 +139,10 @@ async fn fetch(
     wanted: Option<Vec<RequestedOffsets>>,
     known_since: i64,
 ) -> Result<Vec<TopicOffsetsResult>, ErrorCode> {
-    let place = coordinator::place_of::<Groups>(shard, &fetcher.group_id)?;
+    let place = coordinator_runtime::place_of::<Groups>(shard, &fetcher.group_id)?;
     let fetch = move |shard: Rc<Shard>| async move {
-        let groups = coordinator::active::<Groups>(&shard, place.index).await?;
-        let image = coordinator::image_since(&shard, known_since).await;
+        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
+        let image = coordinator_runtime::image_since(&shard, known_since).await;
         let is_all = wanted.is_none();
         let wanted = match wanted {
             Some(wanted) => wanted,

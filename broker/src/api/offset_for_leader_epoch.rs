@@ -4,6 +4,7 @@
 
 use std::rc::Rc;
 
+use metadata::acls::Operation::{ClusterAction, Describe};
 use protocol::error_code::ErrorCode;
 use protocol::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition,
@@ -11,10 +12,9 @@ use protocol::messages::offset_for_leader_epoch_request::{
 use protocol::messages::offset_for_leader_epoch_response::{
     EpochEndOffset, OffsetForLeaderEpochResponse, OffsetForLeaderTopicResult,
 };
+use protocol::partition_id::PartitionId;
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::metadata::acls::Operation::{ClusterAction, Describe};
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
 

@@ -13,7 +13,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use coordinator::txn::transaction::ProducerIdentity;
+use metadata::acls::Operation::Write;
 use protocol::error_code::ErrorCode;
+use protocol::partition_id::PartitionId;
 use protocol::produce::{ProduceOutcome, ProducePartition, ProduceRequest};
 use protocol::records::BatchHeader;
 use protocol::records::{BatchError, ProduceRules, ValidBatch};
@@ -24,16 +27,13 @@ use storage::log::Appended;
 
 use crate::api::{Answer, Call, CloseReason, Outcome, stored_batch};
 use crate::disks;
-use crate::metadata::acls::Operation::Write;
 use crate::metrics::meters::OfTopic;
 use crate::net::response::Response;
 use crate::partition::config::produce_rules;
-use crate::partition::table::PartitionId;
 use crate::partition::{Admission, InLog, IndexedResults, Until, wait_for_all};
 use crate::replication::leader::has_min_isr;
 use crate::shard::{Shard, append_order};
 use crate::txn::admission::{self, Client, Entrance};
-use crate::txn::transaction::ProducerIdentity;
 
 const ACKS_NONE: i16 = 0;
 const ACKS_LEADER: i16 = 1;

@@ -4,20 +4,20 @@
 use std::cell::{Cell, RefCell};
 
 use foldhash::HashSet;
+use metadata::acls::Operation::{
+    self, Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs,
+    IdempotentWrite, Read, Write,
+};
+use metadata::acls::{CLUSTER_NAME, Resource};
+use metadata::image::{ClusterImage, ResourceType, TopicImage};
 use protocol::addressing::TopicRef;
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
 use protocol::types::Uuid;
+use security::audit;
+use security::authorizer::{self, Action};
+use security::principal::Caller;
 
-use crate::metadata::acls::Operation::{
-    self, Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs,
-    IdempotentWrite, Read, Write,
-};
-use crate::metadata::acls::{CLUSTER_NAME, Resource};
-use crate::metadata::image::{ClusterImage, ResourceType, TopicImage};
-use crate::security::audit;
-use crate::security::authorizer::Action;
-use crate::security::principal::Caller;
 use crate::shard::Shard;
 
 /// The maximum number of cached authorizations of a connection.
@@ -53,17 +53,17 @@ impl Rights<'_> {
             .authorizer
             .as_ref()
             .is_none_or(|authorizer| {
-                authorizer
-                    .decide(
-                        &self.shard.image.borrow().acls,
-                        self.caller,
-                        Action {
-                            operation,
-                            resource,
-                            name,
-                        },
-                    )
-                    .allows()
+                authorizer::decide(
+                    authorizer,
+                    &self.shard.image.borrow().acls,
+                    self.caller,
+                    Action {
+                        operation,
+                        resource,
+                        name,
+                    },
+                )
+                .allows()
             })
     }
 
@@ -94,7 +94,7 @@ impl Rights<'_> {
                 name,
             },
         );
-        let rule = authorizer.decide(&image.acls, self.caller, action);
+        let rule = authorizer::decide(authorizer, &image.acls, self.caller, action);
         audit::note(self.caller, self.key, action, rule);
         rule.allows().then_some(()).ok_or(match resource {
             Resource::Topic => ErrorCode::TopicAuthorizationFailed,
@@ -144,7 +144,11 @@ impl Rights<'_> {
     pub(crate) fn idempotent_write(self) -> Result<(), ErrorCode> {
         match &self.shard.settings.access.authorizer {
             Some(authorizer)
-                if authorizer.may_write_somewhere(&self.shard.image().acls, self.caller) =>
+                if authorizer::may_write_somewhere(
+                    authorizer,
+                    &self.shard.image().acls,
+                    self.caller,
+                ) =>
             {
                 Ok(())
             }

@@ -1,5 +1,9 @@
 //! `ShareGroupHeartbeat` (76) and `ShareGroupDescribe` (77). Shell: the rules are in `group::share`.
 
+use coordinator::group::consumer::step::Refusal;
+use coordinator::group::share::{ShareGroup, heartbeat};
+use coordinator::group::turn::IfMissing;
+use metadata::acls::Operation::{Describe, Read};
 use protocol::error_code::ErrorCode;
 use protocol::messages::share_group_describe_request::ShareGroupDescribeRequest;
 use protocol::messages::share_group_describe_response::{
@@ -11,10 +15,6 @@ use protocol::messages::share_group_heartbeat_response::ShareGroupHeartbeatRespo
 use crate::api::describe_groups::ENTRIES_PER_GROUP;
 use crate::api::group_turns::{self};
 use crate::api::{Call, CloseReason, Outcome};
-use crate::group::consumer::step::Refusal;
-use crate::group::share::{ShareGroup, heartbeat};
-use crate::group::turn::IfMissing;
-use crate::metadata::acls::Operation::{Describe, Read};
 
 /// The length of a UUID as text.
 pub(super) const MEMBER_ID_MAX: usize = 36;

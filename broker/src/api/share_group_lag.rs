@@ -3,6 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use coordinator::group::consumer::step::Refusal;
+use coordinator::group::lists::by_key;
+use coordinator::group::share::ShareGroup;
+use coordinator::share::state::{NO_OFFSET, Operation, ShareKey};
+use metadata::acls::Operation::Describe;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_share_group_offsets_request::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestTopic as AskedTopic,
@@ -12,6 +17,7 @@ use protocol::messages::describe_share_group_offsets_response::{
     DescribeShareGroupOffsetsResponsePartition as Partition,
     DescribeShareGroupOffsetsResponseTopic as Topic,
 };
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use crate::api::describe_groups::ENTRIES_PER_GROUP;
@@ -19,14 +25,8 @@ use crate::api::group_turns::{self};
 use crate::api::list_offsets::high_watermarks;
 use crate::api::share_group::check_offered;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::group::consumer::step::Refusal;
-use crate::group::lists::by_key;
-use crate::group::share::ShareGroup;
-use crate::metadata::acls::Operation::Describe;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::share::persister;
-use crate::share::state::{NO_OFFSET, Operation, ShareKey};
 
 pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeShareGroupOffsetsRequest = call.request()?;

@@ -3,6 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use coordinator::group::consumer::step::Refusal;
+use coordinator::group::turn::IfMissing;
+use coordinator::share::state::NO_OFFSET;
+use metadata::acls::Operation::{Delete, Read};
 use protocol::error_code::ErrorCode;
 use protocol::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequest;
 use protocol::messages::alter_share_group_offsets_response::{
@@ -19,11 +23,7 @@ use crate::api::group_turns::Changed;
 use crate::api::group_turns::{self};
 use crate::api::share_group::check_offered;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::group::consumer::step::Refusal;
-use crate::group::turn::IfMissing;
-use crate::metadata::acls::Operation::{Delete, Read};
 use crate::shard::Shard;
-use crate::share::state::NO_OFFSET;
 
 pub(super) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
     let response = match reset(&call, call.request()?).await {

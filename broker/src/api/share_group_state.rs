@@ -5,6 +5,9 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
+use coordinator::convert_state_batches;
+use coordinator::share::state::{Operation, ShareKey, State, StateBatch};
+use metadata::acls::Operation::ClusterAction;
 use protocol::messages::delete_share_group_state_request::DeleteShareGroupStateRequest;
 use protocol::messages::initialize_share_group_state_request::InitializeShareGroupStateRequest;
 use protocol::messages::read_share_group_state_request::ReadShareGroupStateRequest;
@@ -16,13 +19,11 @@ use protocol::messages::{
     read_share_group_state_summary_response as summarize,
     write_share_group_state_response as write,
 };
+use protocol::partition_id::PartitionId;
 
 use super::{Call, CloseReason, Outcome};
-use crate::metadata::acls::Operation::ClusterAction;
-use crate::partition::table::PartitionId;
 use crate::shard::owners::in_order;
 use crate::share::persister::{Answer, ask_here};
-use crate::share::state::{Operation, ShareKey, State, StateBatch, converted};
 
 const AT_ONCE: usize = 64;
 
@@ -76,7 +77,7 @@ serve! {
     |state| {
         state_epoch: state.state_epoch,
         start_offset: state.start_offset,
-        state_batches: converted!(state.batches, read::StateBatch),
+        state_batches: convert_state_batches!(state.batches, read::StateBatch),
     }
 }
 
@@ -87,7 +88,7 @@ serve! {
         leader_epoch: requested.leader_epoch,
         start_offset: requested.start_offset,
         finished: requested.delivery_complete_count,
-        batches: converted!(requested.state_batches, StateBatch),
+        batches: convert_state_batches!(requested.state_batches, StateBatch),
     }),
     |_| {}
 }

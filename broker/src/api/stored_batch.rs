@@ -5,6 +5,7 @@
 //! That size is known only during decompression: a batch of a few kilobytes can hold hundreds of megabytes.
 
 use bytes::Bytes;
+use config::topic::TopicConfig;
 use protocol::error_code::ErrorCode;
 use protocol::records::{
     BatchError, BatchHeader, CompressionError, ProduceRules, StoredForm, ValidBatch, recompress,
@@ -12,7 +13,6 @@ use protocol::records::{
 };
 
 use crate::api::produce::BatchRefused;
-use crate::config::topic::TopicConfig;
 use crate::partition::config::stored_codec;
 use crate::shard::Shard;
 
@@ -117,10 +117,10 @@ async fn by_thread(
 mod tests {
     use std::collections::BTreeMap;
 
+    use config::layers::Layers;
     use protocol::records::{BatchBuilder, BatchOptions, Compression};
 
     use super::*;
-    use crate::config::layers::Layers;
 
     fn config(compression: &str) -> TopicConfig {
         let own = BTreeMap::from([("compression.type".to_owned(), compression.to_owned())]);

@@ -1,5 +1,11 @@
 //! `StreamsGroupHeartbeat` (88) and `StreamsGroupDescribe` (89). Shell: the rules are in `group::streams`.
 
+use config::of_group::millis;
+use coordinator::group::consumer::step::Refusal;
+use coordinator::group::streams::{MISSING_INTERNAL_TOPICS, StreamsGroup, request};
+use coordinator::group::turn::IfMissing;
+use coordinator::group::turn::WAITING_INTERVAL_MS;
+use metadata::acls::Operation::{Describe, Read};
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use protocol::messages::streams_group_describe_request::StreamsGroupDescribeRequest;
@@ -13,12 +19,6 @@ use crate::api::describe_groups::ENTRIES_PER_GROUP;
 use crate::api::group_turns::{self};
 use crate::api::{Call, CloseReason, Outcome};
 use crate::api::{admin, topics};
-use crate::config::of_group::millis;
-use crate::group::consumer::step::Refusal;
-use crate::group::streams::{MISSING_INTERNAL_TOPICS, StreamsGroup, request};
-use crate::group::turn::IfMissing;
-use crate::group::turn::WAITING_INTERVAL_MS;
-use crate::metadata::acls::Operation::{Describe, Read};
 
 const CREATE_TOPICS_VERSION: i16 = 7;
 /// How long a heartbeat waits for the controller to create topics. The next heartbeat retries.

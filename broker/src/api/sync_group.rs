@@ -5,16 +5,16 @@
 
 use std::rc::Rc;
 
+use coordinator::group::Groups;
+use coordinator::group::answer::{Answer, Token};
+use coordinator::group::classic::{Syncing, sync_error_response};
 use protocol::error_code::ErrorCode;
 use protocol::messages::sync_group_request::SyncGroupRequest;
 use protocol::messages::sync_group_response::SyncGroupResponse;
 
 use crate::api::{self, Call, CloseReason};
-use crate::coordinator;
-use crate::group::Groups;
-use crate::group::answer::{Answer, Token};
-use crate::group::classic::{Syncing, sync_error_response};
-use crate::group::parked::Parked;
+use crate::coordinator_runtime;
+use crate::coordinator_runtime::parked::Parked;
 use crate::shard::Shard;
 
 /// From this version on, the request must have the protocol type and name.
@@ -67,9 +67,9 @@ async fn send_to_coordinator(
             .map(|assigned| (assigned.member_id, assigned.assignment))
             .collect(),
     };
-    let place = coordinator::place_of::<Groups>(shard, &group_id)?;
+    let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let sync = move |shard: Rc<Shard>| async move {
-        let groups = coordinator::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
         let image = shard.image();
         let synced = groups.write(&shard, |groups, now| {
             groups.sync(&group_id, syncing, (now, &image))

@@ -1,6 +1,8 @@
 //! `GetTelemetrySubscriptions` (71) and `PushTelemetry` (72): tells a client which metrics to push (KIP-714), and
 //! exports the pushed ones with the broker's metrics. Shell.
 
+use metadata::client_metrics::instances::Push;
+use metadata::client_metrics::subscriptions::{ClientAttributes, Wanted};
 use protocol::error_code::ErrorCode;
 use protocol::messages::get_telemetry_subscriptions_request::GetTelemetrySubscriptionsRequest;
 use protocol::messages::get_telemetry_subscriptions_response::GetTelemetrySubscriptionsResponse;
@@ -11,8 +13,6 @@ use protocol::types::Uuid;
 use runtime::clock;
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::client_metrics::instances::Push;
-use crate::client_metrics::subscriptions::{ClientAttributes, Wanted};
 use crate::metrics::pushed;
 
 /// The accepted codecs, in Kafka's order of preference.

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use protocol::api_key::ApiKey;
 use runtime::clock;
+use security::quota::rate::{Rate, throttle_time_ms};
 
 use super::Call;
 use crate::metrics::meters::OfClient;
-use crate::quota::rate::{Rate, throttle_time_ms};
 
 impl Call {
     /// Looks up the quotas of a new request. The bytes of a produce are charged whether or not it succeeds.

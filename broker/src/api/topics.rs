@@ -1,6 +1,8 @@
 //! `CreateTopics` (19), `DeleteTopics` (20), `CreatePartitions` (37): forwards the topics for which the client is
 //! authorized to the controller. Shell.
 
+use metadata::acls::Operation::{Alter, Create, Delete, Describe, DescribeConfigs};
+use metadata::acls::Resource;
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_partitions_request::CreatePartitionsRequest;
 use protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
@@ -13,8 +15,6 @@ use protocol::types::Uuid;
 use super::admin::{ask, take_denied};
 use super::rights::Rights;
 use super::{Call, CloseReason, Outcome};
-use crate::metadata::acls::Operation::{Alter, Create, Delete, Describe, DescribeConfigs};
-use crate::metadata::acls::Resource;
 
 pub(super) fn may_create(rights: Rights<'_>, name: &str) -> Result<(), ErrorCode> {
     match rights.has_on_cluster(Create) {

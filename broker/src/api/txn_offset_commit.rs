@@ -7,6 +7,12 @@
 
 use std::rc::Rc;
 
+use config::internal_topics::GROUP_OFFSETS_TOPIC;
+use coordinator::group::Groups;
+use coordinator::group::offset_commit::{Committer, OffsetToCommit};
+use coordinator::machine::{Decision, Transaction};
+use coordinator::txn::transaction::ProducerIdentity;
+use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestTopic,
@@ -18,15 +24,10 @@ use protocol::messages::txn_offset_commit_response::{
 use crate::api::offset_commit::commit_in_parts;
 use crate::api::rights::Rights;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator::machine::{Decision, Transaction};
-use crate::coordinator::{Place, active, image_since, place_of};
-use crate::group::Groups;
-use crate::group::offset_commit::{Committer, OffsetToCommit};
-use crate::metadata::image::{ClusterImage, GROUP_OFFSETS_TOPIC};
+use crate::coordinator_runtime::{Place, active, image_since, place_of};
 use crate::partition::Admission;
 use crate::shard::Shard;
 use crate::txn::admission::{Client, Entrance, admit};
-use crate::txn::transaction::ProducerIdentity;
 
 /// The transaction that the offsets belong to.
 struct TransactionContext {

@@ -3,17 +3,17 @@
 //!
 //! Version 2 carries the transaction version, which determines how a marker's epoch is validated.
 
+use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WriteTxnMarkersRequest};
 use protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
     WriteTxnMarkersResponse,
 };
+use protocol::partition_id::PartitionId;
 use storage::log::transactions::{Marker, TransactionEnd};
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::metadata::image::ClusterImage;
-use crate::partition::table::PartitionId;
 use crate::txn::markers;
 
 /// From this transaction version on, each marker bumps the epoch (KIP-890).

@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
+use config::load::Override;
 use tools::commands::arguments::{ClientCommand, ConfigCommand};
 
 use super::check::{CheckArguments, TuneArguments};
 use super::cluster::arguments::ClusterCommand;
 use super::generate::GenerateCommand;
 use super::log::arguments::LogCommand;
-use crate::config::load::Override;
 
 /// The whole command line.
 #[derive(Debug, Parser)]
@@ -246,8 +246,9 @@ fn listener(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use clap::CommandFactory;
+
+    use super::*;
 
     fn parse(arguments: &[&str]) -> CommandLine {
         CommandLine::try_parse_from([&["millrace"], arguments].concat()).unwrap()

@@ -4,10 +4,11 @@ use std::fmt::Write as _;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use crate::config::Settings;
-use crate::config::effective::{Durability, LogFormat};
-use crate::config::exposure;
-use crate::config::listeners::{HostPort, SecurityProtocol};
+use config::Settings;
+use config::effective::Durability;
+use config::exposure;
+use config::listeners::{HostPort, SecurityProtocol};
+use host::logging::LogFormat;
 
 /// Uses `--bootstrap-server`, because Millrace's script has no `--bootstrap-controller`.
 const DESCRIBE_QUORUM: &str =
@@ -129,10 +130,11 @@ fn first_command(settings: &Settings, address: &str, protocol: SecurityProtocol)
 
 #[cfg(test)]
 mod tests {
+    use config::effective::Machine;
+    use config::layers::{Given, Layer, Layers};
+    use config::problem::Place;
+
     use super::*;
-    use crate::config::effective::Machine;
-    use crate::config::layers::{Given, Layer, Layers};
-    use crate::config::problem::Place;
 
     fn settings(listeners: &str) -> Settings {
         let mut layers = Layers::default();

@@ -8,13 +8,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::ensure;
 use clap::Args;
+use host::directory::volume;
+use host::file_system::FileSystem;
+use host::{Resource, cores, memory};
 use runtime::ring::{Ring, RingOptions};
 use serde_json::json;
 use tools::views::Table;
-
-use crate::host::directory::volume;
-use crate::host::file_system::FileSystem;
-use crate::host::{self, Resource, cores, memory};
 
 /// Exit code when there is at least one recommendation.
 const HAS_ADVICE: u8 = 3;

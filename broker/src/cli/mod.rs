@@ -19,21 +19,20 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use arguments::{Command, CommandLine, ConfigArguments, StartArguments};
 use clap::Parser;
+use config::Settings;
+use config::effective::Machine;
+use config::layers::Layers;
+use config::load::read_file;
+use config::load::{Inputs, MOUNTED_FILE, load, process_environment};
+use config::problem::{ConfigError, Notice, Weight};
+use config::properties;
+use host::logging;
+use host::{cores, host_name, memory};
+use security::outbound;
 use tools::PropertyReader;
 use tools::scripts::SCRIPTS;
-
-use crate::config::Settings;
-use crate::config::effective::Machine;
-use crate::config::layers::Layers;
-use crate::config::load::read_file;
-use crate::config::load::{Inputs, MOUNTED_FILE, load, process_environment};
-use crate::config::problem::{ConfigError, Notice, Weight};
-use crate::config::properties;
-use crate::host::{cores, host_name, memory};
-use crate::logging;
-use crate::security::outbound;
-use arguments::{Command, CommandLine, ConfigArguments, StartArguments};
 
 /// Exit code for a failure at startup or at run time. A clean shutdown exits with 0.
 const FAILED: u8 = 1;
@@ -47,7 +46,7 @@ const PROPERTY_READER: PropertyReader = PropertyReader {
             .map(|property| (property.name, property.value))
             .collect())
     },
-    complete: |all| crate::config::of_tool::complete(all, &process_environment()),
+    complete: |all| config::of_tool::complete(all, &process_environment()),
     security: |all| {
         outbound::of_tool(&Layers::of(
             all.iter()

@@ -1,11 +1,10 @@
 //! What `millrace config` checks besides the values. Shell: reads key and trust stores, and opens no connection.
 
 use anyhow::Context as _;
-
-use crate::config::of_listener::OfListener;
-use crate::config::{Settings, cluster};
-use crate::security::tls::TlsServer;
-use crate::security::tls::client::client_config;
+use config::of_listener::OfListener;
+use config::{Settings, cluster};
+use security::tls::TlsServer;
+use security::tls::client::client_config;
 
 /// Loads the key stores and trust stores that the node needs at startup.
 pub(super) fn check_stores(settings: &Settings) -> anyhow::Result<()> {

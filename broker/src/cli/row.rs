@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Write as _};
 
-use crate::logging::write_json_text;
+use host::logging::write_json_text;
 
 /// A row with a kind and named fields. A deeper row belongs to the preceding shallower row.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,7 +24,7 @@ impl fmt::Display for Cell {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Number(number) => number.fmt(formatter),
-            Self::Text(text) => tools::text::escaped(text).fmt(formatter),
+            Self::Text(text) => host::escape::escaped(text).fmt(formatter),
             Self::Flag(flag) => flag.fmt(formatter),
             Self::Nothing => "-".fmt(formatter),
         }

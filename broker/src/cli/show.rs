@@ -2,11 +2,11 @@
 
 use std::fmt::Write as _;
 
-use crate::config::layers::{Layers, Source};
-use crate::config::problem::Notice;
-use crate::config::setting::Setting;
-use crate::config::{Settings, exposure, table};
-use crate::logging::write_json_text;
+use config::layers::{Layers, Source};
+use config::problem::Notice;
+use config::setting::Setting;
+use config::{Settings, exposure, table};
+use host::logging::write_json_text;
 
 /// Formats `name = value` lines with the source of each value, followed by the notices.
 pub(crate) fn text(layers: &Layers, notices: &[Notice], all: bool) -> String {
@@ -158,9 +158,10 @@ fn section(text: &mut String, title: &str, rows: impl Iterator<Item = &'static S
 
 #[cfg(test)]
 mod tests {
+    use config::layers::{Given, Layer};
+    use config::problem::Place;
+
     use super::*;
-    use crate::config::layers::{Given, Layer};
-    use crate::config::problem::Place;
 
     fn layers(values: &[(&str, &str)]) -> Layers {
         let mut layers = Layers::default();

@@ -6,18 +6,18 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use metadata::image::ClusterImage;
+use metadata::image::directories::{MIGRATING, UNASSIGNED};
+use metadata::records::DIRECTORIES;
 use protocol::messages::assign_replicas_to_dirs_request::{
     AssignReplicasToDirsRequest, DirectoryData, PartitionData, TopicData,
 };
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::tasks;
 use storage::log::LogId;
 
 use super::locate;
-use crate::metadata::image::ClusterImage;
-use crate::metadata::image::directories::{MIGRATING, UNASSIGNED};
-use crate::metadata::records::DIRECTORIES;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
 const PAUSE: Duration = Duration::from_millis(50);

@@ -6,6 +6,10 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use metadata::image::ClusterImage;
+use metadata::image::directories::{LOST, MIGRATING, UNASSIGNED};
+use metadata::records::DIRECTORIES;
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::tasks;
 use storage::log::{Log, LogConfig, LogId, Move};
@@ -14,10 +18,7 @@ use storage::store::Store;
 use super::Disks;
 use super::assignment::emptiest;
 use super::healing::{self, Fault};
-use crate::metadata::image::ClusterImage;
-use crate::metadata::image::directories::{LOST, MIGRATING, UNASSIGNED};
-use crate::metadata::records::DIRECTORIES;
-use crate::partition::table::{PartitionId, Unopened};
+use crate::partition::table::Unopened;
 use crate::shard::Shard;
 
 const ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -16,7 +16,12 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use config::Settings;
 use foldhash::HashMap;
+use host::directory::volume;
+use host::log_dir::{LogDir, withdrawn_id};
+use metadata::image::PartitionImage;
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::event::Event;
 use runtime::tasks;
@@ -25,11 +30,6 @@ use storage::store::Store;
 
 use self::hang::HangDetector;
 use self::moves::Moving;
-use crate::config::Settings;
-use crate::host::directory::volume;
-use crate::host::log_dir::{LogDir, withdrawn_id};
-use crate::metadata::image::PartitionImage;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
 use crate::shard::disk_space::{DiskSpace, SpaceChange};

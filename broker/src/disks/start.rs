@@ -5,14 +5,13 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::ensure;
+use config::Settings;
+use host::directory::{DirectoryLock, LOCK_FILE};
+use host::log_dir::{FURTHER_MARK, LogDir, LogDirs};
+use quorum::driver::startup::check_identity;
+use quorum::format::data_dirs;
 use storage::durable_file;
 use storage::recovery::{check_format, mark_spread};
-
-use crate::config::Settings;
-use crate::host::directory::{DirectoryLock, LOCK_FILE};
-use crate::host::log_dir::{FURTHER_MARK, LogDir, LogDirs};
-use crate::quorum::data_dirs;
-use crate::quorum::startup::check_identity;
 
 /// Checks and locks the directories. The lock of the first directory is first in the result.
 pub(crate) fn take(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>)> {

@@ -21,7 +21,7 @@ pub(crate) fn start(
 ) -> anyhow::Result<()> {
     let (ready, started) = mpsc::sync_channel(1);
     let thread = move || {
-        crate::host::lower_thread_priority(NICEST);
+        host::lower_thread_priority(NICEST);
         match make_ring(&options, &lock) {
             Ok(ring) => {
                 drop(ready.send(None));

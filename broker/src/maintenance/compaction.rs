@@ -6,16 +6,16 @@
 
 use std::rc::{Rc, Weak};
 
+use config::topic::TopicConfig;
 use foldhash::HashMap;
+use protocol::partition_id::PartitionId;
 use runtime::clock;
 use storage::compaction::clean::{CleanError, CleanLimits, Round};
 use storage::compaction::plan::{Cleanable, Lags};
 
-use crate::config::topic::TopicConfig;
 use crate::maintenance::cleaner::Cleaner;
 use crate::maintenance::{retention, tombstones};
 use crate::partition::Partition;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
 /// The replicas whose round has failed. A replica that is replicated again, or reassigned away and back, counts as a

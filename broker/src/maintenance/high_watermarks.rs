@@ -9,13 +9,13 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
+use metadata::image::{ClusterImage, PartitionImage};
+use protocol::partition_id::PartitionId;
 use runtime::event::Event;
 use storage::high_watermarks::{self, Checkpoint, Checkpoints};
 use storage::log::Log;
 
 use crate::maintenance::tombstones::{self, rules};
-use crate::metadata::image::{ClusterImage, PartitionImage};
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
 const INTERVAL_MIN: Duration = Duration::from_millis(100);

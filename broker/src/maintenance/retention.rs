@@ -8,13 +8,13 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use metadata::image::TopicImage;
+use protocol::partition_id::PartitionId;
 use runtime::clock;
 use storage::log::{Log, LogId};
 
 use crate::maintenance::wall_clock::{Trust, WallClock};
-use crate::metadata::image::TopicImage;
 use crate::partition::Partition;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
 /// The pause after deleting segments, which leaves the disk to other partitions.

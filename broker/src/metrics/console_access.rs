@@ -5,23 +5,22 @@ use std::sync::{Arc, Weak};
 
 use anyhow::{Context as _, ensure};
 use arc_swap::ArcSwap;
+use config::Settings;
+use config::access::AuthorizerSettings;
+use config::effective::Listener;
+use config::exposure::Authentication;
+use config::load::with_current_stores;
+use config::monitoring::ConsoleMode;
+use config::of_listener::OfListener;
 use console::{Entrance, Peer, User};
+use metadata::acls::{ALLOW, Acl, AclsImage};
 use rustls::ClientConfig;
+use security::authorizer::EVERY_USER;
+use security::principal::Principal;
+use security::tls::TlsServer;
+use security::tls::client::console_config;
+use security::{ListenerSecurity, Security};
 use tools::cluster::Route;
-
-use crate::config::Settings;
-use crate::config::access::Authorizer;
-use crate::config::effective::Listener;
-use crate::config::exposure::Authentication;
-use crate::config::load::with_current_stores;
-use crate::config::monitoring::ConsoleMode;
-use crate::config::of_listener::OfListener;
-use crate::metadata::acls::{ALLOW, Acl, AclsImage};
-use crate::security::authorizer::EVERY_USER;
-use crate::security::principal::Principal;
-use crate::security::tls::TlsServer;
-use crate::security::tls::client::console_config;
-use crate::security::{ListenerSecurity, Security};
 
 type Candidate<'a> = (&'a Listener, &'a ListenerSecurity);
 
@@ -174,7 +173,7 @@ fn addresses(listener: &Listener) -> std::io::Result<Vec<SocketAddr>> {
 /// an ACL that allows one of this machine's addresses, or evade one that denies the caller's
 /// address.
 pub(super) fn bypasses_host_acls(
-    authorizer: &Authorizer,
+    authorizer: &AuthorizerSettings,
     acls: &AclsImage,
     peer: Peer,
     user: &User,

@@ -6,20 +6,20 @@ use std::mem;
 use std::rc::Rc;
 use std::time::Duration;
 
+use coordinator::group::Groups;
+use coordinator::group::describe::GroupSummary;
 use foldhash::HashMap;
+use host::thread_time;
 use protocol::api_key::ApiKey;
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::tasks;
 
 use crate::api::list_offsets::high_watermarks;
 use crate::api::share_group_lag;
-use crate::group::Groups;
-use crate::group::describe::GroupSummary;
-use crate::host::thread_time;
 use crate::metrics::meters::{CLIENTS_MAX, short};
 use crate::metrics::totals::Counted;
 use crate::partition::Bounds;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::stalls::Activity;
 

@@ -5,17 +5,16 @@ use std::sync::Arc;
 use std::thread;
 
 use anyhow::{Context as _, ensure};
-use console::Https;
+use config::Settings;
+use config::listeners::Endpoint;
+use config::monitoring::HTTP_LISTENER;
+use security::Security;
+use security::tls::https::Https;
 use socket2::SockRef;
 
-use crate::config::Settings;
-use crate::config::listeners::Endpoint;
-use crate::config::monitoring::HTTP_LISTENER;
-use crate::host;
 use crate::metrics::console_access::{candidates, weakness};
 use crate::metrics::monitor::Monitor;
 use crate::net::listener;
-use crate::security::Security;
 
 /// At this nice value the server still gets a tenth of a core that it shares with a busy shard.
 const NICENESS: i32 = 10;

@@ -6,16 +6,16 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use foldhash::HashMap;
+use host::logging::line_limit::LineLimit;
+use host::tally::Tally;
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
+use security::audit::one_line;
 
-use crate::logging::line_limit::LineLimit;
-use crate::metrics::tally::Tally;
 use crate::metrics::timing::{RequestTimes, Taken, Timing};
 use crate::net::connection::Connection;
-use crate::partition::table::PartitionId;
-use crate::security::audit::one_line;
 
 /// Limits the number of tracked clients, because clients choose their own names.
 pub(super) const CLIENTS_MAX: usize = 500;

@@ -11,27 +11,28 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use arc_swap::ArcSwap;
-use console::{Entrance, Https, Node, Peer, User};
+use config::Settings;
+use console::{Entrance, Node, Peer, User};
+use host::directory::volume;
+use host::log_dir::LogDirs;
+use host::tally::Tally;
+use host::usage::ProcessUsage;
+use host::{memory, systemd};
+use metadata::image::ClusterImage;
 use runtime::{clock, tasks};
+use security::SharedSecurity;
+use security::tls::https::Https;
 use serde_json::{Value, json};
 
-use crate::config::Settings;
-use crate::host::directory::volume;
-use crate::host::log_dir::LogDirs;
-use crate::host::usage::ProcessUsage;
-use crate::host::{memory, systemd};
-use crate::metadata::image::ClusterImage;
 use crate::metrics::console_access::TlsClients;
 use crate::metrics::exposition::Exposition;
 use crate::metrics::meters::OfTopic;
 use crate::metrics::pushed::Pushed;
 use crate::metrics::series::Scrape;
-use crate::metrics::tally::Tally;
 use crate::metrics::timing::WHOLE;
 use crate::metrics::totals::{Totals, Window};
 use crate::metrics::{console_access, gather, http};
 use crate::net::close_log;
-use crate::security::SharedSecurity;
 use crate::shard::Shard;
 use crate::shard::mailbox::Lanes;
 

@@ -6,9 +6,9 @@ use std::ops::AddAssign;
 use std::time::Duration;
 
 use foldhash::HashMap;
+use host::tally::Tally;
 use protocol::api_key::ApiKey;
 
-use crate::metrics::tally::Tally;
 use crate::metrics::timing::RequestTimes;
 
 #[derive(Debug, Clone, Default)]

@@ -3,16 +3,16 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use config::Settings;
 use runtime::event::Event;
+use security::SharedSecurity;
 use slab::Slab;
 
-use crate::config::Settings;
 use crate::net::connection::Connection;
 use crate::net::connection_rates::ConnectionRates;
 use crate::net::outlet::SealedBuffers;
 use crate::net::partial_authentications::PartialAuthentications;
 use crate::net::request_class::RequestClass;
-use crate::security::SharedSecurity;
 use crate::shard::budget::Budget;
 use crate::shard::connection_counts::{ConnectionCounts, ConnectionLimits};
 use crate::shard::request_memory::RequestMemory;

@@ -4,10 +4,9 @@
 use std::fmt::Display;
 use std::net::SocketAddr;
 
+use host::logging::line_limit::LineLimit;
 use runtime::clock;
-
-use crate::logging::line_limit::LineLimit;
-use crate::security::audit::one_line;
+use security::audit::one_line;
 
 /// The maximum number of lines a second. Further closes are only counted.
 const LINES_A_SECOND_MAX: u64 = 10;

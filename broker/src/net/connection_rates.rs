@@ -5,10 +5,10 @@ use std::cell::RefCell;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use crate::config::access::QuotaWindows;
-use crate::config::effective::{Listener, Settings};
-use crate::metadata::client_quotas::ClientQuotasImage;
-use crate::quota::{Buckets, limits};
+use config::access::QuotaWindows;
+use config::effective::{Listener, Settings};
+use metadata::client_quotas::ClientQuotasImage;
+use security::quota::{Buckets, limits};
 
 /// Connections a second, and the listener to which the limit applies (`None` for the whole broker).
 type Limit = (f64, Option<usize>);

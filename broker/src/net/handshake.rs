@@ -9,12 +9,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use runtime::ring::Socket;
 use runtime::tasks::{self, Elapsed};
+use security::tls::TlsServer;
 use tls::{Established, Handshake, HandshakeError};
 
 use crate::net::inlet::Inlet;
 use crate::net::outlet::Outlet;
 use crate::net::tls_inlet::TlsInlet;
-use crate::security::tls::TlsServer;
 use crate::shard::Shard;
 
 /// The connection is closed if the handshake takes longer.

@@ -10,13 +10,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::Context;
+use config::effective::SocketSettings;
+use host::tally::Tally;
 use runtime::clock;
 use runtime::ring::{AcceptStream, Listener, Socket};
 use socket2::{Domain, Protocol, SockRef, TcpKeepalive, Type};
 
-use crate::config::effective::SocketSettings;
-use crate::host;
-use crate::metrics::tally::Tally;
 use crate::net::{close_log, connection};
 use crate::shard::Shard;
 use crate::shard::connection_counts::LimitReached;

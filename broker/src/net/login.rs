@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use runtime::{clock, tasks};
+use security::authentication::{Failure, Known, Logins, Session, Step};
 
 use crate::api::{Answer, Outcome};
 use crate::net::connection::Connection;
 use crate::net::frames::Frame;
 use crate::net::outbox::Outbox;
 use crate::net::response::{Part, Response};
-use crate::security::login::{Failure, Known, Logins, Session, Step};
 use crate::shard::Shard;
 
 /// For the verification of a Kerberos ticket, including its wait for the listener's thread.

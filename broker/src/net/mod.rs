@@ -1,6 +1,7 @@
 //! The network layer: accepts connections, frames requests and sends responses. Each connection stays on one shard.
 //! Shell.
 
+pub(crate) mod client_quotas;
 pub(crate) mod clients;
 pub(crate) mod close_log;
 pub(crate) mod connection;

@@ -4,12 +4,12 @@
 //! requests, so TCP backpressure slows a client that pipelines without reading its responses. Both the number of
 //! responses and the memory that they hold are bounded.
 
-use runtime::clock;
-
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
+
+use runtime::clock;
 
 use crate::api::{Answer, Outcome};
 use crate::metrics::timing::Timing;

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use futures_lite::future;
 use runtime::tasks;
+use security::Ingredients;
 
-use crate::security::Ingredients;
 use crate::shard::Shard;
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);

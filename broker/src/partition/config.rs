@@ -2,15 +2,14 @@
 
 use std::hash::BuildHasher;
 
+use config::Settings;
+use config::tiering::TierUse;
+use config::topic::{self, CompressionType, TopicConfig};
 use foldhash::fast::FixedState;
+use protocol::partition_id::PartitionId;
 use protocol::records::{Compression, ProduceRules, TimestampType};
 use storage::log::LogConfig;
 use storage::log::retention::Retention;
-
-use crate::config::Settings;
-use crate::config::tiering::TierUse;
-use crate::config::topic::{self, CompressionType, TopicConfig};
-use crate::partition::table::PartitionId;
 
 /// The settings of the log of one partition of a topic.
 pub(crate) fn log_config(

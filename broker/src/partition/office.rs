@@ -7,6 +7,7 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
+use metadata::image::PartitionImage;
 use protocol::error_code::ErrorCode;
 use runtime::clock;
 use runtime::event::Event;
@@ -15,7 +16,6 @@ use runtime::watermark::Watermark;
 
 use super::Partition;
 use super::followers::{Followers, InSync, Moment};
-use crate::metadata::image::PartitionImage;
 
 /// Neither the fencing of a follower nor the deletion of the log wakes a waiting `DeleteRecords`, so it checks this often.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(250);

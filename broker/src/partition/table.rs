@@ -11,12 +11,9 @@ use std::task::{Poll, Waker};
 
 use foldhash::{HashMap, HashSet};
 use protocol::error_code::ErrorCode;
-use protocol::types::Uuid;
+use protocol::partition_id::PartitionId;
 
 use crate::partition::Partition;
-
-/// Identifies a partition by topic id and index, because a topic can be deleted and recreated under the same name.
-pub(crate) type PartitionId = (Uuid, i32);
 
 #[derive(Debug)]
 enum Entry {

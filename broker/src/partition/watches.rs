@@ -10,10 +10,10 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use foldhash::HashMap;
+use protocol::partition_id::PartitionId;
 use runtime::tasks::{Elapsed, Task};
 
 use crate::partition::Isolation;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
 /// A partition in which a fetch waits for records past an offset.

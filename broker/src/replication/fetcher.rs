@@ -16,11 +16,11 @@ use futures_lite::future;
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::ReplicaState;
 use protocol::messages::fetch_response::{FetchResponse, PartitionData};
+use protocol::partition_id::PartitionId;
 use runtime::clock;
 use runtime::event::Event;
 
 use crate::partition::Partition;
-use crate::partition::table::PartitionId;
 use crate::replication::out_of_range::OffsetLookup;
 use crate::replication::peers;
 use crate::replication::plan::Plan;

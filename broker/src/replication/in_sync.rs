@@ -15,9 +15,9 @@ use protocol::messages::alter_partition_request::{
     AlterPartitionRequest, BrokerState, PartitionData, TopicData,
 };
 use protocol::messages::alter_partition_response::AlterPartitionResponse;
+use protocol::partition_id::PartitionId;
 
 use crate::partition::followers::InSync;
-use crate::partition::table::PartitionId;
 use crate::replication::leader;
 use crate::replication::response::error_name;
 use crate::shard::Shard;

@@ -2,12 +2,12 @@
 
 use std::rc::Rc;
 
+use metadata::image::{ClusterImage, PartitionImage};
 use protocol::error_code::ErrorCode;
+use protocol::partition_id::PartitionId;
 use protocol::records::BATCH_HEADER_BYTES;
 use storage::log::{LogPart, LogSlice, gap};
 
-use crate::metadata::image::{ClusterImage, PartitionImage};
-use crate::partition::table::PartitionId;
 use crate::partition::{CommitRules, Partition};
 use crate::replication::throttle::{self, Reservation, Traffic};
 use crate::shard::Shard;

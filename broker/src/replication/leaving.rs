@@ -11,10 +11,11 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use metadata::image::TopicImage;
+use protocol::partition_id::PartitionId;
 use runtime::event::Event;
 
-use crate::metadata::image::TopicImage;
-use crate::partition::table::{PartitionId, Removed};
+use crate::partition::table::Removed;
 use crate::shard::{Shard, delete_log};
 
 /// The replicas of one shard that were reassigned and are not deleted yet.

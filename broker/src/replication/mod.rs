@@ -19,11 +19,12 @@ mod update;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use metadata::delta::ImageChange;
+use metadata::image::{ClusterImage, PartitionImage, TopicImage};
+use protocol::partition_id::PartitionId;
+
 use crate::disks::healing;
-use crate::metadata::delta::ImageChange;
-use crate::metadata::image::{ClusterImage, PartitionImage, TopicImage};
 use crate::partition::Partition;
-use crate::partition::table::PartitionId;
 use crate::replication::fetcher::Fetchers;
 use crate::replication::in_sync::IsrChanges;
 use crate::replication::leaving::Leaving;

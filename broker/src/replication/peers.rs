@@ -6,9 +6,9 @@ use std::net::SocketAddr;
 
 use client::{Connection, ConnectionError};
 use foldhash::HashMap;
+use host::resolver::resolve;
 use protocol::codec::Request;
 
-use crate::host::resolver::resolve;
 use crate::shard::Shard;
 
 /// The maximum number of idle connections kept for each broker.

@@ -7,12 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use config::replication::ReplicationSettings;
 use protocol::messages::fetch_request::{
     FetchPartition, FetchRequest, FetchTopic, ForgottenTopic, ReplicaState,
 };
-
-use crate::config::replication::ReplicationSettings;
-use crate::partition::table::PartitionId;
+use protocol::partition_id::PartitionId;
 
 /// The session epoch of a request for a new session.
 const NEW_SESSION: i32 = 0;

@@ -11,10 +11,10 @@ use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
 
+use protocol::partition_id::PartitionId;
 use runtime::tasks::Elapsed;
 use runtime::{clock, tasks};
 
-use crate::partition::table::PartitionId;
 use crate::replication::fetcher::Fetcher;
 use crate::replication::update::{Change, Outcome, Outcomes, Update, apply_all};
 use crate::shard::Shard;

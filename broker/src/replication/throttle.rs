@@ -4,11 +4,11 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
+use protocol::partition_id::PartitionId;
 use runtime::clock;
+use security::quota;
+use security::quota::rate::Rate;
 
-use crate::partition::table::PartitionId;
-use crate::quota;
-use crate::quota::rate::Rate;
 use crate::shard::Shard;
 
 /// The rate that means no limit.

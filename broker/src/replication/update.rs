@@ -5,12 +5,12 @@ use std::rc::Rc;
 
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
+use protocol::partition_id::PartitionId;
 use protocol::records::{BatchHeader, BatchIter};
 use runtime::clock;
 use storage::log::{AppendError, Log, Origin, gap};
 
 use crate::partition::Partition;
-use crate::partition::table::PartitionId;
 use crate::replication::plan::Position;
 use crate::replication::response::deleted_before;
 use crate::shard::Shard;

@@ -7,9 +7,8 @@ use std::cell::RefCell;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::task::{Poll, Waker};
 
+use config::effective::{Listener, Settings};
 use foldhash::{HashMap, HashMapExt};
-
-use crate::config::effective::{Listener, Settings};
 
 /// The configured connection limits.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,7 +2,8 @@
 
 use std::cell::RefCell;
 
-use crate::config::effective::Limits;
+use config::effective::Limits;
+
 use crate::partition::watches::Watches;
 use crate::shard::fetch_sessions::FetchSessions;
 

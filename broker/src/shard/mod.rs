@@ -26,36 +26,39 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use config::Settings;
+use config::topic::TopicConfig;
+use coordinator::group::Groups;
+use coordinator::share::states::States;
+use coordinator::txn::transactions::Transactions;
+use host::log_dir::LogDir;
+use host::logging::loggers::Loggers;
+use host::random::random_source;
+use metadata::client_metrics::Telemetry;
+use metadata::config_catalog::ConfigCatalog;
+use metadata::delta::ImageChange;
+use metadata::image::{ClusterImage, ConfigResource, ResourceType, TopicImage};
+use protocol::partition_id::PartitionId;
+use quorum::{ControlHandle, ControlRequest, ControlResponse, ControllerApi};
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
+use security::SharedSecurity;
+use security::principal::Requester;
 use storage::store::Store;
 
 pub(crate) use self::opening::{OPEN_RETRY_BACKOFF, delete_log};
-use crate::client_metrics::Telemetry;
-use crate::config::Settings;
-use crate::config::topic::TopicConfig;
-use crate::coordinator;
+use crate::coordinator_runtime;
+use crate::coordinator_runtime::group::GroupCoordination;
 use crate::disks::Disks;
 use crate::disks::healing::Healing;
-use crate::group::coordinator::GroupCoordination;
-use crate::group::{self, Groups};
-use crate::host::log_dir::LogDir;
-use crate::logging::loggers::Loggers;
 use crate::maintenance::high_watermarks::HighWatermarks;
 use crate::maintenance::tombstones::Tombstones;
-use crate::metadata::config_catalog::ConfigCatalog;
-use crate::metadata::delta::ImageChange;
-use crate::metadata::image::{ClusterImage, ConfigResource, ResourceType, TopicImage};
 use crate::metrics::meters::Meters;
-use crate::metrics::tally;
+use crate::metrics::partition_changes;
 use crate::net::clients::Clients;
 use crate::partition::config::log_config;
-use crate::partition::table::{PartitionId, PartitionTable};
-use crate::quorum::{ControlHandle, ControlRequest, ControlResponse, ControllerApi};
-use crate::random::random_source;
+use crate::partition::table::PartitionTable;
 use crate::replication::{self, Replication};
-use crate::security::SharedSecurity;
-use crate::security::principal::Requester;
 use crate::shard::append_order::AppendOrder;
 use crate::shard::computing::Computing;
 use crate::shard::connection_counts::ConnectionLimits;
@@ -65,11 +68,9 @@ use crate::shard::mailbox::{HasMailbox, Mailbox};
 use crate::shard::run::Stop;
 use crate::shard::stalls::Stalls;
 use crate::shard::topic_configs::TopicConfigs;
-use crate::share::states::States;
 use crate::share::{self, Shares};
 use crate::tiering::Tiering;
-use crate::txn::coordinator::TransactionCoordination;
-use crate::txn::transactions::Transactions;
+use crate::txn::requests::TransactionCoordination;
 
 /// The shard that accepts connections, for all.
 pub(crate) const ACCEPTOR: usize = 0;
@@ -301,14 +302,14 @@ impl Shard {
             let own = self.settings.node_id;
             let is_active =
                 self.own_controller.as_ref().and_then(ControlHandle::leader) == Some(own);
-            tally::image_changed(&before, change, own, is_active);
+            partition_changes::count(&before, change, own, is_active);
         }
         replication::image_changed(self, &before, change);
-        coordinator::image_changed::<Groups>(self, change);
-        coordinator::image_changed::<Transactions>(self, change);
-        coordinator::image_changed::<States>(self, change);
+        coordinator_runtime::image_changed::<Groups>(self, change);
+        coordinator_runtime::image_changed::<Transactions>(self, change);
+        coordinator_runtime::image_changed::<States>(self, change);
         share::leader::image_changed(self, change);
-        group::coordinator::topics_deleted(self, change);
+        coordinator_runtime::group::topics_deleted(self, change);
         self.delete_logs(&change.topics_deleted);
         if change
             .configs_changed

@@ -4,16 +4,17 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use metadata::image::TopicImage;
 use protocol::error_code::ErrorCode;
+use protocol::partition_id::PartitionId;
 use storage::log::{Log, LogId, OpenError};
 
 use crate::disks::healing::{self, Fault};
 use crate::disks::{locate, moves};
 use crate::maintenance::high_watermarks;
-use crate::metadata::image::TopicImage;
 use crate::partition::Partition;
 use crate::partition::config::log_config;
-use crate::partition::table::{PartitionId, Removed, Unopened};
+use crate::partition::table::{Removed, Unopened};
 use crate::replication;
 use crate::shard::Shard;
 

@@ -3,7 +3,8 @@
 use std::future::Future;
 use std::rc::Rc;
 
-use crate::partition::table::PartitionId;
+use protocol::partition_id::PartitionId;
+
 use crate::shard::Shard;
 
 /// Groups items by the shard that owns their partition, and keeps their order within each group.

@@ -3,13 +3,13 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use config::dynamic::ConfigMap;
+use config::layers::Layers;
+use config::topic::TopicConfig;
 use foldhash::HashMap;
+use metadata::delta::ImageChange;
+use metadata::image::{ClusterImage, ConfigResource, ResourceType, TopicImage};
 use protocol::types::Uuid;
-
-use crate::config::layers::Layers;
-use crate::config::topic::TopicConfig;
-use crate::metadata::delta::ImageChange;
-use crate::metadata::image::{ClusterImage, ConfigMap, ConfigResource, ResourceType, TopicImage};
 
 /// Computes a topic's config at its first use, and keeps it until the metadata changes it.
 #[derive(Debug, Default)]

@@ -8,22 +8,22 @@ use std::time::Duration;
 
 use async_channel::{Receiver, Sender};
 use bytes::Bytes;
+use config::share_groups::DeliveryRules;
+use coordinator::share::acknowledgement::Acknowledgements;
+use coordinator::share::state::ShareKey;
+use coordinator::share::window::AcquireLimits;
 use futures_lite::future;
+use metadata::delta::ImageChange;
 use protocol::error_code::ErrorCode;
 use protocol::messages::share_fetch_response::AcquiredRecords;
+use protocol::partition_id::PartitionId;
 use runtime::{clock, tasks};
 
-use super::acknowledgement::Acknowledgements;
-use super::partition::SharePartition;
-use super::session::Session;
-use super::state::ShareKey;
-use super::window::AcquireLimits;
-use crate::config::share_groups::DeliveryRules;
-use crate::metadata::delta::ImageChange;
 use crate::net::connection::Connection;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::owners::{by_owner, query_owners};
+use crate::share::partition::SharePartition;
+use crate::share::session::Session;
 
 /// How long an acknowledgement may take to become durable before the member gets an error.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -34,7 +34,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 pub(crate) struct Delivery {
     pub(crate) acquired: Vec<AcquiredRecords>,
     pub(crate) batches: Vec<Bytes>,
-    pub(super) end_offset: i64,
+    pub(crate) end_offset: i64,
 }
 
 /// The results of the partitions that have records or an error.
@@ -42,13 +42,13 @@ pub(crate) type Deliveries = BTreeMap<PartitionId, Result<Delivery, ErrorCode>>;
 
 /// One pass of a fetch over its partitions. It moves from one owning shard to the next.
 #[derive(Debug)]
-pub(super) struct FetchPass {
-    pub(super) rules: DeliveryRules,
-    pub(super) acquire_limits: AcquireLimits,
-    pub(super) bytes: usize,
-    pub(super) bytes_max: usize,
+pub(crate) struct FetchPass {
+    pub(crate) rules: DeliveryRules,
+    pub(crate) acquire_limits: AcquireLimits,
+    pub(crate) bytes: usize,
+    pub(crate) bytes_max: usize,
     /// Wakes the fetch. Closed when the pass is over or the fetch no longer waits for it.
-    pub(super) wake: Sender<()>,
+    pub(crate) wake: Sender<()>,
     deliveries: Deliveries,
 }
 

@@ -5,35 +5,29 @@
 //! session                      on the connection: the partitions that a member fetches from
 //! leader, partition, window    on the shard that owns the topic partition: locks, in memory
 //! persister, wire              the client of the share coordinator, local or remote
-//! coordinator, states          on the shard that owns the key's partition of `__share_group_state`
+//! state_topic, states          on the shard that owns the key's partition of `__share_group_state`
 //! ```
 //! Acquisitions are never persisted. An acknowledgement is persisted before its response is sent.
 
-pub(crate) mod acknowledgement;
-mod coordinator;
 pub(crate) mod leader;
 mod partition;
 pub(crate) mod persister;
 mod read_ahead;
 pub(crate) mod session;
-pub(crate) mod state;
-pub(crate) mod states;
-#[cfg(test)]
-mod tests;
-pub(crate) mod window;
+mod state_topic;
 mod wire;
 
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use coordinator::share::state::ShareKey;
+use coordinator::share::states::States;
 use foldhash::HashMap;
 
-use self::partition::SharePartition;
-use self::state::ShareKey;
-use self::states::States;
-use crate::coordinator::Coordinators;
+use crate::coordinator_runtime::Coordinators;
 use crate::replication::peers::IDLE_MAX;
 use crate::shard::budget::Budget;
+use crate::share::partition::SharePartition;
 
 /// The share partitions and share coordinators of one shard.
 #[derive(Default)]

@@ -11,22 +11,22 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use async_channel::Sender;
+use config::share_groups::{DeliveryRules, Reset};
+use coordinator::share::acknowledgement::Acknowledgements;
+use coordinator::share::state::{Operation, ShareKey, State};
+use coordinator::share::window::{Holder, Window};
 use foldhash::HashSet;
 use futures_lite::future;
 use protocol::error_code::ErrorCode;
 use runtime::event::Event;
 use runtime::{clock, tasks};
 
-use super::acknowledgement::Acknowledgements;
-use super::leader::{Delivery, FetchPass};
-use super::persister;
-use super::read_ahead::ReadAhead;
-use super::state::{Operation, ShareKey, State};
-use super::window::{Holder, Window};
-use crate::config::share_groups::{DeliveryRules, Reset};
 use crate::partition::{Isolation, Partition};
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
+use crate::share::leader::{Delivery, FetchPass};
+use crate::share::persister;
+use crate::share::read_ahead::ReadAhead;
 use crate::tiering::read;
 
 /// How long an unused read-ahead buffer is kept.
@@ -34,7 +34,7 @@ const READ_AHEAD_TIME: Duration = Duration::from_secs(1);
 /// The maximum number of log chunks that one fetch scans.
 const PIECES_MAX: usize = 64;
 
-pub(super) struct SharePartition {
+pub(crate) struct SharePartition {
     key: ShareKey,
     log: Rc<Partition>,
     leader_epoch: i32,
@@ -61,7 +61,7 @@ pub(super) struct SharePartition {
 
 impl SharePartition {
     /// Returns the open share partition, or creates one that loads its state.
-    pub(super) fn open(
+    pub(crate) fn open(
         shard: &Rc<Shard>,
         key: ShareKey,
         log: Rc<Partition>,
@@ -96,13 +96,13 @@ impl SharePartition {
         new
     }
 
-    pub(super) fn find(shard: &Shard, key: &ShareKey) -> Option<Rc<Self>> {
+    pub(crate) fn find(shard: &Shard, key: &ShareKey) -> Option<Rc<Self>> {
         let known = shard.shares.partitions.borrow().get(key).cloned()?;
         known.check(shard).ok().map(|()| known)
     }
 
     /// Acquires records for a fetch. If none are available, registers the fetch to be woken later.
-    pub(super) async fn acquire(
+    pub(crate) async fn acquire(
         &self,
         shard: &Rc<Shard>,
         fetch_pass: &mut FetchPass,
@@ -200,7 +200,7 @@ impl SharePartition {
 
     /// Applies acknowledgements. `written` is notified when they are durable, along with any
     /// earlier ones that they may repeat.
-    pub(super) fn acknowledge(
+    pub(crate) fn acknowledge(
         &self,
         member: &str,
         all: &Acknowledgements,
@@ -218,7 +218,7 @@ impl SharePartition {
 
     /// Releases the records of a closed session. If the member closed it explicitly, also releases
     /// the records of the member's earlier sessions.
-    pub(super) fn leave(&self, gone: &Holder, is_explicit: bool) {
+    pub(crate) fn leave(&self, gone: &Holder, is_explicit: bool) {
         self.sessions.borrow_mut().remove(&gone.session);
         self.window
             .borrow_mut()
@@ -228,7 +228,7 @@ impl SharePartition {
         self.notify_changed();
     }
 
-    pub(super) fn notify_changed(&self) {
+    pub(crate) fn notify_changed(&self) {
         self.changed.notify();
     }
 

@@ -3,17 +3,18 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use config::internal_topics::SHARE_STATE_TOPIC;
+use coordinator::machine::Decision;
+use coordinator::share::state::{Operation, ShareKey, State};
+use coordinator::share::states::States;
+use metadata::image::TopicImage;
 use protocol::error_code::ErrorCode;
 use runtime::{clock, tasks};
 
-use super::state::{Operation, ShareKey, State};
-use super::states::States;
-use super::wire;
-use crate::coordinator::machine::Decision;
-use crate::coordinator::{self, internal_topic, key, partition_name};
-use crate::metadata::image::{SHARE_STATE_TOPIC, TopicImage};
+use crate::coordinator_runtime::{self, internal_topic, key, partition_name};
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
+use crate::share::wire;
 
 /// The timeout for one remote request, and also for all attempts together.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(6);
@@ -26,7 +27,7 @@ pub(crate) type Answer = Result<State, ErrorCode>;
 ///
 /// # Errors
 /// The coordinator's error, or `COORDINATOR_NOT_AVAILABLE` if the outcome is unknown.
-pub(super) async fn ask(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> Answer {
+pub(crate) async fn ask(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> Answer {
     ask_until(shard, key, operation, clock::monotonic() + REQUEST_TIMEOUT).await
 }
 
@@ -118,14 +119,14 @@ async fn ask_once(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> A
 
 /// Runs an operation on a coordinator of this broker.
 pub(crate) async fn ask_here(shard: &Rc<Shard>, key: ShareKey, operation: Operation) -> Answer {
-    let place = coordinator::place_of::<States>(shard, &key.to_string())?;
+    let place = coordinator_runtime::place_of::<States>(shard, &key.to_string())?;
     if key.id.1 < 0 {
         return Err(ErrorCode::InvalidRequest);
     } else if !exists(shard, &key) {
         return Err(ErrorCode::UnknownTopicOrPartition);
     }
     let execute = move |owner: Rc<Shard>| async move {
-        let running = coordinator::active::<States>(&owner, place.index).await?;
+        let running = coordinator_runtime::active::<States>(&owner, place.index).await?;
         let written = running.write(&owner, |states, now| {
             match states.decide(&key, &operation, now.wall_ms) {
                 Ok(change) => Decision::with(

@@ -16,13 +16,13 @@ const PIECE_BYTES: usize = 128 << 10;
 
 /// A contiguous range of offsets. Parts without deliverable records have no bytes.
 #[derive(Debug)]
-pub(super) struct ReadAhead {
+pub(crate) struct ReadAhead {
     isolation: Isolation,
     parts: Vec<(Range<i64>, Option<Bytes>)>,
 }
 
 impl ReadAhead {
-    pub(super) async fn read(
+    pub(crate) async fn read(
         shard: &Rc<Shard>,
         log: &Partition,
         mut offset: i64,
@@ -56,7 +56,7 @@ impl ReadAhead {
 
     /// Returns the parts from the one that contains `offset`, or an empty slice if none contains
     /// it.
-    pub(super) fn from(&self, offset: i64, isolation: Isolation) -> &[(Range<i64>, Option<Bytes>)] {
+    pub(crate) fn from(&self, offset: i64, isolation: Isolation) -> &[(Range<i64>, Option<Bytes>)] {
         match &self.parts[self
             .parts
             .partition_point(|(offsets, _)| offsets.end <= offset)..]

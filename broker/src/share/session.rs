@@ -6,10 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 
+use coordinator::share::window::Holder;
 use protocol::error_code::ErrorCode;
-
-use super::window::Holder;
-use crate::partition::table::PartitionId;
+use protocol::partition_id::PartitionId;
 
 pub(crate) const FIRST_EPOCH: i32 = 0;
 pub(crate) const LAST_EPOCH: i32 = -1;

@@ -1,6 +1,8 @@
 //! Sends state operations to the share coordinator of another broker, which may run Apache Kafka.
 //! Shell.
 
+use coordinator::convert_state_batches;
+use coordinator::share::state::{Operation, ShareKey, State, StateBatch};
 use protocol::error_code::ErrorCode;
 use protocol::messages::{
     delete_share_group_state_request as delete, initialize_share_group_state_request as initialize,
@@ -8,12 +10,11 @@ use protocol::messages::{
     write_share_group_state_request as write,
 };
 
-use super::persister::Answer;
-use super::state::{Operation, ShareKey, State, StateBatch, converted};
 use crate::replication::peers;
 use crate::shard::Shard;
+use crate::share::persister::Answer;
 
-pub(super) async fn ask(
+pub(crate) async fn ask(
     shard: &Shard,
     broker: i32,
     key: &ShareKey,
@@ -61,7 +62,7 @@ pub(super) async fn ask(
             };
             let read = ask!(read::{ReadShareGroupStateRequest, ReadStateData}, partition_data);
             (state.state_epoch, state.start_offset) = (read.state_epoch, read.start_offset);
-            state.batches = converted!(read.state_batches, StateBatch);
+            state.batches = convert_state_batches!(read.state_batches, StateBatch);
         }
         Operation::Write(ref changed) => {
             ask!(write::{WriteShareGroupStateRequest, WriteStateData}, written(partition, changed));
@@ -90,6 +91,6 @@ fn written(partition: i32, changed: &State) -> write::PartitionData {
         leader_epoch: changed.leader_epoch,
         start_offset: changed.start_offset,
         delivery_complete_count: changed.finished,
-        state_batches: converted!(changed.batches, write::StateBatch),
+        state_batches: convert_state_batches!(changed.batches, write::StateBatch),
     }
 }

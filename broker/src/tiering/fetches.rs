@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use foldhash::HashMap;
 use protocol::error_code::ErrorCode;
+use protocol::partition_id::PartitionId;
 use protocol::records::BatchIter;
 use runtime::event::Event;
 use runtime::{clock, tasks};
@@ -17,7 +18,6 @@ use storage::log::{Log, LogPart, LogSlice};
 use super::read;
 use super::read::Piece;
 use crate::partition::Isolation;
-use crate::partition::table::PartitionId;
 use crate::partition::watches::Awaited;
 use crate::shard::Shard;
 

@@ -15,7 +15,11 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
+use config::Settings;
+use config::tiering::of_store;
 use foldhash::{HashMap, HashSet};
+use metadata::image::{ClusterImage, ConfigResource};
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use storage::log::Log;
 use tier::catalog::Catalog;
@@ -23,10 +27,6 @@ use tier::segment::Lineage;
 use tier::{Remote, RemoteOptions};
 
 use self::fetches::RemoteFetches;
-use crate::config::Settings;
-use crate::config::tiering::of_store;
-use crate::metadata::image::{ClusterImage, ConfigResource};
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
 /// The tier's threads have a lower priority than the shards, but must keep up with them.
@@ -110,7 +110,7 @@ pub(crate) fn open(settings: &Settings) -> anyhow::Result<Option<Remote>> {
         directory: settings.data_dir.clone(),
         memory_bytes: settings.tiering.memory_bytes,
         threads: (settings.shards as usize).div_ceil(SHARDS_FOR_A_THREAD),
-        on_thread_start: || crate::host::lower_thread_priority(NICE),
+        on_thread_start: || host::lower_thread_priority(NICE),
     };
     let remote = Remote::start(&of_store(settings.layers()), &options).context("tiered storage")?;
     storage::recovery::mark_spread(&settings.data_dir)?;

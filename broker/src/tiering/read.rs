@@ -9,6 +9,7 @@ use std::rc::Rc;
 
 use anyhow::Context as _;
 use bytes::Bytes;
+use host::tally::Tally;
 use protocol::error_code::ErrorCode;
 use protocol::records::{BatchBuilder, BatchHeader, BatchIter, BatchOptions};
 use storage::log::aborted::AbortedTransaction;
@@ -16,7 +17,6 @@ use storage::log::{Log, TimestampOffset};
 use tier::catalog::Link;
 
 use super::records;
-use crate::metrics::tally::Tally;
 use crate::partition::{Isolation, Partition};
 use crate::shard::Shard;
 

@@ -7,18 +7,19 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use bytes::Bytes;
+use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
+use metadata::image::{ClusterImage, TopicImage};
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::partition_id::PartitionId;
 use protocol::records::{BatchBuilder, BatchIter, BatchOptions, RecordIter, records_of};
 use runtime::{clock, tasks};
 use storage::journal::space::append_bytes;
-use tier::segment::{Event, METADATA_TOPIC, Segment, State, metadata_partition};
+use tier::segment::{Event, Segment, State, metadata_partition};
 
-use crate::coordinator::internal_topic;
-use crate::coordinator::running::append_all;
-use crate::metadata::image::{ClusterImage, TopicImage};
-use crate::partition::table::PartitionId;
+use crate::coordinator_runtime::internal_topic;
+use crate::coordinator_runtime::running::append_all;
 use crate::replication::peers;
 use crate::shard::{Shard, append_order};
 
@@ -43,7 +44,10 @@ pub(super) fn homes(image: &ClusterImage) -> Vec<Home> {
             })
             .collect()
     };
-    image.topic(METADATA_TOPIC).map(all).unwrap_or_default()
+    image
+        .topic(REMOTE_LOG_METADATA_TOPIC)
+        .map(all)
+        .unwrap_or_default()
 }
 
 /// Returns the metadata partition that holds the records about partition `id`. Creates the topic on first use.
@@ -51,7 +55,9 @@ pub(super) async fn home_of(shard: &Rc<Shard>, id: PartitionId) -> Result<Home> 
     let topic = Box::pin(internal_topic::ensure(shard, &shard.settings.tiering.topic))
         .await
         .with_context(|| {
-            format!("{METADATA_TOPIC} cannot be created: are there brokers for its replicas?")
+            format!(
+                "{REMOTE_LOG_METADATA_TOPIC} cannot be created: are there brokers for its replicas?"
+            )
         })?;
     let index = metadata_partition(id, topic.partitions.len());
     Ok(Home {
@@ -107,7 +113,7 @@ pub(super) async fn catch_up(shard: &Rc<Shard>, home: Home) -> Result<()> {
         }
         ensure!(
             !piece.is_empty(),
-            "{METADATA_TOPIC} cannot be read to its end"
+            "{REMOTE_LOG_METADATA_TOPIC} cannot be read to its end"
         );
     }
 }
@@ -122,7 +128,9 @@ fn apply(shard: &Shard, records: &[u8]) {
                 .tiering
                 .with_catalog(event.segment.partition, |catalog| catalog.apply(event)),
             Ok(_) => {}
-            Err(error) => tracing::warn!("skipped an invalid record of {METADATA_TOPIC}: {error}"),
+            Err(error) => {
+                tracing::warn!("skipped an invalid record of {REMOTE_LOG_METADATA_TOPIC}: {error}")
+            }
         }
     }
 }
@@ -154,7 +162,12 @@ async fn with_timeout<T>(home: Home, call: impl Future<Output = Result<T>>) -> R
     let result = tasks::timeout(REQUEST_TIMEOUT, call)
         .await
         .unwrap_or_else(|_| Err(anyhow!("request timed out")));
-    result.with_context(|| format!("{METADATA_TOPIC}-{} at broker {}", home.id.1, home.leader))
+    result.with_context(|| {
+        format!(
+            "{REMOTE_LOG_METADATA_TOPIC}-{} at broker {}",
+            home.id.1, home.leader
+        )
+    })
 }
 
 fn to_error(code: ErrorCode) -> anyhow::Error {
@@ -195,7 +208,7 @@ async fn fetch(
     }];
     let request = FetchRequest {
         topics: vec![FetchTopic {
-            topic: METADATA_TOPIC.to_owned(),
+            topic: REMOTE_LOG_METADATA_TOPIC.to_owned(),
             topic_id: id.0,
             partitions,
         }],
@@ -238,7 +251,7 @@ async fn produce(shard: &Rc<Shard>, Home { id, leader }: Home, batch: Bytes) -> 
         acks: -1,
         timeout_ms: REQUEST_TIMEOUT.as_millis().try_into()?,
         topic_data: vec![TopicProduceData {
-            name: METADATA_TOPIC.to_owned(),
+            name: REMOTE_LOG_METADATA_TOPIC.to_owned(),
             topic_id: id.0,
             partition_data,
         }],

@@ -5,13 +5,13 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
+use protocol::partition_id::PartitionId;
 use storage::log::TierEnd;
 use tier::catalog::Link;
 use tier::segment::Segment;
 
 use super::records;
 use crate::partition::Partition;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
 /// The offsets that the leader reported for its log.

@@ -7,18 +7,18 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use anyhow::Result;
+use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
+use config::tiering::TierUse;
+use host::tally::Tally;
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::{clock, tasks};
 use tier::Remote;
-use tier::segment::METADATA_TOPIC;
 
 use super::records::Home;
 use super::{records, upkeep};
-use crate::config::tiering::TierUse;
 use crate::maintenance::retention::with_files;
 use crate::maintenance::wall_clock::{Trust, WallClock};
-use crate::metrics::tally::Tally;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
 
@@ -86,7 +86,7 @@ async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<(
     for topic in image
         .topics
         .iter()
-        .filter(|topic| !topic.internal && &*topic.name != METADATA_TOPIC)
+        .filter(|topic| !topic.internal && &*topic.name != REMOTE_LOG_METADATA_TOPIC)
     {
         let is_off = shard.topic_config(&image, topic).tier == TierUse::Off;
         for id in shard.owned_of(topic) {

@@ -6,18 +6,18 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
+use config::tiering::TierUse;
+use config::topic::TopicConfig;
+use host::tally::Tally;
+use protocol::partition_id::PartitionId;
+use quorum::driver::startup::random_id;
 use runtime::clock;
 use storage::log::Log;
 use storage::log::producers::Expiry;
 use tier::segment::{Segment, State};
 
 use super::records;
-use crate::config::tiering::TierUse;
-use crate::config::topic::TopicConfig;
-use crate::metrics::tally::Tally;
 use crate::partition::config::{local_retention, retention};
-use crate::partition::table::PartitionId;
-use crate::quorum::startup::random_id;
 use crate::shard::Shard;
 
 /// The maximum number of remote segments deleted in one step, before other partitions get their turn.

@@ -8,15 +8,15 @@
 
 use std::rc::Rc;
 
+use coordinator::txn::partitions::PartitionsRequest;
+use coordinator::txn::transaction::{ProducerIdentity, Topics, TransactionVersion};
 use protocol::error_code::ErrorCode;
+use protocol::partition_id::PartitionId;
 
-use super::partitions::PartitionsRequest;
-use super::transaction::{ProducerIdentity, Topics, TransactionVersion};
-use super::{coordinator, elsewhere};
-use crate::partition::table::PartitionId;
 use crate::partition::{Admission, Standing};
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
+use crate::txn::{elsewhere, requests};
 
 /// The first versions of `Produce` and `TxnOffsetCommit` in which a client understands
 /// `TRANSACTION_ABORTABLE`, and in which it relies on the broker to add partitions.
@@ -148,10 +148,10 @@ async fn ask_coordinator(
     }
     match client {
         Client::AddsByWriting => {
-            let added = coordinator::add_partitions(shard, request).await;
+            let added = requests::add_partitions(shard, request).await;
             added.map(|()| Topics::new())
         }
-        Client::Oldest | Client::Classic => coordinator::missing_partitions(shard, request).await,
+        Client::Oldest | Client::Classic => requests::missing_partitions(shard, request).await,
     }
 }
 

@@ -1,20 +1,20 @@
 //! Adds partitions to a transaction, or verifies them, at a coordinator on another broker. Shell.
 
+use config::internal_topics::TRANSACTION_STATE_TOPIC;
+use coordinator::txn::partitions::PartitionsRequest;
+use coordinator::txn::transaction::{Topics, TransactionVersion};
 use protocol::error_code::ErrorCode;
 use protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
 
-use super::partitions::PartitionsRequest;
-use super::transaction::{Topics, TransactionVersion};
-use crate::coordinator::key;
-use crate::metadata::image::TRANSACTION_STATE_TOPIC;
+use crate::coordinator_runtime::key;
 use crate::replication::peers;
 use crate::shard::Shard;
 
 /// Returns the remote coordinator of a transactional id, or `None` if it is this broker or there is
 /// none.
-pub(super) fn coordinator_of(shard: &Shard, transactional_id: &str) -> Option<i32> {
+pub(crate) fn coordinator_of(shard: &Shard, transactional_id: &str) -> Option<i32> {
     let image = shard.image();
     let topic = image.topic(TRANSACTION_STATE_TOPIC)?;
     let index = key::partition_of(transactional_id, topic.partition_count())?;
@@ -27,7 +27,7 @@ pub(super) fn coordinator_of(shard: &Shard, transactional_id: &str) -> Option<i3
 ///
 /// # Errors
 /// The coordinator's error, or `COORDINATOR_NOT_AVAILABLE` if it is unreachable.
-pub(super) async fn ask_coordinator(
+pub(crate) async fn ask_coordinator(
     shard: &Shard,
     coordinator: i32,
     request: &PartitionsRequest,
@@ -72,7 +72,7 @@ pub(super) async fn ask_coordinator(
     Ok(missing)
 }
 
-pub(super) fn check(code: i16) -> Result<(), ErrorCode> {
+pub(crate) fn check(code: i16) -> Result<(), ErrorCode> {
     match ErrorCode::from_code(code) {
         Some(ErrorCode::None) => Ok(()),
         Some(error) => Err(error),

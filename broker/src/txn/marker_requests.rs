@@ -5,22 +5,22 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_lite::future;
+use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
 use protocol::messages::write_txn_markers_response::WriteTxnMarkersResponse;
+use protocol::partition_id::PartitionId;
 use runtime::tasks;
 use storage::log::transactions::Marker;
 
-use super::elsewhere::check;
-use super::markers;
-use crate::coordinator::partition_name;
-use crate::metadata::image::ClusterImage;
-use crate::partition::table::PartitionId;
+use crate::coordinator_runtime::partition_name;
 use crate::replication::peers;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
+use crate::txn::elsewhere::check;
+use crate::txn::markers;
 
 /// Transaction version 2, whose markers bump the epoch, and version 1, whose markers do not.
 const RAISES_EPOCH: i8 = 2;
@@ -31,7 +31,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Why a partition is not known to have the marker.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(super) enum MarkerError {
+pub(crate) enum MarkerError {
     #[error("the partition has no leader")]
     NoLeader,
     #[error("the leader returned {0:?}")]
@@ -45,7 +45,7 @@ pub(super) enum MarkerError {
 type Results = Vec<(PartitionId, Result<(), MarkerError>)>;
 
 /// Returns a result for each partition, in any order. `Ok` means that the marker is committed.
-pub(super) async fn write(shard: &Rc<Shard>, marker: Marker, ids: Vec<PartitionId>) -> Results {
+pub(crate) async fn write(shard: &Rc<Shard>, marker: Marker, ids: Vec<PartitionId>) -> Results {
     let image = shard.image();
     let mut results = Vec::with_capacity(ids.len());
     let mut by_leader: BTreeMap<i32, Vec<PartitionId>> = BTreeMap::new();
@@ -93,7 +93,7 @@ async fn watch(shard: &Shard, leader: i32, ids: &[PartitionId]) -> Results {
 }
 
 /// Reports a stalled marker and returns the backoff before the next attempt.
-pub(super) fn report_stall(shard: &Shard, id: PartitionId, error: &MarkerError) -> Duration {
+pub(crate) fn report_stall(shard: &Shard, id: PartitionId, error: &MarkerError) -> Duration {
     let image = shard.image();
     let detail = StallDetail {
         partition: &partition_name(&image, id),

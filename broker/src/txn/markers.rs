@@ -6,16 +6,16 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use config::internal_topics::GROUP_OFFSETS_TOPIC;
+use coordinator::group::Groups;
 use protocol::error_code::ErrorCode;
+use protocol::partition_id::PartitionId;
 use runtime::clock;
 use storage::journal::space::append_bytes;
 use storage::log::Appended;
 use storage::log::transactions::Marker;
 
-use crate::coordinator;
-use crate::group::Groups;
-use crate::metadata::image::GROUP_OFFSETS_TOPIC;
-use crate::partition::table::PartitionId;
+use crate::coordinator_runtime;
 use crate::partition::{InLog, IndexedResults, Partition, Until, wait_for_all};
 use crate::shard::owners::{by_owner, in_order, on_owners};
 use crate::shard::{Shard, append_order};
@@ -83,7 +83,7 @@ fn append(
         let now_ms = clock::now_ms();
         let append = |(index, partition, marker): (usize, Rc<Partition>, Marker)| {
             let appended = if &*partition.log().id().topic == GROUP_OFFSETS_TOPIC {
-                coordinator::append_marker::<Groups>(shard, &partition, &marker, now_ms)
+                coordinator_runtime::append_marker::<Groups>(shard, &partition, &marker, now_ms)
             } else {
                 partition.append_marker(&marker, now_ms)
             };

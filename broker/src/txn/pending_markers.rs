@@ -12,20 +12,20 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use coordinator::txn::transaction::{Topics, TransactionVersion};
+use coordinator::txn::transactions::{Prepared, Transactions};
 use foldhash::HashSet;
+use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
+use protocol::partition_id::PartitionId;
 use runtime::tasks;
 use storage::log::transactions::{Marker, TransactionEnd};
 
-use super::marker_requests::{self, MarkerError};
-use super::transaction::{Topics, TransactionVersion};
-use super::transactions::{Prepared, Transactions};
-use crate::coordinator::partition_name;
-use crate::coordinator::running::Running;
-use crate::metadata::image::ClusterImage;
-use crate::partition::table::PartitionId;
+use crate::coordinator_runtime::partition_name;
+use crate::coordinator_runtime::running::Running;
 use crate::shard::Shard;
 use crate::shard::stalls::Activity;
+use crate::txn::marker_requests::{self, MarkerError};
 
 /// Short, because the producer and all `read_committed` consumers wait for the markers.
 const BACKOFF_MAX: Duration = Duration::from_millis(250);
@@ -48,7 +48,7 @@ impl PendingMarkers {
 
 /// Writes the markers and then the completion. Returns early if the coordinator is unloaded; the
 /// next coordinator resumes the transaction from the log.
-pub(super) async fn complete(
+pub(crate) async fn complete(
     shard: Rc<Shard>,
     running: Rc<Running<Transactions>>,
     prepared: Prepared,

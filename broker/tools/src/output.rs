@@ -9,7 +9,7 @@ use anyhow::Result;
 use signal_hook::consts::{SIGINT, SIGTERM};
 
 /// Prints a line, or returns the error. Line breaks and tabs are not escaped, so pass text from the cluster through
-/// `text::escaped` first.
+/// `host::escape::escaped` first.
 macro_rules! say {
     ($($argument:tt)*) => {
         std::io::Write::write_all(&mut std::io::stdout(), $crate::text::output_line(&format!($($argument)*)).as_bytes())?

@@ -1,18 +1,15 @@
 //! The options that select the cluster and the client's credentials. Shell.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Result;
 use clap::Args;
 use client::Security;
+pub use config::of_tool::Properties;
 
 use crate::cluster::{Cluster, Route};
 use crate::text::{address, pair};
-
-/// The properties of a Java client.
-pub type Properties = BTreeMap<String, String>;
 
 /// The broker's functions for reading properties and key stores.
 #[derive(Debug, Clone, Copy)]

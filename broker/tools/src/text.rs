@@ -6,6 +6,7 @@ use std::str::FromStr;
 
 use anyhow::{Context as _, Result, anyhow};
 use chrono::{DateTime, NaiveDateTime, SecondsFormat};
+use host::escape::{escaped, needs_escape};
 use regex::Regex;
 
 /// A table that would be larger than this with every column aligned is aligned up to [`CAPPED_WIDTH`] only.
@@ -113,29 +114,6 @@ pub(crate) fn join<T: Display>(items: impl IntoIterator<Item = T>, separator: &s
 
 pub(crate) fn or_dash(value: Option<impl Display>) -> String {
     value.map_or_else(|| "-".into(), |value| value.to_string())
-}
-
-/// Control characters, and the invisible ones that break a line, reorder it or mark the start of a file.
-pub fn needs_escape(character: char) -> bool {
-    character.is_control()
-        || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}')
-}
-
-/// A name or value from the cluster, as text on one line. Ordinary text is unchanged.
-pub fn escaped(text: &str) -> String {
-    escaped_where(text, needs_escape)
-}
-
-pub(crate) fn escaped_where(text: &str, is_escaped: impl Fn(char) -> bool) -> String {
-    let mut shown = String::with_capacity(text.len());
-    for character in text.chars() {
-        if is_escaped(character) {
-            shown.extend(character.escape_default());
-        } else {
-            shown.push(character);
-        }
-    }
-    shown
 }
 
 /// Appends a line break, and escapes everything that a terminal would interpret. It uses JSON's escapes, so JSON output

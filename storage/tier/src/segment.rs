@@ -12,7 +12,6 @@ use protocol::types::Uuid;
 use storage::log::Copyable;
 use storage::log::leader_epochs::EpochStart;
 
-pub const METADATA_TOPIC: &str = "__remote_log_metadata";
 const FRAME_VERSION: u8 = 1;
 
 /// Given a leader epoch, returns the log's largest epoch that is not above it, and that epoch's end

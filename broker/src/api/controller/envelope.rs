@@ -14,9 +14,9 @@ use protocol::frame::RequestHeader;
 use protocol::messages::data::default_principal_data::DefaultPrincipalData;
 use protocol::messages::envelope_request::EnvelopeRequest;
 use protocol::messages::envelope_response::EnvelopeResponse;
+use security::principal::{Caller, Principal};
 
 use crate::api::{Answer, Call, CloseReason, Outcome};
-use crate::security::principal::{Caller, Principal};
 
 pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: EnvelopeRequest = call.request()?;

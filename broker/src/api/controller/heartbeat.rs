@@ -8,10 +8,10 @@ use std::rc::Rc;
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
+use quorum::link::dead_broker::{self, BrokerIdAndEpoch};
 
 use crate::api::admin::ask;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::quorum::dead_broker::{self, BrokerIdAndEpoch};
 use crate::shard::Shard;
 
 /// Whether this broker has an open connection on which it sends heartbeats.

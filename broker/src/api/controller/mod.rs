@@ -28,7 +28,6 @@ use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
 use protocol::messages::vote_request::VoteRequest;
 
 pub(crate) use self::heartbeat::look_for;
-
 use super::{
     acls, alter_configs, api_versions, delegation_tokens, describe, incremental_alter_configs,
     sasl, topics,

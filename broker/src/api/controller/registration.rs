@@ -4,13 +4,13 @@
 //! previous connection has closed too, the previous process is dead. Its partitions then fail over, and the new
 //! process can register without waiting.
 
+use metadata::image::BrokerImage;
 use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
+use quorum::link::dead_broker::{BrokerIdAndEpoch, last_heartbeat};
 
 use super::heartbeat::is_connected;
 use crate::api::admin::{ask, forward};
 use crate::api::{Call, CloseReason, Outcome};
-use crate::metadata::image::BrokerImage;
-use crate::quorum::dead_broker::{BrokerIdAndEpoch, last_heartbeat};
 
 pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: BrokerRegistrationRequest = call.request()?;

@@ -10,22 +10,22 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use metadata::acls::Operation;
+use metadata::image::TopicImage;
 use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
 use protocol::fetch::{FetchOutcome, FetchPiece, FetchRequest, FetchResponse};
+use protocol::partition_id::PartitionId;
 use runtime::clock;
 use storage::log::aborted::AbortedTransaction;
 use storage::log::{LogPart, LogSlice};
 
 use self::read::{Found, Read, Reader, Records, read_here};
 use crate::api::{Answer, Call, CloseReason, Outcome};
-use crate::metadata::acls::Operation;
-use crate::metadata::image::TopicImage;
 use crate::metrics::meters::OfTopic;
 use crate::metrics::timing::Taken;
 use crate::net::connection::Connection;
 use crate::net::response::{Part, Response};
-use crate::partition::table::PartitionId;
 use crate::partition::watches::{self, Awaited};
 use crate::partition::{Bounds, Isolation};
 use crate::replication::leader::{self, Follower};

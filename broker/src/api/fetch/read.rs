@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use protocol::error_code::ErrorCode;
 use protocol::fetch::EpochEndOffset;
+use protocol::partition_id::PartitionId;
 use runtime::tasks;
 use storage::log::LogSlice;
 use storage::log::aborted::AbortedTransaction;
 
 use crate::maintenance::tombstones;
-use crate::partition::table::PartitionId;
 use crate::partition::{Bounds, Isolation, Partition};
 use crate::replication::leader::{self, Follower};
 use crate::replication::throttle::Reservation;

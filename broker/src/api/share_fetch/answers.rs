@@ -3,15 +3,15 @@
 
 use std::collections::BTreeMap;
 
+use config::share_groups::DeliveryRules;
+use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::{
     share_acknowledge_response as acknowledge, share_fetch_response as fetch,
 };
+use protocol::partition_id::PartitionId;
 
 use crate::api::Call;
-use crate::config::share_groups::DeliveryRules;
-use crate::metadata::image::ClusterImage;
-use crate::partition::table::PartitionId;
 use crate::share::leader::{Deliveries, Delivery};
 
 /// The `CurrentLeader` of a partition without a hint. The schema's default, 0, is a valid broker id and epoch.

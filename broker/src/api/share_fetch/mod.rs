@@ -10,22 +10,22 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::share_groups::DeliveryRules;
+use coordinator::share::acknowledgement::{self, Acknowledgements};
+use coordinator::share::window::{AcquireLimits, Holder};
+use metadata::acls::Operation::Read;
 use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
 use protocol::messages::share_acknowledge_request::ShareAcknowledgeRequest;
 use protocol::messages::share_fetch_request::ShareFetchRequest;
+use protocol::partition_id::PartitionId;
 use runtime::{clock, tasks};
 
 use super::denials::Deniable as _;
 use super::share_group::{MEMBER_ID_MAX, check_offered};
 use super::{Answer, Call, CloseReason, Outcome};
-use crate::config::share_groups::DeliveryRules;
-use crate::metadata::acls::Operation::Read;
-use crate::partition::table::PartitionId;
-use crate::share::acknowledgement::{self, Acknowledgements};
 use crate::share::leader::{self, Deliveries, Delivery, Fetch};
 use crate::share::session::{FIRST_EPOCH, LAST_EPOCH, Session, Whose};
-use crate::share::window::{AcquireLimits, Holder};
 
 const BATCH_OPTIMIZED: i8 = 0;
 const RECORD_LIMIT: i8 = 1;
@@ -228,7 +228,7 @@ fn enter(
     Ok(SessionRequest {
         group: Arc::clone(&session.group),
         holder: session.holder.clone(),
-        rules: settings.delivery(&session_key.0, &shard.image()),
+        rules: settings.delivery(&session_key.0, shard.image().as_ref()),
         closed: (epoch == LAST_EPOCH).then(|| session_key.clone()),
     })
 }

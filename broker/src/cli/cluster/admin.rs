@@ -2,10 +2,9 @@
 
 use anyhow::{anyhow, bail};
 use client::{Connection, Security};
+use host::resolver::resolve;
 use protocol::codec::Request;
 use runtime::ring::{Ring, RingOptions};
-
-use crate::host::resolver::resolve;
 
 /// Options for a small ring, enough for one request at a time.
 pub(super) const RING: RingOptions = RingOptions {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use client::Refusal;
+use metadata::image::METADATA_TOPIC;
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
 use protocol::messages::describe_quorum_request::{
     DescribeQuorumRequest, PartitionData, TopicData,
@@ -13,7 +14,6 @@ use runtime::tasks;
 
 use super::admin::Admin;
 use super::picture::{ClusterState, Quorum};
-use crate::metadata::image::METADATA_TOPIC;
 
 const BROKERS: i8 = 1;
 /// Timeout for requests that need the active controller, since there may be none.

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use config::listeners::HostPort;
 use protocol::messages::describe_cluster_response::DescribeClusterResponse;
 use protocol::messages::describe_quorum_response::PartitionData;
 use protocol::messages::list_partition_reassignments_response::ListPartitionReassignmentsResponse;
 use protocol::messages::metadata_response::MetadataResponse;
 use protocol::types::Uuid;
-
-use crate::config::listeners::HostPort;
 
 /// A replica that has not fetched for this long is not following. A voter fetches at least twice
 /// per second.

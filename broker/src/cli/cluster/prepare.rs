@@ -8,6 +8,11 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
+use config::Settings;
+use host::cores;
+use host::random::random_source;
+use quorum::driver::startup::random_id;
+use quorum::format::meta_properties::MetaProperties;
 use storage::durable_file;
 
 use super::super::arguments::{FormatArguments, StartArguments};
@@ -15,11 +20,6 @@ use super::super::storage::format;
 use super::super::{Environment, configure};
 use super::arguments::UpArguments;
 use super::local_node::{LocalNode, new_nodes};
-use crate::config::Settings;
-use crate::host::cores;
-use crate::quorum::meta_properties::MetaProperties;
-use crate::quorum::startup::random_id;
-use crate::random::random_source;
 
 /// Default number of nodes in a new cluster.
 const NODES: u16 = 3;

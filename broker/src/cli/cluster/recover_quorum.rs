@@ -4,14 +4,14 @@
 use std::fmt::Write as _;
 
 use anyhow::bail;
+use host::directory::DirectoryLock;
+use quorum::format::data_dirs;
+use quorum::format::survivor::Survivor;
 use runtime::clock;
 
 use super::arguments::RecoverQuorumArguments;
 use crate::cli::arguments::StartArguments;
 use crate::cli::{Environment, configure, print};
-use crate::host::directory::DirectoryLock;
-use crate::quorum::data_dirs;
-use crate::quorum::survivor::Survivor;
 use crate::startup::control_options;
 
 const COST: &str = "What the others have decided after that is lost: topics, settings, users, who leads a partition and who is in \

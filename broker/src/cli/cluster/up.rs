@@ -8,6 +8,9 @@ use std::process::{Child, Command, ExitStatus};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use config::listeners::HostPort;
+use host::child;
+use host::directory::{DirectoryError, DirectoryLock};
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
 use runtime::ring::Ring;
 use runtime::{clock, tasks};
@@ -17,9 +20,6 @@ use signal_hook::iterator::Signals;
 use super::admin::{Admin, RING};
 use super::arguments::UpArguments;
 use super::prepare::{self, NodeDirectory};
-use crate::config::listeners::HostPort;
-use crate::host::child;
-use crate::host::directory::{DirectoryError, DirectoryLock};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const LOCK_TIMEOUT: Duration = Duration::from_secs(30);

@@ -1,16 +1,17 @@
 //! Renders record keys and values as text, and decodes the records of internal topics. Pure.
 
-use bytes::Bytes;
 use std::path::Path;
 
+use bytes::Bytes;
+use coordinator::group::record::GroupRecord;
+use coordinator::machine::Machine as _;
+use coordinator::share::states::States;
+use coordinator::txn::record::TransactionRecord;
+use metadata::config_catalog::ConfigCatalog;
+use metadata::image::ResourceType;
+use metadata::records::MetadataRecord;
+
 use super::arguments::Decoder;
-use crate::coordinator::machine::Machine as _;
-use crate::group::record::GroupRecord;
-use crate::metadata::config_catalog::ConfigCatalog;
-use crate::metadata::image::ResourceType;
-use crate::metadata::records::MetadataRecord;
-use crate::share::states::States;
-use crate::txn::record::TransactionRecord;
 
 impl Decoder {
     /// Resolves `Auto` from the name of the partition directory.

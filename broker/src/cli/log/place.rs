@@ -5,11 +5,11 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
+use host::directory::{LOCK_FILE, LockError, lock};
+use quorum::log::metadata_log;
 use storage::offline::{Listed, partitions_in};
 
 use super::arguments::VerifyArguments;
-use crate::host::directory::{LOCK_FILE, LockError, lock};
-use crate::quorum::metadata_log;
 
 /// The data directory and partitions to verify or repair.
 #[derive(Debug)]

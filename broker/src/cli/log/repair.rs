@@ -2,6 +2,7 @@
 //! `--execute`. Shell; `storage::offline` plans and repairs.
 
 use anyhow::Context as _;
+use host::directory::DirectoryLock;
 use protocol::types::Uuid;
 use runtime::clock;
 use storage::offline::{
@@ -13,7 +14,6 @@ use super::arguments::RepairArguments;
 use super::place::Target;
 use super::verify::{journal_findings, row_of};
 use super::{CORRUPT, Output};
-use crate::host::directory::DirectoryLock;
 
 /// What the marker means, printed once after the steps.
 const INCOMPLETE: &str = "in a cluster the broker replicates an incomplete replica again from a healthy one, and nothing is \

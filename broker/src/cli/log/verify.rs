@@ -5,6 +5,11 @@ use std::fs;
 use std::path::Path;
 
 use bytes::Bytes;
+use quorum::format::meta_properties::MetaProperties;
+use quorum::log::checkpoint;
+use quorum::log::log_batches;
+use quorum::log::metadata_log;
+use quorum::log::quorum_state;
 use storage::offline::{Effect, Finding, Journals, bytes_of, check_partition};
 
 use super::super::row::Row;
@@ -12,8 +17,6 @@ use super::arguments::VerifyArguments;
 use super::place::Target;
 use super::progress::Progress;
 use super::{CORRUPT, Output};
-use crate::quorum::meta_properties::MetaProperties;
-use crate::quorum::{checkpoint, log_batches, metadata_log, quorum_state};
 
 /// Checks what the arguments name; returns the exit code.
 pub(super) fn run(target: &Target, arguments: &VerifyArguments) -> anyhow::Result<u8> {

@@ -8,22 +8,22 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, bail};
 use bytes::Bytes;
+use config::Settings;
+use controller::first_features::{Chosen, first_levels};
+use host::random::random_source;
+use metadata::records::MetadataRecord;
 use protocol::releases::name_of;
 use protocol::types::Uuid;
+use quorum::driver::startup::random_id;
+use quorum::format::data_dirs;
+use quorum::format::first_quorum::{Found, first_quorum};
+use quorum::format::formatted::Formatted;
+use quorum::format::meta_properties::MetaProperties;
+use quorum::log::voters::{uuid_of, voter};
 use raft::{Quorum, Voter, VoterSet};
 
 use super::super::arguments::FormatArguments;
 use super::{directories, initial_controllers, scram};
-use crate::config::Settings;
-use crate::controller::first_features::{Chosen, first_levels};
-use crate::metadata::records::MetadataRecord;
-use crate::quorum::data_dirs;
-use crate::quorum::first_quorum::{Found, first_quorum};
-use crate::quorum::formatted::Formatted;
-use crate::quorum::meta_properties::MetaProperties;
-use crate::quorum::startup::random_id;
-use crate::quorum::voters::{uuid_of, voter};
-use crate::random::random_source;
 use crate::startup::controller_endpoints;
 
 /// The first `metadata.version` level that supports SCRAM credentials.

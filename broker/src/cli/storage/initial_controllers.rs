@@ -1,9 +1,8 @@
 //! The list of a new cluster's controllers, `id@host:port:directory-id,...`, as Kafka's tool takes it. Pure.
 
 use protocol::types::Uuid;
+use quorum::log::voters::{KRAFT_VERSIONS, replica_key};
 use raft::{Endpoint, Voter, VoterSet};
-
-use crate::quorum::voters::{KRAFT_VERSIONS, replica_key};
 
 /// Parses the list. `listener` is the name of the controller listener.
 ///

@@ -9,14 +9,15 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use config::Settings;
+use host::random::random_source;
+use quorum::driver::startup::random_id;
+use quorum::format::data_dirs;
+use quorum::format::meta_properties::MetaProperties;
+
 pub(super) use self::format::format;
 use super::arguments::{StartArguments, StorageCommand};
 use super::{Environment, FAILED, complain, configure, print, refuse};
-use crate::config::Settings;
-use crate::quorum::data_dirs;
-use crate::quorum::meta_properties::MetaProperties;
-use crate::quorum::startup::random_id;
-use crate::random::random_source;
 
 /// Scripts written for Kafka run `format` at every startup, some before they write the
 /// configuration file.

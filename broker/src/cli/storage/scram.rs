@@ -7,12 +7,10 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use sasl::Mechanism;
-
+use controller::scram_credentials::upsert;
+use metadata::records::MetadataRecord;
 use protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
-
-use crate::controller::scram_credentials::upsert;
-use crate::metadata::records::MetadataRecord;
+use sasl::Mechanism;
 
 const ITERATIONS: i32 = 4_096;
 

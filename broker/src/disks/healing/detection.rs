@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use protocol::partition_id::PartitionId;
 use runtime::tasks;
 use storage::log::Log;
 
 use super::{Fault, INTERVAL, is_replicated, report};
 use crate::partition::Partition;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 
 /// The approximate number of partition directories whose existence is checked in one round.

@@ -6,11 +6,11 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 use protocol::types::Uuid;
 use runtime::{clock, tasks};
 use storage::store::{SetAside, Store};
 
-use crate::metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 use crate::shard::Shard;
 
 /// How long a directory is kept if the broker cannot prove that its records exist elsewhere.

@@ -4,11 +4,11 @@ use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use protocol::partition_id::PartitionId;
 use runtime::tasks;
 use storage::log::{Log, LogId};
 
 use super::{Fault, INTERVAL, is_replicated, try_acquire_line};
-use crate::partition::table::PartitionId;
 use crate::replication;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};

@@ -3,18 +3,18 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use controller::features::ELR;
+use host::log_dir::withdrawn_id;
+use metadata::image::directories::LOST;
+use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
+use metadata::records::DIRECTORIES;
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::{clock, tasks};
 use storage::log::LogId;
 
 use super::rules::{self, Absence, Directory, Facts, Fault, Leader, Membership, Step};
 use super::{classify, has_successor, is_listed, partition_in, replacement};
-use crate::controller::features::ELR;
-use crate::host::log_dir::withdrawn_id;
-use crate::metadata::image::directories::LOST;
-use crate::metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
-use crate::metadata::records::DIRECTORIES;
-use crate::partition::table::PartitionId;
 use crate::replication;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};

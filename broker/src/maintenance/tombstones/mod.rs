@@ -7,14 +7,14 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use foldhash::HashMap;
+use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::fetch::EpochEndOffset;
+use protocol::partition_id::PartitionId;
 use runtime::clock;
 
 use crate::disks::healing;
-use crate::metadata::image::ClusterImage;
 use crate::partition::Partition;
-use crate::partition::table::PartitionId;
 use crate::shard::Shard;
 use crate::shard::fetch_sessions::Wanted;
 use crate::shard::stalls::{Activity, StallDetail};

@@ -12,7 +12,7 @@
 //!
 //! The second rule also covers a replica that applied the first one to an outdated ISR.
 
-use crate::metadata::image::PartitionImage;
+use metadata::image::PartitionImage;
 
 /// An assigned replica that is not in the ISR.
 pub(crate) fn missing_replica(assignment: &PartitionImage) -> Option<i32> {

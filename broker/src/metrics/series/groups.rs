@@ -1,10 +1,11 @@
 //! The groups and transactions that this broker coordinates. Pure.
 
+use host::tally::Tally;
+use protocol::partition_id::PartitionId;
+
 use super::partition_label;
 use crate::metrics::exposition::{Exposition, Labels};
 use crate::metrics::series::Scrape;
-use crate::metrics::tally::Tally;
-use crate::partition::table::PartitionId;
 
 pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     let mut groups: Vec<_> = scrape

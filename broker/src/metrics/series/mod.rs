@@ -11,18 +11,18 @@ mod tiering;
 use std::fmt::Display;
 use std::path::Path;
 
+use config::Settings;
 use foldhash::HashMap;
+use host::tally::Tally;
+use host::usage::ProcessUsage;
+use metadata::image::ClusterImage;
+use protocol::partition_id::PartitionId;
 
-use crate::config::Settings;
-use crate::host::usage::ProcessUsage;
-use crate::metadata::image::ClusterImage;
 use crate::metrics::exposition::Exposition;
 use crate::metrics::gather::Listed;
 use crate::metrics::monitor::Stage;
-use crate::metrics::tally::Tally;
 use crate::metrics::totals::Window;
 use crate::partition::Bounds;
-use crate::partition::table::PartitionId;
 
 /// The inputs of one scrape.
 pub(super) struct Scrape<'a> {
@@ -33,7 +33,7 @@ pub(super) struct Scrape<'a> {
     pub(super) shards: &'a [Listed],
     pub(super) logs: HashMap<PartitionId, (Bounds, u64)>,
     pub(super) process: ProcessUsage,
-    pub(super) volumes: Vec<(&'a Path, Option<crate::host::directory::Volume>)>,
+    pub(super) volumes: Vec<(&'a Path, Option<host::directory::Volume>)>,
     pub(super) stage: Stage,
     pub(super) io: &'a str,
 }

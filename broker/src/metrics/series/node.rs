@@ -1,9 +1,10 @@
 //! Metrics of the process, its disks, the controller and the quorum. Pure.
 
-use crate::metadata::image::PartitionImage;
+use host::tally::Tally;
+use metadata::image::PartitionImage;
+
 use crate::metrics::exposition::Exposition;
 use crate::metrics::series::Scrape;
-use crate::metrics::tally::Tally;
 
 /// In the order of `raft::RoleKind`.
 const ROLES: [&str; 6] = [

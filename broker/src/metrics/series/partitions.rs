@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use config::listeners::HostPort;
+use host::tally::Tally;
+use metadata::image::{PartitionImage, TopicImage};
+
 use super::partition_label;
-use crate::config::listeners::HostPort;
-use crate::metadata::image::{PartitionImage, TopicImage};
 use crate::metrics::exposition::Exposition;
 use crate::metrics::series::Scrape;
-use crate::metrics::tally::Tally;
 use crate::partition::Bounds;
 
 /// In the order of `OfTopic`.
@@ -178,7 +179,7 @@ fn replicas<'a>(scrape: &Scrape<'_>, topics: &[&'a Arc<TopicImage>]) -> Vec<Repl
             .image
             .configs
             .value(
-                &crate::metadata::image::ConfigResource::topic(&topic.name),
+                &metadata::image::ConfigResource::topic(&topic.name),
                 "min.insync.replicas",
             )
             .and_then(|value| value.trim().parse().ok());

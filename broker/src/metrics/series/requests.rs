@@ -3,11 +3,11 @@
 use std::iter;
 use std::ops::Range;
 
+use host::tally::Tally;
 use protocol::error_code::ErrorCode;
 
 use crate::metrics::exposition::{Exposition, label_text};
 use crate::metrics::series::Scrape;
-use crate::metrics::tally::Tally;
 use crate::metrics::timing::{Phases, RequestTimes, WHOLE};
 use crate::metrics::totals::Totals;
 

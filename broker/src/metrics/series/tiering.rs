@@ -1,8 +1,9 @@
 //! Tiered storage metrics, summed over all topics. Pure.
 
+use host::tally::Tally;
+
 use super::Scrape;
 use crate::metrics::exposition::Exposition;
-use crate::metrics::tally::Tally;
 
 pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     let prefix = "kafka_server_brokertopicmetrics_remote";

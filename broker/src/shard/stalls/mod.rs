@@ -8,10 +8,10 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use foldhash::HashMap;
+use host::logging::line_limit::LineLimit;
+use protocol::partition_id::PartitionId;
 use runtime::clock;
 
-use crate::logging::line_limit::LineLimit;
-use crate::partition::table::PartitionId;
 use crate::shard::stalls::history::History;
 
 /// One unreachable broker stalls thousands of partitions at once.

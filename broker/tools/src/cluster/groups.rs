@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
+use host::escape::escaped;
 use protocol::codec::Request;
 use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
@@ -22,7 +23,7 @@ use crate::cluster::limits::{MemoryLimit, check_repetition};
 use crate::cluster::offsets::{LATEST, Offsets, Position};
 use crate::cluster::refused::{Refused, check, check_with_message};
 use crate::cluster::{ANY, Cluster, Place, by_topic};
-use crate::text::{escaped, numbers};
+use crate::text::numbers;
 
 /// The memory that a listed group needs, apart from the copies of its text.
 const LISTED_GROUP_BYTES: usize = 384;

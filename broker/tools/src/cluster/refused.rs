@@ -1,9 +1,8 @@
 //! An error code and message from a broker, as a Rust error. Pure.
 
 use anyhow::Result;
+use host::escape::escaped;
 use protocol::error_code::ErrorCode;
-
-use crate::text::escaped;
 
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use clap::Args;
+use host::escape::{escaped, escaped_where};
 use protocol::messages::describe_acls_response::AclDescription;
 use runtime::clock;
 use serde_json::json;
@@ -27,7 +28,6 @@ use crate::records::consumer::{Consumer, Event, Source};
 use crate::records::lines::LineForm;
 use crate::records::reader::Consumed;
 use crate::target::PropertyReader;
-use crate::text::{escaped, escaped_where};
 use crate::views;
 use crate::views::Table;
 

@@ -6,13 +6,14 @@ use std::iter;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{ArgGroup, Args};
+use host::escape::escaped;
 use protocol::messages::describe_acls_response::AclDescription;
 
 use crate::cluster::Cluster;
 use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, Pattern, RESOURCES};
 use crate::scripts::Script;
 use crate::target::PropertyReader;
-use crate::text::{escaped, join};
+use crate::text::join;
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]

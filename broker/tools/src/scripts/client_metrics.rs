@@ -2,13 +2,13 @@
 
 use anyhow::{Context as _, Result};
 use clap::{ArgGroup, Args};
+use host::escape::escaped;
 use protocol::types::Uuid;
 
 use crate::cluster::Cluster;
 use crate::cluster::configs::Kind;
 use crate::scripts::Script;
 use crate::target::PropertyReader;
-use crate::text::escaped;
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, bail, ensure};
 use bytes::Bytes;
 use clap::{ArgGroup, Args};
+use host::escape::escaped;
 use protocol::messages::alter_client_quotas_request::{
     self, AlterClientQuotasRequest, EntityData, OpData,
 };
@@ -24,7 +25,7 @@ use crate::cluster::refused::check_with_message;
 use crate::cluster::{ANY, Cluster};
 use crate::scripts::Script;
 use crate::target::PropertyReader;
-use crate::text::{escaped, join, number, pairs};
+use crate::text::{join, number, pairs};
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{ArgGroup, Args};
+use host::escape::escaped;
 use protocol::error_code::ErrorCode;
 use protocol::messages::list_groups_response::ListedGroup;
 use protocol::messages::offset_delete_request::{
@@ -21,7 +22,7 @@ use crate::cluster::refused::{Refused, check};
 use crate::cluster::{Cluster, by_topic};
 use crate::scripts::Script;
 use crate::target::PropertyReader;
-use crate::text::{columns, duration_ms, escaped, join, time_ms};
+use crate::text::{columns, duration_ms, join, time_ms};
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]

@@ -6,6 +6,7 @@ use std::iter;
 
 use anyhow::{Context as _, Result};
 use clap::{Args, Subcommand};
+use host::escape::escaped;
 use protocol::api_key::ApiKey;
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
 use protocol::messages::describe_quorum_request::{self, DescribeQuorumRequest};
@@ -18,7 +19,7 @@ use crate::cluster::refused::check_with_message;
 use crate::cluster::{ANY, Cluster};
 use crate::scripts::Script;
 use crate::target::PropertyReader;
-use crate::text::{columns, escaped, join};
+use crate::text::{columns, join};
 
 #[derive(Args, Debug)]
 pub(super) struct ApiVersions {}

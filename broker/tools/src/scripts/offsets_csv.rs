@@ -3,8 +3,9 @@
 //! A row is always one line, and distinct names are never written as the same field.
 
 use anyhow::{Result, bail, ensure};
+use host::escape::needs_escape;
 
-use crate::text::{needs_escape, number};
+use crate::text::number;
 
 /// A line of the file.
 #[derive(Debug)]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Result, bail};
 use clap::{ArgGroup, Args};
+use host::escape::escaped;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_topic_partitions_request::{self, DescribeTopicPartitionsRequest};
 use protocol::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition;
@@ -16,7 +17,7 @@ use crate::cluster::refused::Refused;
 use crate::cluster::{ANY, Cluster, Place};
 use crate::scripts::Script;
 use crate::target::PropertyReader;
-use crate::text::{escaped, join, number, numbers, pair, pattern};
+use crate::text::{join, number, numbers, pair, pattern};
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]

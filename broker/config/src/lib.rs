@@ -1,0 +1,48 @@
+//! Configuration: the table of settings (`table`, with its rows in `rows/`), the sources of values
+//! (`properties`, `environment`, `load`), and the typed settings that the broker reads
+//! (`effective`, `topic`).
+//!
+//! A value starts as text with its origin and is stored in `layers`. It is validated alone
+//! (`notices`) and against other values (`relations`), and then parsed into `Settings`.
+//! `DescribeConfigs` reads `describe`. All but `load` and `of_tool` is pure.
+
+pub mod access;
+pub mod cluster;
+pub mod consumer_groups;
+pub mod describe;
+pub mod dynamic;
+pub mod effective;
+pub mod environment;
+pub mod exposure;
+pub mod groups;
+pub mod internal_topics;
+pub mod layers;
+pub mod listeners;
+pub mod load;
+mod memory;
+pub mod monitoring;
+mod notices;
+pub mod of_group;
+pub mod of_listener;
+pub mod of_tool;
+pub mod pattern;
+pub mod problem;
+pub mod properties;
+mod providers;
+mod relations;
+pub mod replication;
+mod ring_fallback;
+mod rows;
+pub mod setting;
+pub mod share_groups;
+pub mod streams_groups;
+pub mod table;
+pub mod throttled;
+pub mod tiering;
+pub mod topic;
+pub mod transactions;
+
+pub use effective::Settings;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,133 @@
+//! Per-listener settings. The prefix `listener.name.NAME.` overrides a setting for one listener,
+//! and `listener.name.NAME.MECHANISM.` for one of its SASL mechanisms. Pure.
+
+use std::str::FromStr;
+use std::time::Duration;
+
+use super::effective::Reader;
+use super::layers::Layers;
+use super::listeners::SecurityProtocol;
+use super::relations::protocols;
+use super::setting::list_elements;
+
+/// The prefix that precedes a listener's name.
+pub const LISTENER_PREFIX: &str = "listener.name.";
+
+/// Reads validated values for one listener.
+#[derive(Clone, Debug)]
+pub struct OfListener<'a> {
+    layers: &'a Layers,
+    /// In lower case.
+    listener: String,
+    /// Each ends with a dot. The most specific comes first, and there is at least one.
+    prefixes: Vec<String>,
+}
+
+impl<'a> OfListener<'a> {
+    pub fn new(layers: &'a Layers, listener: &str) -> Self {
+        let listener = listener.to_ascii_lowercase();
+        let prefixes = vec![format!("{LISTENER_PREFIX}{listener}.")];
+        Self {
+            layers,
+            listener,
+            prefixes,
+        }
+    }
+
+    /// Reads a client's settings, which have the same names without a prefix.
+    pub fn of_client(layers: &'a Layers) -> Self {
+        Self {
+            layers,
+            listener: String::new(),
+            prefixes: vec![String::new()],
+        }
+    }
+
+    pub fn of_mechanism(&self, mechanism: &str) -> Self {
+        let mut narrower = self.clone();
+        if !self.listener.is_empty() {
+            narrower
+                .prefixes
+                .insert(0, self.own_name(&mechanism.to_ascii_lowercase()) + ".");
+        }
+        narrower
+    }
+
+    pub fn listener(&self) -> &str {
+        &self.listener
+    }
+
+    /// PLAINTEXT for a listener that the map does not name.
+    pub fn protocol(&self) -> SecurityProtocol {
+        let mut mapped = protocols(self.layers).into_iter().flatten();
+        let own = mapped.find(|(name, _)| name.eq_ignore_ascii_case(&self.listener));
+        own.map_or(SecurityProtocol::Plaintext, |(_, protocol)| protocol)
+    }
+
+    /// Returns the setting's name with the prefix of this listener or mechanism.
+    pub fn own_name(&self, name: &str) -> String {
+        format!("{}{name}", self.prefixes[0])
+    }
+
+    /// Returns the value set under the prefixed name, which may be empty.
+    pub fn own(&self, name: &str) -> Option<&'a str> {
+        self.layers
+            .given(&self.own_name(name))
+            .first()
+            .map(|given| given.text.trim())
+    }
+
+    /// Returns the listener's override or else the broker-wide value. An empty value is `None`.
+    pub fn get(&self, name: &str) -> Option<&'a str> {
+        Some(self.text(name)).filter(|text| !text.is_empty())
+    }
+
+    pub fn text(&self, name: &str) -> &'a str {
+        let layers = self.layers;
+        Reader { layers }.text(&self.name_of(name))
+    }
+
+    pub fn list(&self, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+        list_elements(self.text(name))
+    }
+
+    /// Returns 0 if the value does not fit the type.
+    pub fn number<T: FromStr + Default>(&self, name: &str) -> T {
+        self.text(name).parse().unwrap_or_default()
+    }
+
+    pub fn millis(&self, name: &str) -> Duration {
+        Duration::from_millis(self.number(name))
+    }
+
+    /// The maximum message size before authentication. Two settings can set it.
+    pub fn login_bytes_max(&self) -> usize {
+        let (layers, own) = (self.layers, "millrace.unauthenticated.request.bytes");
+        match layers.is_given(own) {
+            true => Reader { layers }.i32(own).unsigned_abs() as usize,
+            false => self.number("sasl.server.max.receive.size"),
+        }
+    }
+
+    /// Returns the name under which the effective value was set, for use in messages.
+    pub fn name_of(&self, name: &str) -> String {
+        let mut names = self.prefixes.iter().map(|prefix| format!("{prefix}{name}"));
+        names
+            .find(|own| self.layers.is_given(own))
+            .unwrap_or_else(|| name.to_owned())
+    }
+}
+
+/// Whether certificates of clients are required; `None` when none is asked for.
+pub fn client_auth(settings: &OfListener<'_>, has_sasl: bool) -> Option<bool> {
+    let name = "ssl.client.auth";
+    let text = match has_sasl {
+        true => settings.own(name).unwrap_or_default(),
+        false => settings.text(name),
+    };
+    match text.to_ascii_lowercase().as_str() {
+        "required" => Some(true),
+        "requested" => Some(false),
+        _ => None,
+    }
+}

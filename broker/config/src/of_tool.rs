@@ -1,0 +1,59 @@
+//! The client properties of a command, completed as Kafka's tools do it: by config providers, and by the Java options in
+//! `KAFKA_OPTS`. Shell: providers read files.
+
+use std::collections::BTreeMap;
+
+use anyhow::anyhow;
+
+use super::environment::{jaas_file, path_property, system_property};
+use super::layers::Layers;
+use super::load::provider_sources;
+use super::problem::ConfigError;
+use super::providers;
+
+/// The properties of a Java client.
+pub type Properties = BTreeMap<String, String>;
+
+/// Resolves references such as `${file:...}`, and adds the JAAS file and the trust store that `KAFKA_OPTS` names.
+///
+/// # Errors
+/// A provider is a custom Java class, or does not have a password.
+pub fn complete(
+    mut properties: Properties,
+    variables: &[(String, String)],
+) -> anyhow::Result<Properties> {
+    let given = properties.iter();
+    let mut layers = Layers::of(given.map(|(name, value)| (name.as_str(), value.as_str())));
+    let sources = provider_sources(variables);
+    providers::resolve(&mut layers, &sources).map_err(|mut problems| {
+        for problem in &mut problems {
+            problem.place = None;
+        }
+        anyhow!("{}", ConfigError::Invalid(problems))
+    })?;
+    layers.for_each(|name, given| {
+        properties.insert(name.to_owned(), given.text.clone());
+    });
+    if let Some((_, options)) = variables.iter().find(|(name, _)| name == "KAFKA_OPTS") {
+        add_java_options(&mut properties, options);
+    }
+    Ok(properties)
+}
+
+/// The client's own properties take precedence.
+fn add_java_options(properties: &mut Properties, options: &str) {
+    if let Some(path) = jaas_file(options) {
+        properties
+            .entry("millrace.jaas.file".to_owned())
+            .or_insert_with(|| path.to_owned());
+    }
+    let has_trust_store = ["ssl.truststore.location", "ssl.truststore.certificates"]
+        .iter()
+        .any(|name| properties.contains_key(*name));
+    if !has_trust_store && let Some(path) = path_property(options, "javax.net.ssl.trustStore") {
+        properties.insert("ssl.truststore.location".to_owned(), path.to_owned());
+        if let Some(password) = system_property(options, "javax.net.ssl.trustStorePassword") {
+            properties.insert("ssl.truststore.password".to_owned(), password.to_owned());
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! Settings of a group and of a client metrics subscription, which are separate resource types in
+//! `DescribeConfigs` and `IncrementalAlterConfigs`. Pure.
+
+use super::{ANY, HONOURED, ONE, ZERO, settings};
+use crate::setting::Range;
+
+settings! { GROUP:
+Int "consumer.session.timeout.ms" = "45000", ONE, ClusterWide, HONOURED,
+    "Session timeout of the members of this consumer group.";
+Int "consumer.heartbeat.interval.ms" = "5000", ONE, ClusterWide, HONOURED,
+    "Heartbeat interval of the members of this consumer group.";
+Int "consumer.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
+    "Minimum interval between two assignments of this consumer group.";
+Int "share.session.timeout.ms" = "45000", ONE, ClusterWide, HONOURED,
+    "Session timeout of the members of this share group.";
+Int "share.heartbeat.interval.ms" = "5000", ONE, ClusterWide, HONOURED,
+    "Heartbeat interval of the members of this share group.";
+Int "share.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
+    "Minimum interval between two assignments of this share group.";
+Int "share.delivery.count.limit" = "5", Range::AtLeast(2), ClusterWide, HONOURED,
+    "Maximum delivery attempts for a record in this share group.";
+Int "share.partition.max.record.locks" = "2000", Range::AtLeast(100), ClusterWide, HONOURED,
+    "Maximum record locks per partition in this share group.";
+Bool "share.renew.acknowledge.enable" = "true", ANY, ClusterWide, HONOURED,
+    "Whether members of this share group may renew the acquisition lock on a record.";
+Int "share.record.lock.duration.ms" = "30000", Range::AtLeast(1000), ClusterWide, HONOURED,
+    "Duration of the acquisition lock on a record in this share group.";
+String "share.auto.offset.reset" = "latest", ANY, ClusterWide, HONOURED,
+    "Initial offset of this share group: latest, earliest, or by_duration:PnDTnHnMn.nS.";
+String "share.isolation.level" = "read_uncommitted", Range::OneOf(&["read_committed", "read_uncommitted"]), ClusterWide, HONOURED,
+    "Whether this share group reads only committed transactional records, or all records.";
+Int "streams.session.timeout.ms" = "45000", ONE, ClusterWide, HONOURED,
+    "Session timeout of the members of this streams group.";
+Int "streams.heartbeat.interval.ms" = "5000", ONE, ClusterWide, HONOURED,
+    "Heartbeat interval of the members of this streams group.";
+Int "streams.num.standby.replicas" = "0", ZERO, ClusterWide, HONOURED,
+    "Number of standby replicas of each task in this streams group.";
+Int "streams.initial.rebalance.delay.ms" = "3000", ZERO, ClusterWide, HONOURED,
+    "How long the first rebalance of this streams group waits for more members.";
+Int "streams.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
+    "Minimum interval between two assignments of this streams group.";
+}
+
+settings! { CLIENT_METRICS:
+List "metrics" = "", ANY, ClusterWide, HONOURED,
+    "Name prefixes of the client metrics to subscribe to.";
+Int "interval.ms" = "300000", Range::Between(100, 3_600_000), ClusterWide, HONOURED,
+    "Interval at which clients push their metrics.";
+List "match" = "", ANY, ClusterWide, HONOURED,
+    "Clients that the subscription applies to, as name=pattern.";
+}

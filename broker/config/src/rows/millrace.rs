@@ -1,0 +1,95 @@
+//! Millrace's own settings. Sizes and durations accept units here: `64MiB`, `10s`. Pure.
+
+use super::{ANY, HONOURED, NOT_EMPTY, ONE, ZERO, settings};
+use crate::setting::Range;
+
+const IO_FEATURES: &[&str] = &[
+    "coop-taskrun",
+    "defer-taskrun",
+    "make-dir",
+    "msg-ring",
+    "multishot-accept",
+    "multishot-receive",
+    "path-ops",
+    "timed-wait",
+    "truncate",
+];
+
+settings! { MILLRACE:
+Int "millrace.shards" = "0", Range::Between(0, 1024), ReadOnly, HONOURED,
+    "Number of shards, the threads that own partitions and connections; 0 means one per core available to this process.";
+Bool "millrace.pin.cores" = "true", ANY, ReadOnly, HONOURED,
+    "Pin each shard to its own core, if there are as many cores as shards.";
+String "millrace.durability" = "durable", Range::OneOf(&["durable", "relaxed"]), ReadOnly, HONOURED,
+    "durable: records are synced to disk (fsync) before they are acknowledged. relaxed: they are acknowledged from memory, and a machine crash loses the most recent ones.";
+Long "millrace.journal.bytes" = "67108864", Range::Between(8 << 20, 1 << 40), ReadOnly, HONOURED,
+    "Size of each shard's journal at startup; with many busy partitions it grows to at most sixteen times this size.";
+Long "millrace.tail.bytes" = "268435456", Range::AtLeast(1 << 20), ReadOnly, HONOURED,
+    "Memory for the tail, the newest records of all partitions, in total over all shards.";
+Long "millrace.tail.bytes.max" = "3221225472", Range::AtLeast(0), ReadOnly, HONOURED,
+    "Size to which the tail may grow while lagging consumers would otherwise have to read from disk.";
+Long "millrace.request.memory.bytes" = "268435456", Range::AtLeast(1 << 20), ReadOnly, HONOURED,
+    "Memory for in-flight requests, in total over all shards.";
+Int "millrace.connection.requests.max" = "64", Range::Between(1, 65_536), ReadOnly, HONOURED,
+    "Maximum in-flight requests per connection; at the limit, the next request is read after a response is sent.";
+Int "millrace.unauthenticated.request.bytes" = "524288", Range::AtLeast(1024), ReadOnly, HONOURED,
+    "Maximum request size before a client has completed SASL authentication; if set, it overrides sasl.server.max.receive.size.";
+Long "millrace.tls.files.check.interval.ms" = "10000", Range::AtLeast(100), ReadOnly, HONOURED,
+    "Interval between checks for changed key store and trust store files; new connections use the reloaded certificates.";
+String "millrace.jaas.file" = null, ANY, ReadOnly, HONOURED,
+    "JAAS file for mechanisms without a sasl.jaas.config; -Djava.security.auth.login.config in KAFKA_OPTS sets it too.";
+Int "millrace.mailbox.messages" = "1024", Range::Between(16, 1 << 20), ReadOnly, HONOURED,
+    "Maximum queued messages between two shards, in each direction.";
+Int "millrace.decompressed.bytes.max" = "268435456", Range::AtLeast(1 << 20), ReadOnly, HONOURED,
+    "Maximum uncompressed size of a batch that the broker has to decompress.";
+Int "millrace.topics.max" = "100000", ONE, ReadOnly, HONOURED,
+    "Maximum number of topics in the cluster.";
+Int "millrace.partitions.max" = "1000000", ONE, ReadOnly, HONOURED,
+    "Maximum number of partitions in the cluster.";
+Int "millrace.partitions.per.topic.max" = "100000", ONE, ReadOnly, HONOURED,
+    "Maximum number of partitions per topic.";
+Int "millrace.groups.per.coordinator.max" = "20000", ONE, ReadOnly, HONOURED,
+    "Maximum number of groups per partition of the offsets topic; further groups are rejected.";
+Int "millrace.transactional.ids.per.coordinator.max" = "20000", ONE, ReadOnly, HONOURED,
+    "Maximum number of transactional ids per partition of the transaction state topic; further ids are rejected.";
+Long "millrace.producers.max" = "1000000", ONE, ReadOnly, HONOURED,
+    "Maximum number of idempotent producers whose state is kept for each partition; the longest inactive are evicted first.";
+Long "millrace.disk.reserve.bytes" = "268435456", ZERO, ReadOnly, HONOURED,
+    "Free disk space below which produce requests are rejected, so that deletion, offset commits and metadata still work; they are accepted again above 5/4 of this value.";
+Long "millrace.scrub.bytes.per.second" = "2097152", ZERO, ReadOnly, HONOURED,
+    "Rate at which sealed segments are read in the background to verify their checksums; 0 disables scrubbing.";
+Long "millrace.scrub.interval.ms" = "604800000", ONE, ReadOnly, HONOURED,
+    "Interval between the starts of two scrubs of all sealed segments; if a scrub takes longer, the next starts immediately.";
+Int "millrace.shutdown.timeout.ms" = "30000", ONE, ReadOnly, HONOURED,
+    "Timeout of a graceful shutdown; unfinished work is left to recovery at the next startup.";
+Bool "millrace.fast.failure.detection.enable" = "true", ANY, ReadOnly, HONOURED,
+    "Fast failover: move leadership off a broker as soon as its address refuses connections, without waiting for broker.session.timeout.ms. If false, a controller probes no broker, and a broker is not probed.";
+String "millrace.io" = "auto", Range::OneOf(&["auto", "io_uring", "epoll", "linux-5.19", "linux-5.10"]), ReadOnly, HONOURED,
+    "I/O driver. auto uses io_uring and falls back to epoll where io_uring is forbidden; io_uring fails at startup instead. A kernel version restricts io_uring to the features of that version.";
+List "millrace.io.without" = "", Range::ListOf(IO_FEATURES), ReadOnly, HONOURED,
+    "io_uring features to disable even if the kernel supports them.";
+String "millrace.http.listener" = "127.0.0.1:9644", ANY, ReadOnly, HONOURED,
+    "Address of metrics, health checks and the console: host:port, :port for every interface, or off.";
+Bool "millrace.http.tls" = "false", ANY, ReadOnly, HONOURED,
+    "Serve metrics, health checks and the console over HTTPS, with the certificate of the console's listener.";
+String "millrace.console" = "read", Range::OneOf(&["off", "read", "write"]), ReadOnly, HONOURED,
+    "Access level of the web console; the ACLs of its user still apply.";
+String "millrace.console.listener" = null, ANY, ReadOnly, HONOURED,
+    "Listener through which the console sends requests to the cluster; defaults to the first with SASL, else the first with TLS, else the first.";
+List "millrace.console.hosts" = "", ANY, ReadOnly, HONOURED,
+    "Host names under which browsers may reach the console, in addition to localhost, IP addresses and the advertised names.";
+Bool "millrace.console.allow.plaintext" = "false", ANY, ReadOnly, HONOURED,
+    "Serve the console to other hosts over plain HTTP although its listener uses TLS; for a proxy that terminates TLS.";
+Int "millrace.metrics.series.max" = "2000", Range::AtLeast(100), ReadOnly, HONOURED,
+    "Maximum number of series per metric; above it, the partitions of each topic are summed, and then the last topics.";
+Long "millrace.slow.request.ms" = "1000", ZERO, ReadOnly, HONOURED,
+    "A request that takes longer than this, excluding any wait that it requested, is logged with the time of each phase.";
+Long "millrace.remote.memory.bytes" = "67108864", ONE, ReadOnly, HONOURED,
+    "Memory for chunks of remote segments; in-flight transfers use the same amount again.";
+Long "millrace.remote.orphan.ms" = "600000", ZERO, ReadOnly, HONOURED,
+    "How long the objects of an abandoned segment copy are kept before deletion, because a former leader may still be writing them.";
+String "millrace.log.level" = "info", NOT_EMPTY, ReadOnly, HONOURED,
+    "Log filter: a level, or target=level pairs separated by commas.";
+String "millrace.log.format" = "text", Range::OneOf(&["text", "json"]), ReadOnly, HONOURED,
+    "Format of log lines.";
+}

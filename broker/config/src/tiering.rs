@@ -1,0 +1,155 @@
+//! The settings of tiered storage, and the validation of a topic's tiering configs. Pure.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::effective::Reader;
+use super::relations::problem;
+use crate::internal_topics::InternalTopic;
+use crate::layers::Layers;
+use crate::problem::Problem;
+use crate::topic::TopicConfig;
+
+const ENABLED: &str = "remote.log.storage.system.enable";
+const CLASSES: [(&str, &str); 2] = [
+    (
+        "remote.log.storage.manager.class.name",
+        "io.aiven.kafka.tieredstorage.RemoteStorageManager",
+    ),
+    (
+        "remote.log.metadata.manager.class.name",
+        "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager",
+    ),
+];
+
+#[derive(Clone, Debug)]
+pub struct TieringSettings {
+    pub enabled: bool,
+    pub topic: InternalTopic,
+    pub interval: Duration,
+    pub orphan_ms: i64,
+    pub memory_bytes: usize,
+    pub copy_rate: u64,
+    pub fetch_rate: u64,
+    pub reads_max: u64,
+    pub search_timeout: Duration,
+    /// Whether a new replica starts after the last tiered offset instead of at the leader's local
+    /// log start.
+    pub follows_last_tiered: bool,
+}
+
+/// What a topic does with the remote tier.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TierUse {
+    Off,
+    Copies,
+    ReadOnly,
+    /// Disabled, and the topic's remote data is deleted.
+    Deletes,
+}
+
+impl TierUse {
+    pub fn is_on(self) -> bool {
+        matches!(self, Self::Copies | Self::ReadOnly)
+    }
+}
+
+impl TieringSettings {
+    pub(crate) fn read(read: &Reader<'_>) -> Self {
+        Self {
+            enabled: read.bool(ENABLED),
+            topic: InternalTopic::remote_log_metadata(read),
+            interval: read.duration("remote.log.manager.task.interval.ms"),
+            orphan_ms: read.long("millrace.remote.orphan.ms"),
+            memory_bytes: usize::try_from(read.long("millrace.remote.memory.bytes"))
+                .unwrap_or(usize::MAX),
+            copy_rate: read.u64("remote.log.manager.copy.max.bytes.per.second"),
+            fetch_rate: read.u64("remote.log.manager.fetch.max.bytes.per.second"),
+            reads_max: read.u64("remote.log.reader.max.pending.tasks"),
+            search_timeout: read.duration("remote.list.offsets.request.timeout.ms"),
+            follows_last_tiered: read.bool("follower.fetch.last.tiered.offset.enable"),
+        }
+    }
+}
+
+/// Returns the settings that Kafka would pass to the remote storage plugin. They contain secrets.
+pub fn of_store(layers: &Layers) -> BTreeMap<String, String> {
+    let read = Reader { layers };
+    let prefix = read.text("remote.log.storage.manager.impl.prefix");
+    layers
+        .iter()
+        .filter_map(|(name, _)| Some((name.strip_prefix(prefix)?.to_owned(), read.optional(name)?)))
+        .collect()
+}
+
+/// The name under which a setting of the metadata topic is given, and its value.
+pub(crate) fn of_metadata_topic<'a>(read: &Reader<'a>, setting: &str) -> Option<(String, &'a str)> {
+    let names = [read.text("remote.log.metadata.manager.impl.prefix"), ""]
+        .map(|prefix| format!("{prefix}remote.log.metadata.topic.{setting}"));
+    let name = names.into_iter().find(|name| read.layers.is_given(name))?;
+    let value = read.text(&name);
+    Some((name, value))
+}
+
+pub(crate) fn check(layers: &Layers) -> Option<Problem> {
+    let read = Reader { layers };
+    if !read.bool(ENABLED) {
+        return None;
+    }
+    if let Some((name, class)) = CLASSES.iter().find(|(name, class)| {
+        read.optional(name)
+            .is_some_and(|configured| configured != *class)
+    }) {
+        return Some(problem(
+            layers,
+            name,
+            format!("no Java class can be loaded; what {class} does is built in"),
+        ));
+    }
+    let mut numbers = ["num.partitions", "replication.factor", "min.isr"]
+        .into_iter()
+        .filter_map(|setting| of_metadata_topic(&read, setting));
+    numbers
+        .find(|entry| !matches!(entry.1.parse::<i16>(), Ok(1..)))
+        .map(|entry| problem(layers, &entry.0, "expected a number from 1 to 32767"))
+}
+
+/// Validates a change of a topic's configs.
+pub fn check_topic(
+    before: Option<&BTreeMap<String, String>>,
+    values: &BTreeMap<String, String>,
+    layers: impl FnOnce() -> Layers,
+) -> Result<(), &'static str> {
+    let is_on = |values: &BTreeMap<String, String>| {
+        values
+            .get("remote.storage.enable")
+            .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+    };
+    if !is_on(values) && !before.is_some_and(is_on) {
+        return Ok(());
+    }
+    let layers = &layers();
+    let topic = TopicConfig::from_layers(values, layers);
+    let limits = [
+        (topic.local_retention_ms, topic.retention_ms),
+        (topic.local_retention_bytes, topic.retention_bytes),
+    ]
+    .map(|(local, total)| local.unwrap_or(u64::MAX).cmp(&total.unwrap_or(u64::MAX)));
+    Err(match topic.tier {
+        TierUse::Deletes => return Ok(()),
+        TierUse::Off => {
+            "To delete the remote data add remote.log.delete.on.disable=true; to keep it set remote.log.copy.disable=true instead."
+        }
+        _ if !(Reader { layers }).bool(ENABLED) => {
+            "Tiered storage is off: the brokers and controllers need remote.log.storage.system.enable=true."
+        }
+        _ if topic.cleanup_policy.compact => "A compacted topic cannot have remote storage.",
+        _ if limits.iter().any(|order| order.is_gt()) => {
+            "local.retention.ms and local.retention.bytes must not exceed retention.ms and retention.bytes."
+        }
+        TierUse::ReadOnly if limits.iter().any(|order| order.is_ne()) => {
+            "With remote.log.copy.disable=true the local retention must be the total one, or -2."
+        }
+        TierUse::Copies | TierUse::ReadOnly => return Ok(()),
+    })
+}

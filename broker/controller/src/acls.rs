@@ -1,0 +1,201 @@
+//! Validates and handles `CreateAcls` and `DeleteAcls`. Pure.
+
+use std::collections::{BTreeSet, HashSet};
+
+use metadata::acl_filter::matching;
+use metadata::acls::{
+    ANY, Acl, CLUSTER_NAME, MATCH, OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES, Resource,
+};
+use metadata::image::ClusterImage;
+use protocol::api_error::ApiError;
+use protocol::error_code::ErrorCode;
+use protocol::messages::create_acls_request::{AclCreation, CreateAclsRequest};
+use protocol::messages::create_acls_response::{AclCreationResult, CreateAclsResponse};
+use protocol::messages::delete_acls_request::{DeleteAclsFilter, DeleteAclsRequest};
+use protocol::messages::delete_acls_response::{
+    DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsResponse,
+};
+use protocol::messages::metadata::remove_access_control_entry_record::RemoveAccessControlEntryRecord;
+
+use super::topics::new_id;
+use super::{OPERATION_RECORDS_MAX, Outcome, Random};
+
+/// Creates ACLs. One that already exists succeeds without a new record.
+pub fn create_acls(
+    image: &ClusterImage,
+    request: &CreateAclsRequest,
+    random: Random<'_>,
+) -> Outcome<CreateAclsResponse> {
+    let names: HashSet<_> = request
+        .creations
+        .iter()
+        .map(|creation| &creation.resource_name)
+        .collect();
+    let existing = names.into_iter().flat_map(|name| image.acls.named(name));
+    let mut known: HashSet<_> = existing
+        .map(|acl| {
+            (
+                [
+                    acl.resource_type,
+                    acl.pattern_type,
+                    acl.operation,
+                    acl.permission_type,
+                ],
+                [&acl.resource_name, &acl.principal, &acl.host],
+            )
+        })
+        .collect();
+    let (mut records, mut response) = (Vec::new(), CreateAclsResponse::default());
+    for creation in &request.creations {
+        if let Err(text) = check(creation) {
+            response.results.push(AclCreationResult {
+                error_code: ErrorCode::InvalidRequest.code(),
+                error_message: Some(text),
+            });
+            continue;
+        }
+        response.results.push(AclCreationResult::default());
+        let codes = [
+            creation.resource_type,
+            creation.resource_pattern_type,
+            creation.operation,
+            creation.permission_type,
+        ];
+        if known.insert((
+            codes,
+            [&creation.resource_name, &creation.principal, &creation.host],
+        )) {
+            let acl = Acl {
+                id: new_id(random),
+                resource_type: creation.resource_type,
+                resource_name: creation.resource_name.clone(),
+                pattern_type: creation.resource_pattern_type,
+                principal: creation.principal.clone(),
+                host: creation.host.clone(),
+                operation: creation.operation,
+                permission_type: creation.permission_type,
+            };
+            records.push(acl.into());
+        }
+        if records.len() > OPERATION_RECORDS_MAX {
+            return (
+                Vec::new(),
+                creations_refused(request, ApiError::too_large()),
+            );
+        }
+    }
+    (records, response)
+}
+
+fn check(wanted: &AclCreation) -> Result<(), String> {
+    if wanted.resource_type == Resource::Cluster as i8 && wanted.resource_name != CLUSTER_NAME {
+        return Err(format!(
+            "The only valid name for the CLUSTER resource is {CLUSTER_NAME}"
+        ));
+    }
+    if wanted.resource_name.is_empty() {
+        return Err(String::from("Invalid empty resource name"));
+    }
+    for (part, names, code, last_of_filters) in [
+        ("resourceType", RESOURCES, wanted.resource_type, ANY),
+        ("patternType", PATTERNS, wanted.resource_pattern_type, MATCH),
+        ("operation", OPERATIONS, wanted.operation, ANY),
+        ("permissionType", PERMISSIONS, wanted.permission_type, ANY),
+    ] {
+        if code <= last_of_filters || !names.knows(code) {
+            return Err(format!("Invalid {part} {}", names.of(code)));
+        }
+    }
+    match wanted.principal.contains(':') {
+        true => Ok(()),
+        false => Err(String::from(
+            "A principal is a type and a name, such as User:alice.",
+        )),
+    }
+}
+
+pub fn creations_refused(request: &CreateAclsRequest, refusal: ApiError) -> CreateAclsResponse {
+    let refused = AclCreationResult {
+        error_code: refusal.code.code(),
+        error_message: refusal.message,
+    };
+    CreateAclsResponse {
+        results: vec![refused; request.creations.len()],
+        ..Default::default()
+    }
+}
+
+/// Deletes ACLs. One that matches several filters is removed only once, because a second removal crashes Apache
+/// Kafka nodes.
+pub fn delete_acls(
+    image: &ClusterImage,
+    request: &DeleteAclsRequest,
+) -> Outcome<DeleteAclsResponse> {
+    let (mut ids, mut listed, mut response) = (BTreeSet::new(), 0, DeleteAclsResponse::default());
+    for filter in &request.filters {
+        let mut result = DeleteAclsFilterResult {
+            error_message: None,
+            ..Default::default()
+        };
+        if let Some(part) = unknown_part(filter) {
+            result.error_code = ErrorCode::InvalidRequest.code();
+            result.error_message = Some(format!("Unknown {part}."));
+        } else {
+            let found = matching(&image.acls, filter);
+            listed += found.len();
+            if listed > OPERATION_RECORDS_MAX {
+                let text = format!(
+                    "The filters match more than {OPERATION_RECORDS_MAX} ACLs; delete them in parts."
+                );
+                return (
+                    Vec::new(),
+                    deletions_refused(request, ApiError::new(ErrorCode::InvalidRequest, text)),
+                );
+            }
+            ids.extend(found.iter().map(|acl| acl.id));
+            result.matching_acls = found.into_iter().map(deleted).collect();
+        }
+        response.filter_results.push(result);
+    }
+    (
+        ids.into_iter()
+            .map(|id| RemoveAccessControlEntryRecord { id }.into())
+            .collect(),
+        response,
+    )
+}
+
+fn unknown_part(filter: &DeleteAclsFilter) -> Option<&'static str> {
+    if !RESOURCES.knows(filter.resource_type_filter) || !PATTERNS.knows(filter.pattern_type_filter)
+    {
+        return Some("patternFilter");
+    }
+    (!OPERATIONS.knows(filter.operation) || !PERMISSIONS.knows(filter.permission_type))
+        .then_some("entryFilter")
+}
+
+fn deleted(acl: &Acl) -> DeleteAclsMatchingAcl {
+    DeleteAclsMatchingAcl {
+        error_code: ErrorCode::None.code(),
+        error_message: None,
+        resource_type: acl.resource_type,
+        resource_name: acl.resource_name.clone(),
+        pattern_type: acl.pattern_type,
+        principal: acl.principal.clone(),
+        host: acl.host.clone(),
+        operation: acl.operation,
+        permission_type: acl.permission_type,
+    }
+}
+
+pub fn deletions_refused(request: &DeleteAclsRequest, refusal: ApiError) -> DeleteAclsResponse {
+    let refused = DeleteAclsFilterResult {
+        error_code: refusal.code.code(),
+        error_message: refusal.message,
+        ..Default::default()
+    };
+    DeleteAclsResponse {
+        filter_results: vec![refused; request.filters.len()],
+        ..Default::default()
+    }
+}

@@ -1,0 +1,191 @@
+//! `AlterPartition`: a partition leader updates its ISR. The checks for stale and future epochs run in Kafka's
+//! order. Pure.
+
+use std::collections::HashSet;
+
+use metadata::delta::merge_partition_change;
+use metadata::image::{ClusterImage, PartitionImage, TopicImage};
+use metadata::records::MetadataRecord;
+use protocol::error_code::ErrorCode;
+use protocol::messages::alter_partition_request::{
+    AlterPartitionRequest, BrokerState, PartitionData,
+};
+use protocol::messages::alter_partition_response::{self as response, AlterPartitionResponse};
+use protocol::types::Uuid;
+
+use crate::partition_change::{RECOVERED, RECOVERING};
+use crate::replication_rules::ReplicationRules;
+use crate::{ControllerSettings, Outcome};
+
+/// Before this version a request has no broker epochs.
+const EPOCHS_FROM_VERSION: i16 = 3;
+const ANY_EPOCH: i64 = -1;
+
+pub fn alter_partition(
+    image: &ClusterImage,
+    request: &AlterPartitionRequest,
+    version: i16,
+    settings: &ControllerSettings,
+) -> Outcome<AlterPartitionResponse> {
+    if !image.is_registered(request.broker_id, request.broker_epoch) {
+        let response = AlterPartitionResponse {
+            error_code: ErrorCode::StaleBrokerEpoch.code(),
+            ..Default::default()
+        };
+        return (Vec::new(), response);
+    }
+    let mut altering = Altering {
+        rules: ReplicationRules::new(image, settings),
+        leader: request.broker_id,
+        version,
+        altered: HashSet::new(),
+        records: Vec::new(),
+    };
+    let topics = request.topics.iter().map(|asked| {
+        let partitions = asked.partitions.iter();
+        response::TopicData {
+            topic_id: asked.topic_id,
+            partitions: partitions
+                .map(|partition| altering.answer(asked.topic_id, partition))
+                .collect(),
+        }
+    });
+    let response = AlterPartitionResponse {
+        topics: topics.collect(),
+        ..Default::default()
+    };
+    (altering.records, response)
+}
+
+struct Altering<'a> {
+    rules: ReplicationRules<'a>,
+    leader: i32,
+    version: i16,
+    altered: HashSet<(Uuid, i32)>,
+    records: Vec<MetadataRecord>,
+}
+
+impl Altering<'_> {
+    fn answer(&mut self, topic_id: Uuid, asked: &PartitionData) -> response::PartitionData {
+        let answer = response::PartitionData {
+            partition_index: asked.partition_index,
+            ..Default::default()
+        };
+        match self.alter(topic_id, asked) {
+            Ok(partition) => response::PartitionData {
+                leader_id: partition.leader,
+                leader_epoch: partition.leader_epoch,
+                isr: partition.isr,
+                leader_recovery_state: partition.leader_recovery_state,
+                partition_epoch: partition.partition_epoch,
+                ..answer
+            },
+            Err(code) => response::PartitionData {
+                error_code: code.code(),
+                ..answer
+            },
+        }
+    }
+
+    /// Validates and applies one partition's change, and returns its new state.
+    fn alter(
+        &mut self,
+        topic_id: Uuid,
+        asked: &PartitionData,
+    ) -> Result<PartitionImage, ErrorCode> {
+        let index = asked.partition_index;
+        let topic = self.rules.image.topic_by_id(topic_id);
+        let topic: &TopicImage = topic.ok_or(ErrorCode::UnknownTopicId)?;
+        let partition = topic
+            .partition(index)
+            .ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        check_epochs(partition, asked, self.leader)?;
+        let members = members(asked, self.version);
+        let isr: Vec<i32> = members.iter().map(|member| member.broker_id).collect();
+        check_isr(partition, &isr, asked.leader_recovery_state)?;
+        if !members.iter().all(|member| self.may_be_in_sync(member)) {
+            return Err(ErrorCode::IneligibleReplica);
+        }
+        if !self.altered.insert((topic_id, index)) {
+            return Err(ErrorCode::InvalidUpdateVersion); // Its earlier entry makes the epoch stale.
+        }
+        let mut change = self.rules.change(partition, self.rules.of_topic(topic));
+        change.recovery_state = asked.leader_recovery_state;
+        let is_same = isr.len() == partition.isr.len()
+            && isr.iter().all(|replica| partition.isr.contains(replica));
+        if !is_same {
+            change.isr = isr;
+        }
+        let mut partition = partition.clone();
+        let led_before = partition.leader;
+        if let Some(record) = change.record(topic_id, index) {
+            merge_partition_change(&mut partition, &record);
+            self.records.push(record.into());
+        }
+        // The change completed a reassignment that removes the current leader.
+        if partition.leader != led_before {
+            return Err(ErrorCode::NewLeaderElected);
+        }
+        Ok(partition)
+    }
+
+    fn may_be_in_sync(&self, member: &BrokerState) -> bool {
+        let broker = self.rules.image.brokers.get(&member.broker_id);
+        broker.is_some_and(|broker| {
+            broker.is_active()
+                && (member.broker_epoch == ANY_EPOCH || member.broker_epoch == broker.epoch)
+        })
+    }
+}
+
+fn members(asked: &PartitionData, version: i16) -> Vec<BrokerState> {
+    if version >= EPOCHS_FROM_VERSION {
+        return asked.new_isr_with_epochs.clone();
+    }
+    let member = |broker_id: &i32| BrokerState {
+        broker_id: *broker_id,
+        broker_epoch: ANY_EPOCH,
+    };
+    asked.new_isr.iter().map(member).collect()
+}
+
+/// Checks the leader and its epochs. An epoch above the controller's means that this controller is stale:
+/// `NOT_CONTROLLER`.
+fn check_epochs(
+    partition: &PartitionImage,
+    asked: &PartitionData,
+    leader: i32,
+) -> Result<(), ErrorCode> {
+    if asked.leader_epoch > partition.leader_epoch
+        || asked.partition_epoch > partition.partition_epoch
+    {
+        return Err(ErrorCode::NotController);
+    }
+    if asked.leader_epoch < partition.leader_epoch {
+        return Err(ErrorCode::FencedLeaderEpoch);
+    }
+    if leader != partition.leader {
+        return Err(ErrorCode::InvalidRequest);
+    }
+    if asked.partition_epoch < partition.partition_epoch {
+        return Err(ErrorCode::InvalidUpdateVersion);
+    }
+    Ok(())
+}
+
+fn check_isr(partition: &PartitionImage, isr: &[i32], recovery: i8) -> Result<(), ErrorCode> {
+    let mut seen = HashSet::new();
+    let are_replicas = isr
+        .iter()
+        .all(|replica| partition.replicas.contains(replica) && seen.insert(replica));
+    let may_recover = match recovery {
+        RECOVERED => true,
+        RECOVERING => partition.leader_recovery_state == RECOVERING && isr.len() == 1,
+        _ => false,
+    };
+    if are_replicas && isr.contains(&partition.leader) && may_recover {
+        Ok(())
+    } else {
+        Err(ErrorCode::InvalidRequest)
+    }
+}

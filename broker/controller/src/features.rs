@@ -1,0 +1,418 @@
+//! The features that this release supports, with their default levels, and `UpdateFeatures`. Pure.
+
+use std::collections::BTreeMap;
+
+use metadata::image::{
+    ClusterImage, ConfigResource, KRAFT_VERSION, METADATA_VERSION, ResourceType,
+};
+use metadata::records::{ELIGIBLE_LEADERS, MetadataRecord};
+use protocol::error_code::ErrorCode;
+use protocol::messages::metadata::config_record::ConfigRecord;
+use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
+use protocol::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
+use protocol::messages::update_features_response::{
+    UpdatableFeatureResult, UpdateFeaturesResponse,
+};
+
+use crate::configs::MIN_ISR;
+use crate::{ControllerSettings, Outcome};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SupportedFeature {
+    pub name: &'static str,
+    pub min: i16,
+    pub max: i16,
+    /// The `metadata.version` levels from which a new cluster defaults to level 1, 2 and so on of this feature.
+    pub(crate) since: &'static [i16],
+}
+
+pub const ELR: &str = "eligible.leader.replicas.version";
+
+/// Levels as of Kafka 4.3; 30 is metadata version 4.3-IV0.
+pub const SUPPORTED: [SupportedFeature; 7] = [
+    SupportedFeature {
+        name: "group.version",
+        min: 0,
+        max: 1,
+        since: &[22],
+    },
+    SupportedFeature {
+        name: KRAFT_VERSION,
+        min: 0,
+        max: 1,
+        since: &[],
+    },
+    SupportedFeature {
+        name: METADATA_VERSION,
+        min: 7,
+        max: 30,
+        since: &[],
+    },
+    SupportedFeature {
+        name: "transaction.version",
+        min: 0,
+        max: 2,
+        since: &[24, 24],
+    },
+    SupportedFeature {
+        name: ELR,
+        min: 0,
+        max: 1,
+        since: &[26],
+    },
+    SupportedFeature {
+        name: "share.version",
+        min: 0,
+        max: 1,
+        since: &[28],
+    },
+    SupportedFeature {
+        name: "streams.version",
+        min: 0,
+        max: 1,
+        since: &[29],
+    },
+];
+
+const UPGRADE: i8 = 1;
+const SAFE_DOWNGRADE: i8 = 2;
+const UNSAFE_DOWNGRADE: i8 = 3;
+/// The last API version whose response has a result for each feature.
+const RESULTS_UNTIL_VERSION: i16 = 1;
+
+pub(crate) fn level_record(name: &str, feature_level: i16) -> MetadataRecord {
+    FeatureLevelRecord {
+        name: name.to_owned(),
+        feature_level,
+    }
+    .into()
+}
+
+/// The config changes that enabling ELR requires: the current `min.insync.replicas` becomes the cluster default
+/// if there is none, and per-broker overrides are removed.
+pub(crate) fn safety_records(
+    image: &ClusterImage,
+    settings: &ControllerSettings,
+) -> Vec<MetadataRecord> {
+    let record = |resource: &ConfigResource, value: Option<String>| {
+        ConfigRecord {
+            resource_type: resource.kind.code(),
+            resource_name: resource.name.clone(),
+            name: MIN_ISR.to_owned(),
+            value,
+        }
+        .into()
+    };
+    let cluster = ConfigResource::default_broker();
+    let mut records = Vec::new();
+    if image.configs.value(&cluster, MIN_ISR).is_none() {
+        let layers = settings.catalog.layers(image, settings.node_id);
+        let value = layers.value_of(MIN_ISR).map(|value| value.text.to_owned());
+        records.push(record(&cluster, value));
+    }
+    let of_brokers = image.configs.iter().filter(|(resource, values)| {
+        resource.kind == ResourceType::Broker
+            && !resource.name.is_empty()
+            && values.contains_key(MIN_ISR)
+    });
+    records.extend(of_brokers.map(|(resource, _)| record(resource, None)));
+    records
+}
+
+fn is_kraft_upgrade(update: &FeatureUpdateKey) -> bool {
+    update.feature == KRAFT_VERSION
+        && update.upgrade_type == UPGRADE
+        && update.max_version_level > 0
+}
+
+/// Whether the request upgrades `kraft.version`, which the Raft layer handles.
+pub fn has_kraft_upgrade(request: &UpdateFeaturesRequest) -> bool {
+    !request.validate_only && request.feature_updates.iter().any(is_kraft_upgrade)
+}
+
+/// Removes the `kraft.version` upgrade from the request and returns its level.
+pub fn take_kraft_upgrade(request: &mut UpdateFeaturesRequest) -> Option<i16> {
+    let taken = request
+        .feature_updates
+        .extract_if(.., |update| is_kraft_upgrade(update));
+    taken.map(|update| update.max_version_level).last()
+}
+
+/// Applies all of the request's updates, or none.
+pub fn update_features(
+    image: &ClusterImage,
+    request: &UpdateFeaturesRequest,
+    version: i16,
+    settings: &ControllerSettings,
+) -> Outcome<UpdateFeaturesResponse> {
+    let wanted: BTreeMap<&str, &FeatureUpdateKey> = request
+        .feature_updates
+        .iter()
+        .map(|update| (update.feature.as_str(), update))
+        .collect();
+    let mut records = Vec::new();
+    let metadata_version = wanted.get(METADATA_VERSION).map_or_else(
+        || image.metadata_version(),
+        |update| update.max_version_level,
+    );
+    for update in wanted.values() {
+        match update_feature(image, update, metadata_version, settings) {
+            Ok(changes) => records.extend(changes),
+            Err(text) => {
+                let text = format!(
+                    "The update failed for all features since the following feature had an error: \
+                     {text}"
+                );
+                let response = UpdateFeaturesResponse {
+                    error_code: ErrorCode::InvalidUpdateVersion.code(),
+                    error_message: Some(text),
+                    ..Default::default()
+                };
+                return (Vec::new(), response);
+            }
+        }
+    }
+    if request.validate_only {
+        records.clear();
+    }
+    let results = wanted.keys().map(|name| UpdatableFeatureResult {
+        feature: (*name).to_owned(),
+        error_code: ErrorCode::None.code(),
+        error_message: Some("NONE".to_owned()),
+    });
+    let response = UpdateFeaturesResponse {
+        error_message: None,
+        results: results
+            .filter(|_| version <= RESULTS_UNTIL_VERSION)
+            .collect(),
+        ..Default::default()
+    };
+    (records, response)
+}
+
+fn update_feature(
+    image: &ClusterImage,
+    update: &FeatureUpdateKey,
+    metadata_version: i16,
+    settings: &ControllerSettings,
+) -> Result<Vec<MetadataRecord>, String> {
+    let (name, wanted) = (update.feature.as_str(), update.max_version_level);
+    let now = image.feature(name);
+    let invalid =
+        |text: String| format!("Invalid update version {wanted} for feature {name}. {text}");
+    check_update(image, update, now, settings.node_id).map_err(invalid)?;
+    if name == ELR && wanted > 0 && metadata_version < ELIGIBLE_LEADERS {
+        return Err(invalid(format!(
+            "{ELR} could not be set to {wanted} because it depends on {METADATA_VERSION} level \
+             {ELIGIBLE_LEADERS}"
+        )));
+    }
+    if name == METADATA_VERSION && wanted < now && changes_records(wanted, now) {
+        let why = if update.upgrade_type == SAFE_DOWNGRADE {
+            "Refusing to perform the requested downgrade because it might delete metadata \
+             information."
+        } else {
+            "Unsafe metadata downgrade is not supported in this version."
+        };
+        return Err(format!(
+            "Unsupported metadata.version downgrade from {now} to {wanted}. {why}"
+        ));
+    }
+    let mut records = Vec::new();
+    if wanted != now && name != KRAFT_VERSION {
+        records.push(level_record(name, wanted));
+        if name == ELR && wanted > now {
+            records.extend(safety_records(image, settings));
+        }
+    }
+    Ok(records)
+}
+
+/// Whether records may exist that a release with the lower level cannot read.
+fn changes_records(lower: i16, higher: i16) -> bool {
+    const LEVELS_WITH_NEW_RECORDS: [i16; 9] = [7, 8, 11, 13, 14, 15, 17, 23, 30];
+    let mut new = LEVELS_WITH_NEW_RECORDS.iter();
+    new.any(|level| (lower + 1..=higher).contains(level))
+}
+
+/// Checks that every node supports the level. One that does not would exit at the first record that depends on
+/// it.
+fn check_nodes(image: &ClusterImage, name: &str, wanted: i16, own: i32) -> Result<(), String> {
+    let brokers = image.brokers.values().map(|broker| {
+        let features = broker.features.iter();
+        let mut ranges = features.map(|range| (&*range.name, range.min, range.max));
+        let range = ranges.find(|(feature, ..)| *feature == name);
+        (format!("Broker {}", broker.id), range)
+    });
+    let controllers = image.controllers.values();
+    let others = controllers.filter(|controller| controller.controller_id != own);
+    let others = others.map(|controller| {
+        let features = controller.features.iter();
+        let mut ranges = features.map(|range| {
+            let (min, max) = (range.min_supported_version, range.max_supported_version);
+            (&*range.name, min, max)
+        });
+        let range = ranges.find(|(feature, ..)| *feature == name);
+        (format!("Controller {}", controller.controller_id), range)
+    });
+    for (node, range) in brokers.chain(others) {
+        let (_, min, max) = range.unwrap_or((name, 0, 0));
+        if !(min..=max).contains(&wanted) {
+            return Err(not_supported(&node, min, max));
+        }
+    }
+    Ok(())
+}
+
+fn not_supported(node: &str, min: i16, max: i16) -> String {
+    match max {
+        0 => format!("{node} does not support this feature."),
+        _ => format!("{node} only supports versions {min}-{max}"),
+    }
+}
+
+/// Validates an update. The checks run in Kafka's order, because the first failure is the one reported.
+fn check_update(
+    image: &ClusterImage,
+    update: &FeatureUpdateKey,
+    now: i16,
+    node_id: i32,
+) -> Result<(), String> {
+    let (name, wanted) = (update.feature.as_str(), update.max_version_level);
+    let refuse = |text: &str| Err(text.to_owned());
+    if !matches!(
+        update.upgrade_type,
+        UPGRADE | SAFE_DOWNGRADE | UNSAFE_DOWNGRADE
+    ) {
+        return refuse("The controller does not support the given upgrade type.");
+    }
+    if wanted < 0 {
+        return refuse("A feature version cannot be less than 0.");
+    }
+    match SUPPORTED.iter().find(|feature| feature.name == name) {
+        Some(feature) if wanted < feature.min || wanted > feature.max => {
+            let node = format!("Local controller {node_id}");
+            return Err(not_supported(&node, feature.min, feature.max));
+        }
+        Some(_) => check_nodes(image, name, wanted, node_id)?,
+        None if wanted == 0 => return Err(format!("Feature {name} not found.")),
+        None => {
+            return Err(format!(
+                "Local controller {node_id} does not support this feature."
+            ));
+        }
+    }
+    if wanted < now && update.upgrade_type == UPGRADE {
+        return refuse(
+            "Can't downgrade the version of this feature without setting the upgrade type to \
+             either safe or unsafe downgrade.",
+        );
+    }
+    if wanted > now && update.upgrade_type != UPGRADE {
+        return refuse("Can't downgrade to a newer version.");
+    }
+    if name == KRAFT_VERSION && wanted < now {
+        return refuse("Can't downgrade the version of this feature.");
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::{apply, cluster, settings};
+
+    fn update(name: &str, level: i16, upgrade_type: i8) -> UpdateFeaturesRequest {
+        let update = FeatureUpdateKey {
+            feature: name.to_owned(),
+            max_version_level: level,
+            upgrade_type,
+            ..Default::default()
+        };
+        UpdateFeaturesRequest {
+            feature_updates: vec![update],
+            ..Default::default()
+        }
+    }
+
+    fn refused(name: &str, level: i16, upgrade_type: i8) -> String {
+        let request = update(name, level, upgrade_type);
+        let (records, response) = update_features(&cluster(1), &request, 2, &settings());
+        assert!(records.is_empty());
+        assert_eq!(response.error_code, ErrorCode::InvalidUpdateVersion.code());
+        let text = response.error_message.unwrap();
+        let (_, text) = text.split_once("had an error: ").unwrap();
+        text.to_owned()
+    }
+
+    #[test]
+    fn a_level_goes_down_and_up_again() {
+        let image = cluster(1);
+        let down = update("group.version", 0, SAFE_DOWNGRADE);
+        let (records, response) = update_features(&image, &down, 1, &settings());
+        assert_eq!((records.len(), response.results.len()), (1, 1));
+        let image = apply(&image, &records);
+        assert_eq!(image.feature("group.version"), 0);
+        let up = update("group.version", 1, UPGRADE);
+        let (records, response) = update_features(&image, &up, 2, &settings());
+        assert_eq!((records.len(), response.results.len()), (1, 0));
+        let same = update("group.version", 1, SAFE_DOWNGRADE);
+        let image = apply(&image, &records);
+        assert!(update_features(&image, &same, 2, &settings()).0.is_empty());
+    }
+
+    #[test]
+    fn what_cannot_be_is_refused_in_kafkas_words() {
+        let text = refused("group.version", 0, UPGRADE);
+        assert!(text.contains("without setting the upgrade type"), "{text}");
+        let text = refused("group.version", 9, UPGRADE);
+        assert!(
+            text.ends_with("Local controller 1 only supports versions 0-1"),
+            "{text}"
+        );
+        assert!(refused("nope", 1, UPGRADE).ends_with("does not support this feature."));
+        assert!(refused("nope", 0, SAFE_DOWNGRADE).ends_with("Feature nope not found."));
+        assert!(refused("group.version", -1, UPGRADE).ends_with("cannot be less than 0."));
+        for kind in [0, 4, -1] {
+            assert!(refused("group.version", 1, kind).ends_with("given upgrade type."));
+        }
+        let text = refused("metadata.version", 29, SAFE_DOWNGRADE);
+        assert!(
+            text.starts_with("Unsupported metadata.version downgrade from 30 to 29."),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn a_level_that_some_node_lacks_is_refused() {
+        let image = cluster(2).with_broker(2, |broker| {
+            broker
+                .features
+                .retain(|range| range.name != "transaction.version");
+        });
+        let lower = update("transaction.version", 1, SAFE_DOWNGRADE);
+        let text = update_features(&image, &lower, 2, &settings())
+            .1
+            .error_message;
+        let text = text.unwrap();
+        assert!(
+            text.ends_with("Broker 2 does not support this feature."),
+            "{text}"
+        );
+        let off = update("transaction.version", 0, SAFE_DOWNGRADE);
+        assert_eq!(update_features(&image, &off, 2, &settings()).0.len(), 1);
+    }
+
+    #[test]
+    fn the_metadata_falls_only_over_levels_without_new_records() {
+        assert!(changes_records(29, 30) && changes_records(22, 30) && changes_records(22, 23));
+        assert!(!changes_records(23, 29) && !changes_records(17, 22));
+    }
+
+    #[test]
+    fn eligible_leader_replicas_make_the_minimum_the_clusters() {
+        let image = cluster(1);
+        let of_cluster = ConfigResource::default_broker();
+        assert_eq!(image.configs.value(&of_cluster, MIN_ISR), Some("1"));
+    }
+}

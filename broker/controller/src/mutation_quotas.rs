@@ -1,0 +1,115 @@
+//! Enforces `controller_mutation_rate`, the quota on the partitions that a client creates or deletes (KIP-599).
+//! Pure.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use metadata::image::ClusterImage;
+use metadata::records::MetadataRecord;
+use protocol::error_code::ErrorCode;
+use protocol::messages::create_partitions_response::CreatePartitionsResponse;
+use protocol::messages::create_topics_response::{CreatableTopicResult, CreateTopicsResponse};
+use protocol::messages::delete_topics_response::DeleteTopicsResponse;
+use security::quota::rate::{Rate, throttle_time_ms};
+
+/// From these API versions on, topics over the quota are rejected. Older clients are only throttled.
+pub const CREATION_REFUSED_FROM_VERSION: i16 = 6;
+const DELETION_REFUSED_FROM_VERSION: i16 = 5;
+const GROWTH_REFUSED_FROM_VERSION: i16 = 3;
+const EXCEEDED: ErrorCode = ErrorCode::ThrottlingQuotaExceeded;
+
+/// The records of a handled request, before the quota is applied.
+#[derive(Debug)]
+pub struct Mutations<'a> {
+    pub image: &'a ClusterImage,
+    pub records: &'a mut Vec<MetadataRecord>,
+    pub version: i16,
+    pub rate: Rate,
+    pub now: Duration,
+}
+
+impl Mutations<'_> {
+    pub fn limit_creation(self, response: &mut CreateTopicsResponse) {
+        let late = self.limit(
+            CREATION_REFUSED_FROM_VERSION,
+            &mut response.throttle_time_ms,
+        );
+        for topic in response
+            .topics
+            .iter_mut()
+            .filter(|topic| late.contains(&topic.name))
+        {
+            *topic = CreatableTopicResult {
+                name: topic.name.clone(),
+                error_code: EXCEEDED.code(),
+                error_message: None,
+                ..Default::default()
+            };
+        }
+    }
+
+    pub fn limit_deletion(self, response: &mut DeleteTopicsResponse) {
+        let late = self.limit(
+            DELETION_REFUSED_FROM_VERSION,
+            &mut response.throttle_time_ms,
+        );
+        for topic in &mut response.responses {
+            if topic.name.as_ref().is_some_and(|name| late.contains(name)) {
+                topic.error_code = EXCEEDED.code();
+            }
+        }
+    }
+
+    pub fn limit_growth(self, response: &mut CreatePartitionsResponse) {
+        let late = self.limit(GROWTH_REFUSED_FROM_VERSION, &mut response.throttle_time_ms);
+        for topic in response
+            .results
+            .iter_mut()
+            .filter(|topic| late.contains(&topic.name))
+        {
+            topic.error_code = EXCEEDED.code();
+        }
+    }
+
+    /// Accepts a whole topic if the quota is not exceeded at its first record. Removes the records of the other
+    /// topics and returns their names.
+    fn limit(self, refused_from_version: i16, throttle_time: &mut i32) -> HashSet<String> {
+        let refuses = self.version >= refused_from_version;
+        let (mut late, mut current, mut passes) = (HashSet::new(), String::new(), true);
+        self.records.retain(|record| {
+            let (topic, partitions) = mutation(self.image, record);
+            if let Some(topic) = topic.filter(|topic| *topic != current) {
+                topic.clone_into(&mut current);
+                passes = !refuses || self.rate.debt(self.now).is_zero();
+                late.extend((!passes).then(|| current.clone()));
+            }
+            if passes {
+                self.rate.take(partitions.into(), self.now);
+            }
+            passes
+        });
+        if !refuses || !late.is_empty() {
+            *throttle_time = throttle_time_ms(self.rate.debt(self.now));
+        }
+        late
+    }
+}
+
+/// The record's topic (`None` if it is the previous record's), and the number of partitions that it creates or
+/// deletes.
+fn mutation<'a>(image: &'a ClusterImage, record: &'a MetadataRecord) -> (Option<&'a str>, i32) {
+    if let MetadataRecord::Topic(created) = record {
+        (Some(&created.name), 0)
+    } else if let MetadataRecord::Partition(added) = record {
+        (
+            image.topic_by_id(added.topic_id).map(|topic| &*topic.name),
+            1,
+        )
+    } else if let MetadataRecord::RemoveTopic(removed) = record
+        && let Some(topic) = image.topic_by_id(removed.topic_id)
+    {
+        (Some(&topic.name), topic.partition_count())
+    } else {
+        (None, 0)
+    }
+}

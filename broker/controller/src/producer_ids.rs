@@ -1,0 +1,42 @@
+//! `AllocateProducerIds`: gives each broker blocks of a thousand producer ids. Pure.
+
+use metadata::image::ClusterImage;
+use protocol::error_code::ErrorCode;
+use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
+use protocol::messages::allocate_producer_ids_response::AllocateProducerIdsResponse;
+use protocol::messages::metadata::producer_ids_record::ProducerIdsRecord;
+
+use crate::Outcome;
+
+pub(crate) const PRODUCER_ID_BLOCK: i32 = 1_000;
+
+pub fn allocate_producer_ids(
+    image: &ClusterImage,
+    request: &AllocateProducerIdsRequest,
+) -> Outcome<AllocateProducerIdsResponse> {
+    let refuse = |code: ErrorCode| {
+        let response = AllocateProducerIdsResponse {
+            error_code: code.code(),
+            ..Default::default()
+        };
+        (Vec::new(), response)
+    };
+    if !image.is_registered(request.broker_id, request.broker_epoch) {
+        return refuse(ErrorCode::StaleBrokerEpoch);
+    }
+    let first = image.next_producer_id;
+    let Some(next) = first.checked_add(i64::from(PRODUCER_ID_BLOCK)) else {
+        return refuse(ErrorCode::UnknownServerError);
+    };
+    let record = ProducerIdsRecord {
+        broker_id: request.broker_id,
+        broker_epoch: request.broker_epoch,
+        next_producer_id: next,
+    };
+    let response = AllocateProducerIdsResponse {
+        producer_id_start: first,
+        producer_id_len: PRODUCER_ID_BLOCK,
+        ..Default::default()
+    };
+    (vec![record.into()], response)
+}

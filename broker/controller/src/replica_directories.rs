@@ -1,0 +1,105 @@
+//! `AssignReplicasToDirs`: a broker reports the log directories of its replicas. A replica in an offline or
+//! lost directory leaves the ISR. Pure.
+
+use std::collections::HashSet;
+
+use metadata::image::{ClusterImage, NO_LEADER, directories};
+use metadata::records::MetadataRecord;
+use protocol::error_code::ErrorCode;
+use protocol::messages::assign_replicas_to_dirs_request::AssignReplicasToDirsRequest;
+use protocol::messages::assign_replicas_to_dirs_response::{
+    AssignReplicasToDirsResponse, DirectoryData, PartitionData, TopicData,
+};
+use protocol::types::Uuid;
+
+use crate::partition_change::without;
+use crate::replication_rules::ReplicationRules;
+use crate::{ControllerSettings, Outcome};
+
+pub fn assign_replicas_to_dirs(
+    image: &ClusterImage,
+    request: &AssignReplicasToDirsRequest,
+    settings: &ControllerSettings,
+) -> Outcome<AssignReplicasToDirsResponse> {
+    let rules = ReplicationRules::new(image, settings);
+    let broker = request.broker_id;
+    let refused = if !rules.has_directories() {
+        Some(ErrorCode::UnsupportedVersion)
+    } else if !image.is_registered(broker, request.broker_epoch) {
+        Some(ErrorCode::StaleBrokerEpoch)
+    } else {
+        None
+    };
+    if let Some(code) = refused {
+        let response = AssignReplicasToDirsResponse {
+            error_code: code.code(),
+            ..Default::default()
+        };
+        return (Vec::new(), response);
+    }
+    let mut assigned = HashSet::new();
+    let mut records = Vec::new();
+    let mut assign = |topic_id: Uuid, index: i32, directory: Uuid| {
+        if !assigned.insert((topic_id, index)) {
+            return ErrorCode::None;
+        }
+        match assign(&rules, (topic_id, index), broker, directory) {
+            Ok(record) => {
+                records.extend(record);
+                ErrorCode::None
+            }
+            Err(code) => code,
+        }
+    };
+    let directories = request.directories.iter().map(|directory| DirectoryData {
+        id: directory.id,
+        topics: (directory.topics.iter())
+            .map(|topic| TopicData {
+                topic_id: topic.topic_id,
+                partitions: (topic.partitions.iter())
+                    .map(|asked| PartitionData {
+                        partition_index: asked.partition_index,
+                        error_code: assign(topic.topic_id, asked.partition_index, directory.id)
+                            .code(),
+                    })
+                    .collect(),
+            })
+            .collect(),
+    });
+    let response = AssignReplicasToDirsResponse {
+        directories: directories.collect(),
+        ..Default::default()
+    };
+    (records, response)
+}
+
+fn assign(
+    rules: &ReplicationRules<'_>,
+    (topic_id, index): (Uuid, i32),
+    broker: i32,
+    directory: Uuid,
+) -> Result<Option<MetadataRecord>, ErrorCode> {
+    let topic = rules.image.topic_by_id(topic_id);
+    let topic = topic.ok_or(ErrorCode::UnknownTopicId)?;
+    let partition = topic
+        .partition(index)
+        .ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    if !partition.replicas.contains(&broker) {
+        return Err(ErrorCode::NotLeaderOrFollower);
+    }
+    let mut change = rules.change(partition, rules.of_topic(topic));
+    change.moved = Some((broker, directory));
+    let registration = rules.image.brokers.get(&broker);
+    if !registration.is_some_and(|broker| broker.has_online(directory)) {
+        change.isr = without(&partition.isr, &[broker]);
+    }
+    if directory == directories::LOST {
+        // Unlike in Kafka, the replica also leaves the ELR, and a new leader epoch fences the fetches sent for
+        // its lost log.
+        change.unclean_shutdown = Some(broker);
+        let is_news =
+            partition.directory(broker) != Some(directory) || partition.isr.contains(&broker);
+        change.new_epoch = is_news && partition.leader != NO_LEADER;
+    }
+    Ok(change.record(topic_id, index).map(MetadataRecord::from))
+}

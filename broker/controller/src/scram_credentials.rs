@@ -1,0 +1,125 @@
+//! Validates and handles `AlterUserScramCredentials`. Pure.
+
+use std::collections::BTreeMap;
+
+use metadata::image::ClusterImage;
+use metadata::records::MetadataRecord;
+use protocol::api_error::ApiError;
+use protocol::error_code::ErrorCode;
+use protocol::messages::alter_user_scram_credentials_request::{
+    AlterUserScramCredentialsRequest, ScramCredentialUpsertion,
+};
+use protocol::messages::alter_user_scram_credentials_response::{
+    AlterUserScramCredentialsResponse, AlterUserScramCredentialsResult,
+};
+use protocol::messages::metadata::remove_user_scram_credential_record::RemoveUserScramCredentialRecord;
+use protocol::messages::metadata::user_scram_credential_record::UserScramCredentialRecord;
+use sasl::scram::{ITERATIONS, Scram};
+
+use crate::Outcome;
+use crate::configs::push_or_refuse;
+
+pub fn alter_user_scram_credentials(
+    image: &ClusterImage,
+    request: &AlterUserScramCredentialsRequest,
+) -> Outcome<AlterUserScramCredentialsResponse> {
+    let mut altered: BTreeMap<&str, Result<Vec<MetadataRecord>, ApiError>> = BTreeMap::new();
+    let deletions = request.deletions.iter().map(|deletion| {
+        (
+            deletion.name.as_str(),
+            delete(image, &deletion.name, deletion.mechanism),
+        )
+    });
+    let upsertions = request
+        .upsertions
+        .iter()
+        .map(|upsertion| (upsertion.name.as_str(), upsert(upsertion)));
+    for (user, change) in deletions.chain(upsertions) {
+        let change = match altered.remove(user) {
+            None => change,
+            Some(Ok(_)) => Err(ApiError::new(
+                ErrorCode::DuplicateResource,
+                "A user credential cannot be altered twice in the same request",
+            )),
+            Some(Err(refusal)) => Err(refusal),
+        };
+        altered.insert(user, change);
+    }
+    let mut records = Vec::new();
+    let mut results = Vec::new();
+    for (user, change) in altered {
+        let refusal = push_or_refuse(&mut records, change);
+        results.push(AlterUserScramCredentialsResult {
+            user: user.to_owned(),
+            error_code: refusal.code.code(),
+            error_message: refusal.message,
+        });
+    }
+    let response = AlterUserScramCredentialsResponse {
+        results,
+        ..Default::default()
+    };
+    (records, response)
+}
+
+fn delete(
+    image: &ClusterImage,
+    user: &str,
+    mechanism: i8,
+) -> Result<Vec<MetadataRecord>, ApiError> {
+    check(user, mechanism)?;
+    if image.scram_credentials.get(user, mechanism).is_none() {
+        return Err(ApiError::new(
+            ErrorCode::ResourceNotFound,
+            "Attempt to delete a user credential that does not exist",
+        ));
+    }
+    let name = user.to_owned();
+    Ok(vec![
+        RemoveUserScramCredentialRecord { name, mechanism }.into(),
+    ])
+}
+
+/// Validates a credential and builds its record.
+///
+/// # Errors
+/// The user name, mechanism, iteration count or salted password is invalid.
+pub fn upsert(wanted: &ScramCredentialUpsertion) -> Result<Vec<MetadataRecord>, ApiError> {
+    let mechanism = check(&wanted.name, wanted.mechanism)?;
+    let unacceptable = |text: &str| Err(ApiError::new(ErrorCode::UnacceptableCredential, text));
+    if wanted.iterations < *ITERATIONS.start() {
+        return unacceptable("Too few iterations");
+    }
+    if wanted.iterations > *ITERATIONS.end() {
+        return unacceptable("Too many iterations");
+    }
+    if wanted.salted_password.is_empty() {
+        // Kafka returns the same generic error
+        return Err(ApiError::silent(ErrorCode::UnknownServerError));
+    }
+    let credential = mechanism.credential(
+        &wanted.salted_password,
+        wanted.salt.clone(),
+        wanted.iterations,
+    );
+    let record = UserScramCredentialRecord {
+        name: wanted.name.clone(),
+        mechanism: wanted.mechanism,
+        salt: credential.salt,
+        stored_key: credential.stored_key,
+        server_key: credential.server_key,
+        iterations: wanted.iterations,
+    };
+    Ok(vec![record.into()])
+}
+
+fn check(user: &str, mechanism: i8) -> Result<Scram, ApiError> {
+    if user.is_empty() {
+        let text = "Username must not be empty";
+        return Err(ApiError::new(ErrorCode::UnacceptableCredential, text));
+    }
+    Scram::from_code(mechanism).ok_or_else(|| {
+        let text = "Unknown SCRAM mechanism";
+        ApiError::new(ErrorCode::UnsupportedSaslMechanism, text)
+    })
+}

@@ -1,0 +1,85 @@
+//! `UnregisterBroker`: removes a broker's registration from the cluster. Pure.
+
+use metadata::image::ClusterImage;
+use metadata::records::MetadataRecord;
+use protocol::api_error::ApiError;
+use protocol::error_code::ErrorCode;
+use protocol::messages::metadata::unregister_broker_record::UnregisterBrokerRecord;
+use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
+use protocol::messages::unregister_broker_response::UnregisterBrokerResponse;
+
+use crate::broker_changes::partition_changes;
+use crate::replication_rules::ReplicationRules;
+use crate::{ControllerSettings, OPERATION_RECORDS_MAX, Outcome};
+
+pub fn unregister_broker(
+    image: &ClusterImage,
+    request: &UnregisterBrokerRequest,
+    settings: &ControllerSettings,
+) -> Outcome<UnregisterBrokerResponse> {
+    match decide(image, request.broker_id, settings) {
+        Ok(records) => (records, UnregisterBrokerResponse::default()),
+        Err(refusal) => {
+            let response = UnregisterBrokerResponse {
+                error_code: refusal.code.code(),
+                error_message: refusal.message,
+                ..Default::default()
+            };
+            (Vec::new(), response)
+        }
+    }
+}
+
+/// Removes the broker from all ISRs. Replica assignments still name it until they are changed.
+fn decide(
+    image: &ClusterImage,
+    id: i32,
+    settings: &ControllerSettings,
+) -> Result<Vec<MetadataRecord>, ApiError> {
+    let Some(broker) = image.brokers.get(&id) else {
+        let text = format!("Broker ID {id} is not currently registered");
+        return Err(ApiError::new(ErrorCode::BrokerIdNotRegistered, text));
+    };
+    if id == settings.node_id {
+        // Kafka accepts this request, and the broker then serves no partitions.
+        let text = format!("Broker ID {id} runs and serves this cluster; stop it first");
+        return Err(ApiError::new(ErrorCode::InvalidRequest, text));
+    }
+    let gone = image.with_broker(id, |broker| broker.fenced = true);
+    let rules = ReplicationRules::new(&gone, settings);
+    let mut records = partition_changes(&rules, id, false, |_| true);
+    if records.len() >= OPERATION_RECORDS_MAX {
+        return Err(ApiError::too_large());
+    }
+    let record = UnregisterBrokerRecord {
+        broker_id: id,
+        broker_epoch: broker.epoch,
+    };
+    records.push(record.into());
+    Ok(records)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::{apply, cluster, settings};
+
+    #[test]
+    fn only_another_broker_that_is_registered_goes() {
+        let image = cluster(2);
+        let ask = |broker_id| {
+            unregister_broker(&image, &UnregisterBrokerRequest { broker_id }, &settings())
+        };
+        for (id, code) in [
+            (1, ErrorCode::InvalidRequest),
+            (77, ErrorCode::BrokerIdNotRegistered),
+            (-1, ErrorCode::BrokerIdNotRegistered),
+        ] {
+            let (records, response) = ask(id);
+            assert_eq!((records.len(), response.error_code), (0, code.code()));
+        }
+        let (records, response) = ask(2);
+        assert_eq!(response.error_code, 0);
+        assert!(!apply(&image, &records).brokers.contains_key(&2));
+    }
+}

@@ -1,0 +1,100 @@
+//! Schedules the active controller's periodic tasks: fencing brokers whose session has expired, preferred
+//! leader rebalancing, and unclean leader election where it is enabled. Pure: the time is a parameter.
+
+use std::time::Duration;
+
+use metadata::image::ClusterImage;
+use metadata::records::MetadataRecord;
+
+use crate::broker_changes::fence_broker;
+use crate::elections::{balance_leaders, elect_unclean_leaders};
+use crate::{ControllerContext, ControllerSettings};
+
+/// The maximum number of elections per step, so that requests are handled in between.
+const ELECTIONS_MAX: usize = 1_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Duty {
+    /// The broker's session has expired.
+    FenceBroker(i32),
+    BalanceLeaders,
+    ElectUncleanLeaders,
+}
+
+#[derive(Debug)]
+pub struct Upkeep {
+    balance_every: Option<Duration>,
+    elect_every: Duration,
+    check_sessions_at: Duration,
+    balance_at: Duration,
+    elect_at: Duration,
+}
+
+impl Upkeep {
+    pub fn new(settings: &ControllerSettings, now: Duration) -> Self {
+        let value = |name: &str| settings.catalog.own_value(name).map(str::trim);
+        let number = |name: &str| value(name).and_then(|text| text.parse::<u64>().ok());
+        let is_balanced = value("auto.leader.rebalance.enable") != Some("false");
+        let seconds = number("leader.imbalance.check.interval.seconds").unwrap_or(300);
+        let balance_every = is_balanced.then(|| Duration::from_secs(seconds));
+        let millis = number("unclean.leader.election.interval.ms").unwrap_or(300_000);
+        let elect_every = Duration::from_millis(millis);
+        Self {
+            balance_every,
+            elect_every,
+            check_sessions_at: now,
+            balance_at: balance_every.map_or(Duration::MAX, |every| now + every),
+            elect_at: now + elect_every,
+        }
+    }
+
+    /// When the next task is due.
+    pub fn next_due(&self) -> Duration {
+        let elections = self.balance_at.min(self.elect_at);
+        self.check_sessions_at.min(elections)
+    }
+
+    /// Runs one due task that changes something. Call it again after proposing the records, until it returns
+    /// `None`.
+    pub fn next_duty(
+        &mut self,
+        image: &ClusterImage,
+        situation: &mut ControllerContext<'_>,
+    ) -> Option<(Duty, Vec<MetadataRecord>)> {
+        let (now, settings) = (situation.now, situation.settings);
+        if now >= self.check_sessions_at {
+            while let Some((id, epoch)) = situation.sessions.expired(now) {
+                situation.sessions.ended(id);
+                let records = if image.is_registered(id, epoch) {
+                    fence_broker(image, id, settings)
+                } else {
+                    Vec::new()
+                };
+                if !records.is_empty() {
+                    return Some((Duty::FenceBroker(id), records));
+                }
+            }
+            self.check_sessions_at = now + situation.sessions.check_interval();
+        }
+        if now >= self.balance_at {
+            let records = balance_leaders(image, settings, ELECTIONS_MAX);
+            if records.len() < ELECTIONS_MAX {
+                let every = self.balance_every;
+                self.balance_at = every.map_or(Duration::MAX, |every| now + every);
+            }
+            if !records.is_empty() {
+                return Some((Duty::BalanceLeaders, records));
+            }
+        }
+        if now >= self.elect_at {
+            let records = elect_unclean_leaders(image, settings, ELECTIONS_MAX);
+            if records.len() < ELECTIONS_MAX {
+                self.elect_at = now + self.elect_every;
+            }
+            if !records.is_empty() {
+                return Some((Duty::ElectUncleanLeaders, records));
+            }
+        }
+        None
+    }
+}

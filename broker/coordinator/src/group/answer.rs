@@ -1,0 +1,42 @@
+//! Delayed responses to `JoinGroup` and `SyncGroup`. Pure values.
+
+use protocol::error_code::ErrorCode;
+use protocol::messages::join_group_response::JoinGroupResponse;
+use protocol::messages::sync_group_response::SyncGroupResponse;
+
+use crate::group::classic::{join_error_response, sync_error_response};
+
+/// Identifies a waiting request. Its holder must send exactly one [`Answer`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Token {
+    /// The shard of the connection.
+    pub shard: usize,
+    /// The request's number on that shard.
+    pub number: u64,
+}
+
+/// The response to a waiting request.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Answer {
+    Join(JoinGroupResponse),
+    Sync(SyncGroupResponse),
+}
+
+/// A response, addressed to the request that waits for it.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Reply {
+    pub token: Token,
+    pub answer: Answer,
+}
+
+impl Reply {
+    /// Replaces the response with a `NOT_COORDINATOR` error for the same request.
+    pub fn refused(self) -> Self {
+        let error = ErrorCode::NotCoordinator;
+        let answer = match self.answer {
+            Answer::Join(join) => Answer::Join(join_error_response(&join.member_id, error)),
+            Answer::Sync(_) => Answer::Sync(sync_error_response(error)),
+        };
+        Self { answer, ..self }
+    }
+}

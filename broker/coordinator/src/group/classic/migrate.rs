@@ -1,0 +1,101 @@
+//! Converts a classic group of consumers to and from the consumer protocol. Pure.
+
+use std::rc::Rc;
+
+use bytes::Bytes;
+use protocol::error_code::ErrorCode;
+
+use super::member::{Member, Protocol, Session};
+use super::{CONSUMER_PROTOCOL, ClassicGroup, State, Turn};
+use crate::group::answer::Reply;
+
+/// A member in a form that both group types understand.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MigratedMember {
+    pub id: String,
+    pub instance_id: Option<String>,
+    pub client_id: String,
+    pub client_host: String,
+    pub rebalance_timeout_ms: i32,
+    pub session_timeout_ms: i32,
+    pub protocols: Vec<Protocol>,
+    /// Serialized in the embedded consumer protocol. Empty if the member has no assignment.
+    pub assignment: Bytes,
+}
+
+impl ClassicGroup {
+    pub(crate) fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
+    /// Returns the members in join order, each with the group's selected protocol first.
+    pub(crate) fn migrants(&self) -> Vec<MigratedMember> {
+        let migrant = |member: &Member| {
+            let mut protocols = member.protocols.clone();
+            protocols.sort_by_key(|protocol| self.protocol.as_ref() != Some(&protocol.name));
+            MigratedMember {
+                id: member.id.as_ref().to_owned(),
+                instance_id: member.instance_id.clone(),
+                client_id: member.client_id.clone(),
+                client_host: member.client_host.clone(),
+                rebalance_timeout_ms: member.rebalance_timeout_ms,
+                session_timeout_ms: member.session_timeout_ms,
+                protocols,
+                assignment: member.assignment.clone(),
+            }
+        };
+        self.in_order().into_iter().map(migrant).collect()
+    }
+
+    /// Creates a stable group with these members.
+    pub(crate) fn of_migrants(
+        migrants: Vec<MigratedMember>,
+        generation: i32,
+        wall_ms: i64,
+    ) -> Self {
+        let mut group = Self {
+            state: State::Stable,
+            state_since_ms: Some(wall_ms),
+            generation,
+            protocol_type: Some(CONSUMER_PROTOCOL.to_owned()),
+            ..Self::default()
+        };
+        for migrant in migrants {
+            group.insert_member(Member {
+                id: migrant.id.as_str().into(),
+                instance_id: migrant.instance_id,
+                client_id: migrant.client_id,
+                client_host: migrant.client_host,
+                rebalance_timeout_ms: migrant.rebalance_timeout_ms,
+                session_timeout_ms: migrant.session_timeout_ms,
+                protocols: migrant.protocols,
+                assignment: migrant.assignment,
+                awaits_join: None,
+                awaits_sync: None,
+                is_new: false,
+                order: 0,
+                session: Session::default(),
+            });
+        }
+        group.protocol = group.select_protocol();
+        group.subscribed = group.subscription();
+        group
+    }
+
+    /// Completes a downgrade from the consumer protocol: records the group, starts the sessions,
+    /// and rebalances to reassign the partitions of the members that left.
+    pub(crate) fn arrive(&mut self, turn: &mut Turn<'_>) {
+        turn.records.push(self.to_record(turn.group_id));
+        for id in self.ids_in_order() {
+            self.renew_session(&Rc::clone(&id), turn);
+        }
+        self.prepare_rebalance(turn);
+    }
+
+    /// Prepares an upgrade to the consumer protocol by telling all waiting members to rejoin.
+    pub(crate) fn depart(&mut self) -> Vec<Reply> {
+        let mut replies = Vec::new();
+        self.dismiss(ErrorCode::RebalanceInProgress, &mut replies);
+        replies
+    }
+}

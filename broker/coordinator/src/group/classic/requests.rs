@@ -1,0 +1,229 @@
+//! Routes requests of the classic protocol to their group, and handles unknown groups. Pure.
+
+use std::rc::Rc;
+
+use config::groups::GroupSettings;
+use metadata::image::ClusterImage;
+use protocol::error_code::ErrorCode;
+use protocol::messages::heartbeat_request::HeartbeatRequest;
+use protocol::messages::leave_group_response::MemberResponse;
+
+use crate::group::answer::{Answer, Reply};
+use crate::group::classic::{
+    ClassicGroup, Joining, Leaving, Syncing, Turn, join_error_response, sync_error_response,
+};
+use crate::group::share::ShareGroup;
+use crate::group::streams::StreamsGroup;
+use crate::group::timers::Due;
+use crate::group::{GroupDecision, Groups, Kind};
+use crate::machine::Now;
+
+/// Validates the fields of a join that do not depend on the group.
+///
+/// # Errors
+/// `INVALID_GROUP_ID`, or `INVALID_SESSION_TIMEOUT` outside the broker's bounds.
+pub fn check_join(
+    group_id: &str,
+    session_timeout_ms: i32,
+    settings: &GroupSettings,
+) -> Result<(), ErrorCode> {
+    let allowed = settings.session_timeout_ms_min..=settings.session_timeout_ms_max;
+    if group_id.is_empty() {
+        Err(ErrorCode::InvalidGroupId)
+    } else if allowed.contains(&session_timeout_ms) {
+        Ok(())
+    } else {
+        Err(ErrorCode::InvalidSessionTimeout)
+    }
+}
+
+impl Groups {
+    /// Handles `JoinGroup`. The response is a reply to the request's token, now or later.
+    pub fn join(
+        &mut self,
+        group_id: &str,
+        joining: Joining,
+        (now, image): (Now, &ClusterImage),
+    ) -> GroupDecision<()> {
+        if self.consumer(group_id).is_some() {
+            return self.join_consumer(group_id, &joining, (now, image));
+        }
+        let refused = |member_id: &str, error: ErrorCode| {
+            let answer = Answer::Join(join_error_response(member_id, error));
+            let token = joining.token;
+            GroupDecision {
+                effects: vec![Reply { token, answer }],
+                ..GroupDecision::only(())
+            }
+        };
+        let metadata = joining.protocols.iter();
+        let longest = metadata.map(|protocol| protocol.metadata.len()).max();
+        if longest.is_some_and(|longest| longest > self.settings.record_bytes_max) {
+            // The group's record would exceed the maximum size.
+            return refused(&joining.member_id, ErrorCode::UnknownServerError);
+        }
+        if self.get(group_id).is_none() {
+            if !joining.member_id.is_empty() {
+                return refused(&joining.member_id, ErrorCode::UnknownMemberId);
+            }
+            if self.groups.len() >= self.settings.groups_max {
+                return refused("", ErrorCode::GroupMaxSizeReached);
+            }
+        }
+        let (group, mut ends) = (self.group_or_new(group_id), Vec::new());
+        if matches!(group.kind, Kind::Streams(_)) && group.has_no_members() {
+            // The application returns to the classic protocol and keeps its offsets.
+            (ends, group.kind) = (group.tombstones(), Kind::default());
+        } else if !matches!(group.kind, Kind::Classic(_)) {
+            return refused(&joining.member_id, ErrorCode::InconsistentGroupProtocol);
+        }
+        let joined = self.classic(group_id, now, |group, turn| group.join(joining, turn));
+        let mut joined = joined.unwrap_or_else(|| GroupDecision::only(()));
+        joined.records.splice(0..0, ends);
+        joined
+    }
+
+    /// Handles `SyncGroup`. The response is a reply to the request's token, now or later.
+    pub fn sync(
+        &mut self,
+        group_id: &str,
+        syncing: Syncing,
+        (now, image): (Now, &ClusterImage),
+    ) -> GroupDecision<()> {
+        if self.consumer(group_id).is_some() {
+            return self.sync_consumer(group_id, &syncing, (now, image));
+        }
+        let token = syncing.token;
+        let synced = self.classic(group_id, now, |group, turn| group.sync(syncing, turn));
+        synced.unwrap_or_else(|| GroupDecision {
+            effects: vec![Reply {
+                token,
+                answer: Answer::Sync(sync_error_response(ErrorCode::UnknownMemberId)),
+            }],
+            ..GroupDecision::only(())
+        })
+    }
+
+    pub fn heartbeat(
+        &mut self,
+        request: &HeartbeatRequest,
+        (now, image): (Now, &ClusterImage),
+    ) -> GroupDecision<ErrorCode> {
+        let instance_id = request.group_instance_id.as_deref();
+        let (member_id, generation) = (request.member_id.as_str(), request.generation_id);
+        if self.consumer(&request.group_id).is_some() {
+            let who = (member_id, instance_id);
+            return self.heartbeat_consumer(&request.group_id, who, generation, (now, image));
+        }
+        let heard = self.classic(&request.group_id, now, |group, turn| {
+            group.heartbeat(member_id, instance_id, generation, turn)
+        });
+        heard.unwrap_or_else(|| GroupDecision::only(ErrorCode::UnknownMemberId))
+    }
+
+    pub fn leave(
+        &mut self,
+        group_id: &str,
+        leaving: &[Leaving],
+        (now, image): (Now, &ClusterImage),
+    ) -> GroupDecision<Vec<MemberResponse>> {
+        if self.consumer(group_id).is_some() {
+            return self.leave_consumer(group_id, leaving, (now, image));
+        }
+        let left = self.classic(group_id, now, |group, turn| group.leave(leaving, turn));
+        left.unwrap_or_else(|| {
+            let unknown = leaving.iter().map(|leaving| MemberResponse {
+                member_id: leaving.member_id.clone(),
+                group_instance_id: leaving.instance_id.clone(),
+                error_code: ErrorCode::UnknownMemberId.into(),
+            });
+            GroupDecision::only(unknown.collect())
+        })
+    }
+
+    /// Runs `act` on a classic group. Returns `None` if there is no such group.
+    pub(in crate::group) fn classic<R>(
+        &mut self,
+        group_id: &str,
+        now: Now,
+        act: impl FnOnce(&mut ClassicGroup, &mut Turn<'_>) -> R,
+    ) -> Option<GroupDecision<R>> {
+        let group = self.groups.get_mut(group_id)?;
+        let Kind::Classic(classic) = &mut group.kind else {
+            return None;
+        };
+        let mut turn = Turn {
+            group_id: &group.id,
+            settings: &self.settings,
+            now,
+            timers: &mut self.timers,
+            records: Vec::new(),
+            replies: Vec::new(),
+        };
+        let response = act(classic, &mut turn);
+        Some(GroupDecision {
+            records: turn.records,
+            effects: turn.replies,
+            ..GroupDecision::only(response)
+        })
+    }
+
+    /// Processes all expired timer entries.
+    pub(in crate::group) fn members_due(
+        &mut self,
+        (now, image): (Now, &ClusterImage),
+        decision: &mut GroupDecision<()>,
+    ) {
+        while let Some(entry) = self.timers.pop(now.monotonic) {
+            if entry.due == Due::Turn {
+                decision
+                    .records
+                    .extend(self.fence_expired::<ShareGroup>(&entry.group_id, (now, image)));
+                decision
+                    .records
+                    .extend(self.fence_expired::<StreamsGroup>(&entry.group_id, (now, image)));
+                continue;
+            }
+            if entry.due == Due::Consumer {
+                let due = self.consumer_due(&entry.group_id, (now, image));
+                decision.records.extend(due.records);
+                decision.effects.extend(due.effects);
+                continue;
+            }
+            let due = self.classic(&entry.group_id, now, |group, turn| {
+                group.due(&entry.due, entry.at, turn);
+            });
+            if let Some(due) = due {
+                decision.records.extend(due.records);
+                decision.effects.extend(due.effects);
+            }
+        }
+    }
+
+    /// Starts the timers of all groups after a load.
+    pub fn loaded(&mut self, now: Now, image: &ClusterImage) {
+        self.retention_at = now.monotonic + self.settings.offsets_retention_check;
+        self.recorded.loaded();
+        // This coordinator was not notified of the topics deleted since broker startup.
+        self.after_deletion.begin();
+        let ids: Vec<_> = self.groups.keys().map(Rc::clone).collect();
+        for group_id in ids {
+            // A rebalance that starts here writes no record until it completes.
+            drop(self.classic(&group_id, now, ClassicGroup::loaded));
+            self.consumer_loaded(&group_id, (now, image));
+            self.watch::<ShareGroup>(&group_id, (now, image));
+            self.watch::<StreamsGroup>(&group_id, (now, image));
+        }
+    }
+
+    /// Fails all waiting requests with `NOT_COORDINATOR`.
+    pub fn abandon(&mut self) -> Vec<Reply> {
+        let mut replies = Vec::new();
+        for group in self.groups.values_mut() {
+            if let Kind::Classic(classic) = &mut group.kind {
+                classic.abandon(&mut replies);
+            }
+        }
+        replies
+    }
+}

@@ -1,0 +1,460 @@
+//! Routes requests of either protocol to consumer groups, checks the group type, and applies
+//! upgrades and downgrades. Pure but for its log lines.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use config::consumer_groups::Settings;
+use metadata::image::ClusterImage;
+use protocol::error_code::ErrorCode;
+use protocol::messages::consumer_group_describe_response::DescribedGroup;
+use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
+use protocol::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
+use protocol::messages::leave_group_response::MemberResponse;
+
+use crate::group::answer::{Answer, Reply};
+use crate::group::classic::{
+    ClassicGroup, Joining, Leaving, Syncing, join_error_response, sync_error_response,
+};
+use crate::group::consumer::group::ConsumerGroup;
+use crate::group::consumer::heartbeat::{heartbeat, validate};
+use crate::group::consumer::records::ConsumerRecord;
+use crate::group::consumer::step::{Context, Refusal, Step};
+use crate::group::consumer::{classic_member, fence, migration, resolution};
+use crate::group::record::GroupRecord;
+use crate::group::timers::Due;
+use crate::group::{GroupDecision, GroupId, Groups, Kind};
+use crate::machine::Now;
+
+/// An upper bound for the size of a record without key and value.
+const RECORD_OVERHEAD_BYTES: usize = 32;
+/// The header of a batch.
+const BATCH_OVERHEAD_BYTES: usize = 61;
+
+/// The identity of the client that sent a request.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Sender {
+    pub client_id: String,
+    pub client_host: String,
+    /// The id to assign to a member that has none.
+    pub fresh_id: String,
+}
+
+/// A heartbeat response, and the patterns that must now be resolved.
+#[derive(Debug)]
+pub struct Heard {
+    pub response: ConsumerGroupHeartbeatResponse,
+    pub resolve: BTreeSet<String>,
+}
+
+/// A new or converted consumer group. It is added only when its first step succeeds.
+struct Fresh {
+    group: ConsumerGroup,
+    records: Vec<GroupRecord>,
+}
+
+impl Groups {
+    pub fn consumer_heartbeat(
+        &mut self,
+        request: &ConsumerGroupHeartbeatRequest,
+        version: i16,
+        sender: &Sender,
+        (now, image): (Now, &ClusterImage),
+    ) -> GroupDecision<Result<Heard, Refusal>> {
+        let group_id = request.group_id.as_str();
+        let settings = self.settings.consumer.of(group_id, image);
+        let context = context(&settings, sender, now, image);
+        let joins = request.member_epoch == 0;
+        let begun = validate(request, version, &settings)
+            .and_then(|()| self.fresh(group_id, joins, context));
+        let mut fresh = match begun {
+            Ok(fresh) => fresh,
+            Err(refusal) => return GroupDecision::only(Err(refusal)),
+        };
+        let known = self.consumer(group_id);
+        let Some(group) = fresh.as_ref().map(|fresh| &fresh.group).or(known) else {
+            return GroupDecision::only(Err(not_found(group_id)));
+        };
+        let step = match heartbeat(group, request, context) {
+            Ok(step) => step,
+            Err(refusal) => return GroupDecision::only(Err(refusal)),
+        };
+        let records = fresh.iter().flat_map(|fresh| fresh.records.iter());
+        if fresh.is_some() && !self.fits(group_id, records, &step.records) {
+            return GroupDecision::only(Err(too_large()));
+        }
+        let replaced = fresh
+            .take()
+            .map(|fresh| self.install_consumer_group(group_id, fresh));
+        let (records, replies) = replaced.unwrap_or_default();
+        let mut decision = self.apply_step(group_id, step, context);
+        decision.records.splice(0..0, records);
+        decision.effects.splice(0..0, replies);
+        let heard = |(response, resolve)| Ok(Heard { response, resolve });
+        with_response(decision, heard)
+    }
+
+    /// Creates the consumer group for a join. Returns `None` if it already exists.
+    fn fresh(
+        &self,
+        group_id: &str,
+        joins: bool,
+        context: Context<'_>,
+    ) -> Result<Option<Fresh>, Refusal> {
+        let empty = |records| {
+            let group = ConsumerGroup::default();
+            Ok(Some(Fresh { group, records }))
+        };
+        match self.get(group_id).map(|group| &group.kind) {
+            Some(Kind::Consumer(_)) => Ok(None),
+            Some(Kind::Share(_) | Kind::Streams(_)) => Err(Refusal::new(
+                ErrorCode::GroupIdNotFound,
+                format!("Group {group_id} is not a consumer group."),
+            )),
+            None | Some(Kind::Classic(_)) if !joins => Err(not_found(group_id)),
+            None if self.groups.len() >= self.settings.groups_max => {
+                let message = "The coordinator has reached its maximum number of groups.";
+                Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message))
+            }
+            None => empty(Vec::new()),
+            Some(Kind::Classic(classic)) if classic.is_empty() => {
+                let has_record = !classic.has_no_history();
+                empty(
+                    has_record
+                        .then(|| classic_tombstone(group_id))
+                        .into_iter()
+                        .collect(),
+                )
+            }
+            Some(Kind::Classic(classic)) => {
+                let (group, records) = migration::upgraded(group_id, classic, context)?;
+                let mut all = vec![classic_tombstone(group_id)];
+                all.extend(of_group(group_id, records));
+                Ok(Some(Fresh {
+                    group,
+                    records: all,
+                }))
+            }
+        }
+    }
+
+    /// Installs the consumer group. Requests that wait in the replaced classic group must rejoin.
+    fn install_consumer_group(
+        &mut self,
+        group_id: &str,
+        fresh: Fresh,
+    ) -> (Vec<GroupRecord>, Vec<Reply>) {
+        let group = self.group_or_new(group_id);
+        let before = std::mem::replace(&mut group.kind, Kind::Consumer(fresh.group));
+        let replies = match before {
+            Kind::Classic(mut classic) => classic.depart(),
+            Kind::Consumer(_) | Kind::Share(_) | Kind::Streams(_) => Vec::new(),
+        };
+        (fresh.records, replies)
+    }
+
+    /// Whether the records fit in one batch. The write must not fail after the group's type has
+    /// changed in memory.
+    fn fits<'r>(
+        &self,
+        group_id: &str,
+        records: impl Iterator<Item = &'r GroupRecord>,
+        more: &[ConsumerRecord],
+    ) -> bool {
+        let size = |(key, value): (Bytes, Option<Bytes>)| {
+            key.len() + value.map_or(0, |value| value.len()) + RECORD_OVERHEAD_BYTES
+        };
+        let records = records.map(GroupRecord::encode);
+        let first: usize = records
+            .map(|encoded| size((encoded.key, encoded.value)))
+            .sum();
+        let rest: usize = more
+            .iter()
+            .map(|record| size(record.encode(group_id)))
+            .sum();
+        BATCH_OVERHEAD_BYTES + first + rest <= self.settings.record_bytes_max
+    }
+
+    pub(in crate::group) fn consumer(&self, group_id: &str) -> Option<&ConsumerGroup> {
+        match &self.get(group_id)?.kind {
+            Kind::Consumer(group) => Some(group),
+            Kind::Classic(_) | Kind::Share(_) | Kind::Streams(_) => None,
+        }
+    }
+
+    /// Applies a step. The group is downgraded if no member of the consumer protocol remains.
+    fn apply_step<R>(
+        &mut self,
+        group_id: &str,
+        step: Step<R>,
+        context: Context<'_>,
+    ) -> GroupDecision<(R, BTreeSet<String>)> {
+        let response = (step.response, step.resolve);
+        let Some(group) = self.groups.get_mut(group_id) else {
+            return GroupDecision::only(response);
+        };
+        let Kind::Consumer(consumer) = &mut group.kind else {
+            return GroupDecision::only(response);
+        };
+        if let Some(migrants) = migration::downgraded(consumer, &step.gone, context) {
+            let records = of_group(group_id, fence::end(consumer));
+            let (generation, wall_ms) = (consumer.epoch(), context.now.wall_ms);
+            group.kind = Kind::Classic(ClassicGroup::of_migrants(migrants, generation, wall_ms));
+            let arrived = self.classic(group_id, context.now, ClassicGroup::arrive);
+            let mut decision = arrived.unwrap_or_else(|| GroupDecision::only(()));
+            decision.records.splice(0..0, records);
+            return with_response(decision, |()| response);
+        }
+        consumer.timers.apply(step.timers);
+        if let Some(at) = consumer.timers.plan() {
+            self.timers.add(at, &group.id, Due::Consumer);
+        }
+        GroupDecision::with(of_group(group_id, step.records).collect(), response)
+    }
+
+    /// Runs a step on an existing consumer group.
+    fn in_consumer<R>(
+        &mut self,
+        group_id: &str,
+        sender: &Sender,
+        (now, image): (Now, &ClusterImage),
+        act: impl FnOnce(&ConsumerGroup, Context<'_>) -> Result<Step<R>, Refusal>,
+    ) -> GroupDecision<Result<R, Refusal>> {
+        let settings = self.settings.consumer.of(group_id, image);
+        let context = context(&settings, sender, now, image);
+        let Some(group) = self.consumer(group_id) else {
+            return GroupDecision::only(Err(not_found(group_id)));
+        };
+        match act(group, context) {
+            Ok(step) => {
+                let decision = self.apply_step(group_id, step, context);
+                with_response(decision, |(response, _)| Ok(response))
+            }
+            Err(refusal) => GroupDecision::only(Err(refusal)),
+        }
+    }
+
+    /// Handles a classic member's join to a consumer group. It does not wait for other members.
+    pub(in crate::group) fn join_consumer(
+        &mut self,
+        group_id: &str,
+        joining: &Joining,
+        at: (Now, &ClusterImage),
+    ) -> GroupDecision<()> {
+        let sender = Sender {
+            client_id: joining.client_id.clone(),
+            client_host: joining.client_host.clone(),
+            fresh_id: joining.fresh_id.clone(),
+        };
+        let joined = self.in_consumer(group_id, &sender, at, |group, context| {
+            classic_member::join(group, joining, context)
+        });
+        let member_id = joining.member_id.as_str();
+        reply(joined, joining.token, |joined| {
+            Answer::Join(joined.unwrap_or_else(|error| join_error_response(member_id, error)))
+        })
+    }
+
+    pub(in crate::group) fn sync_consumer(
+        &mut self,
+        group_id: &str,
+        syncing: &Syncing,
+        at: (Now, &ClusterImage),
+    ) -> GroupDecision<()> {
+        let synced = self.in_consumer(group_id, &Sender::default(), at, |group, context| {
+            classic_member::sync(group, group_id, syncing, context)
+        });
+        reply(synced, syncing.token, |synced| {
+            Answer::Sync(synced.unwrap_or_else(sync_error_response))
+        })
+    }
+
+    pub(in crate::group) fn heartbeat_consumer(
+        &mut self,
+        group_id: &str,
+        who: (&str, Option<&str>),
+        generation: i32,
+        at: (Now, &ClusterImage),
+    ) -> GroupDecision<ErrorCode> {
+        let heard = self.in_consumer(group_id, &Sender::default(), at, |group, context| {
+            classic_member::heartbeat(group, group_id, who, generation, context)
+        });
+        with_response(heard, |heard| heard.unwrap_or_else(|refusal| refusal.error))
+    }
+
+    pub(in crate::group) fn leave_consumer(
+        &mut self,
+        group_id: &str,
+        leaving: &[Leaving],
+        at: (Now, &ClusterImage),
+    ) -> GroupDecision<Vec<MemberResponse>> {
+        let left = self.in_consumer(group_id, &Sender::default(), at, |group, context| {
+            let (gone, responses) = classic_member::leaving(group, group_id, leaving);
+            let gone = gone.iter().map(String::as_str).collect();
+            Ok(fence::fence(group, &gone, context, responses))
+        });
+        with_response(left, Result::unwrap_or_default)
+    }
+
+    /// Records the topics that a group's patterns were resolved to.
+    pub fn patterns_resolved(
+        &mut self,
+        group_id: &str,
+        topics: BTreeMap<String, Vec<String>>,
+        at: (Now, &ClusterImage),
+    ) -> GroupDecision<()> {
+        let resolved = self.in_consumer(group_id, &Sender::default(), at, |group, context| {
+            Ok(resolution::resolved(group, topics, context))
+        });
+        // The group may have been deleted in the meantime.
+        with_response(resolved, |resolved| resolved.unwrap_or(()))
+    }
+
+    /// Fences the members whose deadlines have passed.
+    pub(in crate::group) fn consumer_due(
+        &mut self,
+        group_id: &GroupId,
+        at: (Now, &ClusterImage),
+    ) -> GroupDecision<()> {
+        let Some(Kind::Consumer(group)) = self.groups.get_mut(group_id).map(|g| &mut g.kind) else {
+            return GroupDecision::only(());
+        };
+        let due = group.timers.due(at.0.monotonic);
+        for member in &due {
+            tracing::info!(
+                group = &**group_id,
+                member,
+                "fenced group member after a session or rebalance timeout"
+            );
+        }
+        let gone = due.iter().map(String::as_str).collect();
+        let fenced = self.in_consumer(group_id, &Sender::default(), at, |group, context| {
+            Ok(fence::fence(group, &gone, context, ()))
+        });
+        with_response(fenced, |fenced| fenced.unwrap_or(()))
+    }
+
+    /// Starts the members' timers after a load.
+    pub(in crate::group) fn consumer_loaded(
+        &mut self,
+        group_id: &GroupId,
+        at: (Now, &ClusterImage),
+    ) {
+        if self.consumer(group_id).is_none() {
+            return;
+        }
+        let settings = self.settings.consumer.of(group_id, at.1);
+        let sender = Sender::default();
+        let context = context(&settings, &sender, at.0, at.1);
+        let Some(Kind::Consumer(group)) = self.groups.get_mut(group_id).map(|g| &mut g.kind) else {
+            return;
+        };
+        let timers: Vec<_> = group
+            .members()
+            .flat_map(|member| migration::loaded_timers(member, context))
+            .collect();
+        group.timers.apply(timers);
+        if let Some(at) = group.timers.plan() {
+            self.timers.add(at, group_id, Due::Consumer);
+        }
+    }
+
+    /// Returns how many topics a heartbeat in this group may have to check.
+    pub fn subscribed_count(&self, group_id: &str) -> usize {
+        let group = self.consumer(group_id);
+        group.map_or(0, ConsumerGroup::subscribed_count)
+    }
+
+    /// Describes a consumer group and its members.
+    pub fn describe_consumer(&self, group_id: &str, image: &ClusterImage) -> DescribedGroup {
+        if let Some(group) = self.consumer(group_id) {
+            return group.describe(group_id, self.settings.consumer.default_assignor(), image);
+        }
+        let message = match self.get(group_id) {
+            Some(_) => format!("Group {group_id} is not a consumer group."),
+            None => format!("Group {group_id} not found."),
+        };
+        DescribedGroup {
+            group_id: group_id.to_owned(),
+            error_code: ErrorCode::GroupIdNotFound.into(),
+            error_message: Some(message),
+            ..DescribedGroup::default()
+        }
+    }
+}
+
+fn context<'a>(
+    settings: &'a Settings,
+    sender: &'a Sender,
+    now: Now,
+    image: &'a ClusterImage,
+) -> Context<'a> {
+    Context {
+        image,
+        settings,
+        now,
+        client_id: &sender.client_id,
+        client_host: &sender.client_host,
+        new_member_id: &sender.fresh_id,
+    }
+}
+
+fn not_found(group_id: &str) -> Refusal {
+    let message = format!("Group {group_id} not found.");
+    Refusal::new(ErrorCode::GroupIdNotFound, message)
+}
+
+fn too_large() -> Refusal {
+    let message = "The group's records would exceed the maximum batch size.";
+    Refusal::new(ErrorCode::UnknownServerError, message)
+}
+
+fn classic_tombstone(group_id: &str) -> GroupRecord {
+    GroupRecord::GroupMetadata {
+        group: group_id.to_owned(),
+        value: None,
+    }
+}
+
+/// Attaches the group id to each record.
+pub(in crate::group) fn of_group(
+    group_id: &str,
+    records: Vec<ConsumerRecord>,
+) -> impl Iterator<Item = GroupRecord> {
+    records
+        .into_iter()
+        .map(move |record| GroupRecord::Consumer {
+            group: group_id.to_owned(),
+            record,
+        })
+}
+
+/// Maps the response of a decision.
+fn with_response<R, S>(
+    decision: GroupDecision<R>,
+    convert: impl FnOnce(R) -> S,
+) -> GroupDecision<S> {
+    GroupDecision {
+        records: decision.records,
+        transaction: decision.transaction,
+        is_divisible: decision.is_divisible,
+        effects: decision.effects,
+        response: convert(decision.response),
+    }
+}
+
+/// Turns the response of a decision into a reply to the waiting request.
+fn reply<R>(
+    decision: GroupDecision<Result<R, Refusal>>,
+    token: crate::group::answer::Token,
+    answer: impl FnOnce(Result<R, ErrorCode>) -> Answer,
+) -> GroupDecision<()> {
+    let mut answered = None;
+    let mut decision = with_response(decision, |response| {
+        answered = Some(answer(response.map_err(|refusal| refusal.error)));
+    });
+    decision
+        .effects
+        .extend(answered.map(|answer| Reply { token, answer }));
+    decision
+}

@@ -1,0 +1,154 @@
+//! Schedules the resolution of a group's regular expressions, and applies the result. Pure.
+//!
+//! Matching a pattern against many topics takes too long for a heartbeat. A heartbeat therefore
+//! only schedules it. The patterns are matched in the background and the result is a separate step,
+//! as in Kafka: a member with a new pattern gets its partitions in a later heartbeat. A group's
+//! patterns are resolved together, so that it rebalances once, unless they match so many topics
+//! that several steps are needed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use config::pattern::Pattern;
+use protocol::error_code::ErrorCode;
+
+use crate::group::consumer::group::ConsumerGroup;
+use crate::group::consumer::matched::Resolved;
+use crate::group::consumer::member::Member;
+use crate::group::consumer::records::ConsumerRecord;
+use crate::group::consumer::step::{Context, Refusal, Step, Work};
+use crate::group::consumer::subscription::{Preview, hash_of};
+use crate::group::consumer::timers::TimerChange;
+
+/// The minimum interval between two resolutions for one group.
+const INTERVAL_MS_MIN: i64 = 10_000;
+
+/// How a heartbeat changed the member's pattern.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum PatternChange {
+    None,
+    /// The member has a new pattern that is not resolved yet.
+    Unresolved,
+    /// The member has a new pattern that is already resolved, or has dropped its pattern.
+    Resolved,
+}
+
+/// Applies a change of the member's pattern, and schedules a resolution if one is due.
+///
+/// # Errors
+/// The pattern is new and invalid.
+pub(super) fn on_heartbeat(
+    work: &mut Work<'_>,
+    preview: Preview<'_>,
+    before: Option<&str>,
+    member: &Member,
+) -> Result<PatternChange, Refusal> {
+    let group = work.group;
+    let after = member.pattern();
+    let mut is_new = false;
+    let change = if before == after {
+        PatternChange::None
+    } else {
+        if let Some(dropped) = before.filter(|text| group.pattern_count(text) == 1) {
+            let end = ConsumerRecord::Pattern(dropped.to_owned(), None);
+            work.records.push(end);
+        }
+        is_new = after.is_some_and(|text| group.pattern_count(text) == 0);
+        match after {
+            Some(text) if is_new => {
+                Pattern::compile(text).map_err(|invalid| {
+                    let message = format!("SubscribedTopicRegex {invalid}");
+                    Refusal::new(ErrorCode::InvalidRegularExpression, message)
+                })?;
+                PatternChange::Unresolved
+            }
+            Some(text) if group.resolved(text).is_none() => PatternChange::Unresolved,
+            Some(_) | None => PatternChange::Resolved,
+        }
+    };
+    let patterns = preview.patterns();
+    if !patterns.is_empty() && (is_new || !group.pattern_counts().is_empty()) {
+        schedule(work, &patterns, is_new);
+    }
+    Ok(change)
+}
+
+/// Requests a resolution if one is due.
+fn schedule(work: &mut Work<'_>, patterns: &BTreeSet<&str>, is_new: bool) {
+    let context = work.context;
+    let (resolved_with, resolved_at) = last_resolved(work.group);
+    let age = resolved_at.map(|at| context.now.wall_ms.saturating_sub(at));
+    // A negative age means that the clock was set back, and does not delay the resolution.
+    if age.is_some_and(|age| (0..=INTERVAL_MS_MIN).contains(&age)) {
+        return;
+    }
+    let image_offset = context.image.applied.offset;
+    let at = resolved_at.unwrap_or(i64::MIN);
+    let is_old = context.now.wall_ms > at.saturating_add(context.settings.pattern_refresh_ms);
+    let is_missing = patterns
+        .iter()
+        .any(|text| work.group.resolved(text).is_none());
+    let all = is_old || resolved_with < image_offset;
+    if is_new || is_missing || all {
+        // Patterns that were already resolved with this image are skipped.
+        let due = |text: &&&str| all || work.group.resolved(text).is_none();
+        let due = patterns.iter().filter(due).map(|text| (*text).to_owned());
+        work.resolve = due.collect();
+        work.timers.push(TimerChange::Resolved {
+            image_offset,
+            at_ms: context.now.wall_ms,
+        });
+    }
+}
+
+/// Returns the image offset and the time of the last resolution, if there was one.
+fn last_resolved(group: &ConsumerGroup) -> (i64, Option<i64>) {
+    if let Some((image_offset, at_ms)) = group.timers.resolved() {
+        return (image_offset, Some(at_ms));
+    }
+    let known = || group.resolved_patterns().map(|(_, resolved)| resolved);
+    let oldest = known().map(|resolved| resolved.version).min().unwrap_or(-1);
+    (oldest, known().map(|resolved| resolved.timestamp_ms).max())
+}
+
+/// Applies the result of a resolution. The topic names must be sorted.
+pub(crate) fn resolved(
+    group: &ConsumerGroup,
+    topics: BTreeMap<String, Vec<String>>,
+    context: Context<'_>,
+) -> Step<()> {
+    let mut work = Work::on(group, context);
+    // The last member with a pattern may have left in the meantime.
+    let topics: BTreeMap<_, _> = topics
+        .into_iter()
+        .filter(|(text, _)| group.pattern_count(text) > 0)
+        .collect();
+    // A pattern added in the meantime is still unresolved. One resolved earlier remains valid.
+    let renewed: Vec<&str> = topics.keys().map(String::as_str).collect();
+    let mut names: BTreeSet<&str> = group.topic_counts().into_keys().collect();
+    names.extend(group.matched().topics_without(&renewed));
+    names.extend(topics.values().flatten().map(String::as_str));
+    let hash = hash_of(names.into_iter(), context.image);
+    let mut moved = hash != group.metadata_hash();
+    for (text, topics) in topics {
+        let known = group.resolved(&text);
+        let changed = known.is_none_or(|known| {
+            let known = known.topics.iter().map(Rc::as_ref);
+            !known.eq(topics.iter().map(String::as_str))
+        });
+        moved |= changed;
+        let refresh_ms = context.settings.pattern_refresh_ms;
+        let is_young =
+            |known: &Resolved| context.now.wall_ms < known.timestamp_ms.saturating_add(refresh_ms);
+        if changed || !known.is_some_and(is_young) {
+            let when = (context.image.applied.offset, context.now.wall_ms);
+            let record = ConsumerRecord::pattern(&text, topics, when);
+            work.records.push(record);
+        }
+    }
+    if moved {
+        let epoch = group.epoch().saturating_add(1);
+        work.records.push(ConsumerRecord::epoch(epoch, hash));
+    }
+    work.answer(())
+}

@@ -1,0 +1,74 @@
+//! Static members, which have an instance id. They may leave temporarily and rejoin with another
+//! member id without a rebalance. Pure.
+
+use protocol::error_code::ErrorCode;
+
+use crate::group::consumer::group::ConsumerGroup;
+use crate::group::consumer::member::{LEAVE_STATIC_EPOCH, Member};
+use crate::group::consumer::records::ConsumerRecord;
+use crate::group::consumer::step::{Refusal, Work};
+
+/// Returns the static member with this instance id, if it has `member_id`.
+///
+/// # Errors
+/// The instance id is unknown or belongs to another member.
+pub(super) fn holder<'g>(
+    group: &'g ConsumerGroup,
+    instance: &str,
+    member_id: &str,
+) -> Result<&'g Member, Refusal> {
+    let Some(member) = group.static_member(instance) else {
+        let message = format!("Instance id {instance} is unknown.");
+        return Err(Refusal::new(ErrorCode::UnknownMemberId, message));
+    };
+    if member.id != member_id {
+        let message = format!(
+            "Static member {member_id} with instance id {instance} was fenced by member {}.",
+            member.id
+        );
+        return Err(Refusal::new(ErrorCode::FencedInstanceId, message));
+    }
+    Ok(member)
+}
+
+/// Returns the member for a join with an instance id: a new one, or one that inherits the
+/// instance's state. If both use the consumer protocol, the old member must have left first. The
+/// classic protocol cannot signal that, so there the last member to join wins.
+///
+/// # Errors
+/// The old member has not left.
+pub(super) fn join(
+    work: &mut Work<'_>,
+    instance: &str,
+    member_id: &str,
+    joins_by_classic: bool,
+) -> Result<Member, Refusal> {
+    let Some(old) = work.group.static_member(instance) else {
+        // An existing member that only now sends an instance id keeps its state.
+        return Ok(work
+            .group
+            .member(member_id)
+            .cloned()
+            .unwrap_or_else(|| Member::new(member_id)));
+    };
+    let both_consumer = !joins_by_classic && old.classic.is_none();
+    if both_consumer && old.epoch != LEAVE_STATIC_EPOCH {
+        let message = format!(
+            "Static member {member_id} with instance id {instance} cannot join the group because \
+             the instance id is owned by {} member.",
+            old.id
+        );
+        return Err(Refusal::new(ErrorCode::UnreleasedInstanceId, message));
+    }
+    let mut new = old.clone();
+    member_id.clone_into(&mut new.id);
+    new.epoch = 0;
+    new.previous_epoch = 0;
+    work.records
+        .extend(ConsumerRecord::member_tombstones(&old.id));
+    work.records.push(ConsumerRecord::member(&new));
+    let target = work.group.target(&old.id);
+    work.records.push(ConsumerRecord::target(&new.id, target));
+    work.records.push(ConsumerRecord::current(&new));
+    Ok(new)
+}

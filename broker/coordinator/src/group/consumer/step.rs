@@ -1,0 +1,230 @@
+//! The inputs and the result of a step, which is one operation on a consumer group, and the logic
+//! that steps share: updating the group epoch, the target assignment and a member's state. Pure.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use config::consumer_groups::Settings;
+use metadata::image::ClusterImage;
+use protocol::error_code::ErrorCode;
+use protocol::messages::consumer_group_heartbeat_request::TopicPartitions as ReportedPartitions;
+
+use crate::group::consumer::assignor::Assignment;
+use crate::group::consumer::group::ConsumerGroup;
+use crate::group::consumer::member::{Member, MemberState};
+use crate::group::consumer::reconcile::{Reconciliation, reconcile};
+use crate::group::consumer::records::ConsumerRecord;
+use crate::group::consumer::subscription::{Preview, is_subscribed};
+use crate::group::consumer::target;
+use crate::group::consumer::timers::{Timer, TimerChange};
+use crate::machine::Now;
+
+/// The inputs of a step other than the group and the request.
+#[derive(Clone, Copy)]
+pub struct Context<'a> {
+    pub image: &'a ClusterImage,
+    pub settings: &'a Settings,
+    pub now: Now,
+    pub client_id: &'a str,
+    pub client_host: &'a str,
+    /// The id to assign to a member that has none.
+    pub(crate) new_member_id: &'a str,
+}
+
+impl Context<'_> {
+    /// Returns the deadline for a timeout. A negative timeout counts as zero.
+    pub(super) fn deadline(&self, timeout_ms: i32) -> Duration {
+        let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
+        self.now.monotonic.saturating_add(timeout)
+    }
+}
+
+/// The error code and message of a rejected request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refusal {
+    pub error: ErrorCode,
+    pub message: String,
+}
+
+impl From<ErrorCode> for Refusal {
+    fn from(error: ErrorCode) -> Self {
+        Self::new(error, error.message())
+    }
+}
+
+impl Refusal {
+    /// Returns the message unless it is the error code's default.
+    pub fn detail(self) -> Option<String> {
+        (self.message != self.error.message()).then_some(self.message)
+    }
+
+    pub fn new(error: ErrorCode, message: impl Into<String>) -> Self {
+        Self {
+            error,
+            message: message.into(),
+        }
+    }
+}
+
+/// The result of a request. The response is sent once the records are durable.
+#[derive(Debug)]
+pub struct Step<R> {
+    pub records: Vec<ConsumerRecord>,
+    pub(crate) timers: Vec<TimerChange>,
+    /// Patterns to resolve in the background; see `resolution`.
+    pub resolve: BTreeSet<String>,
+    /// Members that are removed.
+    pub gone: BTreeSet<String>,
+    pub response: R,
+}
+
+/// A step in progress, with its results so far.
+pub(super) struct Work<'a> {
+    pub(super) group: &'a ConsumerGroup,
+    pub(super) context: Context<'a>,
+    pub(super) records: Vec<ConsumerRecord>,
+    pub(super) timers: Vec<TimerChange>,
+    pub(super) resolve: BTreeSet<String>,
+}
+
+impl<'a> Work<'a> {
+    pub(super) fn on(group: &'a ConsumerGroup, context: Context<'a>) -> Self {
+        Self {
+            group,
+            context,
+            records: Vec::new(),
+            timers: Vec::new(),
+            resolve: BTreeSet::new(),
+        }
+    }
+
+    pub(super) fn answer<R>(self, response: R) -> Step<R> {
+        Step {
+            records: self.records,
+            timers: self.timers,
+            resolve: self.resolve,
+            gone: BTreeSet::new(),
+            response,
+        }
+    }
+
+    /// Returns the new group epoch. It is bumped if the subscription changed (`bump`), or if the
+    /// topic metadata changed, which is checked whenever there is a newer image.
+    pub(super) fn next_epoch(&mut self, preview: Preview<'_>, bump: bool) -> i32 {
+        let image_offset = self.context.image.applied.offset;
+        let epoch = self.group.epoch();
+        if !bump && !self.group.timers.needs_metadata_check(image_offset, epoch) {
+            return epoch;
+        }
+        let hash = preview.metadata_hash(self.context.image);
+        let moved = bump || hash != self.group.metadata_hash();
+        let next = if moved {
+            epoch.saturating_add(1)
+        } else {
+            epoch
+        };
+        if moved {
+            self.records.push(ConsumerRecord::epoch(next, hash));
+        }
+        self.timers.push(TimerChange::MetadataChecked {
+            image_offset,
+            group_epoch: next,
+        });
+        if self.group.has_partitions_record() {
+            self.records.push(ConsumerRecord::PartitionsTombstone);
+        }
+        next
+    }
+
+    /// Returns the target epoch and the target assignment of `member`. A new target is computed if
+    /// the current one is behind the group epoch and the assignment interval has passed, so that
+    /// many members that join at once cause one assignment. A timestamp in the future means that
+    /// the clock was set back, and is ignored.
+    pub(super) fn next_target(
+        &mut self,
+        preview: Preview<'_>,
+        member: &Member,
+        group_epoch: i32,
+    ) -> (i32, Assignment) {
+        let interval = i64::from(self.context.settings.assignment_interval_ms);
+        let last = self.group.target_timestamp_ms();
+        let age = self.context.now.wall_ms.saturating_sub(last);
+        let waits = (0..interval).contains(&age);
+        if self.group.target_epoch() >= group_epoch || waits {
+            return (
+                self.group.target_epoch(),
+                self.group.target_of(member).clone(),
+            );
+        }
+        let mut next = target::next(preview, self.context);
+        self.records.extend(target::changes(self.group, &next));
+        self.records.push(ConsumerRecord::target_epoch(
+            group_epoch,
+            self.context.now.wall_ms,
+        ));
+        (
+            group_epoch,
+            next.remove(member.id.as_str()).unwrap_or_default(),
+        )
+    }
+
+    /// Reconciles the member with its target as far as possible.
+    ///
+    /// # Errors
+    /// The member must rejoin.
+    pub(super) fn next_member(
+        &mut self,
+        member: Member,
+        (target_epoch, target): (i32, &Assignment),
+        subscription_changed: bool,
+        reported: Option<&[ReportedPartitions]>,
+    ) -> Result<Member, Refusal> {
+        if !subscription_changed && member.is_reconciled_to(target_epoch) {
+            return Ok(member);
+        }
+        let next = reconcile(
+            &member,
+            &Reconciliation {
+                target_epoch,
+                target,
+                is_subscribed: &|topic| {
+                    is_subscribed(&member, topic, self.group, self.context.image)
+                },
+                subscription_changed,
+                reported,
+                is_held: &|topic, partition| self.group.is_held(topic, partition),
+            },
+        )
+        .map_err(|_| {
+            let message = "The consumer group member is in a unknown state. The member must \
+                           abandon all its partitions and rejoin.";
+            Refusal::new(ErrorCode::FencedMemberEpoch, message)
+        })?;
+        if next != member {
+            self.records.push(ConsumerRecord::current(&next));
+            if next.classic.is_none() {
+                self.timers.push(self.revocation_timer(&next));
+            }
+        }
+        Ok(next)
+    }
+
+    fn revocation_timer(&self, member: &Member) -> TimerChange {
+        if member.state == MemberState::UnrevokedPartitions {
+            self.start(&member.id, Timer::Revocation, member.rebalance_timeout_ms)
+        } else {
+            TimerChange::Stop {
+                member: member.id.clone(),
+                timer: Timer::Revocation,
+            }
+        }
+    }
+
+    pub(super) fn start(&self, member: &str, timer: Timer, timeout_ms: i32) -> TimerChange {
+        TimerChange::Start {
+            member: member.to_owned(),
+            timer,
+            deadline: self.context.deadline(timeout_ms),
+        }
+    }
+}

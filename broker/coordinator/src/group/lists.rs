@@ -1,0 +1,19 @@
+//! Groups key-value pairs into the nested lists that messages and records use. Pure.
+
+/// Merges consecutive pairs with the same key into one entry.
+pub fn by_key<K: PartialEq, V, T>(
+    pairs: impl IntoIterator<Item = (K, V)>,
+    mut entry: impl FnMut(K, Vec<V>) -> T,
+) -> Vec<T> {
+    let mut lists: Vec<(K, Vec<V>)> = Vec::new();
+    for (key, value) in pairs {
+        match lists.last_mut() {
+            Some((last, values)) if *last == key => values.push(value),
+            _ => lists.push((key, vec![value])),
+        }
+    }
+    lists
+        .into_iter()
+        .map(|(key, values)| entry(key, values))
+        .collect()
+}

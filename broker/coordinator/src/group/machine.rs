@@ -1,0 +1,59 @@
+//! The groups as a state machine of the coordinator runtime. Pure.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use config::Settings;
+use metadata::image::ClusterImage;
+use protocol::codec::DecodeError;
+
+use crate::group::Groups;
+use crate::group::answer::Reply;
+use crate::group::record::GroupRecord;
+use crate::machine::{Decision, EncodedRecord, Machine, Now, Replay, Transaction};
+
+impl Machine for Groups {
+    type Record = GroupRecord;
+    type Effect = Reply;
+
+    fn new(settings: &Settings, at_start: &Arc<ClusterImage>) -> Self {
+        Self::new(settings.groups.clone(), Arc::clone(at_start))
+    }
+
+    fn encode(record: &GroupRecord) -> EncodedRecord {
+        record.encode()
+    }
+
+    fn decode(key: &Bytes, value: Option<&Bytes>) -> Result<Option<GroupRecord>, DecodeError> {
+        GroupRecord::decode(key, value)
+    }
+
+    fn replay(&mut self, record: GroupRecord, transaction: Option<Transaction>, when: Replay) {
+        self.replay(record, transaction, when);
+    }
+
+    fn end_transaction(&mut self, transaction: Transaction, committed: bool) {
+        self.end_transaction(transaction, committed);
+    }
+
+    fn loaded(&mut self, now: Now, image: &ClusterImage) {
+        self.loaded(now, image);
+    }
+
+    fn next_deadline(&mut self) -> Option<Duration> {
+        Self::next_deadline(self)
+    }
+
+    fn expire(&mut self, now: Now, image: &ClusterImage) -> Decision<Self, ()> {
+        self.expire(now, image)
+    }
+
+    fn abandon(&mut self) -> Vec<Reply> {
+        self.abandon()
+    }
+
+    fn undone(effect: Reply) -> Option<Reply> {
+        Some(effect.refused())
+    }
+}

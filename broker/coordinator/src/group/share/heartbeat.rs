@@ -1,0 +1,233 @@
+//! Handles `ShareGroupHeartbeat`. Pure.
+//!
+//! A heartbeat has two phases. The share state of new partitions is initialized between them, so
+//! that the first response already has the assignment.
+
+use std::collections::BTreeSet;
+
+use protocol::error_code::ErrorCode;
+use protocol::messages::coordinator::share_group_current_member_assignment_value as current;
+use protocol::messages::coordinator::share_group_target_assignment_member_value::TopicPartition;
+use protocol::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest as Request;
+use protocol::messages::share_group_heartbeat_response::{
+    Assignment, ShareGroupHeartbeatResponse as Response, TopicPartitions,
+};
+
+use super::assignor::{self, Subscriber};
+use super::states::Change;
+use super::{Assigned, Current, ShareGroup, ShareRecord, Target, each_of};
+use crate::group::consumer::requests::Sender;
+use crate::group::consumer::step::Refusal;
+use crate::group::lists::by_key;
+use crate::group::turn::{Turn, TurnBasedGroup as _, check_epoch, check_ids, require};
+
+const LEAVING: i32 = -1;
+
+/// Validates the fields that do not depend on the group.
+///
+/// # Errors
+/// A field is missing or invalid.
+pub fn validate(request: &Request) -> Result<(), Refusal> {
+    let check = |holds, message| require(holds, ErrorCode::InvalidRequest, message);
+    check_ids(
+        &request.member_id,
+        &request.group_id,
+        request.rack_id.as_deref(),
+    )?;
+    check(
+        request.member_epoch != 0
+            || request
+                .subscribed_topic_names
+                .as_ref()
+                .is_some_and(|names| !names.is_empty()),
+        "SubscribedTopicNames must be set in first request.",
+    )?;
+    check(request.member_epoch >= LEAVING, "MemberEpoch is invalid.")
+}
+
+impl ShareGroup {
+    /// The first phase: adds, updates or removes the member.
+    pub fn hear(
+        &mut self,
+        turn: &mut Turn<'_>,
+        request: &Request,
+        sender: &Sender,
+    ) -> Result<Change, Refusal> {
+        let id = &request.member_id;
+        let before = self.stored.members.get(id);
+        match (before, request.member_epoch) {
+            (None, 0) => turn.check_room(self.stored.members.len())?,
+            (None, _) => return Err(turn.unknown_member(id)),
+            (Some(_), 0) => {}
+            (Some(_), LEAVING) => {
+                self.remove_member(turn, id);
+                return Ok(Change::new());
+            }
+            (Some(_), epoch) => check_epoch(self.stored.current.get(id).is_some_and(|current| {
+                [current.member_epoch, current.previous_member_epoch].contains(&epoch)
+            }))?,
+        }
+        let mut member = before.cloned().unwrap_or_default();
+        member.rack_id = request.rack_id.clone().or_else(|| before?.rack_id.clone());
+        member.client_id.clone_from(&sender.client_id);
+        member.client_host.clone_from(&sender.client_host);
+        if let Some(names) = &request.subscribed_topic_names {
+            member.subscribed_topic_names.clone_from(names);
+            member.subscribed_topic_names.sort_unstable();
+            member.subscribed_topic_names.dedup();
+        }
+        if before != Some(&member) {
+            let has_other_topics = before.is_none_or(|previous| {
+                previous.subscribed_topic_names != member.subscribed_topic_names
+            });
+            let record = ShareRecord::Member(id.clone(), Some(member));
+            turn.check_fits(&record.encode(turn.group_id))?;
+            self.stored.write(turn, record);
+            if has_other_topics {
+                self.bump_epoch(turn);
+            }
+        }
+        turn.renew_session(&mut self.timers, id);
+        self.follow_topics(turn)
+    }
+
+    /// The second phase: gives the member its target assignment and builds the response.
+    pub fn answer(&mut self, turn: &mut Turn<'_>, request: &Request) -> Result<Response, Refusal> {
+        let id = &request.member_id;
+        if request.member_epoch == LEAVING {
+            return Ok(Response {
+                member_id: Some(id.clone()),
+                member_epoch: LEAVING,
+                ..Default::default()
+            });
+        }
+        if !self.stored.members.contains_key(id) {
+            return Err(turn.unknown_member(id));
+        }
+        let is_behind = self.stored.assignment_epoch() < self.stored.group_epoch();
+        let is_waiting =
+            is_behind && (self.is_busy(turn) || !turn.may_assign(self.stored.assigned_at_ms()));
+        if is_behind && !is_waiting {
+            self.assign(turn);
+        }
+        let (member_epoch, before) = (
+            self.stored.assignment_epoch(),
+            self.stored.current.get(id).cloned().unwrap_or_default(),
+        );
+        let assigned_partitions = self.next_partitions(turn, request, &before);
+        let is_changed = assigned_partitions != before.assigned_partitions;
+        // A member that sends its previous epoch has missed a response.
+        let must_send_assignment = is_changed
+            || request.subscribed_topic_names.is_some()
+            || request.member_epoch != before.member_epoch;
+        let told = assigned_partitions.iter().map(|topic| TopicPartitions {
+            topic_id: topic.topic_id,
+            partitions: topic.partitions.clone(),
+        });
+        let assignment = must_send_assignment.then(|| Assignment {
+            topic_partitions: told.collect(),
+        });
+        if is_changed || member_epoch != before.member_epoch {
+            let current = Current {
+                member_epoch,
+                previous_member_epoch: before.member_epoch,
+                state: 0,
+                assigned_partitions,
+            };
+            self.stored
+                .write(turn, ShareRecord::Current(id.clone(), Some(current)));
+        }
+        Ok(Response {
+            member_id: Some(id.clone()),
+            member_epoch,
+            heartbeat_interval_ms: turn.heartbeat_interval_ms(is_waiting),
+            assignment,
+            ..Default::default()
+        })
+    }
+
+    /// Returns the member's target without topics that were deleted or unsubscribed since it was
+    /// computed.
+    fn next_partitions(
+        &self,
+        turn: &Turn<'_>,
+        request: &Request,
+        before: &Current,
+    ) -> Vec<current::TopicPartitions> {
+        let mut assigned = match self.stored.assignment_epoch() == before.member_epoch {
+            true => before.assigned_partitions.clone(),
+            false => {
+                let target = self
+                    .stored
+                    .targets
+                    .get(&request.member_id)
+                    .into_iter()
+                    .flat_map(|target| &target.topic_partitions);
+                target
+                    .map(|topic| current::TopicPartitions {
+                        topic_id: topic.topic_id,
+                        partitions: topic.partitions.clone(),
+                    })
+                    .collect()
+            }
+        };
+        let names: Option<BTreeSet<&str>> = request
+            .subscribed_topic_names
+            .as_ref()
+            .map(|names| names.iter().map(String::as_str).collect());
+        assigned.retain(|entry| {
+            turn.image.topic_by_id(entry.topic_id).is_some_and(|topic| {
+                names
+                    .as_ref()
+                    .is_none_or(|names| names.contains(&*topic.name))
+            })
+        });
+        assigned
+    }
+
+    fn assign(&mut self, turn: &mut Turn<'_>) {
+        let subscribers = self.stored.members.iter().map(|(id, member)| {
+            let target = self
+                .stored
+                .targets
+                .get(id)
+                .into_iter()
+                .flat_map(|target| &target.topic_partitions);
+            let topics = member
+                .subscribed_topic_names
+                .iter()
+                .filter_map(|name| Some(turn.image.topic(name)?.id));
+            (
+                id.clone(),
+                Subscriber {
+                    topics: topics.collect(),
+                    before: target
+                        .flat_map(|topic| each_of(topic.topic_id, &topic.partitions))
+                        .collect(),
+                },
+            )
+        });
+        let (ids, subscribers): (Vec<_>, Vec<_>) = subscribers.unzip();
+        for (id, partitions) in ids.into_iter().zip(assignor::assign(
+            &subscribers,
+            &self.initialized(turn.image),
+        )) {
+            let target = Target {
+                topic_partitions: by_key(partitions, |topic_id, partitions| TopicPartition {
+                    topic_id,
+                    partitions,
+                }),
+            };
+            if self.stored.targets.get(&id) != Some(&target) {
+                self.stored
+                    .write(turn, ShareRecord::Target(id, Some(target)));
+            }
+        }
+        let assigned = Assigned {
+            assignment_epoch: self.stored.group_epoch(),
+            assignment_timestamp: turn.now.wall_ms,
+        };
+        self.stored
+            .write(turn, ShareRecord::Assigned(Some(assigned)));
+    }
+}

@@ -1,0 +1,142 @@
+//! Share groups (KIP-932) at the group coordinator: their members and partition assignments. Pure.
+//!
+//! Several members may consume one partition, so no revocation is needed. The delivery state of
+//! records is in `broker::share`.
+
+mod assignor;
+mod describe;
+pub mod heartbeat;
+pub mod states;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use config::groups::GroupSettings;
+use config::of_group::Membership;
+use metadata::image::ClusterImage;
+use protocol::messages::coordinator::share_group_current_member_assignment_value::ShareGroupCurrentMemberAssignmentValue as Current;
+use protocol::messages::coordinator::share_group_member_metadata_value::ShareGroupMemberMetadataValue as Member;
+use protocol::messages::coordinator::share_group_metadata_value::ShareGroupMetadataValue as Epoch;
+use protocol::messages::coordinator::share_group_state_partition_metadata_value::ShareGroupStatePartitionMetadataValue as States;
+use protocol::messages::coordinator::share_group_target_assignment_member_value::ShareGroupTargetAssignmentMemberValue as Target;
+use protocol::messages::coordinator::share_group_target_assignment_metadata_value::ShareGroupTargetAssignmentMetadataValue as Assigned;
+use protocol::partition_id::PartitionId;
+use protocol::types::Uuid;
+
+use crate::group::Kind;
+use crate::group::consumer::subscription::hash_of;
+use crate::group::consumer::timers::Timers;
+use crate::group::stored::stored_records;
+use crate::group::turn::{Turn, TurnBasedGroup};
+
+stored_records! {
+    Share, ShareRecord,
+    of group {
+        Assigned assigned: Assigned,
+        States states: States,
+        Epoch epoch: Epoch,
+    }
+    of member {
+        Current current: Current,
+        Target targets: Target,
+        Member members: Member,
+    }
+}
+
+type Partitions = BTreeSet<PartitionId>;
+
+#[derive(Debug, Default)]
+pub struct ShareGroup {
+    pub(super) stored: Stored,
+    timers: Timers,
+    /// The deadline of the share state initialization or deletion in progress. Only one runs at a
+    /// time.
+    busy_until: Duration,
+    /// The image offset and group epoch at which all subscribed partitions were last found
+    /// initialized.
+    complete_at: Option<(i64, i32)>,
+}
+
+impl ShareGroup {
+    pub(super) fn state(&self) -> &'static str {
+        if self.stored.is_empty() {
+            "Empty"
+        } else {
+            "Stable"
+        }
+    }
+
+    fn topic_names(&self) -> BTreeSet<&str> {
+        self.stored
+            .members
+            .values()
+            .flat_map(|member| &member.subscribed_topic_names)
+            .map(String::as_str)
+            .collect()
+    }
+
+    fn metadata_hash(&self, image: &ClusterImage) -> i64 {
+        hash_of(self.topic_names().into_iter(), image)
+    }
+
+    fn bump_epoch(&mut self, turn: &mut Turn<'_>) {
+        let epoch = Epoch {
+            epoch: self.stored.group_epoch() + 1,
+            metadata_hash: self.metadata_hash(turn.image),
+        };
+        self.stored.write(turn, ShareRecord::Epoch(Some(epoch)));
+    }
+}
+
+impl TurnBasedGroup for ShareGroup {
+    const NAME: &str = "share";
+    const REPLACES_CLASSIC: bool = false;
+
+    fn of(kind: &Kind) -> Option<&Self> {
+        if let Kind::Share(group) = kind {
+            Some(group)
+        } else {
+            None
+        }
+    }
+
+    fn of_mut(kind: &mut Kind) -> Option<&mut Self> {
+        if let Kind::Share(group) = kind {
+            Some(group)
+        } else {
+            None
+        }
+    }
+
+    fn into_kind(self) -> Kind {
+        Kind::Share(Box::new(self))
+    }
+
+    fn membership(settings: &GroupSettings, group_id: &str, image: &ClusterImage) -> Membership {
+        settings.share.membership.of(group_id, image)
+    }
+
+    fn timers(&mut self) -> &mut Timers {
+        &mut self.timers
+    }
+
+    fn remove_member(&mut self, turn: &mut Turn<'_>, member_id: &str) {
+        for end in ShareRecord::member_tombstones(member_id) {
+            self.stored.write(turn, end);
+        }
+        self.timers.forget(member_id);
+        self.bump_epoch(turn);
+    }
+
+    fn loaded(&mut self, turn: &Turn<'_>) {
+        for member_id in self.stored.members.keys() {
+            turn.renew_session(&mut self.timers, member_id);
+        }
+    }
+}
+
+fn each_of(topic: Uuid, indexes: &[i32]) -> impl Iterator<Item = PartitionId> {
+    indexes.iter().map(move |index| (topic, *index))
+}

@@ -1,0 +1,316 @@
+//! Derives the tasks of a topology and the partition counts of its internal topics from the
+//! existing topics. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use metadata::image::ClusterImage;
+use protocol::error_code::ErrorCode;
+use protocol::messages::coordinator::streams_group_topology_value::{Subtopology, TopicInfo};
+use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use protocol::messages::streams_group_heartbeat_response::Status;
+
+use super::request::TASKS_MAX;
+use super::tasks::Tasks;
+use super::{MISSING_INTERNAL_TOPICS, Topology};
+use crate::group::consumer::step::Refusal;
+use crate::group::consumer::subscription::hash_of;
+use crate::group::turn::require;
+
+const MISSING_SOURCE_TOPICS: i8 = 1;
+const INCORRECTLY_PARTITIONED_TOPICS: i8 = 2;
+/// The longest supported chain of repartition topics. Each link takes one pass over the topology.
+const DEPTH_MAX: usize = 200;
+
+#[derive(Debug, Default)]
+pub(super) struct Layout {
+    pub(super) metadata_hash: i64,
+    /// Why there are no tasks yet.
+    pub(super) obstacle: Option<Status>,
+    pub(super) to_create: Vec<CreatableTopic>,
+    pub(super) subtopologies: BTreeMap<Rc<str>, Part>,
+}
+
+#[derive(Debug)]
+pub(super) struct Part {
+    pub(super) tasks: i32,
+    pub(super) has_state: bool,
+}
+
+enum Stop {
+    Invalid(&'static str),
+    Waits(i8, String),
+}
+
+/// Partition counts by topic.
+type Counts<'t> = BTreeMap<&'t str, i32>;
+
+/// Returns the topics that a subtopology's tasks read.
+pub(super) fn inputs(subtopology: &Subtopology) -> impl Iterator<Item = &str> {
+    subtopology
+        .source_topics
+        .iter()
+        .chain(
+            subtopology
+                .repartition_source_topics
+                .iter()
+                .map(|topic| &topic.name),
+        )
+        .map(String::as_str)
+}
+
+impl Layout {
+    /// Computes the layout of a topology.
+    ///
+    /// # Errors
+    /// The topology is invalid regardless of which topics exist.
+    pub(super) fn new(topology: &Topology, image: &ClusterImage) -> Result<Self, Refusal> {
+        let all = &topology.subtopologies;
+        let changelogs = all
+            .iter()
+            .flat_map(|subtopology| &subtopology.state_changelog_topics)
+            .map(|topic| topic.name.as_str());
+        let names: BTreeSet<&str> = all.iter().flat_map(inputs).chain(changelogs).collect();
+        let mut layout = Self {
+            metadata_hash: hash_of(names.into_iter(), image),
+            ..Self::default()
+        };
+        match layout.compute(all, image) {
+            Ok(()) => {}
+            Err(Stop::Waits(status_code, status_detail)) => {
+                layout.obstacle = Some(Status {
+                    status_code,
+                    status_detail,
+                })
+            }
+            Err(Stop::Invalid(message)) => {
+                return Err(Refusal::new(ErrorCode::StreamsInvalidTopology, message));
+            }
+        }
+        Ok(layout)
+    }
+
+    pub(super) fn check_tasks(&self, owned: &Tasks) -> Result<(), Refusal> {
+        let are_known = owned.keys().all(|(_, task)| {
+            self.subtopologies
+                .get(&task.0)
+                .is_some_and(|part| (0..part.tasks).contains(&task.1))
+        });
+        require(
+            are_known || self.obstacle.is_some(),
+            ErrorCode::InvalidRequest,
+            "The member lists a task that the topology does not have.",
+        )
+    }
+
+    fn compute(&mut self, all: &[Subtopology], image: &ClusterImage) -> Result<(), Stop> {
+        let mut counts = source_counts(all, image)?;
+        add_repartition_counts(all, &mut counts)?;
+        all.iter()
+            .try_for_each(|subtopology| copartition(subtopology, &mut counts))?;
+        let (mut subtopologies, mut internal) = (BTreeMap::new(), BTreeMap::new());
+        for subtopology in all {
+            let tasks = widest(subtopology, &counts)
+                .ok_or(Stop::Invalid("A subtopology has no source topics."))?;
+            subtopologies.insert(
+                subtopology.subtopology_id.as_str().into(),
+                Part {
+                    tasks,
+                    has_state: !subtopology.state_changelog_topics.is_empty(),
+                },
+            );
+            let repartitions = subtopology
+                .repartition_source_topics
+                .iter()
+                .filter_map(|topic| Some((topic, *counts.get(topic.name.as_str())?)));
+            for (topic, count) in repartitions.chain(
+                subtopology
+                    .state_changelog_topics
+                    .iter()
+                    .map(|topic| (topic, tasks)),
+            ) {
+                let (_, most) = internal.entry(&topic.name).or_insert((topic, count));
+                *most = count.max(*most);
+            }
+        }
+        if subtopologies
+            .values()
+            .map(|part| part.tasks.unsigned_abs() as usize)
+            .sum::<usize>()
+            > TASKS_MAX
+        {
+            return Err(Stop::Invalid(
+                "The topology has more tasks than a group may have.",
+            ));
+        }
+        let mut missing = Vec::new();
+        for (name, (topic, expected)) in internal {
+            match image.topic(name).map(|existing| existing.partition_count()) {
+                None => missing.push(creatable(topic, expected)),
+                Some(found) if found == expected => {}
+                Some(found) => {
+                    return Err(Stop::Waits(
+                        INCORRECTLY_PARTITIONED_TOPICS,
+                        format!(
+                            "Existing topic {name} has different number of partitions: expected {expected}, found {found}"
+                        ),
+                    ));
+                }
+            }
+        }
+        if missing.is_empty() {
+            self.subtopologies = subtopologies;
+            return Ok(());
+        }
+        let names = some_of(missing.iter().map(|topic| topic.name.as_str()));
+        self.to_create = missing;
+        Err(Stop::Waits(
+            MISSING_INTERNAL_TOPICS,
+            format!("Internal topics are missing: {names}"),
+        ))
+    }
+}
+
+fn source_counts<'t>(all: &'t [Subtopology], image: &ClusterImage) -> Result<Counts<'t>, Stop> {
+    let sources = || {
+        all.iter()
+            .flat_map(|subtopology| &subtopology.source_topics)
+            .map(String::as_str)
+    };
+    let missing: BTreeSet<&str> = sources()
+        .filter(|name| image.topic(name).is_none())
+        .collect();
+    if !missing.is_empty() {
+        return Err(Stop::Waits(
+            MISSING_SOURCE_TOPICS,
+            format!(
+                "Source topics {} are missing.",
+                some_of(missing.into_iter())
+            ),
+        ));
+    }
+    Ok(sources()
+        .filter_map(|name| Some((name, image.topic(name)?.partition_count())))
+        .collect())
+}
+
+fn widest(subtopology: &Subtopology, counts: &Counts<'_>) -> Option<i32> {
+    inputs(subtopology)
+        .filter_map(|name| counts.get(name).copied())
+        .max()
+}
+
+/// A repartition topic without an explicit partition count gets the task count of the first
+/// subtopology that is found to write it.
+fn add_repartition_counts<'t>(all: &'t [Subtopology], counts: &mut Counts<'t>) -> Result<(), Stop> {
+    let repartitions = || {
+        all.iter()
+            .flat_map(|subtopology| &subtopology.repartition_source_topics)
+    };
+    counts.extend(
+        repartitions()
+            .filter(|topic| topic.partitions != 0)
+            .map(|topic| (topic.name.as_str(), topic.partitions)),
+    );
+    for _ in 0..DEPTH_MAX {
+        let known = counts.len();
+        for subtopology in all {
+            let Some(count) = widest(subtopology, counts) else {
+                continue;
+            };
+            for sink in &subtopology.repartition_sink_topics {
+                counts.entry(sink).or_insert(count);
+            }
+        }
+        if counts.len() == known {
+            break;
+        }
+    }
+    let is_known = repartitions().all(|topic| {
+        counts
+            .get(topic.name.as_str())
+            .is_some_and(|count| *count > 0)
+    });
+    is_known.then_some(()).ok_or(Stop::Invalid("A repartition topic has no number of partitions: nothing writes it, or the topology has a loop."))
+}
+
+/// Enforces co-partitioning: joined topics must have the same partition count, and repartition
+/// topics without an explicit count adopt it.
+fn copartition<'t>(subtopology: &'t Subtopology, counts: &mut Counts<'t>) -> Result<(), Stop> {
+    for group in &subtopology.copartition_groups {
+        let sources = at(&subtopology.source_topics, &group.source_topics)?
+            .into_iter()
+            .map(|name| (name.as_str(), true));
+        let repartitions = at(
+            &subtopology.repartition_source_topics,
+            &group.repartition_source_topics,
+        )?
+        .into_iter()
+        .map(|topic| (topic.name.as_str(), topic.partitions != 0));
+        let topics: BTreeMap<&str, bool> = sources.chain(repartitions).collect();
+        let counted = |is_fixed| -> Counts<'t> {
+            topics
+                .iter()
+                .filter(|(_, has_fixed_count)| **has_fixed_count == is_fixed)
+                .filter_map(|(name, _)| Some((*name, *counts.get(name)?)))
+                .collect()
+        };
+        let (fixed, free) = (counted(true), counted(false));
+        if fixed.values().min() != fixed.values().max() {
+            let each: Vec<_> = fixed
+                .iter()
+                .map(|(name, count)| format!("{name}={count}"))
+                .collect();
+            return Err(Stop::Waits(
+                INCORRECTLY_PARTITIONED_TOPICS,
+                format!(
+                    "Following topics do not have the same number of partitions: [{{{}}}]",
+                    some_of(each.iter().map(String::as_str))
+                ),
+            ));
+        }
+        if let Some(count) = fixed.values().next().or_else(|| free.values().max()) {
+            counts.extend(free.keys().map(|name| (*name, *count)));
+        }
+    }
+    Ok(())
+}
+
+fn at<'t, T>(list: &'t [T], indexes: &[i16]) -> Result<Vec<&'t T>, Stop> {
+    let found: Option<_> = indexes
+        .iter()
+        .map(|index| list.get(usize::try_from(*index).ok()?))
+        .collect();
+    found.ok_or(Stop::Invalid(
+        "A copartition group refers to a topic that its subtopology does not have.",
+    ))
+}
+
+fn creatable(topic: &TopicInfo, num_partitions: i32) -> CreatableTopic {
+    let configs = topic
+        .topic_configs
+        .iter()
+        .map(|config| CreatableTopicConfig {
+            name: config.key.clone(),
+            value: Some(config.value.clone()),
+        });
+    CreatableTopic {
+        name: topic.name.clone(),
+        num_partitions,
+        replication_factor: if topic.replication_factor == 0 {
+            -1
+        } else {
+            topic.replication_factor
+        },
+        configs: configs.collect(),
+        assignments: Vec::new(),
+    }
+}
+
+fn some_of<'n>(mut names: impl Iterator<Item = &'n str>) -> String {
+    let first = names.by_ref().take(3).collect::<Vec<_>>().join(", ");
+    match names.count() {
+        0 => first,
+        more => format!("{first} and {more} additional topics"),
+    }
+}

@@ -1,0 +1,159 @@
+//! Streams groups (KIP-1071): the coordinator knows the topology of a Kafka Streams application, and assigns its tasks. Pure.
+
+mod assignor;
+mod committer;
+mod describe;
+mod heartbeat;
+mod layout;
+mod reconcile;
+pub mod request;
+mod tasks;
+#[cfg(test)]
+mod tests;
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use config::groups::GroupSettings;
+use config::of_group::Membership;
+use metadata::image::ClusterImage;
+use protocol::messages::coordinator::streams_group_current_member_assignment_value::StreamsGroupCurrentMemberAssignmentValue as Current;
+use protocol::messages::coordinator::streams_group_member_metadata_value::StreamsGroupMemberMetadataValue as Member;
+use protocol::messages::coordinator::streams_group_metadata_value::StreamsGroupMetadataValue as Epoch;
+use protocol::messages::coordinator::streams_group_target_assignment_member_value::StreamsGroupTargetAssignmentMemberValue as Target;
+use protocol::messages::coordinator::streams_group_target_assignment_metadata_value::StreamsGroupTargetAssignmentMetadataValue as Assigned;
+use protocol::messages::coordinator::streams_group_topology_value::StreamsGroupTopologyValue as Topology;
+
+use self::layout::Layout;
+use crate::group::Kind;
+use crate::group::consumer::timers::Timers;
+use crate::group::stored::stored_records;
+use crate::group::turn::{Turn, TurnBasedGroup};
+
+stored_records! {
+    Streams, StreamsRecord,
+    of group {
+        Assigned assigned: Assigned,
+        Topology topology: Topology,
+        Epoch epoch: Epoch,
+    }
+    of member {
+        Current current: Current,
+        Target targets: Target,
+        Member members: Member,
+    }
+}
+
+/// The `status_code` that reports internal topics which do not exist yet.
+pub const MISSING_INTERNAL_TOPICS: i8 = 3;
+
+#[derive(Debug, Default)]
+pub struct StreamsGroup {
+    pub(super) stored: Stored,
+    timers: Timers,
+    /// The cached layout, with the offset of the image that it was computed from.
+    layout: Option<(i64, Rc<Layout>)>,
+    /// The end of the initial rebalance delay, during which the first member waits for others.
+    delayed_until: Duration,
+    /// Bumped when the tasks of a member with an interactive query endpoint change.
+    endpoint_epoch: i32,
+    /// The member that requested the shutdown of the whole application.
+    stopped_by: Option<String>,
+}
+
+impl StreamsGroup {
+    pub(super) fn state(&self) -> &'static str {
+        let stored = &self.stored;
+        let is_settled = |current: &Current| {
+            current.state == reconcile::STABLE && current.member_epoch == stored.assignment_epoch()
+        };
+        if stored.is_empty() {
+            "Empty"
+        } else if stored
+            .epoch
+            .as_ref()
+            .map(|epoch| epoch.validated_topology_epoch)
+            != stored.topology.as_ref().map(|topology| topology.epoch)
+        {
+            "NotReady"
+        } else if stored.group_epoch() > stored.assignment_epoch() {
+            "Assigning"
+        } else if stored.current.values().all(is_settled) {
+            "Stable"
+        } else {
+            "Reconciling"
+        }
+    }
+
+    fn note_changed_tasks(&mut self, member_id: &str) {
+        if self
+            .stored
+            .members
+            .get(member_id)
+            .is_some_and(|member| member.user_endpoint.is_some())
+        {
+            self.endpoint_epoch = self.endpoint_epoch.wrapping_add(1);
+        }
+    }
+}
+
+impl TurnBasedGroup for StreamsGroup {
+    const NAME: &str = "streams";
+    const REPLACES_CLASSIC: bool = true;
+
+    fn of(kind: &Kind) -> Option<&Self> {
+        if let Kind::Streams(group) = kind {
+            Some(group)
+        } else {
+            None
+        }
+    }
+
+    fn of_mut(kind: &mut Kind) -> Option<&mut Self> {
+        if let Kind::Streams(group) = kind {
+            Some(group)
+        } else {
+            None
+        }
+    }
+
+    fn into_kind(self) -> Kind {
+        Kind::Streams(Box::new(self))
+    }
+
+    fn membership(settings: &GroupSettings, group_id: &str, image: &ClusterImage) -> Membership {
+        settings.streams.membership.of(group_id, image)
+    }
+
+    fn timers(&mut self) -> &mut Timers {
+        &mut self.timers
+    }
+
+    fn remove_member(&mut self, turn: &mut Turn<'_>, member_id: &str) {
+        self.note_changed_tasks(member_id);
+        let epoch = Epoch {
+            epoch: self.stored.group_epoch() + 1,
+            ..self.stored.epoch.clone().unwrap_or_default()
+        };
+        for record in StreamsRecord::member_tombstones(member_id)
+            .into_iter()
+            .chain([StreamsRecord::Epoch(Some(epoch))])
+        {
+            self.stored.write(turn, record);
+        }
+        self.timers.forget(member_id);
+        if self.stored.is_empty() {
+            self.stopped_by = None;
+        }
+    }
+
+    fn loaded(&mut self, turn: &Turn<'_>) {
+        for member_id in self.stored.members.keys() {
+            turn.renew_session(&mut self.timers, member_id);
+            self.stored
+                .time_revocation(turn, &mut self.timers, member_id);
+        }
+        // Start at an epoch that members are unlikely to have from the previous coordinator.
+        self.endpoint_epoch = i32::try_from(turn.now.wall_ms % i64::from(i32::MAX)).unwrap_or(0);
+    }
+}

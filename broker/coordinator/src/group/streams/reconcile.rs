@@ -1,0 +1,126 @@
+//! Reconciles a member's tasks with its target assignment. Pure.
+//!
+//! A member revokes tasks first, and receives a task only when it is free: no two members run it,
+//! and no two members of one process use its state directory.
+
+use config::of_group::millis;
+use protocol::messages::coordinator::streams_group_current_member_assignment_value::TaskIds;
+
+use super::tasks::{self, Role, Tasks};
+use super::{Current, Stored, StreamsGroup, StreamsRecord};
+use crate::group::consumer::timers::{Timer, Timers};
+use crate::group::turn::Turn;
+
+pub(super) const STABLE: i8 = 1;
+/// The member keeps its epoch until it has revoked tasks.
+const UNREVOKED: i8 = 2;
+/// The member waits for tasks that others still own.
+pub(super) const UNRELEASED: i8 = 3;
+
+impl StreamsGroup {
+    /// Returns the member's next assignment. `owned` has the tasks that it reports, if it reports
+    /// any.
+    pub(super) fn reconcile(
+        &mut self,
+        turn: &mut Turn<'_>,
+        id: &str,
+        before: &Current,
+        owned: Option<&Tasks>,
+    ) -> Current {
+        let epoch = self.stored.assignment_epoch();
+        let runs_any = |tasks: &Tasks| {
+            tasks
+                .keys()
+                .any(|key| owned.is_none_or(|owned| owned.contains_key(key)))
+        };
+        if (before.state == STABLE && before.member_epoch == epoch)
+            || runs_any(&tasks::revoked(before))
+        {
+            return before.clone();
+        }
+        let target = tasks::targeted(self.stored.targets.get(id));
+        let (mut kept, revoked): (Tasks, Tasks) = tasks::assigned(before)
+            .into_iter()
+            .partition(|(key, _)| target.contains_key(key));
+        let mut after = Current {
+            member_epoch: before.member_epoch,
+            previous_member_epoch: before.member_epoch,
+            state: UNREVOKED,
+            ..Current::default()
+        };
+        if runs_any(&revoked) {
+            [
+                after.active_tasks_pending_revocation,
+                after.standby_tasks_pending_revocation,
+            ] = recorded(&revoked);
+        } else {
+            let wanted = target
+                .keys()
+                .filter(|key| !kept.contains_key(key))
+                .map(|key| (key.clone(), epoch))
+                .collect();
+            kept.extend(self.free_of(id, wanted));
+            (after.member_epoch, after.state) = (
+                epoch,
+                if kept.len() == target.len() {
+                    STABLE
+                } else {
+                    UNRELEASED
+                },
+            );
+        }
+        [after.active_tasks, after.standby_tasks] = recorded(&kept);
+        if after != *before {
+            self.stored.write(
+                turn,
+                StreamsRecord::Current(id.to_owned(), Some(after.clone())),
+            );
+            self.stored.time_revocation(turn, &mut self.timers, id);
+        }
+        after
+    }
+
+    fn free_of(&self, id: &str, mut wanted: Tasks) -> Tasks {
+        let process = |id: &str| self.stored.members.get(id).map(|member| &member.process_id);
+        for (other, current) in self.stored.current.iter().filter(|(other, _)| *other != id) {
+            if wanted.is_empty() {
+                break;
+            }
+            let is_neighbour = process(other) == process(id);
+            for (role, task) in tasks::held(current).into_keys() {
+                if is_neighbour {
+                    wanted.remove(&(Role::Standby, task.clone()));
+                }
+                if is_neighbour || role == Role::Active {
+                    wanted.remove(&(Role::Active, task));
+                }
+            }
+        }
+        wanted
+    }
+}
+
+impl Stored {
+    pub(super) fn time_revocation(&self, turn: &Turn<'_>, timers: &mut Timers, id: &str) {
+        match self.members.get(id).zip(self.current.get(id)) {
+            Some((member, current)) if current.state == UNREVOKED => timers.start(
+                id.to_owned(),
+                Timer::Revocation,
+                turn.now.monotonic + millis(member.rebalance_timeout_ms),
+            ),
+            _ => timers.stop(&(id.to_owned(), Timer::Revocation)),
+        }
+    }
+}
+
+fn recorded(tasks: &Tasks) -> [Vec<TaskIds>; 2] {
+    let mut lists = tasks::lists(tasks, |subtopology_id, partitions, epochs| TaskIds {
+        subtopology_id,
+        partitions,
+        assignment_epochs: Some(epochs),
+    });
+    for standby in &mut lists[1] {
+        standby.assignment_epochs = None;
+    }
+    lists
+}

@@ -1,0 +1,229 @@
+//! Streams groups: topologies, assignments, and tasks that move.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use protocol::error_code::ErrorCode;
+use protocol::messages::streams_group_heartbeat_request::{
+    CopartitionGroup, StreamsGroupHeartbeatRequest as Request, Subtopology, TaskIds, TopicInfo,
+    Topology,
+};
+
+use super::assignor::{Candidate, assign};
+use super::layout::{Layout, Part};
+use super::tasks::{Role, Tasks};
+use super::{StreamsGroup, request};
+use crate::group::consumer::requests::Sender;
+use crate::group::test_bed::{Bed, GROUP, joining};
+
+fn reading(id: &str, topic: &str) -> Subtopology {
+    Subtopology {
+        subtopology_id: id.into(),
+        source_topics: vec![topic.into()],
+        ..Default::default()
+    }
+}
+
+/// Returns the epoch, and the active tasks if the response has any.
+fn beat(
+    bed: &mut Bed,
+    member: &str,
+    member_epoch: i32,
+    owned: &[i32],
+) -> Result<(i32, Vec<i32>), ErrorCode> {
+    let request = Request {
+        member_id: member.into(),
+        member_epoch,
+        process_id: Some(member.into()),
+        rebalance_timeout_ms: 10_000,
+        topology: (member_epoch == 0).then(|| Topology {
+            epoch: 0,
+            subtopologies: vec![reading("0", "t")],
+        }),
+        active_tasks: Some(vec![TaskIds {
+            subtopology_id: "0".into(),
+            partitions: owned.to_vec(),
+        }]),
+        standby_tasks: Some(Vec::new()),
+        ..Default::default()
+    };
+    let (answer, _) = bed.turn(|group: &mut StreamsGroup, turn| {
+        group.heartbeat(turn, &request, &Sender::default())
+    })?;
+    Ok((
+        answer.member_epoch,
+        answer
+            .active_tasks
+            .into_iter()
+            .flatten()
+            .flat_map(|ids| ids.partitions)
+            .collect(),
+    ))
+}
+
+/// `a` has been told to give two of its four tasks to `b`.
+fn moving() -> Bed {
+    let mut bed = Bed::new();
+    assert_eq!(beat(&mut bed, "a", 0, &[]), Ok((1, vec![])));
+    bed.pass(Duration::from_secs(3));
+    assert_eq!(beat(&mut bed, "a", 1, &[]), Ok((2, vec![0, 1, 2, 3])));
+    bed.pass(Duration::from_secs(1));
+    assert_eq!(beat(&mut bed, "b", 0, &[]), Ok((3, vec![])));
+    assert_eq!(beat(&mut bed, "a", 2, &[0, 1, 2, 3]), Ok((2, vec![0, 1])));
+    bed.restart();
+    bed
+}
+
+#[test]
+fn a_task_moves_when_it_is_given_up_and_its_commits_with_it() {
+    let mut bed = moving();
+    assert_eq!(beat(&mut bed, "b", 3, &[]), Ok((3, vec![])));
+    assert_eq!(beat(&mut bed, "a", 2, &[0, 1]), Ok((3, vec![])));
+    assert_eq!(beat(&mut bed, "b", 3, &[]), Ok((3, vec![2, 3])));
+    assert_eq!(
+        bed.commit("a", 2, &[("t", 1, 5)]),
+        Ok(vec![ErrorCode::None])
+    );
+    assert_eq!(
+        bed.commit("a", 2, &[("t", 2, 5)]),
+        Err(ErrorCode::StaleMemberEpoch)
+    );
+}
+
+#[test]
+fn a_member_that_keeps_a_task_too_long_is_fenced() {
+    let mut bed = moving();
+    bed.pass(Duration::from_secs(11));
+    assert_eq!(
+        beat(&mut bed, "a", 2, &[0, 1]),
+        Err(ErrorCode::UnknownMemberId)
+    );
+    assert_eq!(beat(&mut bed, "b", 3, &[]), Ok((4, vec![0, 1, 2, 3])));
+}
+
+#[test]
+fn offsets_stay_when_an_application_changes_its_protocol() {
+    let mut bed = Bed::new();
+    bed.commit("", -1, &[("t", 0, 7)]).unwrap();
+    beat(&mut bed, "a", 0, &[]).unwrap();
+    let refused = bed.join(joining());
+    assert_eq!(
+        bed.joined(refused).error_code,
+        ErrorCode::InconsistentGroupProtocol.code()
+    );
+    beat(&mut bed, "a", -1, &[]).unwrap();
+    bed.stable(vec![joining()]);
+    bed.restart();
+    assert_eq!(beat(&mut bed, "a", 0, &[]), Err(ErrorCode::GroupIdNotFound));
+    assert_eq!(bed.groups.offset_count(GROUP, 9), 1);
+}
+
+#[test]
+fn internal_topics_follow_their_sources() {
+    let named = |name: &str, partitions| {
+        vec![TopicInfo {
+            name: name.into(),
+            partitions,
+            ..Default::default()
+        }]
+    };
+    let layout = |source, partitions, place| {
+        let first = Subtopology {
+            repartition_sink_topics: vec!["r".into()],
+            ..reading("0", source)
+        };
+        let joined = CopartitionGroup {
+            source_topics: vec![place],
+            repartition_source_topics: vec![0],
+            ..Default::default()
+        };
+        let second = Subtopology {
+            repartition_source_topics: named("r", partitions),
+            state_changelog_topics: named("c", 0),
+            copartition_groups: vec![joined],
+            ..reading("1", "u")
+        };
+        let sent = Request {
+            topology: Some(Topology {
+                epoch: 0,
+                subtopologies: vec![second, first],
+            }),
+            ..Default::default()
+        };
+        let layout = Layout::new(&request::topology(&sent).unwrap(), &Bed::new().image)
+            .map_err(|refusal| refusal.error)?;
+        Ok((
+            layout.obstacle.unwrap().status_code,
+            layout
+                .to_create
+                .iter()
+                .map(|topic| topic.num_partitions)
+                .collect(),
+        ))
+    };
+    assert_eq!(layout("t", 0, 0), Ok((3, vec![4, 4])));
+    assert_eq!(layout("t", 5, 0), Ok((2, vec![])));
+    assert_eq!(layout("missing", 0, 0), Ok((1, vec![])));
+    assert_eq!(layout("t", -1, 0), Err(ErrorCode::StreamsInvalidTopology));
+    assert_eq!(layout("t", 0, -1), Err(ErrorCode::StreamsInvalidTopology));
+}
+
+#[test]
+fn assignments_are_even_and_sticky_and_keep_copies_apart() {
+    let active = |tasks: &Tasks| {
+        tasks
+            .keys()
+            .filter(|key| key.0 == Role::Active)
+            .cloned()
+            .collect::<BTreeSet<_>>()
+    };
+    for tasks in 1..15 {
+        let parts = BTreeMap::from([
+            (
+                "0".into(),
+                Part {
+                    tasks,
+                    has_state: true,
+                },
+            ),
+            (
+                "1".into(),
+                Part {
+                    tasks: 3,
+                    has_state: false,
+                },
+            ),
+        ]);
+        let (mut assigned, stateful) = (Vec::new(), usize::try_from(tasks).unwrap());
+        for members in 1..12 {
+            assigned.push(Tasks::new());
+            let candidates: Vec<_> = assigned
+                .into_iter()
+                .zip(["p", "q", "r"].into_iter().cycle())
+                .map(|(before, process)| Candidate { process, before })
+                .collect();
+            assigned = assign(&candidates, &parts, 2);
+            let copies = candidates
+                .iter()
+                .zip(&assigned)
+                .flat_map(|(member, tasks)| tasks.keys().map(|key| (member.process, &key.1)));
+            assert_eq!(
+                copies.collect::<BTreeSet<_>>().len(),
+                stateful * members.min(3) + 3
+            );
+            assert_eq!(assigned.iter().flat_map(active).count(), stateful + 3);
+            assert!(
+                assigned
+                    .iter()
+                    .all(|tasks| active(tasks).len() - (stateful + 3) / members <= 1)
+            );
+            assert!(
+                candidates
+                    .iter()
+                    .zip(&assigned)
+                    .take(members - 1)
+                    .all(|(member, now)| active(now).is_subset(&active(&member.before)))
+            );
+        }
+    }
+}

@@ -1,0 +1,254 @@
+//! A turn is one operation on a share or streams group. This module has the context that both types
+//! need, and finds or creates the group. Pure but for its log lines.
+//!
+//! A turn changes its group in place, so it must reject a request before it writes the first
+//! record.
+
+use std::collections::BTreeSet;
+
+use config::groups::GroupSettings;
+use config::of_group::{Membership, millis};
+use metadata::image::ClusterImage;
+use protocol::error_code::ErrorCode;
+
+use crate::group::consumer::step::Refusal;
+use crate::group::consumer::timers::{Timer, Timers};
+use crate::group::record::GroupRecord;
+use crate::group::timers::Due;
+use crate::group::{Group, GroupDecision, Groups, Kind};
+use crate::machine::{EncodedRecord, Now};
+
+/// The size of a batch header plus the overhead of one record.
+const OVERHEAD_BYTES: usize = 100;
+/// The heartbeat interval of a member that waits for its assignment.
+pub const WAITING_INTERVAL_MS: i32 = 250;
+
+pub struct Turn<'a> {
+    pub(super) group_id: &'a str,
+    pub(super) settings: &'a GroupSettings,
+    pub(super) membership: Membership,
+    pub(super) image: &'a ClusterImage,
+    pub(super) now: Now,
+    pub(super) records: Vec<GroupRecord>,
+}
+
+/// A group type whose operations run as a [`Turn`].
+pub trait TurnBasedGroup: Default {
+    const NAME: &str;
+    /// Whether this type may replace an empty classic group and inherit its offsets.
+    const REPLACES_CLASSIC: bool;
+
+    fn of(kind: &Kind) -> Option<&Self>;
+    fn of_mut(kind: &mut Kind) -> Option<&mut Self>;
+    fn into_kind(self) -> Kind;
+    fn membership(settings: &GroupSettings, group_id: &str, image: &ClusterImage) -> Membership;
+    fn timers(&mut self) -> &mut Timers;
+    fn remove_member(&mut self, turn: &mut Turn<'_>, member_id: &str);
+    /// Starts the members' timers after a load.
+    fn loaded(&mut self, turn: &Turn<'_>);
+}
+
+/// What a turn does if the group does not exist.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum IfMissing {
+    Create,
+    Refuse,
+}
+
+impl IfMissing {
+    pub fn for_epoch(member_epoch: i32) -> Self {
+        if member_epoch == 0 {
+            Self::Create
+        } else {
+            Self::Refuse
+        }
+    }
+}
+
+impl Turn<'_> {
+    pub(super) fn check_fits(&self, record: &EncodedRecord) -> Result<(), Refusal> {
+        let bytes = record.key.len() + record.value.as_ref().map_or(0, bytes::Bytes::len);
+        require(
+            bytes + OVERHEAD_BYTES <= self.settings.record_bytes_max,
+            ErrorCode::UnknownServerError,
+            "The group's records would exceed the maximum batch size.",
+        )
+    }
+
+    pub(super) fn check_room(&self, members: usize) -> Result<(), Refusal> {
+        require(
+            members < self.membership.members_max,
+            ErrorCode::GroupMaxSizeReached,
+            "The group has reached its maximum number of members.",
+        )
+    }
+
+    pub(super) fn unknown_member(&self, member_id: &str) -> Refusal {
+        Refusal::new(
+            ErrorCode::UnknownMemberId,
+            format!(
+                "Member {member_id} is not a member of group {}.",
+                self.group_id
+            ),
+        )
+    }
+
+    /// Whether the assignment interval has passed, or the clock was set back.
+    pub(super) fn may_assign(&self, last_ms: i64) -> bool {
+        !(0..i64::from(self.membership.assignment_interval_ms))
+            .contains(&self.now.wall_ms.saturating_sub(last_ms))
+    }
+
+    pub(super) fn heartbeat_interval_ms(&self, is_waiting: bool) -> i32 {
+        self.membership.heartbeat_interval_ms.min(if is_waiting {
+            WAITING_INTERVAL_MS
+        } else {
+            i32::MAX
+        })
+    }
+
+    pub(super) fn renew_session(&self, timers: &mut Timers, member_id: &str) {
+        timers.start(
+            member_id.to_owned(),
+            Timer::Session,
+            self.now.monotonic + millis(self.membership.session_timeout_ms),
+        );
+    }
+}
+
+pub(crate) fn require(holds: bool, error: ErrorCode, message: &str) -> Result<(), Refusal> {
+    holds
+        .then_some(())
+        .ok_or_else(|| Refusal::new(error, message))
+}
+
+pub(super) fn check_ids(
+    member_id: &str,
+    group_id: &str,
+    rack_id: Option<&str>,
+) -> Result<(), Refusal> {
+    let check =
+        |id: &str, message| require(!id.trim().is_empty(), ErrorCode::InvalidRequest, message);
+    check(member_id, "MemberId can't be empty.")?;
+    check(group_id, "GroupId can't be empty.")?;
+    rack_id.map_or(Ok(()), |id| check(id, "RackId can't be empty."))
+}
+
+pub(super) fn check_epoch(is_right: bool) -> Result<(), Refusal> {
+    require(
+        is_right,
+        ErrorCode::FencedMemberEpoch,
+        "The member's epoch is not the coordinator's: it must give up its assignment and join again.",
+    )
+}
+
+impl Groups {
+    /// Returns a group of type `G`.
+    ///
+    /// # Errors
+    /// The group does not exist or has another type.
+    pub fn find<G: TurnBasedGroup>(&self, group_id: &str) -> Result<&G, Refusal> {
+        let group = self.get(group_id);
+        group.and_then(|group| G::of(&group.kind)).ok_or_else(|| {
+            Refusal::new(
+                ErrorCode::GroupIdNotFound,
+                match group {
+                    Some(_) => format!("Group {group_id} is not a {} group.", G::NAME),
+                    None => format!("Group {group_id} not found."),
+                },
+            )
+        })
+    }
+
+    /// Runs `act` on a group. A new group is added only if `act` writes a record.
+    pub fn turn<G: TurnBasedGroup, R>(
+        &mut self,
+        (group_id, if_missing): (&str, IfMissing),
+        (now, image): (Now, &ClusterImage),
+        act: impl FnOnce(&mut G, &mut Turn<'_>) -> Result<R, Refusal>,
+    ) -> GroupDecision<Result<R, Refusal>> {
+        if let Err(refusal) = self.check_group_type::<G>(group_id, if_missing) {
+            return GroupDecision::only(Err(refusal));
+        }
+        let (settings, mut fresh) = (&self.settings, None);
+        let mut turn = Turn {
+            group_id,
+            settings,
+            membership: G::membership(settings, group_id, image),
+            image,
+            now,
+            records: Vec::new(),
+        };
+        let known = self
+            .groups
+            .get_mut(group_id)
+            .and_then(|group| G::of_mut(&mut group.kind));
+        let group = known.unwrap_or_else(|| fresh.insert(G::default()));
+        let response = act(group, &mut turn);
+        if let Some(at) = group.timers().plan() {
+            self.timers.add(at, &group_id.into(), Due::Turn);
+        }
+        let mut decision = GroupDecision {
+            is_divisible: true,
+            ..GroupDecision::with(turn.records, response)
+        };
+        if let Some(fresh) = fresh.filter(|_| !decision.records.is_empty()) {
+            decision.records.splice(
+                0..0,
+                self.get(group_id).into_iter().flat_map(Group::tombstones),
+            );
+            self.group_or_new(group_id).kind = fresh.into_kind();
+        }
+        decision
+    }
+
+    fn check_group_type<G: TurnBasedGroup>(
+        &self,
+        group_id: &str,
+        if_missing: IfMissing,
+    ) -> Result<(), Refusal> {
+        match (self.get(group_id).map(|group| &group.kind), if_missing) {
+            (None, IfMissing::Create) => require(
+                self.groups.len() < self.settings.groups_max,
+                ErrorCode::GroupMaxSizeReached,
+                "The coordinator has reached its maximum number of groups.",
+            ),
+            (Some(Kind::Classic(classic)), IfMissing::Create)
+                if G::REPLACES_CLASSIC && classic.is_empty() =>
+            {
+                Ok(())
+            }
+            _ => self.find::<G>(group_id).map(drop),
+        }
+    }
+
+    /// Fences the members whose deadlines have passed, if the group has type `G`.
+    pub(super) fn fence_expired<G: TurnBasedGroup>(
+        &mut self,
+        group_id: &str,
+        at: (Now, &ClusterImage),
+    ) -> Vec<GroupRecord> {
+        let fenced = self.turn((group_id, IfMissing::Refuse), at, |group: &mut G, turn| {
+            let late: BTreeSet<String> = group.timers().due(turn.now.monotonic);
+            for member in late {
+                tracing::info!(
+                    group = group_id,
+                    member,
+                    "fenced group member after a session or rebalance timeout"
+                );
+                group.remove_member(turn, &member);
+            }
+            Ok(())
+        });
+        fenced.records
+    }
+
+    pub(super) fn watch<G: TurnBasedGroup>(&mut self, group_id: &str, at: (Now, &ClusterImage)) {
+        drop(
+            self.turn((group_id, IfMissing::Refuse), at, |group: &mut G, turn| {
+                group.loaded(turn);
+                Ok(())
+            }),
+        );
+    }
+}

@@ -1,0 +1,7 @@
+//! The state machines of the group, transaction and share coordinators. A request becomes records and a response,
+//! and replaying records changes the state. The broker's `coordinator_runtime` owns their logs and timers. Pure.
+
+pub mod group;
+pub mod machine;
+pub mod share;
+pub mod txn;

@@ -1,0 +1,305 @@
+//! The share coordinator's rules: the states of one partition of `__share_group_state`, as snapshots and updates in Kafka's
+//! format. Pure.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use config::Settings;
+use config::share_groups::ShareGroupSettings;
+use metadata::image::ClusterImage;
+use protocol::codec::{DecodeError, Message as _, Reader};
+use protocol::error_code::ErrorCode;
+use protocol::messages::coordinator::share_snapshot_key::ShareSnapshotKey;
+use protocol::messages::coordinator::share_snapshot_value::ShareSnapshotValue;
+use protocol::messages::coordinator::share_update_key::ShareUpdateKey;
+use protocol::messages::coordinator::share_update_value::{self, ShareUpdateValue};
+
+use crate::convert_state_batches;
+use crate::group::record::{decode_value, versioned};
+use crate::machine::{Decision, EncodedRecord, Machine, Now, Replay, Transaction};
+use crate::share::state::{NO_OFFSET, Operation, ShareKey, State, StateBatch, combined};
+
+/// An epoch in a request that is neither validated nor stored.
+const NO_EPOCH: i32 = -1;
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Change {
+    Snapshot(ShareSnapshotValue),
+    Update(ShareUpdateValue),
+    End,
+}
+
+/// The effect that starts pruning the log.
+#[derive(Debug)]
+pub struct Prune;
+
+#[derive(Debug)]
+pub struct States {
+    /// Each state, with the number of updates since its last snapshot.
+    states: BTreeMap<ShareKey, (ShareSnapshotValue, usize)>,
+    updates_max: usize,
+    prune_interval: Duration,
+    prune_at: Duration,
+    /// The number of records in the log. One per state is the minimum.
+    records: usize,
+}
+
+impl States {
+    pub fn empty(settings: &ShareGroupSettings) -> Self {
+        Self {
+            states: BTreeMap::new(),
+            updates_max: settings.updates_per_snapshot,
+            prune_interval: settings.prune_interval,
+            prune_at: Duration::ZERO,
+            records: 0,
+        }
+    }
+
+    /// Validates an operation and returns the change to write, if any.
+    pub fn decide(
+        &self,
+        key: &ShareKey,
+        operation: &Operation,
+        wall_ms: i64,
+    ) -> Result<Option<Change>, ErrorCode> {
+        let is_older = |given: i32, known: i32| given != NO_EPOCH && given < known;
+        let known = self.states.get(key);
+        let (state, updates) = match (operation, known) {
+            (Operation::Summarize, _) | (Operation::Delete, None) => return Ok(None),
+            (Operation::Delete, _) => return Ok(Some(Change::End)),
+            (Operation::Initialize { state_epoch, .. }, Some((state, _)))
+                if is_older(*state_epoch, state.state_epoch) =>
+            {
+                return Err(ErrorCode::FencedStateEpoch);
+            }
+            (
+                &Operation::Initialize {
+                    state_epoch,
+                    start_offset,
+                },
+                _,
+            ) => {
+                return Ok(Some(Change::Snapshot(ShareSnapshotValue {
+                    snapshot_epoch: known
+                        .map_or(0, |(state, _)| state.snapshot_epoch.wrapping_add(1)),
+                    state_epoch,
+                    start_offset,
+                    delivery_complete_count: if start_offset == NO_OFFSET { -1 } else { 0 },
+                    create_timestamp: wall_ms,
+                    write_timestamp: wall_ms,
+                    ..Default::default()
+                })));
+            }
+            (_, known) => known.ok_or(ErrorCode::InvalidRequest)?,
+        };
+        let mut update = ShareUpdateValue {
+            snapshot_epoch: state.snapshot_epoch,
+            leader_epoch: state.leader_epoch,
+            start_offset: state.start_offset,
+            delivery_complete_count: state.delivery_complete_count,
+            state_batches: Vec::new(),
+        };
+        if let Operation::Read { leader_epoch } | Operation::Write(State { leader_epoch, .. }) =
+            operation
+        {
+            if is_older(*leader_epoch, state.leader_epoch) {
+                return Err(ErrorCode::FencedLeaderEpoch);
+            }
+            update.leader_epoch = state.leader_epoch.max(*leader_epoch);
+        }
+        if let Operation::Write(written) = operation {
+            if is_older(written.state_epoch, state.state_epoch) {
+                return Err(ErrorCode::FencedStateEpoch);
+            }
+            // A delayed write that had timed out must not make finished records available again.
+            if written.start_offset == NO_OFFSET || written.start_offset >= state.start_offset {
+                update.start_offset = state.start_offset.max(written.start_offset);
+                update.delivery_complete_count = written.finished;
+            }
+            update.state_batches =
+                convert_state_batches!(written.batches, share_update_value::StateBatch);
+        } else if update.leader_epoch == state.leader_epoch {
+            return Ok(None);
+        }
+        Ok(Some(match *updates < self.updates_max {
+            true => Change::Update(update),
+            false => snapshot(updated(state, &update), wall_ms),
+        }))
+    }
+
+    pub fn state(&self, key: &ShareKey) -> State {
+        let unknown = || State {
+            start_offset: NO_OFFSET,
+            finished: -1,
+            ..State::default()
+        };
+        self.states
+            .get(key)
+            .map_or_else(unknown, |(snapshot, _)| State {
+                state_epoch: snapshot.state_epoch,
+                leader_epoch: snapshot.leader_epoch,
+                start_offset: snapshot.start_offset,
+                finished: snapshot.delivery_complete_count,
+                batches: snapshot.state_batches.clone(),
+            })
+    }
+
+    /// Returns the keys to snapshot so that all earlier records can be deleted, or `None` if
+    /// pruning is not due or would remove nothing.
+    pub fn begin_pruning(&mut self, now: Now, image: &ClusterImage) -> Option<Vec<ShareKey>> {
+        if self.prune_at != Duration::MAX {
+            return None;
+        }
+        self.prune_at = now.monotonic + self.prune_interval;
+        let needed = self
+            .states
+            .keys()
+            .filter(|key| image.topic_by_id(key.id.0).is_some())
+            .count();
+        (self.records > needed).then(|| {
+            self.records = 0;
+            self.states.keys().cloned().collect()
+        })
+    }
+
+    /// Writes a snapshot for each key, or a tombstone if its topic is deleted.
+    pub fn snapshot_all(
+        &self,
+        keys: &[ShareKey],
+        now: Now,
+        image: &ClusterImage,
+    ) -> Decision<Self, ()> {
+        let records = keys.iter().filter_map(|key| {
+            let (state, _) = self.states.get(key)?;
+            let topic = image.topic_by_id(key.id.0);
+            Some((
+                key.clone(),
+                topic.map_or(Change::End, |_| snapshot(state.clone(), now.wall_ms)),
+            ))
+        });
+        Decision {
+            is_divisible: true,
+            ..Decision::with(records.collect(), ())
+        }
+    }
+}
+
+fn snapshot(state: ShareSnapshotValue, write_timestamp: i64) -> Change {
+    Change::Snapshot(ShareSnapshotValue {
+        snapshot_epoch: state.snapshot_epoch.wrapping_add(1),
+        write_timestamp,
+        ..state
+    })
+}
+
+fn updated(state: &ShareSnapshotValue, update: &ShareUpdateValue) -> ShareSnapshotValue {
+    let start_offset = if update.start_offset == NO_OFFSET {
+        state.start_offset
+    } else {
+        update.start_offset
+    };
+    let changed: Vec<_> = convert_state_batches!(update.state_batches, StateBatch);
+    ShareSnapshotValue {
+        leader_epoch: state.leader_epoch.max(update.leader_epoch),
+        start_offset,
+        delivery_complete_count: update.delivery_complete_count,
+        state_batches: combined(state.state_batches.iter().chain(&changed), start_offset),
+        ..*state
+    }
+}
+
+impl Machine for States {
+    type Record = (ShareKey, Change);
+    type Effect = Prune;
+
+    fn new(settings: &Settings, _: &Arc<ClusterImage>) -> Self {
+        Self::empty(&settings.groups.share)
+    }
+
+    /// Snapshot keys and update keys have the same fields.
+    fn encode((key, change): &Self::Record) -> EncodedRecord {
+        let (kind, value) = match change {
+            Change::Snapshot(value) => (ShareSnapshotKey::TYPE, Some(versioned(0, value, 0))),
+            Change::Update(value) => (ShareUpdateKey::TYPE, Some(versioned(0, value, 0))),
+            Change::End => (ShareSnapshotKey::TYPE, None),
+        };
+        let key = ShareSnapshotKey {
+            group_id: key.group.to_string(),
+            topic_id: key.id.0,
+            partition: key.id.1,
+        };
+        EncodedRecord {
+            key: versioned(kind, &key, 0),
+            value,
+        }
+    }
+
+    fn decode(key: &Bytes, value: Option<&Bytes>) -> Result<Option<Self::Record>, DecodeError> {
+        let mut reader = Reader::new(key.clone());
+        let change = match (reader.i16()?, value) {
+            (ShareSnapshotKey::TYPE, Some(value)) => Change::Snapshot(decode_value(value)?),
+            (ShareSnapshotKey::TYPE, None) => Change::End,
+            (ShareUpdateKey::TYPE, Some(value)) => Change::Update(decode_value(value)?),
+            _ => return Ok(None),
+        };
+        let key = ShareSnapshotKey::decode(&mut reader, 0)?;
+        Ok(Some((
+            ShareKey {
+                group: key.group_id.into(),
+                id: (key.topic_id, key.partition),
+            },
+            change,
+        )))
+    }
+
+    fn replay(&mut self, (key, change): Self::Record, _: Option<Transaction>, when: Replay) {
+        if let (Replay::Live, Change::Update(update)) = (when, &change) {
+            let state = self.states.get(&key).map(|(state, _)| state);
+            assert!(
+                state.is_some_and(|state| update.start_offset >= state.start_offset
+                    && update.leader_epoch >= state.leader_epoch),
+                "an update has a state, and lowers neither its start offset nor its leader epoch"
+            );
+        }
+        self.records += 1;
+        match change {
+            Change::Snapshot(state) => drop(self.states.insert(key, (state, 0))),
+            Change::End => drop(self.states.remove(&key)),
+            Change::Update(update) => {
+                // If there is no state, its snapshot was pruned and a later snapshot follows.
+                if let Some((state, updates)) = self.states.get_mut(&key) {
+                    (*state, *updates) = (updated(state, &update), *updates + 1);
+                }
+            }
+        }
+    }
+
+    fn end_transaction(&mut self, _: Transaction, _: bool) {}
+
+    fn loaded(&mut self, now: Now, _: &ClusterImage) {
+        self.prune_at = now.monotonic + self.prune_interval;
+    }
+
+    /// Returns `None` while a pruning is due but has not begun.
+    fn next_deadline(&mut self) -> Option<Duration> {
+        Some(self.prune_at).filter(|at| *at != Duration::MAX)
+    }
+
+    fn expire(&mut self, _: Now, _: &ClusterImage) -> Decision<Self, ()> {
+        self.prune_at = Duration::MAX;
+        Decision {
+            effects: vec![Prune],
+            ..Decision::only(())
+        }
+    }
+
+    fn abandon(&mut self) -> Vec<Prune> {
+        Vec::new()
+    }
+
+    fn undone(_: Prune) -> Option<Prune> {
+        None
+    }
+}

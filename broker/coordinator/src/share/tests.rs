@@ -1,0 +1,263 @@
+//! A window and its coordinator under random members and crashes, against a model with a state for each offset.
+
+use std::time::Duration;
+
+use config::share_groups::{DeliveryRules, Reset};
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+use protocol::error_code::ErrorCode;
+use protocol::types::Uuid;
+
+use crate::group::test_bed::settings;
+use crate::machine::{Machine as _, Replay};
+use crate::share::acknowledgement::{self, AcknowledgeType};
+use crate::share::state::{Operation, ShareKey, State};
+use crate::share::states::States;
+use crate::share::window::{AcquireLimits, Holder, Window};
+
+const BATCH: i64 = 8;
+const END: i64 = 64;
+const RULES: DeliveryRules = DeliveryRules {
+    lock_time: Duration::from_secs(10),
+    deliveries_max: 5,
+    locks_max: 20,
+    may_renew: true,
+    reads_committed: false,
+    reset: Reset::Earliest,
+};
+
+fn key() -> ShareKey {
+    ShareKey::new(&"g:1".into(), (Uuid::from_u128(7), 0))
+}
+
+/// Passes the change through its serialized form.
+fn ask(states: &mut States, operation: &Operation) -> Result<(), ErrorCode> {
+    if let Some(change) = states.decide(&key(), operation, 0)? {
+        let record = States::encode(&(key(), change));
+        states.replay(
+            States::decode(&record.key, record.value.as_ref())
+                .unwrap()
+                .unwrap(),
+            None,
+            Replay::Load,
+        );
+    }
+    Ok(())
+}
+
+fn initialized() -> States {
+    let mut settings = settings().share;
+    settings.updates_per_snapshot = 3;
+    let mut states = States::empty(&settings);
+    ask(
+        &mut states,
+        &Operation::Initialize {
+            state_epoch: 0,
+            start_offset: 0,
+        },
+    )
+    .unwrap();
+    states
+}
+
+/// Offsets with their delivery counts.
+fn fetch(
+    window: &mut Window,
+    member: &str,
+    records: i64,
+    is_exact: bool,
+    now: Duration,
+) -> Vec<(i64, i16)> {
+    let mut acquire_limits = AcquireLimits {
+        holder: Holder {
+            member: member.into(),
+            session: 0,
+        },
+        records,
+        is_exact,
+        batch_size: 10,
+    };
+    let (mut acquired, first) = (Vec::new(), window.next_offset(&RULES).unwrap_or(END));
+    (first / BATCH..END / BATCH).all(|index| {
+        window.acquire(
+            &(index * BATCH..(index + 1) * BATCH),
+            &mut acquire_limits,
+            &mut acquired,
+            &RULES,
+            now,
+        )
+    });
+    acquired
+        .iter()
+        .flat_map(|range| {
+            (range.first_offset..=range.last_offset).map(|offset| (offset, range.delivery_count))
+        })
+        .collect()
+}
+
+#[derive(Clone, Debug, Default)]
+struct Modelled {
+    lock: Option<(String, Duration)>,
+    deliveries: i16,
+    is_finished: bool,
+}
+
+impl Modelled {
+    fn unlock(&mut self, finishes: bool) {
+        (self.lock, self.is_finished) = (None, finishes || self.deliveries >= RULES.deliveries_max);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn each_record_is_with_one_member_at_a_time_until_it_is_finished(
+        steps in prop::collection::vec((0..12_usize, "[ab]", 0..24_usize, 1..6_i64), 0..150),
+    ) {
+        run(&steps);
+    }
+}
+
+fn run(steps: &[(usize, String, usize, i64)]) {
+    let (mut window, mut states) = (Window::new(0, &[]), initialized());
+    let mut model: std::collections::BTreeMap<_, _> = (0..END)
+        .map(|offset| (offset, Modelled::default()))
+        .collect();
+    for (now, (kind, member, ahead, count)) in (0..).map(Duration::from_secs).zip(steps) {
+        window.unlock(&RULES, |_, until| until <= now);
+        model
+            .values_mut()
+            .filter(|record| record.lock.as_ref().is_some_and(|lock| lock.1 <= now))
+            .for_each(|record| record.unlock(false));
+        ask(&mut states, &Operation::Write(window.take_changes())).unwrap();
+        let (state, lock) = (
+            states.state(&key()),
+            Some((member.clone(), now + RULES.lock_time)),
+        );
+        assert_eq!(
+            Ok(model.values().filter(|record| record.is_finished).count()),
+            usize::try_from(state.start_offset + i64::from(state.finished))
+        );
+        if *kind == 0 {
+            window = Window::new(state.start_offset, &state.batches); // a crash
+            model
+                .values_mut()
+                .for_each(|record| record.deliveries -= i16::from(record.lock.take().is_some()));
+        } else if *kind < 4 {
+            let got = fetch(&mut window, member, *count, *kind == 1, now);
+            assert!(*kind != 1 || i64::try_from(got.len()).unwrap() <= *count);
+            for (offset, deliveries) in got {
+                let record = model.get_mut(&offset).unwrap();
+                assert!(
+                    record.lock.is_none()
+                        && !record.is_finished
+                        && deliveries == record.deliveries + 1
+                );
+                assert!(offset < state.start_offset + RULES.locks_max + BATCH);
+                (record.lock, record.deliveries) = (lock.clone(), deliveries);
+            }
+        } else if let Some(first) = (state.start_offset..END - count).nth(*ahead) {
+            let ack_type = [
+                AcknowledgeType::Accept,
+                AcknowledgeType::Release,
+                AcknowledgeType::Reject,
+                AcknowledgeType::Renew,
+            ][kind % 4];
+            let is_own = model
+                .range(first..first + count)
+                .all(|(_, record)| record.lock.as_ref().is_some_and(|lock| lock.0 == *member));
+            assert_eq!(
+                window
+                    .acknowledge(member, &vec![(first..first + count, ack_type)], &RULES, now)
+                    .is_ok(),
+                is_own
+            );
+            for (_, record) in model.range_mut(first..first + count).filter(|_| is_own) {
+                if ack_type == AcknowledgeType::Renew {
+                    record.lock.clone_from(&lock);
+                } else {
+                    record.unlock(ack_type != AcknowledgeType::Release);
+                }
+            }
+        }
+    }
+    for _ in 0..END * 5 {
+        window.unlock(&RULES, |_, _| true);
+        fetch(&mut window, "c", 5, false, Duration::ZERO);
+    }
+    assert_eq!(window.take_changes().start_offset, END, "nothing is stuck");
+}
+
+#[test]
+fn records_that_keep_failing_come_in_smaller_parts() {
+    let mut window = Window::new(0, &[]);
+    let sizes = [(); 5].map(|()| {
+        window.unlock(&RULES, |_, _| true);
+        fetch(&mut window, "a", BATCH, false, Duration::ZERO).len()
+    });
+    assert_eq!(sizes, [8, 8, 8, 4, 1]);
+}
+
+#[test]
+fn former_leaders_and_states_are_fenced_and_a_late_write_moves_nothing_back() {
+    let mut states = initialized();
+    let write = |leader_epoch, start_offset| {
+        Operation::Write(State {
+            leader_epoch,
+            start_offset,
+            ..State::default()
+        })
+    };
+    ask(&mut states, &Operation::Read { leader_epoch: 2 }).unwrap();
+    assert_eq!(
+        ask(&mut states, &write(1, 5)),
+        Err(ErrorCode::FencedLeaderEpoch)
+    );
+    assert_eq!(
+        [9, 5].map(|start| ask(&mut states, &write(2, start))),
+        [Ok(()); 2]
+    );
+    assert_eq!(states.state(&key()).start_offset, 9);
+    ask(
+        &mut states,
+        &Operation::Initialize {
+            state_epoch: 1,
+            start_offset: 3,
+        },
+    )
+    .unwrap();
+    assert_eq!(
+        ask(&mut states, &write(2, 10)),
+        Err(ErrorCode::FencedStateEpoch)
+    );
+    ask(&mut states, &Operation::Delete).unwrap();
+    assert_eq!(
+        ask(&mut states, &write(2, 10)),
+        Err(ErrorCode::InvalidRequest)
+    );
+    assert_eq!(ShareKey::parse(&key().to_string()), Some(key()));
+}
+
+#[test]
+fn acknowledgements_become_runs_or_are_refused() {
+    let read =
+        |batches: &[(i64, i64, &[i8])]| acknowledgement::read(batches.iter().copied(), false);
+    assert_eq!(
+        read(&[(0, 4, &[1]), (5, 7, &[1, 0, 3])]),
+        Ok(vec![
+            (0..6, AcknowledgeType::Accept),
+            (6..8, AcknowledgeType::Reject)
+        ])
+    );
+    for wrong in [
+        (3, 2, &[1][..]),
+        (1, 1, &[]),
+        (1, 3, &[1, 1]),
+        (1, 1, &[4]),
+        (0, 1, &[1]),
+        (1, i64::MAX, &[1]),
+    ] {
+        assert!(read(&[(0, 0, &[1]), wrong]).is_err(), "{wrong:?}");
+    }
+}

@@ -1,0 +1,383 @@
+//! The in-flight records of a share partition: which member holds each, and its delivery count.
+//! Pure.
+//!
+//! All offsets before the start offset are finished, and no offset from the end offset on has been
+//! read. Between them are spans, each a maximal range of offsets with the same state. A change
+//! takes effect immediately and is queued for the next write.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use config::share_groups::DeliveryRules;
+use protocol::error_code::ErrorCode;
+use protocol::messages::share_fetch_response::AcquiredRecords;
+
+use crate::share::acknowledgement::{AcknowledgeType, Acknowledgements};
+use crate::share::state::{ACKNOWLEDGED, ARCHIVED, AVAILABLE, State, StateBatch, combined};
+
+/// The holder of a lock: a member in one of its sessions. The member may acknowledge records from
+/// any of its sessions, but closing a session releases only that session's records.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Holder {
+    pub member: Arc<str>,
+    pub session: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum RecordState {
+    Available,
+    Locked(Holder, Duration),
+    /// Acknowledged or archived.
+    Finished(i8),
+}
+
+#[derive(Clone, Debug)]
+struct Span {
+    end: i64,
+    record_state: RecordState,
+    deliveries: i16,
+}
+
+/// Limits what one fetch may still acquire.
+#[derive(Clone, Debug)]
+pub struct AcquireLimits {
+    pub holder: Holder,
+    pub records: i64,
+    /// Whether `records` is a strict limit, even if that splits a record batch (KIP-1206).
+    pub is_exact: bool,
+    /// A range of acquired records ends at the first batch boundary after this many records.
+    pub batch_size: i64,
+}
+
+#[derive(Debug, Default)]
+pub struct Window {
+    start: i64,
+    end: i64,
+    /// Contiguous spans, keyed by their first offset.
+    spans: BTreeMap<i64, Span>,
+    /// The changes since the last write.
+    changes: Vec<StateBatch>,
+    is_changed: bool,
+}
+
+impl Window {
+    /// Restores a window. Offsets between the batches were never acknowledged, so they are
+    /// available.
+    pub fn new(start: i64, batches: &[StateBatch]) -> Self {
+        let mut window = Self {
+            start,
+            end: start,
+            ..Self::default()
+        };
+        for batch in combined(batches, start) {
+            let record_state = match batch.delivery_state {
+                ..ACKNOWLEDGED => RecordState::Available,
+                state => RecordState::Finished(state),
+            };
+            window.extend(batch.last_offset + 1);
+            window.set(
+                batch.first_offset..batch.last_offset + 1,
+                record_state,
+                batch.delivery_count,
+            );
+        }
+        window
+    }
+
+    /// Returns the next fetch offset, or `None` if the window is full and has nothing to redeliver.
+    pub fn next_offset(&self, rules: &DeliveryRules) -> Option<i64> {
+        let room_end = self.start.saturating_add(rules.locks_max);
+        let mut available = self
+            .spans
+            .iter()
+            .filter(|(_, span)| span.record_state == RecordState::Available);
+        let again = available.find(|(first, span)| span.deliveries > 0 || **first < room_end);
+        again
+            .map(|(first, _)| *first)
+            .or_else(|| (self.end < room_end).then_some(self.end))
+    }
+
+    /// Locks the available records of one batch and adds them to `acquired`. Returns false if the
+    /// fetch should stop acquiring from this partition.
+    ///
+    /// Records that have failed repeatedly are delivered in ever smaller ranges, and finally alone,
+    /// so that a poison record does not cause its neighbours to be archived.
+    pub fn acquire(
+        &mut self,
+        batch: &Range<i64>,
+        acquire_limits: &mut AcquireLimits,
+        acquired: &mut Vec<AcquiredRecords>,
+        rules: &DeliveryRules,
+        now: Duration,
+    ) -> bool {
+        let room_end = self.start.saturating_add(rules.locks_max);
+        if acquire_limits.records <= 0 || batch.start >= self.end.max(room_end) {
+            return false;
+        }
+        self.extend(batch.end);
+        let suspect_from = ((rules.deliveries_max + 1) / 2).max(2);
+        for (offsets, deliveries) in self.find(batch, |record_state| {
+            *record_state == RecordState::Available
+        }) {
+            let is_suspect = deliveries >= suspect_from;
+            let room = if deliveries == 0 {
+                room_end - offsets.start
+            } else {
+                i64::MAX
+            };
+            let most = match is_suspect {
+                true if !acquired.is_empty() => return false,
+                true if deliveries >= rules.deliveries_max - 1 => 1,
+                true => ((batch.end - batch.start) >> (deliveries - suspect_from + 1))
+                    .clamp(1, acquire_limits.records),
+                false if acquire_limits.is_exact => acquire_limits.records.min(room),
+                false if room <= 0 => 0,
+                false => i64::MAX,
+            };
+            if most <= 0 {
+                continue;
+            }
+            let taken = offsets.start..offsets.end.min(offsets.start.saturating_add(most));
+            let delivery_count = deliveries.saturating_add(1);
+            let is_contiguous = |previous: &mut AcquiredRecords| {
+                let has_room = acquire_limits.is_exact
+                    || taken.start - previous.first_offset < acquire_limits.batch_size;
+                (previous.last_offset + 1, previous.delivery_count) == (taken.start, delivery_count)
+                    && has_room
+            };
+            let first_offset = acquired
+                .pop_if(is_contiguous)
+                .map_or(taken.start, |previous| previous.first_offset);
+            acquired.push(AcquiredRecords {
+                first_offset,
+                last_offset: taken.end - 1,
+                delivery_count,
+            });
+            acquire_limits.records -= taken.end - taken.start;
+            self.set(
+                taken,
+                RecordState::Locked(acquire_limits.holder.clone(), now + rules.lock_time),
+                delivery_count,
+            );
+            if is_suspect {
+                return false;
+            }
+        }
+        acquire_limits.records > 0
+    }
+
+    /// Archives offsets that have no deliverable record: compacted, deleted, aborted, or control
+    /// records.
+    pub fn archive_gap(&mut self, offsets: &Range<i64>) {
+        if offsets.start.max(self.start) < offsets.end {
+            self.extend(offsets.end);
+            for (offsets, deliveries) in self.find(offsets, |record_state| {
+                *record_state == RecordState::Available
+            }) {
+                self.settle(offsets, ARCHIVED, deliveries);
+            }
+        }
+    }
+
+    /// Applies all acknowledgements or none. Offsets before the start offset are already finished,
+    /// and acknowledging them again is harmless.
+    pub fn acknowledge(
+        &mut self,
+        member: &str,
+        all: &Acknowledgements,
+        rules: &DeliveryRules,
+        now: Duration,
+    ) -> Result<(), ErrorCode> {
+        let is_foreign = |record_state: &RecordState| !matches!(record_state, RecordState::Locked(holder, _) if *holder.member == *member);
+        for (offsets, acknowledge_type) in all {
+            if offsets.end > self.end {
+                return Err(if self.spans.is_empty() {
+                    ErrorCode::InvalidRecordState
+                } else {
+                    ErrorCode::InvalidRequest
+                });
+            } else if !self.find(offsets, is_foreign).is_empty()
+                || (*acknowledge_type == AcknowledgeType::Renew && !rules.may_renew)
+            {
+                return Err(ErrorCode::InvalidRecordState);
+            }
+        }
+        for (offsets, acknowledge_type) in all {
+            for (offsets, deliveries) in self.find(offsets, |_| true) {
+                match acknowledge_type {
+                    AcknowledgeType::Accept => self.settle(offsets, ACKNOWLEDGED, deliveries),
+                    AcknowledgeType::Reject => self.settle(offsets, ARCHIVED, deliveries),
+                    AcknowledgeType::Release => self.release(offsets, deliveries, rules),
+                    AcknowledgeType::Renew => self.renew(offsets, now + rules.lock_time),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Releases the locks for whose holder and deadline `is_over` returns true. Their delivery
+    /// counts are kept.
+    pub fn unlock(&mut self, rules: &DeliveryRules, is_over: impl Fn(&Holder, Duration) -> bool) {
+        let is_over = |record_state: &RecordState| matches!(record_state, RecordState::Locked(holder, until) if is_over(holder, *until));
+        for (offsets, deliveries) in self.find(&(self.start..self.end), is_over) {
+            self.release(offsets, deliveries, rules);
+        }
+    }
+
+    /// Returns when the earliest lock expires.
+    pub fn next_deadline(&self) -> Option<Duration> {
+        self.spans
+            .values()
+            .filter_map(|span| match span.record_state {
+                RecordState::Locked(_, until) => Some(until),
+                RecordState::Available | RecordState::Finished(_) => None,
+            })
+            .min()
+    }
+
+    pub fn is_changed(&self) -> bool {
+        self.is_changed
+    }
+
+    /// Takes the changes to persist. The caller fills in the epochs.
+    pub fn take_changes(&mut self) -> State {
+        self.is_changed = false;
+        let finished = self
+            .spans
+            .iter()
+            .filter(|(_, span)| matches!(span.record_state, RecordState::Finished(_)));
+        let finished: i64 = finished.map(|(first, span)| span.end - first).sum();
+        State {
+            start_offset: self.start,
+            finished: i32::try_from(finished).unwrap_or(i32::MAX),
+            batches: combined(&std::mem::take(&mut self.changes), self.start),
+            ..State::default()
+        }
+    }
+
+    fn renew(&mut self, offsets: Range<i64>, until: Duration) {
+        if let Some((
+            _,
+            Span {
+                record_state: RecordState::Locked(holder, _),
+                deliveries,
+                ..
+            },
+        )) = self.spans.range(..=offsets.start).next_back()
+        {
+            self.set(
+                offsets,
+                RecordState::Locked(holder.clone(), until),
+                *deliveries,
+            );
+        }
+    }
+
+    fn release(&mut self, offsets: Range<i64>, deliveries: i16, rules: &DeliveryRules) {
+        let state = if deliveries < rules.deliveries_max {
+            AVAILABLE
+        } else {
+            ARCHIVED
+        };
+        self.settle(offsets, state, deliveries);
+    }
+
+    /// Applies a state change and queues it for the next write.
+    fn settle(&mut self, offsets: Range<i64>, delivery_state: i8, delivery_count: i16) {
+        self.is_changed = true;
+        self.changes.push(StateBatch {
+            first_offset: offsets.start,
+            last_offset: offsets.end - 1,
+            delivery_state,
+            delivery_count,
+        });
+        let record_state = if delivery_state == AVAILABLE {
+            RecordState::Available
+        } else {
+            RecordState::Finished(delivery_state)
+        };
+        self.set(offsets, record_state, delivery_count);
+    }
+
+    /// Returns the subranges of `offsets` whose state matches, with their delivery counts.
+    fn find(
+        &self,
+        offsets: &Range<i64>,
+        is_match: impl Fn(&RecordState) -> bool,
+    ) -> Vec<(Range<i64>, i16)> {
+        let spans = self
+            .spans
+            .range(..offsets.end)
+            .rev()
+            .take_while(|(_, span)| span.end > offsets.start);
+        let meant = spans.filter(|(_, span)| is_match(&span.record_state));
+        let mut found: Vec<_> = meant
+            .map(|(first, span)| {
+                (
+                    offsets.start.max(*first)..offsets.end.min(span.end),
+                    span.deliveries,
+                )
+            })
+            .collect();
+        found.reverse();
+        found
+    }
+
+    fn extend(&mut self, end: i64) {
+        if end > self.end {
+            let first = std::mem::replace(&mut self.end, end);
+            self.set(first..end, RecordState::Available, 0);
+        }
+    }
+
+    /// Sets the state of offsets that lie within one span or directly after the last. Merges equal
+    /// neighbours, and advances the start offset past finished spans.
+    fn set(
+        &mut self,
+        Range { start, mut end }: Range<i64>,
+        record_state: RecordState,
+        deliveries: i16,
+    ) {
+        for at in [end, start] {
+            if let Some((_, span)) = self.spans.range_mut(..at).next_back()
+                && span.end > at
+            {
+                let behind = span.clone();
+                span.end = at;
+                self.spans.insert(at, behind);
+            }
+        }
+        self.spans.remove(&start);
+        let agrees =
+            |span: &Span| span.record_state == record_state && span.deliveries == deliveries;
+        if self.spans.get(&end).is_some_and(agrees) {
+            end = self.spans.remove(&end).map_or(end, |behind| behind.end);
+        }
+        let before = self
+            .spans
+            .range(..start)
+            .next_back()
+            .filter(|(_, span)| agrees(span));
+        self.spans.insert(
+            before.map_or(start, |(first, _)| *first),
+            Span {
+                end,
+                record_state,
+                deliveries,
+            },
+        );
+        while let Some(first) = self.spans.first_entry()
+            && matches!(first.get().record_state, RecordState::Finished(_))
+        {
+            self.start = first.remove().end;
+        }
+        let first = self.spans.first_key_value().map(|(first, _)| *first);
+        assert_eq!(
+            first.unwrap_or(self.end),
+            self.start,
+            "the spans begin at the start offset"
+        );
+    }
+}

@@ -1,0 +1,195 @@
+//! The lock that gives one process a data directory: a locked file that contains the process id. Shell.
+
+use std::fs::{self, File, OpenOptions, TryLockError};
+use std::io::{self, Read, Seek, Write};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::Duration;
+
+use runtime::clock;
+use thiserror::Error;
+
+use super::ports;
+pub use super::system::{Volume, volume};
+
+/// A killed broker's rings keep the lock until its last in-flight write completes, because a new broker must not
+/// read the journals before that. This timeout allows for a slow disk.
+const DEAD_HOLDER_WAIT: Duration = Duration::from_secs(60);
+const DEAD_HOLDER_POLL: Duration = Duration::from_millis(2);
+const LOG_WAIT_AFTER: Duration = Duration::from_secs(1);
+/// The same name as in Kafka.
+pub const LOCK_FILE: &str = ".lock";
+
+#[derive(Debug, Error)]
+pub enum DirectoryError {
+    #[error("cannot use the data directory {}: {source}", path.display())]
+    Unusable { path: PathBuf, source: io::Error },
+    #[error("the data directory {} is in use by {holder}; stop it, or give another one with --data DIR", path.display())]
+    InUse { path: PathBuf, holder: String },
+}
+
+/// The data directory, held until this is dropped or the process ends.
+#[derive(Debug)]
+pub struct DirectoryLock {
+    file: File,
+}
+
+impl DirectoryLock {
+    /// Creates the directory if necessary, and locks it.
+    ///
+    /// # Errors
+    /// It cannot be created or written, or another process holds it.
+    pub fn take(directory: &Path) -> Result<Self, DirectoryError> {
+        let unusable = |source| DirectoryError::Unusable {
+            path: directory.to_owned(),
+            source,
+        };
+        fs::create_dir_all(directory).map_err(unusable)?;
+        let mut file = OpenOptions::new()
+            .read(true)
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(directory.join(LOCK_FILE))
+            .map_err(unusable)?;
+        lock(&mut file).map_err(|error| match error {
+            LockError::Held(pid) => DirectoryError::InUse {
+                path: directory.to_owned(),
+                holder: describe(pid),
+            },
+            LockError::Io(source) => unusable(source),
+        })?;
+        file.set_len(0).map_err(unusable)?;
+        file.rewind().map_err(unusable)?;
+        writeln!(file, "{}", std::process::id()).map_err(unusable)?;
+        Ok(Self { file })
+    }
+
+    /// The locked file. A duplicate of it keeps the directory locked for as long as it is open.
+    pub fn file(&self) -> &File {
+        &self.file
+    }
+}
+
+/// Why a lock file cannot be locked.
+#[derive(Debug)]
+pub enum LockError {
+    /// Another process holds it; with its pid, if known.
+    Held(Option<u32>),
+    Io(io::Error),
+}
+
+/// Locks the lock file of a data directory. Waits if the holder is dead.
+///
+/// # Errors
+/// A live process holds it, or the file cannot be read.
+pub fn lock(file: &mut File) -> Result<(), LockError> {
+    let begun = clock::monotonic();
+    let mut is_logged = false;
+    loop {
+        match file.try_lock() {
+            Ok(()) => return Ok(()),
+            Err(TryLockError::WouldBlock) => {}
+            Err(TryLockError::Error(error)) => return Err(LockError::Io(error)),
+        }
+        let pid = holder(file).map_err(LockError::Io)?;
+        if pid.is_some_and(|pid| has_open(pid, file)) {
+            return Err(LockError::Held(pid));
+        }
+        let waited = clock::monotonic() - begun;
+        if waited > DEAD_HOLDER_WAIT {
+            return Err(LockError::Held(None));
+        }
+        if waited > LOG_WAIT_AFTER && !std::mem::replace(&mut is_logged, true) {
+            tracing::info!(
+                "waiting for the data directory: a killed broker still has writes in flight, or a broker in another container holds the lock"
+            );
+        }
+        #[expect(clippy::disallowed_methods, reason = "before there is any task")]
+        thread::sleep(DEAD_HOLDER_POLL);
+    }
+}
+
+/// The pid in the file, if there is one.
+fn holder(file: &mut File) -> io::Result<Option<u32>> {
+    let mut text = String::new();
+    file.rewind()?;
+    file.take(32).read_to_string(&mut text)?;
+    Ok(text.trim().parse().ok())
+}
+
+/// Whether a process has the lock file open. The pid alone proves little: the broker in a restarted container has
+/// the same pid as its predecessor, and the pid of a killed broker may have been reused.
+fn has_open(pid: u32, file: &File) -> bool {
+    let inode = |metadata: io::Result<fs::Metadata>| metadata.map(|of| (of.dev(), of.ino())).ok();
+    let locked = inode(file.metadata());
+    let Ok(descriptors) = fs::read_dir(format!("/proc/{pid}/fd")) else {
+        // Another user's process, or one that was killed and has no memory any more.
+        let status = fs::read_to_string(format!("/proc/{pid}/status"));
+        return status.is_ok_and(|status| status.contains("VmSize:"));
+    };
+    let open = descriptors.flatten();
+    let count = open.filter(|entry| inode(fs::metadata(entry.path())) == locked);
+    let own = usize::from(pid == std::process::id());
+    count.count() > own
+}
+
+fn describe(pid: Option<u32>) -> String {
+    let Some(pid) = pid else {
+        return "a process of another user or container".to_owned();
+    };
+    match ports::command(pid) {
+        command if command.is_empty() => format!("process {pid}"),
+        command => format!("process {pid} ({command})"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    #[test]
+    fn a_second_taker_learns_who_holds_the_directory() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("a/b");
+        let lock = DirectoryLock::take(&path).unwrap();
+        let error = DirectoryLock::take(&path).unwrap_err().to_string();
+        assert!(
+            error.contains(&format!("in use by process {} (", std::process::id())),
+            "{error}"
+        );
+        drop(lock);
+        DirectoryLock::take(&path).unwrap();
+    }
+
+    /// The lock file names this process, and what holds the lock is no process any more: a kill leaves writes that
+    /// go on. Here a thread has the lock in a file that this process does not show by that name.
+    #[test]
+    fn a_former_holder_with_the_same_number_is_waited_for() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join(LOCK_FILE);
+        let mut killed = Command::new("flock")
+            .arg(&path)
+            .args(["sleep", "0.3"])
+            .spawn()
+            .unwrap();
+        while File::open(&path).is_ok_and(|file| file.try_lock().is_ok()) || !path.exists() {
+            thread::yield_now();
+        }
+        fs::write(&path, format!("{}\n", std::process::id())).unwrap();
+        DirectoryLock::take(folder.path()).unwrap();
+        assert!(killed.wait().unwrap().success());
+    }
+
+    #[test]
+    fn a_directory_that_cannot_be_made_is_refused() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("file");
+        fs::write(&file, "").unwrap();
+        let error = DirectoryLock::take(&file.join("below")).unwrap_err();
+        assert!(matches!(error, DirectoryError::Unusable { .. }), "{error}");
+    }
+}

@@ -1,0 +1,221 @@
+//! A bounded table of client instances, which validates and rate-limits their telemetry requests. Pure: time is a
+//! parameter.
+
+use std::collections::VecDeque;
+use std::collections::hash_map::RandomState;
+use std::hash::BuildHasher;
+
+use foldhash::HashMap;
+use protocol::error_code::ErrorCode;
+use protocol::records::Compression;
+use protocol::types::Uuid;
+
+use crate::client_metrics::subscriptions::Wanted;
+
+/// The maximum number of instances on one shard. The oldest is evicted first.
+const INSTANCES_MAX: usize = 16_384;
+/// An id that Kafka reserves.
+const RESERVED: Uuid = Uuid::from_u128(1);
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Instance {
+    subscribed_ms: Option<i64>,
+    pushed_ms: Option<i64>,
+    /// The client has marked a push as its last.
+    terminating: bool,
+    /// An error requires the client to get its subscription again, which it may do without waiting.
+    must_resubscribe: bool,
+}
+
+/// The fields of a `PushTelemetry` request that validation needs.
+#[derive(Clone, Copy, Debug)]
+pub struct Push {
+    pub id: Uuid,
+    pub subscription_id: i32,
+    pub terminating: bool,
+    pub compression_type: i8,
+    pub bytes: usize,
+}
+
+/// The client instances that one shard knows.
+#[derive(Debug, Default)]
+pub struct ClientInstances {
+    known: HashMap<Uuid, Instance>,
+    order: VecDeque<Uuid>,
+    random: RandomState,
+    given: u64,
+}
+
+impl ClientInstances {
+    /// Generates an id for a client that has none.
+    pub fn new_id(&mut self) -> Uuid {
+        self.given += 1;
+        let half = |part: u8| u128::from(self.random.hash_one((self.given, part)));
+        let bits = (half(0) << 64) | half(1);
+        // version 4, variant 2
+        Uuid::from_u128((bits & !(0xf << 76) & !(0x3 << 62)) | (0x4 << 76) | (0x2 << 62))
+    }
+
+    /// Records a `GetTelemetrySubscriptions` request.
+    ///
+    /// # Errors
+    /// `THROTTLING_QUOTA_EXCEEDED`: the push interval has not passed since the client's last request.
+    pub fn ask(&mut self, id: Uuid, interval_ms: i32, now_ms: i64) -> Result<(), ErrorCode> {
+        let instance = self.instance(id);
+        let last = instance.subscribed_ms.max(instance.pushed_ms);
+        if !instance.must_resubscribe && !has_passed(last, interval_ms, now_ms) {
+            return Err(ErrorCode::ThrottlingQuotaExceeded);
+        }
+        instance.subscribed_ms = Some(now_ms);
+        instance.must_resubscribe = false;
+        Ok(())
+    }
+
+    /// Validates and records a `PushTelemetry` request.
+    ///
+    /// # Errors
+    /// Kafka's error code for the reason why the push is rejected.
+    pub fn send(
+        &mut self,
+        push: Push,
+        wanted: &Wanted,
+        bytes_max: usize,
+        now_ms: i64,
+    ) -> Result<(), ErrorCode> {
+        if push.id == Uuid::ZERO || push.id == RESERVED {
+            return Err(ErrorCode::InvalidRequest);
+        }
+        let instance = self.instance(push.id);
+        if instance.terminating {
+            return Err(ErrorCode::InvalidRequest);
+        }
+        // The first push after a subscription request may come early, so that clients do not all push at once.
+        let is_first = instance.subscribed_ms > instance.pushed_ms;
+        if is_first || has_passed(instance.pushed_ms, wanted.interval_ms, now_ms) {
+            instance.pushed_ms = Some(now_ms);
+        } else if !push.terminating {
+            return Err(ErrorCode::ThrottlingQuotaExceeded);
+        }
+        instance.terminating = push.terminating;
+        if push.subscription_id != wanted.subscription_id {
+            instance.must_resubscribe = true;
+            return Err(ErrorCode::UnknownSubscriptionId);
+        }
+        if Compression::from_id(push.compression_type.into()).is_none() {
+            instance.must_resubscribe = true;
+            return Err(ErrorCode::UnsupportedCompressionType);
+        }
+        if push.bytes > bytes_max {
+            return Err(ErrorCode::TelemetryTooLarge);
+        }
+        Ok(())
+    }
+
+    fn instance(&mut self, id: Uuid) -> &mut Instance {
+        if !self.known.contains_key(&id) {
+            if self.order.len() == INSTANCES_MAX
+                && let Some(first) = self.order.pop_front()
+            {
+                self.known.remove(&first);
+            }
+            self.order.push_back(id);
+        }
+        self.known.entry(id).or_default()
+    }
+}
+
+fn has_passed(last_ms: Option<i64>, interval_ms: i32, now_ms: i64) -> bool {
+    last_ms.is_none_or(|last_ms| now_ms.saturating_sub(last_ms) >= i64::from(interval_ms))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ID: Uuid = Uuid::from_u128(77);
+
+    fn wanted() -> Wanted {
+        Wanted {
+            subscription_id: 5,
+            interval_ms: 1_000,
+            metrics: Vec::new(),
+        }
+    }
+
+    fn push() -> Push {
+        Push {
+            id: ID,
+            subscription_id: 5,
+            terminating: false,
+            compression_type: 0,
+            bytes: 10,
+        }
+    }
+
+    fn send(instances: &mut ClientInstances, push: Push, now_ms: i64) -> Option<ErrorCode> {
+        instances.send(push, &wanted(), 100, now_ms).err()
+    }
+
+    #[test]
+    fn an_instance_keeps_its_interval() {
+        let mut instances = ClientInstances::default();
+        let throttled = Some(ErrorCode::ThrottlingQuotaExceeded);
+        assert_eq!(instances.ask(ID, 1_000, 0), Ok(()));
+        assert_eq!(instances.ask(ID, 1_000, 999).err(), throttled);
+        assert_eq!(
+            send(&mut instances, push(), 500),
+            None,
+            "the first comes early"
+        );
+        assert_eq!(send(&mut instances, push(), 1_400), throttled);
+        assert_eq!(send(&mut instances, push(), 1_500), None);
+        let last = Push {
+            terminating: true,
+            ..push()
+        };
+        assert_eq!(send(&mut instances, last, 1_501), None, "the last one too");
+        let invalid = Some(ErrorCode::InvalidRequest);
+        assert_eq!(send(&mut instances, push(), 9_000), invalid);
+    }
+
+    #[test]
+    fn what_is_wrong_has_its_own_code() {
+        let wrong = |change: fn(&mut Push)| {
+            let mut push = push();
+            change(&mut push);
+            send(&mut ClientInstances::default(), push, 0)
+        };
+        assert_eq!(
+            wrong(|p| p.id = Uuid::ZERO),
+            Some(ErrorCode::InvalidRequest)
+        );
+        assert_eq!(wrong(|p| p.id = RESERVED), Some(ErrorCode::InvalidRequest));
+        let code = wrong(|p| p.subscription_id = 6);
+        assert_eq!(code, Some(ErrorCode::UnknownSubscriptionId));
+        let code = wrong(|p| p.compression_type = -1);
+        assert_eq!(code, Some(ErrorCode::UnsupportedCompressionType));
+        assert_eq!(wrong(|p| p.bytes = 101), Some(ErrorCode::TelemetryTooLarge));
+    }
+
+    #[test]
+    fn a_client_that_must_ask_anew_need_not_wait() {
+        let mut instances = ClientInstances::default();
+        instances.ask(ID, 1_000, 0).unwrap();
+        let stale = Push {
+            subscription_id: 6,
+            ..push()
+        };
+        assert!(send(&mut instances, stale, 10).is_some());
+        assert_eq!(instances.ask(ID, 1_000, 20), Ok(()));
+    }
+
+    #[test]
+    fn the_table_is_bounded() {
+        let mut instances = ClientInstances::default();
+        for number in 0..INSTANCES_MAX as u128 + 10 {
+            instances.ask(Uuid::from_u128(number), 1_000, 0).unwrap();
+        }
+        assert_eq!(instances.known.len(), INSTANCES_MAX);
+        assert_ne!(instances.new_id(), instances.new_id());
+    }
+}

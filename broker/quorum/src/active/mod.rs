@@ -1,0 +1,271 @@
+//! The state of the active controller: the image including uncommitted records, the broker sessions, and the
+//! responses that wait for their records to commit. Pure, but for the clock.
+//!
+//! Each request is handled against the state that earlier requests produced, so it does not wait for their
+//! commit.
+
+pub(crate) mod client_requests;
+pub(crate) mod request;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use config::access::AccessSettings;
+use controller::broker_changes::{fail_over, stop_own_broker};
+use controller::sessions::Sessions;
+use controller::upkeep::{Duty, Upkeep};
+use controller::{ControllerContext, ControllerSettings, Random};
+use metadata::delta::{ApplyError, MetadataDelta};
+use metadata::image::{ClusterImage, LogPosition};
+use metadata::records::MetadataRecord;
+use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
+use raft::{Batch, Position};
+use runtime::clock;
+
+use crate::active::client_requests::ClientRequests;
+use crate::active::request::{ControlRequest, ControlResponse};
+use crate::driver::queue::{ControllerCall, Reply};
+use crate::link::dead_broker::BrokerIdAndEpoch;
+use crate::log::log_batches;
+
+/// A response that is deferred until its records are applied.
+struct DeferredResponse {
+    /// The offset after its last record, or 0 if it wrote none.
+    end: i64,
+    reply: Reply,
+    response: ControlResponse,
+}
+
+pub(crate) struct ActiveController {
+    /// The committed image with all proposed records applied.
+    proposed: Arc<ClusterImage>,
+    /// The offset of the next record, and this controller's epoch.
+    end: Position,
+    sessions: Sessions,
+    upkeep: Upkeep,
+    clients: ClientRequests,
+    deferred: VecDeque<DeferredResponse>,
+}
+
+impl ActiveController {
+    /// `image` must include the whole log. Every unfenced broker gets a new session.
+    pub(crate) fn new(
+        settings: &ControllerSettings,
+        image: &Arc<ClusterImage>,
+        end: Position,
+    ) -> Self {
+        let now = clock::monotonic();
+        let mut sessions = Sessions::new(settings.session_timeout(), settings.node_id);
+        sessions.begin(image, now);
+        Self {
+            proposed: Arc::clone(image),
+            end,
+            sessions,
+            upkeep: Upkeep::new(settings, now),
+            clients: ClientRequests::new(AccessSettings::read(
+                &settings.catalog.layers(image, settings.node_id),
+            )),
+            deferred: VecDeque::new(),
+        }
+    }
+
+    /// The image including uncommitted records.
+    pub(crate) fn proposed(&self) -> &ClusterImage {
+        &self.proposed
+    }
+
+    pub(crate) fn next_due(&self) -> Option<Duration> {
+        let upkeep = (self.proposed.brokers.len() > 1).then(|| self.upkeep.next_due());
+        upkeep.into_iter().chain(self.clients.next_due()).min()
+    }
+
+    /// Handles a request and returns the batches to append. The response is deferred until they are applied.
+    pub(crate) fn decide(
+        &mut self,
+        envelope: ControllerCall,
+        settings: &ControllerSettings,
+        alone: Option<Alone>,
+        random: Random<'_>,
+    ) -> Result<Vec<Batch>, ApplyError> {
+        let ControllerCall {
+            request,
+            listener,
+            requester,
+            reply,
+        } = envelope;
+        let forwarded = listener.is_some();
+        let own_leaves = matches!(&request, ControlRequest::BrokerHeartbeat(heartbeat, _)
+            if !forwarded && heartbeat.want_shut_down);
+        let (records, response) = match alone {
+            Some(alone) if own_leaves => self.stop_own_broker(settings, alone),
+            _ => {
+                let mut situation = ControllerContext {
+                    settings,
+                    sessions: &mut self.sessions,
+                    now: clock::monotonic(),
+                    next_offset: self.end.offset,
+                    forwarded,
+                    is_sole_controller: alone.is_some(),
+                };
+                match &requester {
+                    Some(client) => self.clients.decide(
+                        &request,
+                        client,
+                        &self.proposed,
+                        &mut situation,
+                        random,
+                    ),
+                    None => request.decide(&self.proposed, &mut situation, random),
+                }
+            }
+        };
+        let batches = self.propose(&records)?;
+        let end = if records.is_empty() {
+            0
+        } else {
+            self.end.offset
+        };
+        self.deferred.push_back(DeferredResponse {
+            end,
+            reply,
+            response,
+        });
+        Ok(batches)
+    }
+
+    /// Handles the controlled shutdown of the sole controller's own broker. The broker may stop once the other
+    /// brokers have fetched the leader changes.
+    fn stop_own_broker(
+        &self,
+        settings: &ControllerSettings,
+        Alone { others_have_read }: Alone,
+    ) -> (Vec<MetadataRecord>, ControlResponse) {
+        let records = stop_own_broker(&self.proposed, settings);
+        let answer = BrokerHeartbeatResponse {
+            is_caught_up: true,
+            should_shut_down: records.is_empty() && others_have_read,
+            ..Default::default()
+        };
+        (records, ControlResponse::BrokerHeartbeat(answer))
+    }
+
+    /// Fails over a broker whose process appears to be dead. Returns the batches to append.
+    pub(crate) fn fail_over(
+        &mut self,
+        BrokerIdAndEpoch { id, epoch }: BrokerIdAndEpoch,
+        settings: &ControllerSettings,
+    ) -> Result<Vec<Batch>, ApplyError> {
+        if !self.proposed.is_registered(id, epoch) {
+            return Ok(Vec::new());
+        }
+        let records = fail_over(&self.proposed, id, settings);
+        let batches = self.propose(&records)?;
+        if self
+            .proposed
+            .brokers
+            .get(&id)
+            .is_some_and(|broker| broker.fenced)
+        {
+            self.sessions.ended(id);
+        }
+        Ok(batches)
+    }
+
+    /// Runs the next periodic task that is due, if any. Returns the batches to append.
+    pub(crate) fn next_duty(
+        &mut self,
+        settings: &ControllerSettings,
+    ) -> Result<Option<Vec<Batch>>, ApplyError> {
+        let mut situation = ControllerContext {
+            settings,
+            sessions: &mut self.sessions,
+            now: clock::monotonic(),
+            next_offset: self.end.offset,
+            forwarded: false,
+            is_sole_controller: false,
+        };
+        if let Some(records) = self.clients.next_duty(&self.proposed, situation.now) {
+            return self.propose(&records).map(Some);
+        }
+        let next = self.upkeep.next_duty(&self.proposed, &mut situation);
+        let Some((duty, records)) = next else {
+            return Ok(None);
+        };
+        let count = records.len();
+        match duty {
+            Duty::FenceBroker(id) => {
+                tracing::warn!(
+                    "fenced broker {id} after heartbeat timeout, {count} metadata records"
+                );
+            }
+            Duty::BalanceLeaders | Duty::ElectUncleanLeaders => {
+                tracing::info!(?duty, "elected new leaders for {count} partitions");
+            }
+        }
+        self.propose(&records).map(Some)
+    }
+
+    /// Applies records before they are committed, and encodes them as batches.
+    pub(crate) fn propose(&mut self, records: &[MetadataRecord]) -> Result<Vec<Batch>, ApplyError> {
+        if records.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut delta = MetadataDelta::new(&self.proposed);
+        let Position { epoch, offset } = self.end;
+        for (offset, record) in (offset..).zip(records) {
+            delta.apply(record, LogPosition { offset, epoch })?;
+        }
+        self.proposed = Arc::new(delta.finish().0);
+        let version = self.proposed.metadata_version();
+        let encoded: Vec<Bytes> = records
+            .iter()
+            .map(|record| record.encode(version))
+            .collect();
+        let batches = log_batches::encode(&encoded, self.end, clock::now_ms());
+        if let Some(last) = batches.last() {
+            self.end = last.end();
+        }
+        assert_eq!(
+            self.proposed.applied.offset + 1,
+            self.end.offset,
+            "the proposed image ends where the log will"
+        );
+        Ok(batches)
+    }
+
+    /// Skips over the control records that the Raft layer appended.
+    pub(crate) fn skip_to(&mut self, end: Position) {
+        self.end = end;
+    }
+
+    pub(crate) fn end(&self) -> Position {
+        self.end
+    }
+
+    /// Sends responses in request order, each once its records are applied.
+    pub(crate) fn send_applied_responses(&mut self, applied: i64) {
+        while let Some(deferred) = self
+            .deferred
+            .pop_front_if(|deferred| deferred.end <= applied)
+        {
+            (deferred.reply)(deferred.response);
+        }
+    }
+
+    /// Fails all deferred responses. Whether their records commit is up to the next active controller, if there
+    /// is one.
+    pub(crate) fn fail_deferred_responses(&mut self) {
+        for deferred in self.deferred.drain(..) {
+            (deferred.reply)(ControlResponse::Unavailable);
+        }
+    }
+}
+
+/// Marks this controller as the only voter.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Alone {
+    /// All observers have fetched up to the high watermark.
+    pub(crate) others_have_read: bool,
+}

@@ -1,0 +1,138 @@
+//! Builds the `DescribeQuorum` response from the leader's view of the metadata quorum. Pure.
+
+use std::time::Duration;
+
+use metadata::image::{ClusterImage, METADATA_TOPIC};
+use protocol::error_code::ErrorCode;
+use protocol::messages::describe_quorum_request::DescribeQuorumRequest;
+use protocol::messages::describe_quorum_response::{
+    DescribeQuorumResponse, Listener, Node, PartitionData, ReplicaState, TopicData,
+};
+use protocol::types::Uuid;
+use raft::{Progress, ReplicaKey, Status, Voter};
+
+use crate::log::voters::uuid_of;
+
+/// The maximum number of observers in a response.
+const DESCRIBED_MAX: usize = 1_000;
+
+/// As in Kafka, the request must name only the metadata partition; otherwise every partition gets an error.
+/// `own` is the leader.
+pub(crate) fn describe_quorum(
+    request: &DescribeQuorumRequest,
+    image: &ClusterImage,
+    status: &Status,
+    own: &Voter,
+    now_ms: i64,
+) -> DescribeQuorumResponse {
+    let is_valid = match request.topics.as_slice() {
+        [topic] if topic.topic_name == METADATA_TOPIC => {
+            matches!(topic.partitions.as_slice(), [only] if only.partition_index == 0)
+        }
+        _ => false,
+    };
+    let topics = request.topics.iter().map(|topic| TopicData {
+        topic_name: topic.topic_name.clone(),
+        partitions: (topic.partitions.iter())
+            .map(|asked| match is_valid {
+                true => described(status, own, now_ms),
+                false => unknown(asked.partition_index),
+            })
+            .collect(),
+    });
+    let voters = status.quorum.voters.iter();
+    let nodes = voters.map(|voter| match voter.is(own.key) {
+        true if own.endpoints.is_empty() => broker_node(image, own.key.id),
+        true => node(own),
+        false => node(voter),
+    });
+    DescribeQuorumResponse {
+        topics: topics.collect(),
+        nodes: nodes.filter(|_| is_valid).collect(),
+        ..Default::default()
+    }
+}
+
+fn described(status: &Status, own: &Voter, now_ms: i64) -> PartitionData {
+    let voters = &status.quorum.voters;
+    let time = |at: Duration| {
+        let ago = status.now.saturating_sub(at).as_millis();
+        now_ms - i64::try_from(ago).unwrap_or(now_ms)
+    };
+    let state = |key: ReplicaKey, progress: Option<&Progress>| {
+        let caught_up_at = progress.and_then(|progress| progress.caught_up_at);
+        ReplicaState {
+            replica_id: key.id,
+            replica_directory_id: uuid_of(key),
+            log_end_offset: progress.map_or(-1, |progress| progress.log_end),
+            last_fetch_timestamp: progress.map_or(-1, |progress| time(progress.fetched_at)),
+            last_caught_up_timestamp: caught_up_at.map_or(-1, time),
+        }
+    };
+    let voter_state = |voter: &Voter| {
+        if voter.is(own.key) {
+            return ReplicaState {
+                replica_id: own.key.id,
+                replica_directory_id: match status.quorum.kraft_version {
+                    0 => Uuid::ZERO,
+                    _ => uuid_of(own.key),
+                },
+                log_end_offset: status.log_end.offset,
+                last_fetch_timestamp: now_ms,
+                last_caught_up_timestamp: now_ms,
+            };
+        }
+        let of_voter = status.followers.iter().filter(|(key, _)| voter.is(*key));
+        let latest = of_voter.max_by_key(|(_, progress)| progress.fetched_at);
+        state(voter.key, latest.map(|(_, progress)| progress))
+    };
+    let observers = status.followers.iter();
+    let observers = observers.filter(|(key, _)| !voters.has(*key));
+    PartitionData {
+        leader_id: own.key.id,
+        leader_epoch: status.standing.epoch,
+        high_watermark: status.high_watermark.unwrap_or(-1),
+        current_voters: voters.iter().map(voter_state).collect(),
+        observers: observers
+            .take(DESCRIBED_MAX)
+            .map(|(key, progress)| state(*key, Some(progress)))
+            .collect(),
+        ..Default::default()
+    }
+}
+
+fn unknown(partition_index: i32) -> PartitionData {
+    let code = ErrorCode::UnknownTopicOrPartition;
+    PartitionData {
+        partition_index,
+        error_code: code.code(),
+        error_message: Some(code.message().to_owned()),
+        ..Default::default()
+    }
+}
+
+/// Describes a controller that has no listener by its broker's endpoints.
+fn broker_node(image: &ClusterImage, node_id: i32) -> Node {
+    let endpoints = image.brokers.get(&node_id).map(|broker| &broker.endpoints);
+    let listeners = endpoints.into_iter().flatten().map(|endpoint| Listener {
+        name: endpoint.listener.clone(),
+        host: endpoint.host.clone(),
+        port: endpoint.port,
+    });
+    Node {
+        node_id,
+        listeners: listeners.collect(),
+    }
+}
+
+fn node(voter: &Voter) -> Node {
+    let listeners = voter.endpoints.iter().map(|endpoint| Listener {
+        name: endpoint.listener.clone(),
+        host: endpoint.host.clone(),
+        port: endpoint.port,
+    });
+    Node {
+        node_id: voter.key.id,
+        listeners: listeners.collect(),
+    }
+}

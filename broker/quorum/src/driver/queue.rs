@@ -1,0 +1,227 @@
+//! The bounded queue and waker through which other threads reach the control thread (`ControlHandle`). Each
+//! request carries a callback for its response. The callback runs on the control thread and must only pass the
+//! response on. Shell.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
+use std::sync::mpsc::SyncSender;
+use std::task::Poll;
+use std::time::Duration;
+
+use atomic_waker::AtomicWaker;
+use crossbeam_queue::ArrayQueue;
+use host::tally::Tally;
+use runtime::clock;
+use security::principal::Requester;
+
+use crate::active::request::{ControlRequest, ControlResponse};
+use crate::driver::rpc::outgoing::RaftResponse;
+use crate::link::dead_broker::BrokerIdAndEpoch;
+
+/// The capacity of the queue.
+const EVENTS_MAX: usize = 1024;
+
+pub(crate) type Reply = Box<dyn FnOnce(ControlResponse) + Send>;
+
+pub struct ControllerCall {
+    pub request: ControlRequest,
+    /// The controller listener on which it arrived. None for a request from this process.
+    pub listener: Option<Arc<str>>,
+    /// The client behind the request. `None` for a node's own requests.
+    pub requester: Option<Box<Requester>>,
+    pub reply: Reply,
+}
+
+impl std::fmt::Debug for ControllerCall {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter
+            .debug_struct("ControllerCall")
+            .field("request", &self.request.key())
+            .finish_non_exhaustive()
+    }
+}
+
+/// An input of the control thread.
+#[derive(Debug)]
+pub enum Event {
+    Asked(ControllerCall),
+    /// Another controller has responded.
+    RaftResponse {
+        call: u64,
+        answered: RaftResponse,
+    },
+    /// A request to another controller has failed.
+    Failed {
+        call: u64,
+        /// Nothing listens at its address.
+        is_gone: bool,
+    },
+    /// The `kraft.version` range that a prospective voter supports, or `None` if it did not report one.
+    Probed {
+        change: u64,
+        kraft_versions: Option<(i16, i16)>,
+    },
+    /// Nothing listens at the address of this broker.
+    BrokerGone(BrokerIdAndEpoch),
+    /// This node is shutting down and must resign. The sender is dropped once it no longer leads.
+    Leave(SyncSender<()>),
+}
+
+impl Event {
+    pub fn refuse(self) {
+        if let Self::Asked(envelope) = self {
+            (envelope.reply)(ControlResponse::Unavailable);
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Shared {
+    /// The events, each with the time when it was enqueued.
+    events: ArrayQueue<(Event, Duration)>,
+    waker: AtomicWaker,
+    stopped: AtomicBool,
+    /// The id of the quorum leader, or -1.
+    leader: AtomicI32,
+    /// When the control thread last finished a round, in seconds of the monotonic clock.
+    last_round: AtomicU64,
+}
+
+impl Shared {
+    fn refuse_waiting(&self) {
+        while let Some((event, _)) = self.events.pop() {
+            event.refuse();
+        }
+    }
+}
+
+/// Sends requests to the control thread from any thread.
+#[derive(Clone, Debug)]
+pub struct ControlHandle {
+    shared: Arc<Shared>,
+    listener: Option<Arc<str>>,
+}
+
+/// The receiving end of the queue.
+#[derive(Debug)]
+pub struct ControlQueue {
+    shared: Arc<Shared>,
+}
+
+pub fn channel() -> (ControlHandle, ControlQueue) {
+    let shared = Arc::new(Shared {
+        events: ArrayQueue::new(EVENTS_MAX),
+        waker: AtomicWaker::new(),
+        stopped: AtomicBool::new(false),
+        leader: AtomicI32::new(-1),
+        last_round: AtomicU64::new(0),
+    });
+    (
+        ControlHandle {
+            shared: Arc::clone(&shared),
+            listener: None,
+        },
+        ControlQueue { shared },
+    )
+}
+
+impl ControlHandle {
+    /// A handle for the requests that arrive on a controller listener.
+    pub fn for_listener(&self, name: &str) -> Self {
+        Self {
+            shared: Arc::clone(&self.shared),
+            listener: Some(name.into()),
+        }
+    }
+
+    /// Enqueues a request. `reply` is called exactly once: immediately with `Unavailable` if the queue is full.
+    pub fn submit(&self, request: ControlRequest, requester: Option<Box<Requester>>, reply: Reply) {
+        self.tell(Event::Asked(ControllerCall {
+            request,
+            listener: self.listener.clone(),
+            requester,
+            reply,
+        }));
+    }
+
+    /// Enqueues an event, or rejects it if the queue is full or stopped. Raft retries a request whose response
+    /// is dropped.
+    pub fn tell(&self, event: Event) {
+        if self.shared.stopped.load(Ordering::Acquire) {
+            return event.refuse();
+        }
+        if let Err((late, _)) = self.shared.events.push((event, clock::monotonic())) {
+            return late.refuse();
+        }
+        self.shared.waker.wake();
+        if self.shared.stopped.load(Ordering::Acquire) {
+            // The control thread stopped concurrently and may never poll the queue again.
+            self.shared.refuse_waiting();
+        }
+    }
+
+    /// The quorum leader, as known to the local Raft node.
+    pub fn leader(&self) -> Option<i32> {
+        Some(self.shared.leader.load(Ordering::Relaxed)).filter(|leader| *leader >= 0)
+    }
+
+    /// An idle control thread finishes a round every second; one that waits for a full or hung disk does not.
+    pub(crate) fn since_last_round(&self) -> Duration {
+        let last_round = Duration::from_secs(self.shared.last_round.load(Ordering::Relaxed));
+        clock::monotonic().saturating_sub(last_round)
+    }
+
+    pub fn is_stopped(&self) -> bool {
+        self.shared.stopped.load(Ordering::Acquire)
+    }
+
+    pub fn stop(&self) {
+        self.shared.stopped.store(true, Ordering::Release);
+        self.shared.waker.wake();
+    }
+}
+
+impl ControlQueue {
+    pub(crate) fn note_round(&self) {
+        let now = clock::monotonic().as_secs();
+        self.shared.last_round.store(now, Ordering::Relaxed);
+    }
+
+    pub(crate) fn set_leader(&self, leader: Option<i32>) {
+        let leader = leader.unwrap_or(-1);
+        self.shared.leader.store(leader, Ordering::Relaxed);
+    }
+
+    pub fn is_stopped(&self) -> bool {
+        self.shared.stopped.load(Ordering::Acquire)
+    }
+
+    /// Waits until an event is queued or the queue is stopped.
+    pub async fn ready(&self) {
+        poll_fn(|context| {
+            self.shared.waker.register(context.waker());
+            if self.is_stopped() || !self.shared.events.is_empty() {
+                Poll::Ready(())
+            } else {
+                Poll::Pending
+            }
+        })
+        .await;
+    }
+
+    pub fn take(&self) -> Option<Event> {
+        let (event, came) = self.shared.events.pop()?;
+        Tally::ControlEvents.add(1);
+        Tally::ControlQueueMicros.add(clock::monotonic().saturating_sub(came).as_micros());
+        Some(event)
+    }
+}
+
+impl Drop for ControlQueue {
+    /// Rejects the remaining requests, so that each still gets a response.
+    fn drop(&mut self) {
+        self.shared.stopped.store(true, Ordering::Release);
+        self.shared.refuse_waiting();
+    }
+}

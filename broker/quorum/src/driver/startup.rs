@@ -1,0 +1,354 @@
+//! Starts a quorum node from its data directory. Shell. The steps are: check the directory's identity, recover
+//! the log, determine the voters.
+
+use std::collections::BTreeSet;
+use std::hash::BuildHasher as _;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use async_channel::Sender;
+use config::Settings;
+use config::cluster::ControllerAddress;
+use config::listeners::SecurityProtocol;
+use host::random::random_source;
+use metadata::delta;
+use metadata::image::{ClusterImage, directories};
+use metadata::records::MetadataRecord;
+use protocol::types::Uuid;
+use raft::{Batch, Config, Node, Quorum, RandomSource, RecoveredState, Snapshot, Voter};
+use runtime::clock;
+
+use crate::ControlOptions;
+use crate::driver::peers::Peers;
+use crate::driver::{DriverError, InitialState, QuorumEvent, RaftDriver};
+use crate::format::first_quorum::{Found, NotFormatted, first_quorum};
+use crate::format::formatted::{Formatted, FormattedError};
+use crate::format::meta_properties::{MetaProperties, MetaPropertiesError};
+use crate::log::batches::{self, Entry};
+use crate::log::checkpoint::Contents;
+use crate::log::metadata_log::{self, MetadataLog, MetadataLogError, RecoveredLog};
+use crate::log::voters::{ControlBatches, replica_key, voter};
+use crate::log::when_full::WhenFull;
+
+#[derive(Debug, thiserror::Error)]
+pub enum ControlError {
+    #[error(transparent)]
+    MetaProperties(#[from] MetaPropertiesError),
+    #[error(transparent)]
+    Driver(#[from] DriverError),
+    #[error(transparent)]
+    NotFormatted(#[from] NotFormatted),
+    #[error(transparent)]
+    Formatted(#[from] FormattedError),
+    #[error(
+        "this node stopped while installing a metadata snapshot; start it once to finish the installation, then retry"
+    )]
+    HalfInstalled,
+    #[error("control thread: {0}")]
+    Io(#[from] io::Error),
+    #[error("control thread cannot use io_uring: {cause}")]
+    Executor { cause: String },
+    #[error("control thread died during startup")]
+    Died,
+}
+
+impl From<MetadataLogError> for ControlError {
+    fn from(error: MetadataLogError) -> Self {
+        Self::Driver(error.into())
+    }
+}
+
+/// The state that is recovered before the executor starts.
+#[derive(Debug)]
+pub struct Prepared {
+    options: ControlOptions,
+    pub identity: MetaProperties,
+    is_new: bool,
+    directory: PathBuf,
+    recovered: RecoveredLog,
+}
+
+impl Prepared {
+    /// The topics deleted by retained batches that the snapshot covers. These batches are not replayed.
+    pub fn deleted_topics(&self) -> BTreeSet<Uuid> {
+        let snapshot = self.recovered.snapshot.as_ref();
+        let applied = snapshot.map_or(0, |snapshot| snapshot.end.offset);
+        let batches = self.recovered.batches.iter();
+        deleted_topics(batches.filter(|batch| batch.next_offset <= applied))
+    }
+
+    /// An image with only the SCRAM users stored on this node, because controllers authenticate to each other
+    /// before anything is known to be committed. Unreadable data is skipped here; [`start`] reports it.
+    pub(crate) fn stored_users(&self) -> ClusterImage {
+        let empty = ClusterImage::empty("".into());
+        if !self.options.controllers.iter().any(|endpoint| {
+            endpoint.security_protocol >= SecurityProtocol::SaslPlaintext.wire_code()
+        }) {
+            return empty;
+        }
+        let first = match &self.recovered.snapshot {
+            Some(snapshot) => Contents::decode(&snapshot.data)
+                .ok()
+                .map(|contents| contents.records),
+            None => Formatted::read(&self.options.data_dir)
+                .ok()
+                .map(|formatted| formatted.records),
+        };
+        let records = first
+            .into_iter()
+            .flatten()
+            .chain(records_of(self.recovered.batches.iter()));
+        let of_users = records.filter(|record| {
+            matches!(
+                record,
+                MetadataRecord::UserScramCredential(_)
+                    | MetadataRecord::RemoveUserScramCredential(_)
+            )
+        });
+        delta::after(&empty, &of_users.collect::<Vec<_>>()).unwrap_or(empty)
+    }
+
+    /// This node as a voter.
+    pub fn voter(&self) -> Voter {
+        let identity = &self.identity;
+        voter(
+            identity.node_id,
+            identity.directory_id,
+            &self.options.controllers,
+        )
+    }
+}
+
+/// Rejects a directory that belongs to another node or cluster, or that must be formatted first. Read-only.
+pub fn check_identity(settings: &Settings) -> Result<(), ControlError> {
+    let cluster = &settings.cluster;
+    if !cluster.has_controller {
+        if let Some(identity) = MetaProperties::load(&settings.data_dir)? {
+            identity.check(settings.node_id, None)?;
+        }
+        return Ok(());
+    }
+    if let Some(identity) = MetaProperties::load(&settings.metadata_dir)? {
+        return Ok(identity.check(settings.node_id, settings.cluster_id.as_deref())?);
+    }
+    first_quorum(Found {
+        own: &voter(settings.node_id, directories::UNASSIGNED, &[]),
+        listener: &cluster.controller_listener,
+        configured: &cluster.controllers,
+        formatted: Formatted::read(&settings.metadata_dir)?.quorum,
+        is_alone: true,
+    })?;
+    Ok(())
+}
+
+/// Loads or creates `meta.properties`, and recovers the metadata log.
+pub fn prepare(options: ControlOptions) -> Result<Prepared, ControlError> {
+    let node_id = options.settings.node_id;
+    std::fs::create_dir_all(&options.data_dir)?;
+    let found = MetaProperties::load(&options.data_dir)?;
+    let is_new = found.is_none();
+    let identity = match found {
+        Some(identity) => {
+            identity.check(node_id, options.cluster_id.as_deref())?;
+            identity
+        }
+        None => {
+            let mut random = random_source();
+            let configured = options.cluster_id.clone();
+            let of_voters = || cluster_id_of(&options.configured);
+            let cluster_id = configured.or_else(of_voters);
+            let identity = MetaProperties {
+                cluster_id: cluster_id.unwrap_or_else(|| random_id(&mut random).to_string()),
+                node_id,
+                directory_id: random_id(&mut random),
+            };
+            identity.store(&options.data_dir)?;
+            identity
+        }
+    };
+    let directory = options.data_dir.join(metadata_log::DIRECTORY);
+    metadata_log::wait_until_free(&directory).map_err(MetadataLogError::Io)?;
+    let own = replica_key(node_id, identity.directory_id);
+    let recovered = metadata_log::recover(&directory, own)?;
+    if recovered.torn_bytes > 0 {
+        tracing::warn!(
+            bytes = recovered.torn_bytes,
+            "truncated an incomplete write at the end of the metadata log"
+        );
+    }
+    Ok(Prepared {
+        options,
+        identity,
+        is_new,
+        directory,
+        recovered,
+    })
+}
+
+/// Derives a cluster id from the static voters, so that nodes with the same list form one cluster without a
+/// configured id.
+fn cluster_id_of(configured: &[ControllerAddress]) -> Option<String> {
+    let mut voters: Vec<String> = (configured.iter())
+        .filter_map(|voter| Some(format!("{}@{}:{}", voter.id?, voter.host, voter.port)))
+        .collect();
+    if voters.len() < 2 {
+        return None;
+    }
+    voters.sort_unstable();
+    let text = voters.join(",");
+    let half = |seed: u64| {
+        let state = foldhash::fast::FixedState::with_seed(seed);
+        u128::from(state.hash_one(text.as_bytes()))
+    };
+    Some(version_4((half(1) << 64) | half(2)).to_string())
+}
+
+/// The topics that these batches delete. Their remaining files may be removed.
+fn deleted_topics<'a>(batches: impl Iterator<Item = &'a Batch>) -> BTreeSet<Uuid> {
+    let deleted = |record| {
+        let MetadataRecord::RemoveTopic(removed) = record else {
+            return None;
+        };
+        Some(removed.topic_id)
+    };
+    records_of(batches).filter_map(deleted).collect()
+}
+
+fn records_of<'a>(
+    batches: impl Iterator<Item = &'a Batch>,
+) -> impl Iterator<Item = MetadataRecord> {
+    let parsed = batches.filter_map(|batch| batches::split(&batch.bytes).ok());
+    let entries = parsed
+        .flat_map(|(batches, _)| batches)
+        .flat_map(|batch| batch.entries().collect::<Vec<_>>());
+    entries.filter_map(|entry| match entry {
+        Ok(Entry::Record(record)) => Some(record),
+        _ => None,
+    })
+}
+
+/// Creates the Raft node and its driver. No leader is known yet.
+pub fn start(
+    prepared: Prepared,
+    events: Sender<QuorumEvent>,
+    when_full: WhenFull,
+) -> Result<RaftDriver, ControlError> {
+    let own = prepared.voter();
+    let Prepared {
+        options,
+        identity,
+        is_new,
+        directory,
+        mut recovered,
+    } = prepared;
+    let formatted = Formatted::read(&options.data_dir)?;
+    let snapshot = recovered.snapshot.take();
+    let found = Found {
+        own: &own,
+        listener: &options.listener,
+        configured: &options.configured,
+        formatted: formatted.quorum,
+        is_alone: is_new,
+    };
+    let (configured, quorum) = quorums(found, &recovered, snapshot.as_ref())?;
+    let state = RecoveredState {
+        vote: recovered.vote,
+        snapshot: snapshot
+            .as_ref()
+            .map(|snapshot| snapshot.end)
+            .unwrap_or_default(),
+        quorum: quorum.clone(),
+        log_start: recovered.start,
+        batches: std::mem::take(&mut recovered.batches),
+    };
+    let random = Box::new(Seed(random_source()));
+    let records = Box::new(ControlBatches { configured });
+    let timeouts = options.timeouts;
+    let config = Config {
+        election_timeout: timeouts.election,
+        fetch_timeout: timeouts.fetch,
+        election_backoff_max: timeouts.election_backoff_max,
+        request_timeout: timeouts.request,
+        retry_backoff: timeouts.retry_backoff,
+        ..Config::new(own.clone())
+    };
+    let node = Node::new(config, state, random, records, clock::monotonic());
+    let node = node.map_err(DriverError::from)?;
+    let beginning = InitialState {
+        node,
+        lost_records: recovered.lost_records,
+        log: MetadataLog::open(&directory, recovered, when_full)?,
+        cluster_id: Arc::from(identity.cluster_id.as_str()),
+        own,
+        quorum,
+        snapshot,
+        peers: Peers::new(
+            identity.node_id,
+            options.listener.clone(),
+            options.configured,
+        ),
+        bootstrap: formatted.records,
+    };
+    let (settings, bytes) = (options.settings, options.snapshot_bytes);
+    Ok(RaftDriver::new(
+        beginning,
+        settings,
+        bytes,
+        options.listener,
+        events,
+    )?)
+}
+
+/// Returns the initial quorum, which applies if neither log nor snapshot names voters, and the quorum as of the
+/// snapshot.
+pub(crate) fn quorums(
+    mut found: Found<'_>,
+    recovered: &RecoveredLog,
+    snapshot: Option<&Snapshot>,
+) -> Result<(Quorum, Quorum), ControlError> {
+    let of_snapshot = match snapshot {
+        Some(snapshot) => {
+            Contents::decode(&snapshot.data)
+                .map_err(DriverError::from)?
+                .quorum
+        }
+        None => Quorum::default(),
+    };
+    let mut batches = recovered.batches.iter();
+    let is_named = of_snapshot.kraft_version > 0 || batches.any(|batch| batch.voters.is_some());
+    found.is_alone |= !is_named && recovered.vote.voted == Some(found.own.key);
+    let configured = first_quorum(found)?;
+    Ok(match of_snapshot.kraft_version {
+        0 => (configured.clone(), configured),
+        _ => (configured, of_snapshot),
+    })
+}
+
+pub fn random_id(random: &mut impl FnMut() -> u64) -> Uuid {
+    loop {
+        let id = version_4((u128::from(random()) << 64) | u128::from(random()));
+        if !id.to_string().starts_with('-') {
+            return id;
+        }
+    }
+}
+
+/// Sets the version and variant bits of a random (version 4) UUID.
+fn version_4(bits: u128) -> Uuid {
+    Uuid::from_u128((bits & !(0xf << 76) & !(0x3 << 62)) | (0x4 << 76) | (0x2 << 62))
+}
+
+struct Seed<F>(F);
+
+impl<F> std::fmt::Debug for Seed<F> {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("Seed")
+    }
+}
+
+impl<F: FnMut() -> u64> RandomSource for Seed<F> {
+    fn next_u64(&mut self) -> u64 {
+        (self.0)()
+    }
+}

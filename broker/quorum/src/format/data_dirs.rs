@@ -1,0 +1,484 @@
+//! Checks at startup that the data and metadata directories belong to this broker and to each other. Shell
+//! around one rule, `validate`. Nothing is written before it passes, so a rejected directory is left unchanged.
+//!
+//! The broker would lose track of existing partitions if it started with an empty metadata log, or with another
+//! node's. Typical causes are an unmounted disk, a partial backup and swapped disks.
+
+use std::fs;
+use std::io;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+
+use crate::format::formatted::BOOTSTRAP;
+use crate::format::meta_properties::{MetaProperties, MetaPropertiesError};
+use crate::log::checkpoint;
+use crate::log::metadata_log::{DIRECTORY, FORMATTED};
+
+/// Files that Apache Kafka leaves in a data directory, and Millrace does not.
+const OF_KAFKA: [&str; 4] = [
+    "recovery-point-offset-checkpoint",
+    "log-start-offset-checkpoint",
+    "replication-offset-checkpoint",
+    ".kafka_cleanshutdown",
+];
+/// The first file that Millrace creates in a data directory.
+const MARK: &str = "format.version";
+/// Files that Millrace creates in a directory that it serves from. An operator creates an empty `inventory` to
+/// confirm that the partitions are permanently lost.
+const OF_MILLRACE: [&str; 2] = ["journal-0", "inventory"];
+
+/// Why startup rejects its directories.
+#[derive(Debug, thiserror::Error)]
+pub enum DataDirsError {
+    #[error(
+        "{} is a data directory of Apache Kafka; it was left unchanged. Give Millrace its own directory (log.dirs, \
+         metadata.log.dir, or --data DIR). To migrate, join Kafka's KRaft cluster with process.roles=broker and reassign \
+         the partitions, or copy the topics with MirrorMaker 2", path.display()
+    )]
+    Kafka { path: PathBuf },
+    #[error(
+        "{} has partitions ({partition} is one), but {} has no metadata log that knows them: is a disk not mounted, is \
+         metadata.log.dir not set as it was, or is a part of a backup missing? Bring {DIRECTORY} and meta.properties back \
+         there. To begin without these records, move the partitions' directories away", data.display(), metadata.display()
+    )]
+    NoMetadata {
+        data: PathBuf,
+        partition: String,
+        metadata: PathBuf,
+    },
+    #[error(
+        "{} has no metadata log, but {} has one: metadata.log.dir has changed. Move {DIRECTORY} and meta.properties to \
+         the new place, or set metadata.log.dir as it was", metadata.display(), data.display()
+    )]
+    Moved { data: PathBuf, metadata: PathBuf },
+    #[error(
+        "{} has a metadata log, but {} has never been a data directory: is a disk not mounted? When its records are gone \
+         for good, make an empty file `inventory` there, and the topics begin again without them",
+        metadata.display(), data.display()
+    )]
+    NoData { data: PathBuf, metadata: PathBuf },
+    #[error(
+        "{} belongs to other metadata than {} has (directory.id in their meta.properties): are two disks exchanged? If \
+         they do belong together, remove {}/meta.properties", data.display(), metadata.display(), data.display()
+    )]
+    Exchanged { data: PathBuf, metadata: PathBuf },
+    #[error("{}: {source}", path.display())]
+    Io { path: PathBuf, source: io::Error },
+    #[error("{}: {source}", path.display())]
+    Identity {
+        path: PathBuf,
+        source: MetaPropertiesError,
+    },
+}
+
+/// Which implementation wrote a directory's metadata log.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum MetadataOf {
+    /// There is none, or it is empty.
+    #[default]
+    Nobody,
+    Millrace,
+    Kafka,
+}
+
+/// The result of inspecting a directory.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Found {
+    /// One of its partitions, if there are any.
+    partition: Option<String>,
+    metadata: MetadataOf,
+    /// A Millrace startup has at least begun with this directory.
+    is_marked: bool,
+    /// Millrace has served from it.
+    is_ours: bool,
+    /// It contains files that only Apache Kafka writes.
+    is_kafkas: bool,
+}
+
+/// Why `validate` rejects the directories.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Rejection {
+    KafkasData,
+    KafkasMetadata,
+    NoMetadata { partition: String },
+    Moved,
+    NoData,
+}
+
+/// Decides whether the broker may start. `metadata` is `None` if the metadata log is in the data directory.
+fn validate(data: &Found, metadata: Option<&Found>) -> Result<(), Rejection> {
+    if data.is_kafkas && !data.is_ours {
+        return Err(Rejection::KafkasData);
+    }
+    match metadata.unwrap_or(data).metadata {
+        MetadataOf::Kafka => return Err(Rejection::KafkasMetadata),
+        MetadataOf::Millrace if metadata.is_some() && !data.is_marked => {
+            return Err(Rejection::NoData);
+        }
+        MetadataOf::Millrace => return Ok(()),
+        MetadataOf::Nobody => {}
+    }
+    match &data.partition {
+        _ if data.is_kafkas => Err(Rejection::KafkasData),
+        _ if data.metadata == MetadataOf::Millrace => Err(Rejection::Moved),
+        Some(partition) => Err(Rejection::NoMetadata {
+            partition: partition.clone(),
+        }),
+        None => Ok(()),
+    }
+}
+
+/// Rejects directories that belong to Apache Kafka or another broker, or that do not belong together.
+/// Read-only.
+///
+/// # Errors
+/// The directories are rejected or unreadable. The message of a rejection gives the remedy.
+pub fn check(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
+    let found = |path: &Path| {
+        inspect(path).map_err(|source| DataDirsError::Io {
+            path: path.to_owned(),
+            source,
+        })
+    };
+    let of_data = found(data)?;
+    let of_metadata = match is_same(data, metadata) {
+        true => None,
+        false => Some(found(metadata)?),
+    };
+    let (data, metadata) = (data.to_owned(), metadata.to_owned());
+    match validate(&of_data, of_metadata.as_ref()) {
+        // A data directory that has never served adopts any metadata.
+        Ok(()) if of_metadata.is_some() && of_data.is_ours => check_identity(&data, &metadata),
+        Ok(()) => Ok(()),
+        Err(Rejection::KafkasData) => Err(DataDirsError::Kafka { path: data }),
+        Err(Rejection::KafkasMetadata) => Err(DataDirsError::Kafka { path: metadata }),
+        Err(Rejection::NoMetadata { partition }) => Err(DataDirsError::NoMetadata {
+            data,
+            partition,
+            metadata,
+        }),
+        Err(Rejection::Moved) => Err(DataDirsError::Moved { data, metadata }),
+        Err(Rejection::NoData) => Err(DataDirsError::NoData { data, metadata }),
+    }
+}
+
+/// Rejects an Apache Kafka data directory on a broker-only node, which has no metadata log. The cluster id and
+/// node id are checked separately. Read-only.
+///
+/// # Errors
+/// The directory is Kafka's, or cannot be read.
+pub fn check_joining(data: &Path) -> Result<(), DataDirsError> {
+    let path = data.to_owned();
+    match inspect(data) {
+        Ok(found) if found.is_kafkas && !found.is_ours => Err(DataDirsError::Kafka { path }),
+        Ok(_) => Ok(()),
+        Err(source) => Err(DataDirsError::Io { path, source }),
+    }
+}
+
+/// Rejects an additional log directory that holds Millrace partitions when there is no metadata log. Read-only.
+pub fn check_known(further: &Path, metadata: &Path) -> Result<(), DataDirsError> {
+    let partition = inspect(further)
+        .ok()
+        .filter(|found| found.is_ours)
+        .and_then(|found| found.partition);
+    match partition
+        .filter(|_| inspect(metadata).is_ok_and(|found| found.metadata == MetadataOf::Nobody))
+    {
+        Some(partition) => Err(DataDirsError::NoMetadata {
+            data: further.to_owned(),
+            partition,
+            metadata: metadata.to_owned(),
+        }),
+        None => Ok(()),
+    }
+}
+
+/// Whether two paths lead to one directory.
+pub fn is_same(one: &Path, other: &Path) -> bool {
+    one == other
+        || matches!((one.canonicalize(), other.canonicalize()), (Ok(one), Ok(other)) if one == other)
+}
+
+/// Compares directory ids. With a separate metadata directory, the data directory has a copy of its
+/// `meta.properties`.
+fn check_identity(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
+    match (identity(data)?, identity(metadata)?) {
+        (Some(here), Some(there)) if here.directory_id != there.directory_id => {
+            Err(DataDirsError::Exchanged {
+                data: data.to_owned(),
+                metadata: metadata.to_owned(),
+            })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Copies `meta.properties` from a separate metadata directory to the data directory, to record that they
+/// belong together. Kafka's format tool gives each directory its own id.
+///
+/// # Errors
+/// A file cannot be read or written.
+pub fn tie(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
+    match identity(metadata)? {
+        Some(there) if identity(data)?.as_ref() != Some(&there) => {
+            there.store(data).map_err(|source| DataDirsError::Identity {
+                path: data.to_owned(),
+                source,
+            })
+        }
+        _ => Ok(()),
+    }
+}
+
+fn identity(path: &Path) -> Result<Option<MetaProperties>, DataDirsError> {
+    MetaProperties::load(path).map_err(|source| DataDirsError::Identity {
+        path: path.to_owned(),
+        source,
+    })
+}
+
+fn inspect(path: &Path) -> io::Result<Found> {
+    let has = |name: &&str| path.join(name).exists();
+    let mut found = Found {
+        is_marked: has(&MARK) || OF_MILLRACE.iter().any(has),
+        is_ours: OF_MILLRACE.iter().any(has),
+        is_kafkas: OF_KAFKA.iter().any(has),
+        ..Found::default()
+    };
+    let entries = match fs::read_dir(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(found),
+        entries => entries?,
+    };
+    for entry in entries {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if name == DIRECTORY {
+            found.metadata = metadata_of(&entry.path())?;
+            found.is_kafkas |= found.metadata == MetadataOf::Kafka;
+        } else if found.partition.is_none() && is_partition(&entry.path(), &name) {
+            let metadata = fs::read_to_string(entry.path().join("partition.metadata"));
+            // Millrace's file has a third line with a checksum.
+            found.is_kafkas |= metadata.is_ok_and(|text| text.lines().count() == 2);
+            found.partition = Some(name);
+        }
+    }
+    Ok(found)
+}
+
+/// Whether a directory is named like a partition and contains a segment or `partition.metadata`.
+fn is_partition(path: &Path, name: &str) -> bool {
+    let number = name.rsplit_once('-').map(|(_, number)| number);
+    let is_named = number.is_some_and(|number| number.parse::<u32>().is_ok());
+    is_named
+        && fs::read_dir(path).is_ok_and(|mut entries| {
+            entries.any(|entry| {
+                entry.is_ok_and(|entry| {
+                    let file = PathBuf::from(entry.file_name());
+                    file == Path::new("partition.metadata")
+                        || file.extension() == Some("log".as_ref())
+                })
+            })
+        })
+}
+
+fn metadata_of(directory: &Path) -> io::Result<MetadataOf> {
+    // Only Millrace writes `votedNode`.
+    let vote = fs::read_to_string(directory.join("quorum-state")).unwrap_or_default();
+    let is_kafkas = vote.contains("\"leaderEpoch\"") && !vote.contains("\"votedNode\"");
+    if is_kafkas || directory.join("partition.metadata").exists() {
+        return Ok(MetadataOf::Kafka);
+    }
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let has_entries = name.ends_with(".log") && entry.metadata()?.len() > 0;
+        let is_snapshot = checkpoint::parse_name(&name).is_some_and(|end| end != FORMATTED);
+        if has_entries || is_snapshot {
+            return Ok(MetadataOf::Millrace);
+        }
+    }
+    Ok(MetadataOf::Nobody)
+}
+
+/// Removes group and other permissions from the metadata, which holds SCRAM keys and dynamically configured
+/// passwords.
+///
+/// # Errors
+/// The files belong to another user.
+pub fn keep_private(metadata_dir: &Path) -> io::Result<()> {
+    for path in [DIRECTORY, BOOTSTRAP].map(|name| metadata_dir.join(name)) {
+        if let Ok(found) = fs::metadata(&path) {
+            fs::set_permissions(
+                &path,
+                fs::Permissions::from_mode(found.permissions().mode() & !0o077),
+            )?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::types::Uuid;
+
+    use super::*;
+
+    const KAFKAS_VOTE: &str = r#"{"leaderId":1,"leaderEpoch":2,"votedId":-1,"data_version":1}"#;
+    const OUR_VOTE: &str = r#"{"leaderId":-1,"leaderEpoch":2,"votedId":1,"votedNode":"7"}"#;
+
+    fn put(dir: &Path, files: &[(&str, &str)]) {
+        for (name, text) in files {
+            let path = dir.join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        }
+    }
+
+    fn identity_text(directory_id: u128) -> String {
+        let id = Uuid::from_u128(directory_id);
+        format!("version=1\ncluster.id=c\nnode.id=1\ndirectory.id={id}\n")
+    }
+
+    /// A broker's directory with one partition, and its metadata log if wanted.
+    fn fill(dir: &Path, has_metadata: bool) {
+        let own = "version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAAQ\ncrc32c: 00000000\n";
+        put(
+            dir,
+            &[
+                ("format.version", "Millrace data directory\nformat: 1\n"),
+                ("journal-0", ""),
+                ("orders-0/partition.metadata", own),
+                ("orders-0/00000000000000000000.log", "records"),
+            ],
+        );
+        if has_metadata {
+            fill_metadata(dir);
+        }
+    }
+
+    fn fill_metadata(dir: &Path) {
+        let log = format!("{DIRECTORY}/00000000000000000000.log");
+        let vote = format!("{DIRECTORY}/quorum-state");
+        put(dir, &[(&log, "entries"), (&vote, OUR_VOTE)]);
+    }
+
+    fn paths_below(dir: &Path) -> Vec<PathBuf> {
+        let mut names = Vec::new();
+        for entry in fs::read_dir(dir).unwrap() {
+            let path = entry.unwrap().path();
+            if path.is_dir() {
+                names.extend(paths_below(&path));
+            }
+            names.push(path);
+        }
+        names.sort();
+        names
+    }
+
+    #[test]
+    fn kafkas_directories_are_refused_by_name_and_untouched() {
+        let kafkas = "version: 0\ntopic_id: rsFvfFTmQ0Kk2fPBXGkG5A";
+        let vote = format!("{DIRECTORY}/quorum-state");
+        for files in [
+            vec![
+                ("orders-0/partition.metadata", kafkas),
+                ("orders-0/0.log", ""),
+            ],
+            vec![("recovery-point-offset-checkpoint", "0\n0\n")],
+            vec![(vote.as_str(), KAFKAS_VOTE)],
+            // An older Millrace release has already tried to start on it.
+            vec![("format.version", ""), (vote.as_str(), KAFKAS_VOTE)],
+        ] {
+            let folder = tempfile::tempdir().unwrap();
+            let (dir, elsewhere) = (folder.path().join("kafka"), folder.path().join("none"));
+            put(&dir, &[("meta.properties", &identity_text(1))]);
+            put(&dir, &files);
+            let before = paths_below(folder.path());
+            let checked = [
+                check(&dir, &dir),
+                check(&dir, &elsewhere),
+                check_joining(&dir),
+            ];
+            for refused in checked {
+                let refused = refused.unwrap_err().to_string();
+                assert!(refused.contains("Apache Kafka"), "{refused}");
+                assert!(refused.contains("MirrorMaker"), "{refused}");
+            }
+            assert_eq!(paths_below(folder.path()), before);
+        }
+    }
+
+    #[test]
+    fn a_directory_that_kafkas_tool_has_formatted_and_nobody_used_is_taken() {
+        let folder = tempfile::tempdir().unwrap();
+        let identity = identity_text(1);
+        let files = [
+            ("meta.properties", identity.as_str()),
+            ("bootstrap.checkpoint", "x"),
+        ];
+        put(folder.path(), &files);
+        check(folder.path(), folder.path()).unwrap();
+    }
+
+    #[test]
+    fn partitions_without_their_metadata_are_not_served() {
+        let folder = tempfile::tempdir().unwrap();
+        let (data, metadata) = (folder.path().join("data"), folder.path().join("meta"));
+        check(&data, &metadata).unwrap(); // a first start
+        fill(&data, false);
+        let missing = check(&data, &metadata).unwrap_err();
+        assert!(
+            matches!(missing, DataDirsError::NoMetadata { .. }),
+            "{missing}"
+        );
+        let missing = check(&data, &data).unwrap_err().to_string();
+        assert!(missing.contains("orders-0"), "{missing}");
+        fill_metadata(&metadata);
+        check(&data, &metadata).unwrap();
+    }
+
+    #[test]
+    fn a_moved_metadata_directory_and_a_missing_data_disk_are_named() {
+        let folder = tempfile::tempdir().unwrap();
+        let (data, metadata) = (folder.path().join("data"), folder.path().join("meta"));
+        fill(&data, true);
+        check(&data, &data).unwrap();
+        let moved = check(&data, &metadata).unwrap_err();
+        assert!(matches!(moved, DataDirsError::Moved { .. }), "{moved}");
+        let empty = folder.path().join("not mounted");
+        let gone = check(&empty, &data).unwrap_err();
+        assert!(matches!(gone, DataDirsError::NoData { .. }), "{gone}");
+        put(&empty, &[("inventory", "")]);
+        check(&empty, &data).unwrap();
+    }
+
+    #[test]
+    fn exchanged_disks_are_found_by_their_ids() {
+        let folder = tempfile::tempdir().unwrap();
+        let at = |name: &str| folder.path().join(name);
+        for (data, metadata, id) in [("d1", "m1", 1), ("d2", "m2", 2)] {
+            fill(&at(data), false);
+            fill_metadata(&at(metadata));
+            put(&at(metadata), &[("meta.properties", &identity_text(id))]);
+            check(&at(data), &at(metadata)).unwrap();
+            tie(&at(data), &at(metadata)).unwrap();
+            check(&at(data), &at(metadata)).unwrap();
+        }
+        let exchanged = check(&at("d1"), &at("m2")).unwrap_err();
+        assert!(
+            matches!(exchanged, DataDirsError::Exchanged { .. }),
+            "{exchanged}"
+        );
+    }
+
+    #[test]
+    fn two_paths_of_one_directory_are_one() {
+        let folder = tempfile::tempdir().unwrap();
+        let (data, link) = (folder.path().join("data"), folder.path().join("link"));
+        fill(&data, true);
+        std::os::unix::fs::symlink(&data, &link).unwrap();
+        assert!(is_same(&data, &link));
+        check(&data, &link).unwrap();
+    }
+}

@@ -1,0 +1,139 @@
+//! Determines the initial voters, which apply until the log names any: those that the directory was formatted
+//! with, the configured ones, or this node alone. Pure.
+
+use std::sync::Arc;
+
+use config::cluster::ControllerAddress;
+use raft::{DirectoryId, Endpoint, Quorum, ReplicaKey, Voter, VoterSet};
+
+/// What is known about the quorum at startup.
+#[derive(Debug)]
+pub struct Found<'a> {
+    pub own: &'a Voter,
+    /// The listener that controllers use to connect to each other.
+    pub listener: &'a str,
+    pub configured: &'a [ControllerAddress],
+    /// What the directory was formatted with.
+    pub formatted: Option<Quorum>,
+    /// The node has not been assigned to a quorum: the directory is new, or the node has led a log that names
+    /// no voters.
+    pub is_alone: bool,
+}
+
+#[derive(Debug, thiserror::Error, PartialEq, Eq)]
+#[error(
+    "controller.quorum.bootstrap.servers names other nodes, and this directory is not formatted: specify who the initial \
+     controllers are (millrace storage format --initial-controllers, --standalone or --no-initial-controllers, as for Apache \
+     Kafka), or list all of them in controller.quorum.voters"
+)]
+pub struct NotFormatted;
+
+pub fn first_quorum(found: Found<'_>) -> Result<Quorum, NotFormatted> {
+    let Found {
+        own,
+        listener,
+        configured,
+        formatted,
+        is_alone,
+    } = found;
+    if let Some(formatted) = formatted {
+        return Ok(formatted);
+    }
+    let voters: Vec<Voter> = (configured.iter())
+        .filter_map(|address| Some(configured_voter(address.id?, address, listener)))
+        .collect();
+    if voters.len() > 1 {
+        return Ok(Quorum {
+            kraft_version: 0,
+            voters: Arc::new(VoterSet::new(voters)),
+        });
+    }
+    let is_own = |address: &ControllerAddress| {
+        let mut endpoints = own.endpoints.iter();
+        endpoints.any(|own| own.port == address.port)
+    };
+    // Kafka's sample configuration has one address, which users often leave unchanged when they change the
+    // listener's port.
+    let is_another = |address| !is_alone && !is_own(address);
+    let has_others = configured.len() > 1 || configured.iter().any(is_another);
+    if voters.is_empty() && has_others {
+        return match is_alone {
+            true => Err(NotFormatted),
+            // Formatted without initial controllers, so the node joins an existing quorum.
+            false => Ok(Quorum {
+                kraft_version: 1,
+                voters: Arc::default(),
+            }),
+        };
+    }
+    Ok(Quorum {
+        kraft_version: i16::from(!own.endpoints.is_empty()),
+        voters: Arc::new(VoterSet::new([own.clone()])),
+    })
+}
+
+/// A statically configured voter, of which only the id and address are known.
+fn configured_voter(id: i32, address: &ControllerAddress, listener: &str) -> Voter {
+    let directory = DirectoryId::NONE;
+    Voter {
+        key: ReplicaKey { id, directory },
+        endpoints: vec![Endpoint {
+            listener: listener.to_owned(),
+            host: address.host.clone(),
+            port: address.port,
+        }],
+        kraft_versions: (0, 0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::image::BrokerEndpoint;
+    use protocol::types::Uuid;
+
+    use super::*;
+    use crate::log::voters::voter;
+
+    fn address(id: Option<i32>, port: u16) -> ControllerAddress {
+        let host = String::from("localhost");
+        ControllerAddress { id, host, port }
+    }
+
+    fn decide(
+        configured: &[ControllerAddress],
+        is_alone: bool,
+    ) -> Result<(i16, Vec<i32>), NotFormatted> {
+        let endpoint = BrokerEndpoint {
+            listener: String::from("CONTROLLER"),
+            host: String::from("localhost"),
+            port: 9093,
+            security_protocol: 0,
+        };
+        let quorum = first_quorum(Found {
+            own: &voter(1, Uuid::from_u128(5), &[endpoint]),
+            listener: "CONTROLLER",
+            configured,
+            formatted: None,
+            is_alone,
+        })?;
+        Ok((quorum.kraft_version, quorum.voters.ids().collect()))
+    }
+
+    #[test]
+    fn a_node_is_alone_unless_others_are_named() {
+        assert_eq!(decide(&[], true), Ok((1, vec![1])));
+        assert_eq!(decide(&[address(Some(1), 9093)], true), Ok((1, vec![1])));
+        assert_eq!(decide(&[address(None, 9093)], true), Ok((1, vec![1])));
+        assert_eq!(decide(&[address(None, 9193)], true), Ok((1, vec![1])));
+        assert_eq!(decide(&[address(None, 9193)], false), Ok((1, vec![])));
+        let three = [1, 2, 3].map(|id| address(Some(id), 9092 + u16::try_from(id).unwrap()));
+        assert_eq!(decide(&three, true), Ok((0, vec![1, 2, 3])));
+    }
+
+    #[test]
+    fn who_finds_others_by_their_addresses_must_be_formatted() {
+        let others = [address(None, 9093), address(None, 9193)];
+        assert_eq!(decide(&others, true), Err(NotFormatted));
+        assert_eq!(decide(&others, false), Ok((1, Vec::new())));
+    }
+}

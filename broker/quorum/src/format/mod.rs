@@ -1,0 +1,8 @@
+//! Formats data directories and checks their identity: `meta.properties`, the initial voters and the bootstrap records.
+//! Pure and shell; each file says which.
+
+pub mod data_dirs;
+pub mod first_quorum;
+pub mod formatted;
+pub mod meta_properties;
+pub mod survivor;

@@ -1,0 +1,50 @@
+//! A broker's link to its cluster: the thread that follows the metadata, and the local controller if there is
+//! one. Shell.
+
+use std::time::Duration;
+
+use crate::link::metadata_thread::MetadataThread;
+use crate::link::{JoinError, Observer};
+use crate::{Control, ControlHandle};
+
+#[derive(Debug)]
+pub struct ClusterLink {
+    pub observer: Observer,
+    pub control: Option<Control>,
+}
+
+impl ClusterLink {
+    pub fn metadata(&self) -> &MetadataThread {
+        &self.observer.metadata
+    }
+
+    /// A handle to the controller in this process.
+    pub fn own_controller(&self) -> Option<ControlHandle> {
+        self.control.as_ref().map(Control::handle)
+    }
+
+    /// Call once the shards are running. Waits until the broker may accept clients, and returns false if it
+    /// must stop instead.
+    ///
+    /// # Errors
+    /// As [`Observer::serve`].
+    pub fn serve(&self, is_to_stop: impl FnMut() -> bool) -> Result<bool, JoinError> {
+        self.observer.serve(is_to_stop)
+    }
+
+    /// Performs a controlled shutdown: moves partition leadership away, then resigns as quorum leader if
+    /// necessary. The shards must still be running, because they carry the traffic between controllers.
+    pub fn leave(&self, limit: Duration) {
+        self.observer.leave(limit);
+        if let Some(control) = &self.control {
+            control.leave();
+        }
+    }
+
+    /// Stops both threads. `is_clean` means that all acknowledged data is on disk.
+    pub fn stop(self, is_clean: bool) {
+        let Self { observer, control } = self;
+        observer.stop(is_clean);
+        drop(control);
+    }
+}

@@ -1,0 +1,307 @@
+//! Tracks the addresses of the controllers and which one is active, and opens connections to them. Shell.
+
+use std::cell::{Cell, RefCell};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_channel::Receiver;
+use client::{Connection, ConnectionError};
+use config::cluster::ControllerAddress;
+use futures_lite::future;
+use host::resolver::resolve;
+use host::tally::Tally;
+use protocol::codec::Request;
+use runtime::event::Event;
+use runtime::ring::Ring;
+use runtime::tasks;
+use security::SharedSecurity;
+use security::principal::Requester;
+
+use super::ObserverOptions;
+use super::follower::LeaderAddress;
+use crate::driver::queue::{ControlHandle, Reply};
+use crate::{ControlRequest, ControlResponse, ControllerApi};
+
+/// The backoff before an unreachable controller is tried again.
+pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(200);
+/// The timeout for connecting, and for requests that the controller does not hold for long.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum CallError {
+    #[error("cannot resolve {host}: {source}")]
+    Name { host: String, source: io::Error },
+    #[error("the address of controller {0} is not known")]
+    Unknown(i32),
+    #[error("{0}")]
+    Security(String),
+    #[error(transparent)]
+    Connection(#[from] ConnectionError),
+    #[error("no response from {address} within {} s", REQUEST_TIMEOUT.as_secs())]
+    Late { address: SocketAddr },
+    #[error("another controller is active now")]
+    Elsewhere,
+    #[error("the controller of this node cannot write or is shutting down")]
+    Unavailable,
+}
+
+impl CallError {
+    /// Whether this is a TLS or authentication error, which persists until settings or certificates change.
+    pub(super) fn is_security_error(&self) -> bool {
+        let is_of_tls = matches!(self, Self::Connection(ConnectionError::Io { source, .. }) if source.kind() == io::ErrorKind::Other);
+        is_of_tls
+            || matches!(
+                self,
+                Self::Security(_) | Self::Connection(ConnectionError::Login { .. })
+            )
+    }
+
+    /// Whether the connection was refused: the host is up, and the process has exited.
+    pub(super) fn is_refusal(&self) -> bool {
+        let refused = io::ErrorKind::ConnectionRefused;
+        matches!(self, Self::Connection(ConnectionError::Connect { source, .. }) if source.kind() == refused)
+    }
+}
+
+/// Where the active controller is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum ControllerLocation {
+    /// In this process.
+    Here,
+    /// A resolved address, with its host name.
+    At(String, SocketAddr),
+    Named(String, u16),
+}
+
+/// A channel to a controller, either in this process or remote.
+#[derive(Debug)]
+pub(super) struct Link {
+    location: ControllerLocation,
+    way: Way,
+}
+
+#[derive(Debug)]
+pub(super) enum Way {
+    Own(ControlHandle),
+    Remote(Box<Connection>),
+}
+
+impl Link {
+    pub(super) fn location(&self) -> ControllerLocation {
+        self.location.clone()
+    }
+
+    pub(super) fn way(&mut self) -> &mut Way {
+        &mut self.way
+    }
+
+    /// Sends a request whose response is expected promptly.
+    pub(super) async fn ask<R: ControllerApi + Clone>(
+        &mut self,
+        request: &R,
+    ) -> Result<R::Response, CallError> {
+        match &mut self.way {
+            Way::Remote(connection) => call(connection, request).await,
+            Way::Own(controller) => {
+                let newest = R::KEY.versions().max;
+                let request = request.clone().into_control(newest);
+                let response = submit(controller, request, None).await;
+                if response == ControlResponse::Elsewhere {
+                    return Err(CallError::Elsewhere);
+                }
+                R::answer(response).ok_or(CallError::Unavailable)
+            }
+        }
+    }
+}
+
+/// Sends a request from this node to the controller in this process.
+pub(super) async fn submit(
+    controller: &ControlHandle,
+    request: ControlRequest,
+    requester: Option<Box<Requester>>,
+) -> ControlResponse {
+    let (reply, answer) = response_channel();
+    controller.submit(request, requester, reply);
+    answer.recv().await.unwrap_or(ControlResponse::Unavailable)
+}
+
+/// Like [`submit`], for a request from another node. `controller` is the handle of the listener on which it
+/// arrived.
+pub(super) async fn submit_for_node(
+    controller: &ControlHandle,
+    request: ControlRequest,
+) -> ControlResponse {
+    submit(controller, request, None).await
+}
+
+fn response_channel() -> (Reply, Receiver<ControlResponse>) {
+    let (sender, answer) = async_channel::bounded(1);
+    let reply = move |response| drop(sender.try_send(response));
+    (Box::new(reply), answer)
+}
+
+#[derive(Debug)]
+pub(super) struct Controllers {
+    ring: Ring,
+    client_id: String,
+    security: SharedSecurity,
+    configured: Vec<ControllerAddress>,
+    next: Cell<usize>,
+    /// The controller of this process.
+    own: Option<ControlHandle>,
+    active: RefCell<Option<ControllerLocation>>,
+    /// The active controller's epoch, as known to the local Raft node.
+    pub(super) epoch: Cell<i32>,
+    changed: Event,
+}
+
+impl Controllers {
+    /// `options` must name at least one controller unless `own` is given.
+    pub(super) fn new(ring: Ring, options: &ObserverOptions, own: Option<ControlHandle>) -> Self {
+        Self {
+            ring,
+            client_id: format!("millrace-{}", options.node_id),
+            security: Arc::clone(&options.security),
+            configured: options.cluster.controllers.clone(),
+            next: Cell::new(0),
+            own,
+            active: RefCell::default(),
+            epoch: Cell::default(),
+            changed: Event::default(),
+        }
+    }
+
+    /// The time since the local control thread last finished a round. `None` if there is no local controller or
+    /// it is the active one.
+    pub(super) fn own_stall(&self) -> Option<Duration> {
+        let is_active_here = *self.active.borrow() == Some(ControllerLocation::Here);
+        let own = self.own.as_ref().filter(|_| !is_active_here)?;
+        Some(own.since_last_round())
+    }
+
+    /// Connects to the next configured controller, round-robin.
+    pub(super) async fn any(&self) -> Result<Connection, CallError> {
+        let number = self.next.get();
+        self.next.set((number + 1) % self.configured.len());
+        let ControllerAddress { host, port, .. } = &self.configured[number];
+        self.connect(host, *port).await
+    }
+
+    /// Connects to the leader that a response named.
+    pub(super) async fn leader(&self, leader: &LeaderAddress) -> Result<Connection, CallError> {
+        if let Some((host, port)) = &leader.address {
+            return self.connect(host, *port).await;
+        }
+        let mut voters = self.configured.iter();
+        let voter = voters.find(|voter| voter.id == Some(leader.id));
+        let voter = voter.ok_or(CallError::Unknown(leader.id))?;
+        self.connect(&voter.host, voter.port).await
+    }
+
+    pub(super) async fn connect(&self, host: &str, port: u16) -> Result<Connection, CallError> {
+        let addresses = resolve(host, port).await;
+        let addresses = addresses.map_err(|source| {
+            let host = host.to_owned();
+            CallError::Name { host, source }
+        })?;
+        let mut refused = CallError::Name {
+            host: host.to_owned(),
+            source: io::ErrorKind::NotFound.into(),
+        };
+        for address in addresses {
+            match self.open(host, address).await {
+                Ok(connection) => return Ok(connection),
+                Err(error) => refused = error,
+            }
+        }
+        Err(refused)
+    }
+
+    async fn open(&self, host: &str, address: SocketAddr) -> Result<Connection, CallError> {
+        let security = self
+            .security
+            .load()
+            .to_controllers
+            .clone()
+            .map_err(CallError::Security)?;
+        let opening = Connection::open_secured(
+            self.ring.clone(),
+            (host, address),
+            &self.client_id,
+            &security,
+        );
+        let opened = tasks::timeout(REQUEST_TIMEOUT, Box::pin(opening)).await;
+        Ok(opened.map_err(|_| CallError::Late { address })??)
+    }
+
+    pub(super) fn note_active(&self, location: Option<ControllerLocation>) {
+        if *self.active.borrow() != location {
+            self.active.replace(location);
+            self.changed.notify();
+        }
+    }
+
+    /// Waits until there is an active controller and returns a link to it, reusing `link` if it still leads
+    /// there.
+    pub(super) async fn active<'a>(
+        &self,
+        link: &'a mut Option<Link>,
+    ) -> Result<&'a mut Link, CallError> {
+        self.changed.until(|| self.active.borrow().is_some()).await;
+        let active = self.active.borrow().clone();
+        let kept = link.take();
+        let kept = kept.filter(|link| Some(&link.location) == active.as_ref());
+        let found = match (kept, active) {
+            (Some(kept), _) => kept,
+            (None, Some(location)) => {
+                let moved = async {
+                    self.moved_from(&location).await;
+                    Err(CallError::Elsewhere)
+                };
+                let way = future::or(self.open_way(&location), moved).await?;
+                Link { location, way }
+            }
+            (None, None) => return Err(CallError::Unknown(-1)),
+        };
+        Ok(link.insert(found))
+    }
+
+    async fn open_way(&self, location: &ControllerLocation) -> Result<Way, CallError> {
+        Ok(match location {
+            ControllerLocation::Here => Way::Own(self.own.clone().ok_or(CallError::Elsewhere)?),
+            ControllerLocation::At(host, address) => {
+                Way::Remote(Box::new(self.open(host, *address).await?))
+            }
+            ControllerLocation::Named(host, port) => {
+                Way::Remote(Box::new(self.connect(host, *port).await?))
+            }
+        })
+    }
+
+    /// Resolves when a controller other than the one at `location` is active.
+    pub(super) async fn moved_from(&self, location: &ControllerLocation) {
+        let has_moved = || {
+            let active = self.active.borrow();
+            active.as_ref().is_some_and(|active| active != location)
+        };
+        self.changed.until(has_moved).await;
+    }
+}
+
+/// Sends a request to another node with a timeout, and updates the quorum metrics.
+pub(super) async fn call<R: Request>(
+    connection: &mut Connection,
+    request: &R,
+) -> Result<R::Response, CallError> {
+    let address = connection.address();
+    let before = connection.traffic();
+    let answered = tasks::timeout(REQUEST_TIMEOUT, Box::pin(connection.call(request))).await;
+    Tally::QuorumRequests.add(1);
+    Tally::QuorumResponses.add(matches!(answered, Ok(Ok(_))));
+    Tally::QuorumBytesOut.add(connection.traffic().0 - before.0);
+    Tally::QuorumBytesIn.add(connection.traffic().1 - before.1);
+    Ok(answered.map_err(|_| CallError::Late { address })??)
+}

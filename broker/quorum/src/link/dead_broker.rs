@@ -1,0 +1,245 @@
+//! Fast failure detection: probes a broker's address and notifies the controller if the process is dead,
+//! without waiting for the session timeout. Shell; each probe runs on its own short-lived thread.
+//!
+//! A refused connection proves nothing if a proxy refused it. A broker behind a proxy therefore opts out of
+//! probes, and refusals are ignored while the controller's own advertised address also refuses connections.
+
+use std::io;
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs as _, UdpSocket};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use config::Settings;
+use config::effective::Listener;
+use metadata::image::{BrokerImage, ClusterImage};
+use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
+use protocol::messages::broker_registration_request::Feature;
+
+use crate::driver::peers::Address;
+use crate::{ControlHandle, Event};
+
+const SETTING: &str = "millrace.fast.failure.detection.enable";
+/// The feature that a broker registers to opt out of probes. It has only level 0, which every controller
+/// accepts.
+const NO_PROBES: &str = "millrace.no.probes";
+
+const TRIES: u32 = 10;
+/// Consecutive refusals required. A single one may come from a broker that is restarting.
+const REFUSALS: u32 = 2;
+const BETWEEN_TRIES: Duration = Duration::from_millis(200);
+const CONNECT_LIMIT: Duration = Duration::from_secs(1);
+/// The maximum number of concurrent probes. Further brokers are left to the session timeout.
+const PROBES_MAX: u32 = 16;
+
+static PROBES_IN_FLIGHT: AtomicU32 = AtomicU32::new(0);
+
+/// A broker id and the broker epoch of its heartbeats.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BrokerIdAndEpoch {
+    pub id: i32,
+    pub epoch: i64,
+}
+
+/// What fast failure detection may do on this node.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Detection {
+    /// Its controller probes brokers.
+    pub probes: bool,
+    /// Its broker may be probed.
+    pub(crate) may_be_probed: bool,
+}
+
+impl Detection {
+    /// Resolves the advertised host names, so it may block.
+    pub fn of(settings: &Settings) -> Self {
+        let probes = is_enabled(settings);
+        let cluster = &settings.cluster;
+        let is_proxied =
+            probes && cluster.has_broker && cluster.needs_others() && is_proxied(settings);
+        if is_proxied {
+            tracing::info!(
+                "fast failure detection is off for this broker: it advertises the address of a proxy or a mapped port"
+            );
+        }
+        Self {
+            probes,
+            may_be_probed: probes && !is_proxied,
+        }
+    }
+
+    /// The opt-out feature to add to the broker's registration, if needed.
+    pub fn feature(self) -> Option<Feature> {
+        (!self.may_be_probed).then(|| Feature {
+            name: NO_PROBES.to_owned(),
+            min_supported_version: 0,
+            max_supported_version: 0,
+        })
+    }
+}
+
+pub fn is_enabled(settings: &Settings) -> bool {
+    let value = settings.value_of(SETTING);
+    value.is_some_and(|value| value.text.trim().eq_ignore_ascii_case("true"))
+}
+
+/// Whether the client listeners, or the controller listeners, are all proxied. One direct listener is enough,
+/// because a probe requires every listener of the group to refuse.
+fn is_proxied(settings: &Settings) -> bool {
+    [false, true].into_iter().any(|of_controller| {
+        let listeners = settings.listeners.iter();
+        let mut probed = listeners
+            .filter(|listener| listener.controller == of_controller)
+            .peekable();
+        probed.peek().is_some() && !probed.any(is_advertised_directly)
+    })
+}
+
+/// A host name that does not resolve yet is treated as local.
+fn is_advertised_directly(listener: &Listener) -> bool {
+    let is_local = |address: SocketAddr| UdpSocket::bind(address).is_ok();
+    let resolve = || (listener.advertised_host.as_str(), 0).to_socket_addrs();
+    listener.advertised_port == listener.endpoint.port
+        && resolve().map_or(true, |mut addresses| addresses.any(is_local))
+}
+
+/// Probes a broker whose heartbeat connection has closed. `own` is the id of this controller.
+pub fn probe_broker(control: &ControlHandle, image: &ClusterImage, own: i32, broker: &BrokerImage) {
+    let endpoints = broker.endpoints.iter();
+    let addresses = endpoints.map(|endpoint| (endpoint.host.clone(), endpoint.port));
+    start_probe(
+        control,
+        broker,
+        addresses.collect(),
+        controller_addresses(image, own),
+    );
+}
+
+/// Probes the combined nodes at their controller addresses, which the quorum is known to reach. A newly active
+/// controller has had no heartbeats yet, and the previous leader is likely to be dead.
+pub(crate) fn probe_controllers(control: &ControlHandle, image: &ClusterImage, own: i32) {
+    for broker in image.brokers.values().filter(|broker| broker.id != own) {
+        let addresses = controller_addresses(image, broker.id);
+        start_probe(control, broker, addresses, controller_addresses(image, own));
+    }
+}
+
+fn controller_addresses(image: &ClusterImage, id: i32) -> Vec<Address> {
+    let controller = image.controllers.get(&id);
+    let endpoints = controller
+        .into_iter()
+        .flat_map(|controller| &controller.end_points);
+    endpoints
+        .map(|endpoint| (endpoint.host.clone(), endpoint.port))
+        .collect()
+}
+
+/// Starts a probe. The broker's process listens on `addresses` while it is alive; `own_addresses` are this
+/// controller's.
+fn start_probe(
+    control: &ControlHandle,
+    broker: &BrokerImage,
+    addresses: Vec<Address>,
+    own_addresses: Vec<Address>,
+) {
+    let wants_none = broker
+        .features
+        .iter()
+        .any(|feature| feature.name == NO_PROBES);
+    if addresses.is_empty() || broker.fenced || wants_none {
+        return;
+    }
+    if PROBES_IN_FLIGHT.fetch_add(1, Ordering::Relaxed) >= PROBES_MAX {
+        PROBES_IN_FLIGHT.fetch_sub(1, Ordering::Relaxed);
+        return;
+    }
+    let control = control.clone();
+    let heard = BrokerIdAndEpoch {
+        id: broker.id,
+        epoch: broker.epoch,
+    };
+    let probe = move || {
+        if is_dead(&addresses, &own_addresses) {
+            tracing::warn!(
+                "broker {} is dead: its listeners refuse connections",
+                heard.id
+            );
+            control.tell(Event::BrokerGone(heard)); // If the queue is full, the session timeout applies.
+        }
+        PROBES_IN_FLIGHT.fetch_sub(1, Ordering::Relaxed);
+    };
+    let thread = std::thread::Builder::new().name(String::from("dead-broker"));
+    if let Err(error) = thread.spawn(probe) {
+        PROBES_IN_FLIGHT.fetch_sub(1, Ordering::Relaxed);
+        tracing::debug!(%error, "failed to start the probe of broker {}", heard.id);
+    }
+}
+
+/// Probes repeatedly, because a killed process may still listen briefly after its connections have closed.
+fn is_dead(addresses: &[Address], own_addresses: &[Address]) -> bool {
+    let mut refusals = 0;
+    for turn in 0..TRIES {
+        if turn > 0 {
+            #[expect(clippy::disallowed_methods, reason = "a thread of its own")]
+            std::thread::sleep(BETWEEN_TRIES);
+        }
+        let is_refused = all_refuse(addresses) && !all_refuse(own_addresses);
+        refusals = if is_refused { refusals + 1 } else { 0 };
+        if refusals == REFUSALS {
+            return true;
+        }
+    }
+    false
+}
+
+fn all_refuse(addresses: &[Address]) -> bool {
+    let is_refused = |(host, port): &Address| refuses(host, *port).unwrap_or(false);
+    !addresses.is_empty() && addresses.iter().all(is_refused)
+}
+
+/// Whether the host is reachable and refuses connections to the port.
+fn refuses(host: &str, port: u16) -> io::Result<bool> {
+    let mut any = false;
+    for address in (host, port).to_socket_addrs()? {
+        any = true;
+        match TcpStream::connect_timeout(&address, CONNECT_LIMIT) {
+            Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {}
+            Ok(_) | Err(_) => return Ok(false),
+        }
+    }
+    Ok(any)
+}
+
+/// Builds the shutdown heartbeat that the dead broker did not get to send.
+pub fn last_heartbeat(heard: BrokerIdAndEpoch) -> BrokerHeartbeatRequest {
+    BrokerHeartbeatRequest {
+        broker_id: heard.id,
+        broker_epoch: heard.epoch,
+        current_metadata_offset: -1,
+        want_fence: true,
+        want_shut_down: true,
+        ..Default::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use super::*;
+
+    fn listen() -> (TcpListener, Vec<Address>) {
+        let socket = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = socket.local_addr().unwrap().port();
+        (socket, vec![(String::from("127.0.0.1"), port)])
+    }
+
+    #[test]
+    fn a_refusal_counts_only_while_the_controller_itself_is_reachable() {
+        let (broker_socket, broker) = listen();
+        let (own_socket, own) = listen();
+        drop(broker_socket);
+        assert!(is_dead(&broker, &own));
+        drop(own_socket);
+        assert!(!is_dead(&broker, &own));
+    }
+}

@@ -1,0 +1,331 @@
+//! Serves a controller listener during startup. The shards need the metadata before they can serve, so the
+//! controllers must elect a leader without them. Shell. Apart from `ApiVersions` and SASL it handles only Raft
+//! requests. Once the shards serve, its connections are closed and the peers reconnect.
+
+use std::cell::Cell;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, TcpListener};
+use std::rc::{Rc, Weak};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use client::wire::Wire;
+use config::access::AccessSettings;
+use controller::features::SUPPORTED;
+use host::logging::line_limit::LineLimit;
+use metadata::acls::{CLUSTER_NAME, Operation, Resource};
+use metadata::image::ClusterImage;
+use protocol::api_key::ApiKey;
+use protocol::codec::{Reader, Request};
+use protocol::error_code::ErrorCode;
+use protocol::frame::RequestHeader;
+use protocol::messages::api_versions_request::ApiVersionsRequest;
+use protocol::messages::api_versions_response::{
+    ApiVersion, ApiVersionsResponse, SupportedFeatureKey,
+};
+use protocol::messages::begin_quorum_epoch_request::BeginQuorumEpochRequest;
+use protocol::messages::end_quorum_epoch_request::EndQuorumEpochRequest;
+use protocol::messages::fetch_request::FetchRequest;
+use protocol::messages::fetch_snapshot_request::FetchSnapshotRequest;
+use protocol::messages::vote_request::VoteRequest;
+use runtime::clock;
+use runtime::ring::{Listener, Ring, Socket};
+use runtime::tasks::{self, Task};
+use security::authentication::{Known, Session, Step, framed};
+use security::authorizer::{self, Action, Rule};
+use security::principal::{Caller, Principal};
+use security::{ListenerSecurity, audit};
+use tls::Handshake;
+
+use super::controllers::submit_for_node;
+use super::view::View;
+use crate::ControllerApi;
+use crate::driver::queue::ControlHandle;
+
+/// Requests between controllers are a few hundred bytes long.
+const REQUEST_BYTES_MAX: usize = 64 << 10;
+/// A further connection evicts one that has not made an authorized request, and is closed if there is none.
+const CONNECTIONS_MAX: usize = 256;
+
+const SERVED: [ApiKey; 8] = [
+    ApiKey::Fetch,
+    ApiKey::SaslHandshake,
+    ApiKey::ApiVersions,
+    ApiKey::SaslAuthenticate,
+    ApiKey::Vote,
+    ApiKey::BeginQuorumEpoch,
+    ApiKey::EndQuorumEpoch,
+    ApiKey::FetchSnapshot,
+];
+
+/// The timeout for the TLS handshake and SASL authentication.
+const ADMISSION_LIMIT: Duration = Duration::from_secs(5);
+
+/// Limits the log lines per second about failed authentications and evictions.
+static FAILURE_LINES: LineLimit = LineLimit::new(10);
+
+pub(super) struct EarlyListener {
+    pub(super) ring: Ring,
+    pub(super) controller: ControlHandle,
+    pub(super) view: Weak<View>,
+    /// The SCRAM credentials to use until the metadata is loaded.
+    pub(super) stored_users: Arc<ClusterImage>,
+    pub(super) security: ListenerSecurity,
+    pub(super) access: AccessSettings,
+}
+
+/// One connection.
+struct Peer {
+    wire: Wire,
+    session: Session,
+    caller: Caller,
+    /// It has made an authorized request.
+    is_node: Rc<Cell<bool>>,
+}
+
+/// A connection as the acceptor sees it. Dropping it closes the connection.
+struct Accepted {
+    address: IpAddr,
+    is_node: Rc<Cell<bool>>,
+    task: Task<Option<()>>,
+}
+
+/// Among those without an authorized request, the oldest of the address that has the most. A flood thus displaces its own
+/// connections, not that of a node which is still authenticating.
+fn connection_to_evict(connections: &[Accepted]) -> Option<usize> {
+    let all = connections.iter().enumerate();
+    let mut groups = BTreeMap::new();
+    for (index, accepted) in all.filter(|(_, accepted)| !accepted.is_node.get()) {
+        let (size, _oldest) = groups.entry(accepted.address).or_insert((0_usize, index));
+        *size += 1;
+    }
+    let largest = groups
+        .into_values()
+        .max_by_key(|&(size, oldest)| (size, Reverse(oldest)));
+    largest.map(|(_, oldest)| oldest)
+}
+
+impl EarlyListener {
+    /// Accepts until the task is dropped.
+    pub(super) async fn serve(self: Rc<Self>, listener: TcpListener) {
+        let listener = Listener::from_std(listener);
+        let mut stream = self.ring.accept_multi(&listener);
+        let mut connections: Vec<Accepted> = Vec::new();
+        loop {
+            // The stream backs off by itself after an error.
+            let Ok(socket) = stream.next().await else {
+                continue;
+            };
+            let Some(Ok(remote)) = socket.stream().map(|stream| stream.peer_addr()) else {
+                continue;
+            };
+            connections.retain(|accepted| !accepted.task.is_finished());
+            if connections.len() == CONNECTIONS_MAX {
+                if FAILURE_LINES.try_acquire_line(clock::monotonic().as_secs()) {
+                    tracing::warn!(
+                        "connection closed: a starting controller keeps at most {CONNECTIONS_MAX} open"
+                    );
+                }
+                let Some(index) = connection_to_evict(&connections) else {
+                    continue;
+                };
+                drop(connections.remove(index));
+            }
+            let (address, is_node) = (remote.ip(), Rc::new(Cell::new(false)));
+            let task = tasks::spawn(Rc::clone(&self).run(socket, address, Rc::clone(&is_node)));
+            connections.push(Accepted {
+                address,
+                is_node,
+                task,
+            });
+        }
+    }
+
+    /// Serves one connection. Here and below, returning `None` closes it.
+    async fn run(
+        self: Rc<Self>,
+        socket: Socket,
+        address: IpAddr,
+        is_node: Rc<Cell<bool>>,
+    ) -> Option<()> {
+        drop(socket.set_nodelay()); // A failure only adds latency.
+        let mut peer = Peer {
+            wire: Wire::clear(self.ring.clone(), socket),
+            session: Session::new(),
+            caller: Caller::new(Principal::anonymous(), address),
+            is_node,
+        };
+        tasks::timeout(ADMISSION_LIMIT, Box::pin(self.admit(&mut peer)))
+            .await
+            .ok()??;
+        loop {
+            self.take_request(&mut peer).await?;
+        }
+    }
+
+    async fn admit(&self, peer: &mut Peer) -> Option<()> {
+        if let Some(server) = &self.security.tls {
+            let handshake = Box::new(Handshake::server(Arc::clone(&server.config)).ok()?);
+            let shown = peer.wire.secure(handshake).await.ok()?;
+            if self.security.logins.is_none() {
+                peer.caller.principal = server.user_of(shown.as_deref())?;
+            }
+        }
+        while self.security.logins.is_some() && !peer.session.is_open() {
+            self.take_request(peer).await?;
+        }
+        Some(())
+    }
+
+    async fn take_request(&self, peer: &mut Peer) -> Option<()> {
+        let frame = peer.wire.incoming.frame(REQUEST_BYTES_MAX).await.ok()?;
+        let reply = match self.authenticate(peer, &frame).await? {
+            Step::Serve => self.answer(frame, peer).await?,
+            Step::Reply(reply) => reply,
+            Step::Welcome(reply, principal) => {
+                peer.caller.principal = principal;
+                let Some(reply) = reply else {
+                    return Some(());
+                };
+                reply
+            }
+            Step::VerifyTicket(..) => unreachable!("a frame has one ticket"),
+        };
+        peer.wire.outgoing.send(vec![reply.into()]).await.ok()
+    }
+
+    async fn authenticate(&self, peer: &mut Peer, frame: &Bytes) -> Option<Step> {
+        let Some(logins) = &self.security.logins else {
+            return Some(Step::Serve);
+        };
+        let image = self
+            .image()
+            .unwrap_or_else(|| Arc::clone(&self.stored_users));
+        let known = Known {
+            image: &image,
+            tokens: self.access.tokens.as_ref(),
+            wall_ms: clock::now_ms(),
+            now: clock::monotonic(),
+        };
+        let mut step = peer.session.take(frame, logins, known);
+        if let Ok(Step::VerifyTicket(acceptor, token)) = &step {
+            let verified = acceptor.accept(token.clone()).await;
+            step = peer.session.ticket_verified(verified, known);
+        }
+        match step {
+            Ok(step) => Some(step),
+            Err(failure) => {
+                if FAILURE_LINES.try_acquire_line(clock::monotonic().as_secs()) {
+                    let cause = audit::one_line(&failure);
+                    tracing::warn!(peer = %peer.caller.address, "connection closed: {cause}");
+                }
+                tasks::sleep(logins.failure_delay).await;
+                drop(peer.wire.outgoing.send(vec![failure.reply?.into()]).await);
+                None
+            }
+        }
+    }
+
+    /// The metadata, once it is known.
+    fn image(&self) -> Option<Arc<ClusterImage>> {
+        self.view
+            .upgrade()
+            .filter(|view| view.is_caught_up())
+            .map(|view| view.image())
+    }
+
+    /// Whether the caller is authorized for `ClusterAction`. As in Kafka, only super users are until the ACLs
+    /// are loaded.
+    fn is_node(&self, caller: &Caller, key: ApiKey) -> bool {
+        let Some(authorizer) = &self.access.authorizer else {
+            return true;
+        };
+        let action = Action {
+            operation: Operation::ClusterAction,
+            resource: Resource::Cluster,
+            name: CLUSTER_NAME,
+        };
+        let image = self.image();
+        let rule = match &image {
+            Some(image) => authorizer::decide(authorizer, &image.acls, caller, action),
+            None if authorizer::is_super_user(authorizer, caller) => Rule::SuperUser,
+            None => Rule::DefaultDeny,
+        };
+        audit::note(caller, key, action, rule);
+        rule.allows()
+    }
+
+    async fn answer(&self, frame: Bytes, peer: &Peer) -> Option<Bytes> {
+        let mut reader = Reader::new(frame);
+        let header = RequestHeader::decode(&mut reader).ok()?;
+        let key = ApiKey::from_code(header.api_key)?;
+        if !key.versions().contains(header.api_version) {
+            return (key == ApiKey::ApiVersions).then(|| {
+                let oldest = RequestHeader {
+                    api_version: 0,
+                    ..header
+                };
+                framed::<ApiVersionsRequest>(&oldest, &versions(ErrorCode::UnsupportedVersion))
+            });
+        }
+        if key == ApiKey::ApiVersions {
+            let served = versions(ErrorCode::None);
+            return Some(framed::<ApiVersionsRequest>(&header, &served));
+        }
+        if !self.is_node(&peer.caller, key) {
+            return None;
+        }
+        peer.is_node.set(true);
+        macro_rules! ask_if_served {
+            ($($request:ty),*) => {
+                $(if key == <$request>::KEY {
+                    return self.ask::<$request>(&header, reader).await;
+                })*
+            };
+        }
+        ask_if_served!(
+            FetchRequest,
+            FetchSnapshotRequest,
+            VoteRequest,
+            BeginQuorumEpochRequest,
+            EndQuorumEpochRequest
+        );
+        None
+    }
+
+    async fn ask<R: ControllerApi>(
+        &self,
+        header: &RequestHeader,
+        mut reader: Reader,
+    ) -> Option<Bytes> {
+        let request = R::decode(&mut reader, header.api_version).ok()?;
+        let request = request.into_control(header.api_version);
+        let response = R::answer(submit_for_node(&self.controller, request).await)?;
+        Some(framed::<R>(header, &response))
+    }
+}
+
+fn versions(error: ErrorCode) -> ApiVersionsResponse {
+    let version = |key: ApiKey| {
+        let versions = key.advertised_versions();
+        ApiVersion {
+            api_key: key.code(),
+            min_version: versions.min,
+            max_version: versions.max,
+        }
+    };
+    let features = SUPPORTED.iter().map(|feature| SupportedFeatureKey {
+        name: feature.name.to_owned(),
+        min_version: feature.min,
+        max_version: feature.max,
+    });
+    ApiVersionsResponse {
+        error_code: error.code(),
+        api_keys: SERVED.map(version).to_vec(),
+        supported_features: features.collect(),
+        finalized_features_epoch: -1,
+        ..Default::default()
+    }
+}

@@ -1,0 +1,268 @@
+//! Forwards requests to the active controller and returns the responses to the shards. Shell. As in Kafka, a
+//! request is retried for a minute if the controller changes or is unreachable. The response to a change is
+//! delayed until this broker has applied it, so that the client can read its own write here.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use async_channel::{Receiver, Sender};
+use client::{Connection, ConnectionError};
+use futures_lite::future;
+use metadata::image::METADATA_TOPIC;
+use protocol::codec::Request;
+use protocol::error_code::ErrorCode;
+use protocol::messages::describe_quorum_request::{
+    DescribeQuorumRequest, PartitionData, TopicData,
+};
+use runtime::{clock, tasks};
+use security::principal::Requester;
+
+use super::controllers::{CallError, Link, RETRY_BACKOFF, Way, submit};
+use super::envelope::{self, EnvelopeFault};
+use super::view::View;
+use crate::active::request::for_each_controller_api;
+use crate::driver::queue::{ControlQueue, ControllerCall, Event, Reply};
+use crate::{ControlRequest, ControlResponse};
+
+/// The number of client requests in flight, each on its own connection. The broker's own requests have as many
+/// again, so that an ISR change never waits behind admin requests.
+const IN_FLIGHT_MAX: usize = 8;
+const TIME_LIMIT: Duration = Duration::from_secs(60);
+const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
+
+#[derive(Debug, thiserror::Error)]
+enum ForwardError {
+    #[error(transparent)]
+    Call(#[from] CallError),
+    #[error(transparent)]
+    Envelope(#[from] EnvelopeFault),
+    #[error("another controller is active")]
+    Moved,
+}
+
+impl From<ConnectionError> for ForwardError {
+    fn from(error: ConnectionError) -> Self {
+        Self::Call(error.into())
+    }
+}
+
+/// A request that gets exactly one response, even if it is dropped.
+struct ForwardedRequest {
+    request: ControlRequest,
+    requester: Option<Box<Requester>>,
+    /// On the monotonic clock.
+    deadline: Duration,
+    reply: Option<Reply>,
+}
+
+impl ForwardedRequest {
+    fn answer(&mut self, response: ControlResponse) {
+        if let Some(reply) = self.reply.take() {
+            reply(response);
+        }
+    }
+}
+
+impl Drop for ForwardedRequest {
+    fn drop(&mut self) {
+        self.answer(ControlResponse::Unavailable);
+    }
+}
+
+/// Forwards requests until the queue is stopped, then fails those still in flight.
+pub(super) async fn run(view: Rc<View>, queue: ControlQueue) {
+    // The shards limit the number of queued requests.
+    let (of_clients, client_requests): (Sender<ForwardedRequest>, _) = async_channel::unbounded();
+    let (of_broker, broker_requests): (Sender<ForwardedRequest>, _) = async_channel::unbounded();
+    let queues = [client_requests, broker_requests].into_iter();
+    let workers = queues.flat_map(|requests| std::iter::repeat_n(requests, IN_FLIGHT_MAX));
+    let workers: Vec<_> = workers
+        .map(|requests| tasks::spawn(work(Rc::clone(&view), requests)))
+        .collect();
+    while !queue.is_stopped() {
+        queue.ready().await;
+        while let Some(event) = queue.take() {
+            let Event::Asked(ControllerCall {
+                request,
+                requester,
+                reply,
+                ..
+            }) = event
+            else {
+                continue; // The other events are for the control thread.
+            };
+            let to_do = if requester.is_some() {
+                &of_clients
+            } else {
+                &of_broker
+            };
+            let forwarded = ForwardedRequest {
+                request,
+                requester,
+                deadline: clock::monotonic() + TIME_LIMIT,
+                reply: Some(reply),
+            };
+            drop(to_do.send(forwarded).await);
+        }
+    }
+    for worker in workers {
+        worker.cancel().await;
+    }
+}
+
+async fn work(view: Rc<View>, requests: Receiver<ForwardedRequest>) {
+    let mut link = None;
+    while let Ok(mut forwarded) = requests.recv().await {
+        let forwarding = forward(&view, &mut link, &forwarded);
+        match tasks::until(forwarded.deadline, forwarding).await {
+            Ok(response) => forwarded.answer(response),
+            Err(_) => {
+                let api = forwarded.request.key();
+                tracing::warn!(
+                    "{api} request timed out after a minute without a response from the controller"
+                );
+                link = None;
+            }
+        }
+    }
+}
+
+async fn forward(
+    view: &View,
+    link: &mut Option<Link>,
+    forwarded: &ForwardedRequest,
+) -> ControlResponse {
+    let request = &forwarded.request;
+    loop {
+        match attempt(view, link, forwarded).await {
+            Ok(response) => return response,
+            Err(ForwardError::Envelope(EnvelopeFault::Refused(code))) => {
+                let (api, fault) = (request.key(), EnvelopeFault::Refused(code));
+                tracing::warn!("failed to forward {api} to the controller: {fault}");
+                return ControlResponse::Unavailable;
+            }
+            Err(error) => {
+                tracing::debug!("retrying {}: {error}", request.key());
+                *link = None;
+                tasks::sleep(RETRY_BACKOFF).await;
+            }
+        }
+    }
+}
+
+async fn attempt(
+    view: &View,
+    link: &mut Option<Link>,
+    ForwardedRequest {
+        request, requester, ..
+    }: &ForwardedRequest,
+) -> Result<ControlResponse, ForwardError> {
+    let active = view.controllers.active(link).await?;
+    let location = active.location();
+    let moved = async {
+        view.controllers.moved_from(&location).await;
+        Err(ForwardError::Moved)
+    };
+    let asking = async {
+        match active.way() {
+            Way::Remote(connection) => ask(connection, request, requester.as_deref()).await,
+            Way::Own(controller) => {
+                let response = submit(controller, request.clone(), requester.clone()).await;
+                let is_here = response != ControlResponse::Elsewhere;
+                is_here.then_some(response).ok_or(ForwardError::Moved)
+            }
+        }
+    };
+    let response = future::or(asking, moved).await?;
+    if is_not_controller(&response) {
+        return Err(ForwardError::Moved);
+    }
+    let is_change = !matches!(
+        request,
+        ControlRequest::DescribeQuorum(..)
+            | ControlRequest::AllocateProducerIds(..)
+            | ControlRequest::AlterPartition(..)
+    );
+    if is_change {
+        // The change has been made, so the response is sent even if catching up times out.
+        let caught_up = tasks::timeout(CATCH_UP_LIMIT, catch_up(view, active)).await;
+        if caught_up != Ok(true) {
+            *link = None; // A late response may still arrive on it.
+        }
+    }
+    Ok(response)
+}
+
+/// Whether a response to one of the broker's own requests says `NOT_CONTROLLER`. For a client's request, the
+/// envelope says so.
+fn is_not_controller(response: &ControlResponse) -> bool {
+    let code = if let ControlResponse::AlterPartition(response) = response {
+        response.error_code
+    } else if let ControlResponse::AssignReplicasToDirs(response) = response {
+        response.error_code
+    } else if let ControlResponse::CreateTopics(response) = response {
+        response.topics.first().map_or(0, |topic| topic.error_code)
+    } else {
+        return false;
+    };
+    code == ErrorCode::NotController.code()
+}
+
+/// Waits until this broker has applied up to the controller's current high watermark. Returns false if that is
+/// unavailable.
+async fn catch_up(view: &View, active: &mut Link) -> bool {
+    let request = DescribeQuorumRequest {
+        topics: vec![TopicData {
+            topic_name: METADATA_TOPIC.to_owned(),
+            partitions: vec![PartitionData { partition_index: 0 }],
+        }],
+    };
+    let Ok(quorum) = active.ask(&request).await else {
+        return false;
+    };
+    let partition = quorum
+        .topics
+        .first()
+        .and_then(|topic| topic.partitions.first());
+    if let Some(partition) = partition {
+        view.applied(partition.high_watermark.saturating_sub(1))
+            .await;
+    }
+    true
+}
+
+macro_rules! send_by_api {
+    ($($api:ident($request:ty),)*) => {
+        async fn ask(
+            connection: &mut Connection,
+            request: &ControlRequest,
+            requester: Option<&Requester>,
+        ) -> Result<ControlResponse, ForwardError> {
+            match request {
+                $(ControlRequest::$api(request, version) => {
+                    let response = send_as(connection, request, *version, requester).await?;
+                    Ok(ControlResponse::$api(response))
+                })*
+            }
+        }
+    };
+}
+
+for_each_controller_api!(send_by_api);
+
+/// Sends a request in the client's version, capped at the controller's. A client's request goes in an envelope;
+/// the broker's own is sent directly.
+async fn send_as<R: Request>(
+    connection: &mut Connection,
+    request: &R,
+    version: i16,
+    requester: Option<&Requester>,
+) -> Result<R::Response, ForwardError> {
+    let version = connection.outlet.version::<R>()?.min(version);
+    let Some(requester) = requester else {
+        return Ok(Box::pin(connection.call_up_to(request, version)).await?);
+    };
+    let envelope = envelope::wrap(request, version, requester);
+    let answer = Box::pin(connection.call(&envelope)).await?;
+    Ok(envelope::unwrap::<R>(answer, version)?)
+}

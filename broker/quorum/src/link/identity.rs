@@ -1,0 +1,123 @@
+//! Establishes the cluster id and directory ids of this broker. Shell: it reads and writes files, and queries a
+//! controller.
+
+use std::path::Path;
+
+use client::ConnectionError;
+use host::log_dir::{LogDirs, ids};
+use host::random::random_source;
+use protocol::error_code::ErrorCode;
+use protocol::messages::describe_cluster_request::DescribeClusterRequest;
+
+use super::JoinError;
+use super::controllers::{CallError, Controllers, RETRY_BACKOFF, call};
+use super::requirements::NOT_AUTHORIZED;
+use crate::driver::startup::random_id;
+use crate::format::meta_properties::MetaProperties;
+
+const CONTROLLERS: i8 = 2;
+
+/// Gets the cluster id from a controller, retrying until one responds.
+pub(super) async fn cluster_id(controllers: &Controllers, mut tell: impl FnMut(String)) -> String {
+    loop {
+        match request_cluster_id(controllers).await {
+            Ok(Ok(id)) => return id,
+            Ok(Err(code)) => tell(format!(
+                "failed to get the cluster id from a controller: {code}"
+            )),
+            Err(CallError::Connection(ConnectionError::NoVersion(_))) => {
+                tell(
+                    "failed to get the cluster id from a controller: it is still starting, or older than Kafka 3.7".to_owned(),
+                );
+            }
+            Err(error) => tell(format!("no response from any controller yet: {error}")),
+        }
+        runtime::tasks::sleep(RETRY_BACKOFF).await;
+    }
+}
+
+async fn request_cluster_id(
+    controllers: &Controllers,
+) -> Result<Result<String, &'static str>, CallError> {
+    let request = DescribeClusterRequest {
+        endpoint_type: CONTROLLERS,
+        ..DescribeClusterRequest::default()
+    };
+    let mut connection = controllers.any().await?;
+    let answer = call(&mut connection, &request).await?;
+    Ok(match ErrorCode::from_code(answer.error_code) {
+        Some(ErrorCode::None) => Ok(answer.cluster_id),
+        Some(ErrorCode::ClusterAuthorizationFailed) => Err(NOT_AUTHORIZED),
+        code => Err(code.map_or("an unknown error", ErrorCode::name)),
+    })
+}
+
+/// The directory's identity, or a new one for an unused directory. Only reads.
+pub(super) fn identify(
+    data_dir: &Path,
+    node_id: i32,
+    cluster_id: &str,
+) -> Result<MetaProperties, JoinError> {
+    if let Some(identity) = MetaProperties::load(data_dir)? {
+        identity.check(node_id, None)?;
+        if identity.cluster_id != cluster_id {
+            return Err(JoinError::OtherCluster {
+                directory: data_dir.to_owned(),
+                own: identity.cluster_id,
+                theirs: cluster_id.to_owned(),
+            });
+        }
+        return Ok(identity);
+    }
+    Ok(MetaProperties {
+        cluster_id: cluster_id.to_owned(),
+        node_id,
+        directory_id: random_id(&mut random_source()),
+    })
+}
+
+/// Writes `meta.properties` if the directory has none.
+pub(super) fn store_if_new(data_dir: &Path, identity: &MetaProperties) -> Result<(), JoinError> {
+    if MetaProperties::load(data_dir)?.is_none() {
+        identity.store(data_dir)?;
+    }
+    Ok(())
+}
+
+fn claim(data_dir: &Path, node_id: i32, cluster_id: &str) -> Result<MetaProperties, JoinError> {
+    let identity = identify(data_dir, node_id, cluster_id)?;
+    store_if_new(data_dir, &identity)?;
+    Ok(identity)
+}
+
+/// Loads or assigns the id of each log directory. An additional directory that belongs to another node goes
+/// offline.
+pub(super) fn claim_all(dirs: &LogDirs, own: &MetaProperties) {
+    dirs[0].id.get_or_init(|| own.directory_id);
+    for dir in dirs[1..].iter().filter(|dir| !dir.is_offline()) {
+        match claim(&dir.path, own.node_id, &own.cluster_id) {
+            Ok(found) if ids(dirs, |_| true).contains(&found.directory_id) => {
+                dir.take_offline("another log directory has the same directory.id")
+            }
+            Ok(found) => {
+                dir.id.get_or_init(|| found.directory_id);
+            }
+            Err(error) => dir.take_offline(error),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unused_directory_becomes_the_nodes_and_another_clusters_is_refused() {
+        let folder = tempfile::tempdir().unwrap();
+        let claimed = claim(folder.path(), 2, "ours").unwrap();
+        assert_eq!(claim(folder.path(), 2, "ours").unwrap(), claimed);
+        assert!(claim(folder.path(), 3, "ours").is_err());
+        let other = claim(folder.path(), 2, "theirs").unwrap_err().to_string();
+        assert!(other.contains("belongs to cluster ours"), "{other}");
+    }
+}

@@ -1,0 +1,61 @@
+//! A handle to the thread that follows the metadata, with the state that it loaded at startup. Shell.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+
+use metadata::image::ClusterImage;
+use protocol::types::Uuid;
+
+use crate::ControlHandle;
+
+/// The metadata at startup.
+#[derive(Debug)]
+pub struct FirstState {
+    pub image: Arc<ClusterImage>,
+    pub deleted_topics: BTreeSet<Uuid>,
+}
+
+/// When this is dropped, the thread responds to its queued requests and exits.
+#[derive(Debug)]
+pub struct MetadataThread {
+    handle: ControlHandle,
+    first: FirstState,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl MetadataThread {
+    pub fn new(handle: ControlHandle, first: FirstState, thread: JoinHandle<()>) -> Self {
+        Self {
+            handle,
+            first,
+            thread: Some(thread),
+        }
+    }
+
+    pub fn handle(&self) -> ControlHandle {
+        self.handle.clone()
+    }
+
+    /// The image at startup, which includes this broker's registration.
+    pub fn first_image(&self) -> &Arc<ClusterImage> {
+        &self.first.image
+    }
+
+    /// Topics whose deletion was read from the metadata log.
+    pub fn deleted_topics(&self) -> &BTreeSet<Uuid> {
+        &self.first.deleted_topics
+    }
+}
+
+impl Drop for MetadataThread {
+    fn drop(&mut self) {
+        self.handle.stop();
+        if let Some(thread) = self.thread.take() {
+            let name = thread.thread().name().unwrap_or_default().to_owned();
+            if thread.join().is_err() {
+                tracing::error!("{name} thread panicked");
+            }
+        }
+    }
+}

@@ -1,0 +1,464 @@
+//! The broker's side of cluster membership. The observer thread, which has its own small ring, follows the
+//! metadata, keeps the broker registered and forwards requests to the active controller. This module starts and
+//! stops the thread. Shell.
+//!
+//! If this process has a controller, the thread gets the metadata from it and sends its Raft requests.
+//! Otherwise it fetches the log from the quorum and stores nothing, so each startup reads the leader's snapshot
+//! and the records after it.
+
+mod clean_shutdown;
+pub mod cluster_link;
+mod controllers;
+pub mod dead_broker;
+mod early_listener;
+mod envelope;
+mod follow;
+mod follower;
+mod forward;
+mod identity;
+pub mod incarnation;
+mod lifecycle;
+pub(crate) mod metadata_thread;
+mod moved_replicas;
+mod own;
+pub(crate) mod own_registration;
+mod publisher;
+mod requirements;
+#[cfg(test)]
+mod tests;
+mod view;
+mod voter_upkeep;
+
+use std::io;
+use std::path::PathBuf;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
+use std::thread;
+use std::time::Duration;
+
+use async_channel::Sender;
+use client::ConnectionError;
+use config::access::AccessSettings;
+use config::cluster::ClusterSettings;
+use host::fatal::Fatal;
+use host::log_dir::{LogDirs, ids};
+use host::random::random_source;
+use metadata::image::{BrokerEndpoint, ClusterImage};
+use protocol::error_code::ErrorCode;
+use runtime::ring::{Ring, RingError, RingOptions};
+use runtime::tasks;
+use security::SharedSecurity;
+
+use self::controllers::{CallError, Controllers, RETRY_BACKOFF, Way, call};
+use self::early_listener::EarlyListener;
+use self::follower::{Follower, Replica};
+use self::lifecycle::LifecycleCommand;
+pub use self::publisher::Publish;
+use self::publisher::Publisher;
+use self::requirements::Unmet;
+use self::view::{RecurringError, View};
+use crate::OwnController;
+use crate::driver::queue::{ControlQueue, channel};
+use crate::driver::startup::random_id;
+use crate::format::meta_properties::MetaPropertiesError;
+use crate::link::dead_broker::Detection;
+use crate::link::metadata_thread::{FirstState, MetadataThread};
+use crate::link::own_registration::{broker_registration, controller_registration};
+
+/// How often a waiting caller checks for shutdown.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+#[derive(Debug, thiserror::Error)]
+pub enum JoinError {
+    #[error(transparent)]
+    Unmet(#[from] Unmet),
+    #[error("the controller rejected this broker's registration: {}", .code.name())]
+    Refused { code: ErrorCode },
+    #[error("this broker has not joined its cluster within {seconds} s: {reason}")]
+    Late { seconds: u64, reason: String },
+    #[error(
+        "{} belongs to cluster {own}, and the controllers are of cluster {theirs}: set the addresses of its own \
+         controllers, or give this broker an empty directory (log.dirs)", directory.display()
+    )]
+    OtherCluster {
+        directory: PathBuf,
+        own: String,
+        theirs: String,
+    },
+    #[error(transparent)]
+    MetaProperties(#[from] MetaPropertiesError),
+    #[error("metadata thread: {0}")]
+    Io(#[from] io::Error),
+    #[error("metadata thread: {0}")]
+    Ring(#[from] RingError),
+    #[error("the metadata thread has died")]
+    Died,
+}
+
+#[derive(Debug, Clone)]
+pub struct ObserverOptions {
+    pub node_id: i32,
+    pub data_dir: PathBuf,
+    pub dirs: LogDirs,
+    pub cluster: ClusterSettings,
+    /// The advertised endpoints for clients and other brokers.
+    pub endpoints: Vec<BrokerEndpoint>,
+    /// The advertised endpoints of this process's controller.
+    pub controllers: Vec<BrokerEndpoint>,
+    /// The inter-broker listener.
+    pub listener: String,
+    pub rack: Option<String>,
+    pub ring: RingOptions,
+    pub security: SharedSecurity,
+    pub access: AccessSettings,
+    pub detection: Detection,
+    pub fatal: Fatal,
+}
+
+/// The result of joining the cluster.
+struct Joined {
+    first: FirstState,
+    /// The broker epoch. A controller-only node has none.
+    epoch: Option<i64>,
+}
+
+/// A handle to the running observer thread.
+#[derive(Debug)]
+pub struct Observer {
+    pub(super) metadata: MetadataThread,
+    epoch: Option<i64>,
+    dirs: LogDirs,
+    commands: Sender<LifecycleCommand>,
+}
+
+impl Observer {
+    /// Joins the cluster. Returns once the shards have the first image, which includes this broker's
+    /// registration, or with `None` on shutdown. `own` is this process's controller, if any. `publish` is
+    /// called on the observer thread.
+    ///
+    /// # Errors
+    /// The cluster rejects this broker, or requires something that it does not support.
+    pub fn start(
+        options: ObserverOptions,
+        own: Option<OwnController>,
+        publish: Publish,
+        is_to_stop: impl FnMut() -> bool,
+    ) -> Result<Option<Self>, JoinError> {
+        let dirs = Arc::clone(&options.dirs);
+        let (handle, queue) = channel();
+        let (commands, command_receiver) = async_channel::unbounded();
+        let (started, joined) = mpsc::sync_channel(1);
+        let thread = thread::Builder::new()
+            .name(String::from("observer"))
+            .spawn(move || {
+                let ring = match Ring::new(&options.ring) {
+                    Ok(ring) => ring,
+                    Err(error) => return drop(started.send(Err(error.into()))),
+                };
+                let source = Source {
+                    options,
+                    own,
+                    publish,
+                };
+                let body = run(ring.clone(), source, (queue, command_receiver), started);
+                tasks::block_on(&ring, body);
+            })?;
+        match wait_for(&joined, is_to_stop) {
+            Ok(Some(Ok(Joined { first, epoch }))) => Ok(Some(Self {
+                metadata: MetadataThread::new(handle, first, thread),
+                epoch,
+                dirs,
+                commands,
+            })),
+            Ok(Some(Err(error))) => Err(error),
+            Ok(None) => Ok(None), // The thread ends with the process.
+            Err(Died) => Err(JoinError::Died),
+        }
+    }
+
+    /// Call once the shards are running. Asks the controller to unfence this broker, and waits until it has.
+    /// Returns false on shutdown.
+    ///
+    /// # Errors
+    /// The thread has died.
+    pub fn serve(&self, is_to_stop: impl FnMut() -> bool) -> Result<bool, JoinError> {
+        let served = wait_for(&self.send_command(LifecycleCommand::Serve), is_to_stop);
+        served
+            .map(|done| done.is_some())
+            .map_err(|Died| JoinError::Died)
+    }
+
+    /// The epoch of this process's own registration.
+    pub fn broker_epoch(&self) -> i64 {
+        self.epoch.unwrap_or(incarnation::NO_EPOCH)
+    }
+
+    /// Closes the early listeners, because the shards now accept connections, including those of other
+    /// controllers.
+    pub fn hand_over(&self) {
+        // If the thread has exited, there is nothing to hand over.
+        drop(self.commands.try_send(LifecycleCommand::HandOver));
+    }
+
+    /// Requests a controlled shutdown, and waits up to `limit` for leadership to move to other brokers.
+    pub fn leave(&self, limit: Duration) {
+        if self.epoch.is_none() {
+            return;
+        }
+        match self
+            .send_command(LifecycleCommand::Leave)
+            .recv_timeout(limit)
+        {
+            Ok(()) => tracing::info!("controlled shutdown completed"),
+            Err(_) => tracing::warn!(
+                "controlled shutdown did not complete; stopping without having moved all leadership"
+            ),
+        }
+    }
+
+    fn send_command(
+        &self,
+        command: impl FnOnce(SyncSender<()>) -> LifecycleCommand,
+    ) -> Receiver<()> {
+        let (done, is_done) = mpsc::sync_channel(1);
+        // If the thread has exited, the receiver reports a disconnect.
+        drop(self.commands.try_send(command(done)));
+        is_done
+    }
+
+    /// Stops the thread. `is_clean` means that all acknowledged data is on disk, and writes the clean shutdown
+    /// marker.
+    pub fn stop(self, is_clean: bool) {
+        if is_clean
+            && let Some(epoch) = self.epoch
+            && let Err(error) = clean_shutdown::write(&self.dirs, epoch)
+        {
+            tracing::warn!(%error, "failed to write the clean shutdown marker; this shutdown counts as unclean");
+        }
+        drop(self.metadata);
+    }
+}
+
+struct Died;
+
+fn wait_for<T>(
+    receiver: &Receiver<T>,
+    mut is_to_stop: impl FnMut() -> bool,
+) -> Result<Option<T>, Died> {
+    loop {
+        match receiver.recv_timeout(POLL_INTERVAL) {
+            Ok(value) => return Ok(Some(value)),
+            Err(RecvTimeoutError::Disconnected) => return Err(Died),
+            Err(RecvTimeoutError::Timeout) if is_to_stop() => return Ok(None),
+            Err(RecvTimeoutError::Timeout) => {}
+        }
+    }
+}
+
+/// Where the metadata comes from, and where it goes.
+struct Source {
+    options: ObserverOptions,
+    own: Option<OwnController>,
+    publish: Publish,
+}
+
+/// The body of the observer thread.
+async fn run(
+    ring: Ring,
+    source: Source,
+    (queue, commands): (ControlQueue, async_channel::Receiver<LifecycleCommand>),
+    started: SyncSender<Result<Joined, JoinError>>,
+) {
+    let dirs = Arc::clone(&source.options.dirs);
+    let interval = source.options.cluster.heartbeat_interval;
+    let (view, following) = match join(ring, source).await {
+        Ok((view, mut following, joined)) => {
+            let of_view = Rc::clone(&view);
+            following.push(match joined.epoch {
+                Some(epoch) => tasks::spawn(lifecycle::keep_alive(
+                    of_view, dirs, epoch, interval, commands,
+                )),
+                None => tasks::spawn(lifecycle::grant(of_view, commands)),
+            });
+            drop(started.send(Ok(joined))); // The caller may have stopped waiting.
+            (view, following)
+        }
+        Err(error) => return drop(started.send(Err(error))),
+    };
+    forward::run(view, queue).await;
+    for task in following {
+        task.cancel().await;
+    }
+}
+
+/// Determines the cluster id, starts following the metadata, and registers the broker.
+async fn join(
+    ring: Ring,
+    source: Source,
+) -> Result<(Rc<View>, Vec<tasks::Task<()>>, Joined), JoinError> {
+    let Source {
+        options,
+        own,
+        publish,
+    } = source;
+    let limit = options.cluster.registration_timeout;
+    let late = |reason| {
+        let seconds = limit.as_secs();
+        JoinError::Late { seconds, reason }
+    };
+    let publisher = Publisher::new(
+        publish,
+        options.fatal.clone(),
+        options.access.authorizer.is_some(),
+    );
+    let (view, following) = match own {
+        Some(own) => begin_with_own(&ring, &options, own, publisher),
+        None => {
+            let controllers = Controllers::new(ring, &options, None);
+            let mut obstacle = RecurringError::default();
+            let asking = identity::cluster_id(&controllers, |text| obstacle.tell(text));
+            let cluster_id = tasks::timeout(limit, asking).await;
+            let cluster_id = cluster_id.map_err(|_| late(obstacle.text))?;
+            let identity = identity::identify(&options.data_dir, options.node_id, &cluster_id)?;
+            let replica = Replica {
+                cluster_id: cluster_id.into(),
+                node_id: identity.node_id,
+                directory_id: identity.directory_id,
+            };
+            let view = Rc::new(View::new(controllers, identity, publisher));
+            let following = follow::run(Rc::clone(&view), Follower::new(replica));
+            (view, vec![tasks::spawn(following)])
+        }
+    };
+    let epoch = match options.cluster.has_broker {
+        true => {
+            let registered = tasks::timeout(limit, register(&view, &options)).await;
+            Some(registered.map_err(|_| late(view.task_errors()))??)
+        }
+        false => {
+            view.caught_up().await;
+            if options.access.authorizer.is_none() {
+                requirements::check_acls(&view.image())?;
+            }
+            None
+        }
+    };
+    let image = view.image();
+    view.publisher.begin(&image);
+    let deleted_topics = view.take_deleted_topics();
+    let first = FirstState {
+        image,
+        deleted_topics,
+    };
+    Ok((view, following, Joined { first, epoch }))
+}
+
+/// Starts the tasks of a node that gets the metadata from its own controller.
+fn begin_with_own(
+    ring: &Ring,
+    options: &ObserverOptions,
+    own: OwnController,
+    publisher: Publisher,
+) -> (Rc<View>, Vec<tasks::Task<()>>) {
+    let OwnController {
+        handle,
+        told,
+        identity,
+        voter,
+        deleted_topics,
+        stored_users,
+        sockets,
+    } = own;
+
+    let controllers = Controllers::new(ring.clone(), options, Some(handle.clone()));
+    let node_id = identity.node_id;
+    let view = Rc::new(View::new(controllers, identity, publisher));
+    view.note_applied(-1, None, deleted_topics);
+    let early = sockets.into_iter().map(|(index, name, socket)| {
+        let listener = EarlyListener {
+            ring: ring.clone(),
+            controller: handle.for_listener(&name),
+            view: Rc::downgrade(&view),
+            stored_users: Arc::clone(&stored_users),
+            security: options.security.load().listeners[index].clone(),
+            access: options.access.clone(),
+        };
+        tasks::spawn(Rc::new(listener).serve(socket))
+    });
+    view.keep_early_listeners(early.collect());
+    let (quorum, quorums) = async_channel::unbounded();
+    let following = own::follow(Rc::clone(&view), handle, told, quorum, options.detection);
+    let mut tasks = vec![tasks::spawn(following)];
+    if !options.controllers.is_empty() {
+        let incarnation_id = random_id(&mut random_source());
+        let registration = controller_registration(node_id, incarnation_id, &options.controllers);
+        let (joins, has_broker) = (options.cluster.joins_quorum, options.cluster.has_broker);
+        // A node whose broker was unregistered does not rejoin the quorum automatically.
+        let may_join = move |image: &ClusterImage| {
+            joins && (!has_broker || image.brokers.contains_key(&node_id))
+        };
+        let staying =
+            own::maintain_registration(Rc::clone(&view), registration, voter, may_join, quorums);
+        tasks.push(tasks::spawn(staying));
+    }
+    (view, tasks)
+}
+
+/// Checks the cluster's requirements and registers this broker. Returns the broker epoch once the image has the
+/// registration.
+async fn register(view: &View, options: &ObserverOptions) -> Result<i64, JoinError> {
+    view.caught_up().await;
+    let node_id = options.node_id;
+    requirements::check(&view.image(), node_id, &options.listener)?;
+    if options.access.authorizer.is_none() {
+        requirements::check_acls(&view.image())?;
+        // Only warn, because the authorizer is enabled and disabled by a rolling restart.
+        if controller_has_authorizer(view).await {
+            tracing::warn!(
+                "the active controller has an authorizer and this broker has none, so it allows every request; \
+                 set authorizer.class.name on all nodes before adding ACLs"
+            );
+        }
+    }
+    identity::store_if_new(&options.data_dir, &view.identity)?;
+    identity::claim_all(&options.dirs, &view.identity);
+    let online = ids(&options.dirs, |dir| !dir.is_offline());
+    let has_lost = online.len() == options.dirs.len()
+        && moved_replicas::has_lost_records(&view.image(), node_id, &online);
+    let former_epoch = clean_shutdown::read(&options.dirs).filter(|_| !has_lost);
+    let mut request = broker_registration(
+        &view.identity,
+        random_id(&mut random_source()),
+        &options.endpoints,
+        options.rack.clone(),
+        former_epoch,
+    );
+    request.log_dirs = online;
+    request.features.extend(options.detection.feature());
+    let epoch = lifecycle::register(view, &request).await?;
+    clean_shutdown::remove(&options.dirs)?;
+    view.publisher.note_registration(node_id, epoch);
+    view.registered(node_id, epoch).await;
+    Ok(epoch)
+}
+
+async fn controller_has_authorizer(view: &View) -> bool {
+    let question = requirements::authorizer_probe();
+    let mut link = None;
+    loop {
+        let answered = match view.controllers.active(&mut link).await {
+            Ok(link) => match link.way() {
+                Way::Remote(connection) => call(connection, &question).await,
+                Way::Own(_) => return false, // It shares this broker's configuration.
+            },
+            Err(error) => Err(error),
+        };
+        match answered {
+            Ok(answer) => return requirements::has_authorizer(answer.error_code),
+            Err(CallError::Connection(ConnectionError::NoVersion(_))) => return false,
+            Err(_) => link = None,
+        }
+        tasks::sleep(RETRY_BACKOFF).await;
+    }
+}

@@ -1,0 +1,70 @@
+//! Builds this node's `BrokerRegistration` and `ControllerRegistration` requests. Pure.
+
+use controller::features;
+use metadata::image::BrokerEndpoint;
+use protocol::messages::broker_registration_request::{
+    BrokerRegistrationRequest, Feature, Listener,
+};
+use protocol::messages::controller_registration_request::{
+    ControllerRegistrationRequest, Feature as ControllerFeature, Listener as ControllerListener,
+};
+use protocol::types::Uuid;
+
+use crate::format::meta_properties::MetaProperties;
+
+/// `former_epoch` is the broker epoch of the previous incarnation, if it shut down cleanly.
+pub(crate) fn broker_registration(
+    identity: &MetaProperties,
+    incarnation_id: Uuid,
+    endpoints: &[BrokerEndpoint],
+    rack: Option<String>,
+    former_epoch: Option<i64>,
+) -> BrokerRegistrationRequest {
+    let listener = |endpoint: &BrokerEndpoint| Listener {
+        name: endpoint.listener.clone(),
+        host: endpoint.host.clone(),
+        port: endpoint.port,
+        security_protocol: endpoint.security_protocol,
+    };
+    let feature = |feature: &features::SupportedFeature| Feature {
+        name: feature.name.to_owned(),
+        min_supported_version: feature.min,
+        max_supported_version: feature.max,
+    };
+    BrokerRegistrationRequest {
+        broker_id: identity.node_id,
+        cluster_id: identity.cluster_id.clone(),
+        incarnation_id,
+        listeners: endpoints.iter().map(listener).collect(),
+        features: features::SUPPORTED.iter().map(feature).collect(),
+        rack,
+        log_dirs: vec![identity.directory_id],
+        previous_broker_epoch: former_epoch.unwrap_or(-1),
+        ..Default::default()
+    }
+}
+
+pub(crate) fn controller_registration(
+    controller_id: i32,
+    incarnation_id: Uuid,
+    controllers: &[BrokerEndpoint],
+) -> ControllerRegistrationRequest {
+    let listener = |endpoint: &BrokerEndpoint| ControllerListener {
+        name: endpoint.listener.clone(),
+        host: endpoint.host.clone(),
+        port: endpoint.port,
+        security_protocol: endpoint.security_protocol,
+    };
+    let feature = |feature: &features::SupportedFeature| ControllerFeature {
+        name: feature.name.to_owned(),
+        min_supported_version: feature.min,
+        max_supported_version: feature.max,
+    };
+    ControllerRegistrationRequest {
+        controller_id,
+        incarnation_id,
+        zk_migration_ready: false,
+        listeners: controllers.iter().map(listener).collect(),
+        features: features::SUPPORTED.iter().map(feature).collect(),
+    }
+}

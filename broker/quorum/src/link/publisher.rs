@@ -1,0 +1,99 @@
+//! Publishes metadata images to the shards. Shell. The shards get the first image before they start, and no
+//! changes until they serve, because they do not drain their mailboxes before then. They never get an image in
+//! which another process has replaced this one.
+
+use std::cell::{Cell, RefCell};
+use std::sync::Arc;
+
+use host::fatal::Fatal;
+use metadata::delta::ImageChange;
+use metadata::difference::change_between;
+use metadata::image::ClusterImage;
+
+use super::incarnation::successor_epoch;
+use super::requirements::check_acls;
+use crate::log::loader::ImageUpdate;
+
+/// Called with each new image, on the observer thread.
+pub type Publish = Box<dyn Fn(Arc<ClusterImage>, Arc<ImageChange>) + Send>;
+
+pub(super) struct Publisher {
+    publish: Publish,
+    /// The last published image.
+    published: RefCell<Option<Arc<ClusterImage>>>,
+    /// The shards are serving, so changes are published as they arrive.
+    flows: Cell<bool>,
+    /// The node id and the broker epoch of this process, once it has registered.
+    registration: Cell<Option<(i32, i64)>>,
+    has_authorizer: bool,
+    pub(super) fatal: Fatal,
+}
+
+impl std::fmt::Debug for Publisher {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Publisher")
+            .field("flows", &self.flows)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Publisher {
+    pub(super) fn new(publish: Publish, fatal: Fatal, has_authorizer: bool) -> Self {
+        Self {
+            publish,
+            published: RefCell::default(),
+            flows: Cell::new(false),
+            registration: Cell::new(None),
+            has_authorizer,
+            fatal,
+        }
+    }
+
+    pub(super) fn note_registration(&self, node_id: i32, epoch: i64) {
+        self.registration.set(Some((node_id, epoch)));
+    }
+
+    pub(super) fn begin(&self, image: &Arc<ClusterImage>) {
+        self.publish_image(image, ImageChange::initial(image));
+    }
+
+    /// Starts continuous publishing, beginning with the changes since the first image.
+    pub(super) fn flow(&self, image: &Arc<ClusterImage>) {
+        let published = self.published.borrow().clone();
+        if let Some(published) = published
+            && !self.flows.replace(true)
+        {
+            self.publish_image(image, change_between(&published, image));
+        }
+    }
+
+    pub(super) fn take(&self, news: ImageUpdate) {
+        if self.flows.get() {
+            self.publish_image(&news.image, news.change);
+        }
+    }
+
+    fn publish_image(&self, image: &Arc<ClusterImage>, change: ImageChange) {
+        if let Some((node_id, epoch)) = self.registration.get()
+            && let Some(successor) = successor_epoch(image, node_id, epoch)
+        {
+            self.fatal.raise(format_args!(
+                "another process has registered with this node.id node_id={node_id} own_epoch={epoch} \
+                 registered_epoch={successor}; run only one process for each node.id"
+            ));
+        }
+        if self.fatal.is_raised() {
+            return;
+        }
+        (self.publish)(Arc::clone(image), Arc::new(change));
+        let before = self.published.replace(Some(Arc::clone(image)));
+        let has_acls = |image: &ClusterImage| check_acls(image).is_err();
+        // Exiting would let anyone who adds an ACL stop all such nodes at once.
+        if !self.has_authorizer && has_acls(image) && !before.as_deref().is_some_and(has_acls) {
+            tracing::error!(
+                "ACLs are not enforced: the cluster now has ACLs, and this node has no authorizer, so it allows every \
+                 request; set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer and restart it"
+            );
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! Checks that this broker meets the cluster's requirements before it registers. Pure.
+
+use controller::features::SUPPORTED;
+use metadata::image::{ClusterImage, METADATA_VERSION};
+use protocol::error_code::ErrorCode;
+use protocol::messages::describe_acls_request::DescribeAclsRequest;
+
+pub(super) const NOT_AUTHORIZED: &str =
+    "CLUSTER_AUTHORIZATION_FAILED: add the user of this node to super.users of the others";
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unmet {
+    #[error(
+        "the cluster has metadata.version {level}, and this version of Millrace knows {known} and older ones: join with a \
+         newer Millrace"
+    )]
+    MetadataVersion { level: i16, known: i16 },
+    #[error(
+        "the cluster has {name} at level {level}, which this version of Millrace knows up to {known}. Downgrade it first, \
+         if it is unused: kafka-features --bootstrap-server HOST:PORT downgrade --feature {name}={known}"
+    )]
+    Feature {
+        name: String,
+        level: i16,
+        known: i16,
+    },
+    #[error(
+        "the cluster uses authorization (it has ACLs), and this node has no authorizer, so it would allow every request: set \
+         authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    )]
+    AccessControl,
+    #[error(
+        "broker {broker} has no listener {listener}, which is this broker's inter-broker listener: set inter.broker.listener.name \
+         to a name that it has ({theirs}), and add a listener of that name"
+    )]
+    Listener {
+        broker: i32,
+        listener: String,
+        theirs: String,
+    },
+}
+
+/// Checks the finalized features, and that every unfenced broker has `listener`, the inter-broker listener.
+pub(super) fn check(image: &ClusterImage, node_id: i32, listener: &str) -> Result<(), Unmet> {
+    // metadata.version first: a newer cluster is likely to have newer features too
+    let mut features: Vec<_> = image.features.iter().collect();
+    features.sort_by_key(|(name, _)| &***name != METADATA_VERSION);
+    for (name, level) in features {
+        let supported = SUPPORTED.iter().find(|feature| *feature.name == **name);
+        let known = supported.map_or(0, |feature| feature.max);
+        if *level > known {
+            let (name, level) = (name.to_string(), *level);
+            return Err(match name == METADATA_VERSION {
+                true => Unmet::MetadataVersion { level, known },
+                false => Unmet::Feature { name, level, known },
+            });
+        }
+    }
+
+    let others = image.brokers.values().filter(|broker| broker.id != node_id);
+    for broker in others {
+        if !broker.fenced && broker.endpoint(listener).is_none() {
+            let theirs = broker
+                .endpoints
+                .iter()
+                .map(|endpoint| endpoint.listener.as_str());
+            return Err(Unmet::Listener {
+                broker: broker.id,
+                listener: listener.to_owned(),
+                theirs: theirs.collect::<Vec<_>>().join(", "),
+            });
+        }
+    }
+    Ok(())
+}
+
+/// Fails if the cluster has ACLs. Call this on a node without an authorizer.
+pub(super) fn check_acls(image: &ClusterImage) -> Result<(), Unmet> {
+    match image.acls.len() {
+        0 => Ok(()),
+        _ => Err(Unmet::AccessControl),
+    }
+}
+
+/// A `DescribeAcls` request that probes for an authorizer. Only the error code of the response matters.
+pub(super) fn authorizer_probe() -> DescribeAclsRequest {
+    const ANY: i8 = 1;
+    DescribeAclsRequest {
+        resource_type_filter: ANY,
+        resource_name_filter: Some(String::from("-")),
+        pattern_type_filter: ANY,
+        principal_filter: None,
+        host_filter: None,
+        operation: ANY,
+        permission_type: ANY,
+    }
+}
+
+/// Whether the error code of the response to that request comes from an authorizer.
+pub(super) fn has_authorizer(error: i16) -> bool {
+    matches!(
+        ErrorCode::from_code(error),
+        Some(ErrorCode::None | ErrorCode::ClusterAuthorizationFailed)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use controller::fixtures::{apply, cluster};
+    use protocol::messages::metadata::access_control_entry_record::AccessControlEntryRecord;
+    use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
+
+    use super::*;
+
+    #[test]
+    fn what_is_missing_is_named_with_the_way_on() {
+        let image = cluster(2);
+        assert_eq!(check(&image, 1, "PLAINTEXT"), Ok(()));
+        let listener = check(&image, 1, "INTERNAL").unwrap_err().to_string();
+        assert!(
+            listener.contains("broker 2 has no listener INTERNAL"),
+            "{listener}"
+        );
+        let acl = AccessControlEntryRecord::default();
+        let guarded = apply(&image, &[acl.into()]);
+        let acls = check_acls(&guarded).unwrap_err().to_string();
+        assert!(acls.contains("authorizer"), "{acls}");
+        let with = |name: &str, feature_level| {
+            let name = name.to_owned();
+            let record = FeatureLevelRecord {
+                name,
+                feature_level,
+            };
+            apply(&image, &[record.into()])
+        };
+        let image = with("later.version", 1);
+        let text = check(&image, 1, "PLAINTEXT").unwrap_err().to_string();
+        assert!(
+            text.ends_with("downgrade --feature later.version=0"),
+            "{text}"
+        );
+        let image = with(METADATA_VERSION, 31);
+        let text = check(&image, 1, "PLAINTEXT").unwrap_err().to_string();
+        assert!(text.contains("metadata.version 31"), "{text}");
+    }
+
+    #[test]
+    fn an_authorizer_answers_and_none_is_disabled() {
+        let check = |code: ErrorCode| has_authorizer(code.code());
+        assert!(check(ErrorCode::None));
+        assert!(check(ErrorCode::ClusterAuthorizationFailed));
+        assert!(!check(ErrorCode::SecurityDisabled));
+    }
+}

@@ -1,0 +1,180 @@
+//! Tests a broker's lifecycle against a remote controller: registration, forwarding and controlled shutdown.
+
+use std::path::Path;
+use std::sync::mpsc;
+use std::time::Duration;
+
+use config::access::AccessSettings;
+use config::cluster::{ClusterSettings, ControllerAddress, QuorumTimeouts};
+use config::layers::Layers;
+use metadata::image::BrokerEndpoint;
+use protocol::api_key::ApiKey;
+use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
+use runtime::ring::RingOptions;
+use security::principal::{Caller, Principal, Requester};
+
+use super::super::{JoinError, Observer, ObserverOptions, Unmet, clean_shutdown};
+use super::stand_in::{StandIn, Trick};
+use crate::{ControlRequest, ControlResponse};
+
+const FEATURES: [(&str, i16); 1] = [("metadata.version", 30)];
+const LIMIT: Duration = Duration::from_secs(20);
+
+fn client() -> Option<Box<Requester>> {
+    let caller = Caller::new(Principal::anonymous(), [127, 0, 0, 1].into());
+    Some(Box::new(Requester {
+        caller,
+        client_id: None,
+    }))
+}
+
+fn options(data_dir: &Path, port: u16) -> ObserverOptions {
+    ObserverOptions {
+        dirs: [host::log_dir::LogDir::new(data_dir)].into(),
+        node_id: 2,
+        data_dir: data_dir.to_owned(),
+        cluster: ClusterSettings {
+            has_broker: true,
+            has_controller: false,
+            controllers: vec![ControllerAddress {
+                id: None,
+                host: String::from("127.0.0.1"),
+                port,
+            }],
+            controller_listener: String::from("CONTROLLER"),
+            quorum: QuorumTimeouts {
+                election: LIMIT,
+                fetch: LIMIT,
+                election_backoff_max: LIMIT,
+                request: LIMIT,
+                retry_backoff: LIMIT,
+            },
+            joins_quorum: false,
+            heartbeat_interval: Duration::from_millis(100),
+            session_timeout: Duration::from_secs(9),
+            registration_timeout: LIMIT,
+        },
+        endpoints: vec![BrokerEndpoint {
+            listener: String::from("PLAINTEXT"),
+            host: String::from("localhost"),
+            port: 9092,
+            security_protocol: 0,
+        }],
+        controllers: Vec::new(),
+        listener: String::from("PLAINTEXT"),
+        rack: None,
+        detection: Default::default(),
+        fatal: Default::default(),
+        security: security::load(&[], &Layers::default()).unwrap(),
+        access: AccessSettings::read(&Layers::default()),
+        ring: RingOptions {
+            entries: 64,
+            small_buffers: 4,
+            ..RingOptions::default()
+        },
+    }
+}
+
+fn start(options: ObserverOptions) -> Result<Observer, JoinError> {
+    let started = Observer::start(options, None, Box::new(|_, _| {}), || false);
+    started.map(|observer| observer.expect("nobody stops it"))
+}
+
+/// Requests a topic and returns whether the controller created it.
+fn creates(observer: &Observer, name: &str) -> bool {
+    let request = CreateTopicsRequest {
+        topics: vec![CreatableTopic {
+            name: name.to_owned(),
+            ..CreatableTopic::default()
+        }],
+        ..CreateTopicsRequest::default()
+    };
+    let (sender, receiver) = mpsc::channel();
+    let reply = Box::new(move |response| drop(sender.send(response)));
+    let request = ControlRequest::CreateTopics(request, 7);
+    observer.metadata.handle().submit(request, client(), reply);
+    let response = receiver.recv_timeout(LIMIT).unwrap();
+    let ControlResponse::CreateTopics(response) = response else {
+        panic!("{response:?}")
+    };
+    response.topics[0].name == name
+}
+
+#[test]
+fn a_broker_joins_asks_and_leaves_whatever_the_controller_does_in_between() {
+    let folder = tempfile::tempdir().unwrap();
+    let controller = StandIn::start(&FEATURES);
+    let all = [Trick::HangUp, Trick::Rubbish, Trick::Refuse];
+    let asked = [
+        ApiKey::DescribeCluster,
+        ApiKey::Fetch,
+        ApiKey::BrokerRegistration,
+        ApiKey::BrokerHeartbeat,
+        ApiKey::Envelope,
+    ];
+    asked.into_iter().for_each(|key| controller.play(key, &all));
+    let observer = start(options(folder.path(), controller.port)).unwrap();
+    let own = &observer.metadata.first_image().brokers[&2];
+    assert!(own.fenced);
+    let epoch = own.epoch;
+    let dirs = options(folder.path(), controller.port).dirs;
+    assert_eq!(observer.broker_epoch(), epoch);
+    assert_eq!(clean_shutdown::read(&dirs), None);
+    assert!(observer.serve(|| false).unwrap());
+    assert!(creates(&observer, "orders"));
+    assert_eq!(controller.count(ApiKey::Envelope), 4);
+    observer.leave(LIMIT);
+    let handle = observer.metadata.handle();
+    observer.stop(true);
+    assert_eq!(clean_shutdown::read(&dirs), Some(epoch));
+    let (sender, receiver) = mpsc::channel();
+    let reply = Box::new(move |response| drop(sender.send(response)));
+    let late = ControlRequest::CreateTopics(CreateTopicsRequest::default(), 7);
+    handle.submit(late, client(), reply);
+    assert_eq!(
+        receiver.recv_timeout(LIMIT),
+        Ok(ControlResponse::Unavailable)
+    );
+}
+
+#[test]
+fn a_request_that_is_under_way_at_the_end_gets_its_answer() {
+    let folder = tempfile::tempdir().unwrap();
+    let controller = StandIn::start(&FEATURES);
+    let observer = start(options(folder.path(), controller.port)).unwrap();
+    controller.play(ApiKey::Envelope, &[Trick::Refuse; 1000]);
+    let (sender, receiver) = mpsc::channel();
+    let reply = Box::new(move |response| drop(sender.send(response)));
+    let request = ControlRequest::CreateTopics(CreateTopicsRequest::default(), 7);
+    observer.metadata.handle().submit(request, client(), reply);
+    while controller.count(ApiKey::Envelope) == 0 {
+        std::thread::yield_now();
+    }
+    observer.stop(false);
+    assert_eq!(
+        receiver.recv_timeout(LIMIT),
+        Ok(ControlResponse::Unavailable)
+    );
+}
+
+#[test]
+fn a_start_that_cannot_succeed_says_why() {
+    let folder = tempfile::tempdir().unwrap();
+    let newer = StandIn::start(&[("metadata.version", 30), ("share.version", 2)]);
+    let refused = start(options(folder.path(), newer.port)).unwrap_err();
+    assert!(
+        matches!(&refused, JoinError::Unmet(Unmet::Feature { name, .. }) if name == "share.version"),
+        "{refused}"
+    );
+    let silent = StandIn::start(&FEATURES);
+    silent.play(ApiKey::ApiVersions, &[Trick::HangUp; 1000]);
+    let mut options = options(folder.path(), silent.port);
+    options.cluster.registration_timeout = Duration::from_secs(1);
+    let late = start(options.clone()).unwrap_err().to_string();
+    assert!(
+        late.contains("within 1 s: no response from any controller yet"),
+        "{late}"
+    );
+    let stopped = Observer::start(options, None, Box::new(|_, _| {}), || true);
+    assert!(matches!(stopped, Ok(None)));
+}

@@ -1,0 +1,238 @@
+//! The state shared by the observer thread's tasks: the applied metadata, and any errors in following it.
+//! Shell.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use metadata::image::ClusterImage;
+use protocol::types::Uuid;
+use runtime::clock;
+use runtime::event::Event;
+use runtime::tasks::Task;
+
+use super::controllers::Controllers;
+use super::follower::Follower;
+use super::publisher::Publisher;
+use crate::format::meta_properties::MetaProperties;
+use crate::log::loader::ImageUpdate;
+
+/// A broker that cannot read the metadata for this long asks to be fenced.
+const TROUBLE_LIMIT: Duration = Duration::from_secs(5);
+
+/// The same for a broker whose own controller is blocked.
+const STALL_LIMIT: Duration = Duration::from_secs(10);
+
+/// The minimum interval between warnings about a task's recurring error.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The tasks of the observer thread.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum TaskKind {
+    Follow,
+    Register,
+    Heartbeat,
+    OwnController,
+}
+
+/// A recurring error with rate-limited logging. Its text may differ for each controller that is tried.
+#[derive(Debug, Default)]
+pub(super) struct RecurringError {
+    pub(super) text: String,
+    told_at: Option<Duration>,
+}
+
+impl RecurringError {
+    pub(super) fn tell(&mut self, text: String) {
+        let now = clock::monotonic();
+        let is_due = |at| now.saturating_sub(at) > LOG_INTERVAL;
+        if text != self.text && self.told_at.is_none_or(is_due) {
+            tracing::warn!("{text}");
+            self.told_at = Some(now);
+        }
+        self.text = text;
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct View {
+    pub(super) controllers: Controllers,
+    pub(super) identity: MetaProperties,
+    pub(super) publisher: Publisher,
+    image: RefCell<Arc<ClusterImage>>,
+    applied_offset: Cell<i64>,
+    is_caught_up: Cell<bool>,
+    /// Deleted topics, collected until the shards have the first image.
+    deleted_topics: RefCell<Option<BTreeSet<Uuid>>>,
+    changed: Event,
+    /// The early listeners' tasks, which run until the shards accept connections.
+    early_listeners: RefCell<Vec<Task<()>>>,
+    trouble_since: Cell<Option<Duration>>,
+    /// The current error of each task.
+    task_errors: RefCell<BTreeMap<TaskKind, RecurringError>>,
+}
+
+impl View {
+    pub(super) fn new(
+        controllers: Controllers,
+        identity: MetaProperties,
+        publisher: Publisher,
+    ) -> Self {
+        let empty = ClusterImage::empty(identity.cluster_id.as_str().into());
+        Self {
+            controllers,
+            identity,
+            publisher,
+            image: RefCell::new(Arc::new(empty)),
+            applied_offset: Cell::new(-1),
+            is_caught_up: Cell::new(false),
+            deleted_topics: RefCell::new(Some(BTreeSet::new())),
+            changed: Event::default(),
+            early_listeners: RefCell::default(),
+            trouble_since: Cell::new(None),
+            task_errors: RefCell::default(),
+        }
+    }
+
+    /// Records what the local controller has applied, and publishes any new image.
+    pub(super) fn note_applied(
+        &self,
+        offset: i64,
+        news: Option<ImageUpdate>,
+        deleted: BTreeSet<Uuid>,
+    ) {
+        self.note_deleted(deleted);
+        self.applied_offset.set(offset);
+        if let Some(news) = news {
+            self.image.replace(Arc::clone(&news.image));
+            self.publisher.take(news);
+        }
+        self.changed.notify();
+    }
+
+    pub(super) fn note_caught_up(&self) {
+        self.is_caught_up.set(true);
+        self.changed.notify();
+    }
+
+    fn note_deleted(&self, deleted: BTreeSet<Uuid>) {
+        if let Some(noted) = self.deleted_topics.borrow_mut().as_mut() {
+            noted.extend(deleted);
+        }
+    }
+
+    /// Records the follower's state after a response from the leader, and publishes the new images.
+    pub(super) fn note(&self, follower: &mut Follower, news: Vec<ImageUpdate>) {
+        self.note_deleted(follower.take_deleted_topics());
+        self.image.replace(Arc::clone(follower.loader().image()));
+        self.applied_offset.set(follower.applied_offset());
+        self.trouble_since.set(None);
+        self.is_caught_up
+            .set(self.is_caught_up.get() || follower.is_caught_up());
+        news.into_iter().for_each(|news| self.publisher.take(news));
+        self.changed.notify();
+    }
+
+    /// Keeps the early listeners running until the shards take over.
+    pub(super) fn keep_early_listeners(&self, tasks: Vec<Task<()>>) {
+        self.early_listeners.replace(tasks);
+    }
+
+    pub(super) fn close_early_listeners(&self) {
+        self.early_listeners.take();
+    }
+
+    pub(super) fn note_trouble(&self) {
+        if self.trouble_since.get().is_none() {
+            self.trouble_since.set(Some(clock::monotonic()));
+        }
+    }
+
+    /// The metadata has been unreadable for so long that this broker should not lead.
+    pub(super) fn is_lost(&self) -> bool {
+        let is_long = |since| clock::monotonic().saturating_sub(since) > TROUBLE_LIMIT;
+        self.trouble_since.get().is_some_and(is_long) || self.is_own_controller_stalled()
+    }
+
+    fn is_own_controller_stalled(&self) -> bool {
+        let stall = self.controllers.own_stall();
+        stall.is_some_and(|stall| stall > STALL_LIMIT)
+    }
+
+    pub(super) fn log_own_controller_stall(&self) {
+        if self.is_own_controller_stalled() {
+            let text = "the metadata log of this node is blocked, so its broker asks to be fenced; check the disk";
+            self.report_error(TaskKind::OwnController, text.to_owned());
+        } else if self.clear_error(TaskKind::OwnController) {
+            tracing::info!("the metadata log of this node is no longer blocked");
+        }
+    }
+
+    pub(super) fn image(&self) -> Arc<ClusterImage> {
+        Arc::clone(&self.image.borrow())
+    }
+
+    pub(super) fn is_caught_up(&self) -> bool {
+        self.is_caught_up.get()
+    }
+
+    pub(super) fn applied_offset(&self) -> i64 {
+        self.applied_offset.get()
+    }
+
+    pub(super) fn take_deleted_topics(&self) -> BTreeSet<Uuid> {
+        self.deleted_topics.take().unwrap_or_default()
+    }
+
+    /// Resolves once the metadata has caught up with the quorum for the first time.
+    pub(super) async fn caught_up(&self) {
+        self.changed.until(|| self.is_caught_up.get()).await;
+    }
+
+    pub(super) async fn applied(&self, offset: i64) {
+        self.changed
+            .until(|| self.applied_offset.get() >= offset)
+            .await;
+    }
+
+    /// Resolves when the applied offset changes.
+    pub(super) async fn moved_on(&self) {
+        let before = self.applied_offset.get();
+        self.changed
+            .until(|| self.applied_offset.get() != before)
+            .await;
+    }
+
+    /// Resolves when the metadata has this registration, or a later one.
+    pub(super) async fn registered(&self, node_id: i32, epoch: i64) {
+        let is_there = || {
+            let image = self.image.borrow();
+            image
+                .brokers
+                .get(&node_id)
+                .is_some_and(|broker| broker.epoch >= epoch)
+        };
+        self.changed.until(is_there).await;
+    }
+
+    /// Records a task's error and logs it, subject to the rate limit.
+    pub(super) fn report_error(&self, task_kind: TaskKind, text: String) {
+        let mut task_errors = self.task_errors.borrow_mut();
+        task_errors.entry(task_kind).or_default().tell(text);
+    }
+
+    /// Clears a task's error, and returns whether it had one.
+    pub(super) fn clear_error(&self, task_kind: TaskKind) -> bool {
+        self.task_errors.borrow_mut().remove(&task_kind).is_some()
+    }
+
+    pub(super) fn task_errors(&self) -> String {
+        let task_errors = self.task_errors.borrow();
+        let texts: Vec<&str> = task_errors
+            .values()
+            .map(|error| error.text.as_str())
+            .collect();
+        texts.join("; ")
+    }
+}

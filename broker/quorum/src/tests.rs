@@ -1,0 +1,431 @@
+//! Tests the control thread on real directories: startup, restarts, crashes and corruption.
+
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::mpsc;
+use std::time::Duration;
+
+use config::cluster::QuorumTimeouts;
+use controller::fixtures::{settings, topic};
+use host::random::random_source;
+use metadata::image::{BrokerEndpoint, ClusterImage};
+use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
+use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
+use protocol::messages::delete_topics_request::DeleteTopicsRequest;
+
+use crate::driver::QuorumEvent;
+use crate::driver::queue::Reply;
+use crate::driver::startup::random_id;
+use crate::link::own_registration::{broker_registration, controller_registration};
+use crate::log::log_markers;
+use crate::log::metadata_log;
+use crate::{
+    Control, ControlError, ControlHandle, ControlOptions, ControlRequest, ControlResponse,
+    ControllerApi as _,
+};
+
+/// The images that a control thread publishes, starting with the one that has its broker's registration.
+pub(crate) type Published = mpsc::Receiver<Arc<ClusterImage>>;
+
+pub(crate) fn options(data_dir: &Path) -> ControlOptions {
+    let second = Duration::from_secs(1);
+    ControlOptions {
+        data_dir: data_dir.to_owned(),
+        cluster_id: None,
+        controllers: Vec::new(),
+        listener: String::from("CONTROLLER"),
+        configured: Vec::new(),
+        timeouts: QuorumTimeouts {
+            election: second,
+            fetch: second,
+            election_backoff_max: second,
+            request: second,
+            retry_backoff: Duration::from_millis(20),
+        },
+        settings: settings(),
+        snapshot_bytes: 1 << 30,
+        fallback: Default::default(),
+    }
+}
+
+/// A control thread with a broker that only registers.
+pub(crate) struct Running {
+    control: Control,
+    first: Arc<ClusterImage>,
+}
+
+impl Running {
+    pub(crate) fn first_image(&self) -> &Arc<ClusterImage> {
+        &self.first
+    }
+
+    pub(crate) fn submit(&self, request: ControlRequest, reply: Reply) {
+        self.control.handle().submit(request, None, reply);
+    }
+
+    pub(crate) fn stop(self) {
+        drop(self.control);
+    }
+}
+
+pub(crate) fn start_with(options: ControlOptions) -> Result<(Running, Published), ControlError> {
+    let controllers = options.controllers.clone();
+    let (control, own) = Control::start(options)?;
+    let (sender, published) = mpsc::channel();
+    std::thread::spawn(move || {
+        while let Ok(told) = own.told.recv_blocking() {
+            if let QuorumEvent::Applied {
+                news: Some(news), ..
+            } = told
+            {
+                drop(sender.send(news.image));
+            }
+        }
+    });
+    let endpoint = BrokerEndpoint {
+        listener: String::from("PLAINTEXT"),
+        host: String::from("localhost"),
+        port: 9092,
+        security_protocol: 0,
+    };
+    let incarnation_id = random_id(&mut random_source());
+    let request = broker_registration(&own.identity, incarnation_id, &[endpoint], None, None);
+    if !controllers.is_empty() {
+        let request = controller_registration(1, incarnation_id, &controllers);
+        answer_of(&control.handle(), &request.into_control(0));
+    }
+    let answer = answer_of(&control.handle(), &request.into_control(4));
+    assert!(matches!(answer, ControlResponse::BrokerRegistration(it) if it.error_code == 0));
+    let is_registered = |image: &Arc<ClusterImage>| {
+        let own = image.brokers.get(&1);
+        own.is_some_and(|broker| broker.incarnation_id == incarnation_id)
+    };
+    let first = published.iter().find(is_registered).unwrap();
+    Ok((Running { control, first }, published))
+}
+
+pub(crate) fn start(data_dir: &Path) -> (Running, Published) {
+    start_with(options(data_dir)).unwrap()
+}
+
+/// Retries a request until this node is the active controller.
+fn answer_of(handle: &ControlHandle, request: &ControlRequest) -> ControlResponse {
+    loop {
+        let (sender, receiver) = mpsc::channel();
+        let reply = move |response| drop(sender.send(response));
+        handle.submit(request.clone(), None, Box::new(reply));
+        let answer = receiver.recv_timeout(Duration::from_secs(10));
+        let answer = answer.expect("every request is answered");
+        if answer != ControlResponse::Elsewhere {
+            return answer;
+        }
+        std::thread::yield_now();
+    }
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "each is made for one call")]
+pub(crate) fn ask(running: &Running, request: ControlRequest) -> ControlResponse {
+    answer_of(&running.control.handle(), &request)
+}
+
+pub(crate) fn create(control: &Running, topics: Vec<CreatableTopic>) {
+    let request = CreateTopicsRequest {
+        topics,
+        ..Default::default()
+    };
+    let answer = ask(control, ControlRequest::CreateTopics(request, 7));
+    let ControlResponse::CreateTopics(response) = answer else {
+        panic!("{answer:?}")
+    };
+    assert!(
+        response.topics.iter().all(|topic| topic.error_code == 0),
+        "{response:?}"
+    );
+}
+
+/// The latest published image, after waiting for the changes of all completed requests.
+fn newest(running: &Running, published: &Published) -> Arc<ClusterImage> {
+    create(running, vec![topic("the-last", 1, 1)]);
+    let has_last = |image: &Arc<ClusterImage>| image.topic("the-last").is_some();
+    let image = published.iter().find(has_last).unwrap();
+    let delete = DeleteTopicsRequest {
+        topic_names: vec![String::from("the-last")],
+        ..Default::default()
+    };
+    ask(running, ControlRequest::DeleteTopics(delete, 5));
+    published
+        .iter()
+        .find(|image| !has_last(image))
+        .unwrap_or(image)
+}
+
+/// Compares images, ignoring what each startup changes: the registration and the position.
+fn same_content(left: &ClusterImage, right: &ClusterImage) -> bool {
+    (
+        &left.topics,
+        &left.configs,
+        &left.features,
+        left.next_producer_id,
+        &left.cluster_id,
+    ) == (
+        &right.topics,
+        &right.configs,
+        &right.features,
+        right.next_producer_id,
+        &right.cluster_id,
+    )
+}
+
+fn copy_directory(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+        let target = to.join(entry.file_name());
+        if entry.file_type().unwrap().is_dir() {
+            copy_directory(&entry.path(), &target);
+        } else {
+            fs::copy(entry.path(), target).unwrap();
+        }
+    }
+}
+
+pub(crate) fn metadata_files(data_dir: &Path, suffix: &str) -> Vec<String> {
+    let directory = data_dir.join(metadata_log::DIRECTORY);
+    let names = fs::read_dir(directory).unwrap();
+    let mut names: Vec<String> = names
+        .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+        .collect();
+    names.retain(|name| name.ends_with(suffix));
+    names
+}
+
+#[test]
+fn a_first_start_makes_a_cluster_with_this_broker_in_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let (control, _published) = start(directory.path());
+    let image = control.first_image();
+    assert_eq!(image.feature("metadata.version"), 30);
+    let broker = &image.brokers[&1];
+    assert!(!broker.fenced);
+    assert_eq!(broker.endpoint("PLAINTEXT").unwrap().port, 9092);
+    let properties = fs::read_to_string(directory.path().join("meta.properties")).unwrap();
+    assert!(properties.contains(&format!("cluster.id={}\n", image.cluster_id)));
+    control.stop();
+}
+
+#[test]
+fn what_was_acknowledged_is_there_after_a_restart() {
+    let directory = tempfile::tempdir().unwrap();
+    let (control, published) = start(directory.path());
+    create(&control, vec![topic("a", 3, 1), topic("b", 1, 1)]);
+    let delete = DeleteTopicsRequest {
+        topic_names: vec![String::from("b")],
+        ..Default::default()
+    };
+    let ControlResponse::DeleteTopics(_) = ask(&control, ControlRequest::DeleteTopics(delete, 5))
+    else {
+        panic!("deleted")
+    };
+    let epoch = control.first_image().brokers[&1].epoch;
+    let allocate = AllocateProducerIdsRequest {
+        broker_id: 1,
+        broker_epoch: epoch,
+    };
+    let answer = ask(&control, ControlRequest::AllocateProducerIds(allocate, 0));
+    let ControlResponse::AllocateProducerIds(block) = answer else {
+        panic!("allocated")
+    };
+    assert_eq!((block.producer_id_start, block.producer_id_len), (0, 1000));
+    let before = newest(&control, &published);
+    assert_eq!(before.next_producer_id, 1000);
+    control.stop();
+    for _ in 0..3 {
+        let (control, _published) = start(directory.path());
+        let after = control.first_image();
+        assert!(same_content(&before, after));
+        assert!(after.brokers[&1].epoch > epoch);
+        assert!(after.applied > before.applied);
+        control.stop();
+    }
+}
+
+#[test]
+fn a_crash_at_any_point_keeps_what_was_acknowledged() {
+    let directory = tempfile::tempdir().unwrap();
+    let crashed = tempfile::tempdir().unwrap();
+    let (control, published) = start(directory.path());
+    for round in 0..12 {
+        create(
+            &control,
+            vec![topic(&format!("t{round}"), 1 + round * 7, 1)],
+        );
+        let acknowledged = newest(&control, &published);
+        // The files as they are now, with the process still running, are what a crash leaves.
+        let copy = crashed.path().join(round.to_string());
+        copy_directory(directory.path(), &copy);
+        let (after, _published) = start(&copy);
+        assert!(
+            same_content(&acknowledged, after.first_image()),
+            "round {round}"
+        );
+        after.stop();
+    }
+    control.stop();
+}
+
+#[test]
+fn many_requests_at_once_are_all_answered_in_their_order() {
+    let directory = tempfile::tempdir().unwrap();
+    let (control, published) = start(directory.path());
+    let (sender, receiver) = mpsc::channel();
+    for number in 0..500 {
+        let name = format!("t{}", number % 250);
+        let request = CreateTopicsRequest {
+            topics: vec![topic(&name, 1, 1)],
+            ..Default::default()
+        };
+        let sender = sender.clone();
+        let reply = move |response| drop(sender.send((number, response)));
+        control.submit(ControlRequest::CreateTopics(request, 7), Box::new(reply));
+    }
+    for expected in 0..500 {
+        let (number, response) = receiver.recv_timeout(Duration::from_secs(10)).unwrap();
+        let ControlResponse::CreateTopics(response) = response else {
+            panic!("created")
+        };
+        let code = if expected < 250 { 0 } else { 36 };
+        assert_eq!((number, response.topics[0].error_code), (expected, code));
+    }
+    assert_eq!(newest(&control, &published).topics.len(), 250);
+    control.stop();
+}
+
+#[test]
+fn a_snapshot_takes_the_place_of_the_log_behind_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut small = options(directory.path());
+    small.snapshot_bytes = 4096;
+    let (control, published) = start_with(small).unwrap();
+    for round in 0..60 {
+        create(&control, vec![topic(&format!("t{round}"), 3, 1)]);
+    }
+    let before = newest(&control, &published);
+    control.stop();
+    // The log after the previous snapshot is retained for slow followers.
+    assert_eq!(metadata_files(directory.path(), ".checkpoint").len(), 2);
+    let segments = metadata_files(directory.path(), ".log");
+    assert!(segments.len() <= 3, "{segments:?}");
+    assert!(!segments.contains(&format!("{:020}.log", 0)));
+    let (control, _published) = start(directory.path());
+    assert!(same_content(&before, control.first_image()));
+    create(&control, vec![topic("after", 1, 1)]);
+    control.stop();
+    let (control, _published) = start(directory.path());
+    assert_eq!(control.first_image().topics.len(), 61);
+    control.stop();
+}
+
+#[test]
+fn a_log_that_is_damaged_in_its_middle_is_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    let (control, _published) = start(directory.path());
+    create(&control, vec![topic("a", 3, 1)]);
+    create(&control, vec![topic("b", 3, 1)]);
+    control.stop();
+    let segment = metadata_files(directory.path(), ".log").remove(0);
+    let path = directory.path().join(metadata_log::DIRECTORY).join(segment);
+    let mut bytes = fs::read(&path).unwrap();
+    bytes[100] ^= 1;
+    fs::write(&path, bytes).unwrap();
+    let refusal = start_with(options(directory.path()))
+        .err()
+        .map(|error| error.to_string());
+    assert!(refusal.is_some_and(|text| text.contains("corrupt at byte")));
+}
+
+#[test]
+fn a_bad_tail_is_refused_after_a_clean_shutdown_and_truncated_after_a_crash() {
+    let directory = tempfile::tempdir().unwrap();
+    let (control, _published) = start(directory.path());
+    create(&control, vec![topic("a", 3, 1)]);
+    create(&control, vec![topic("b", 3, 1)]);
+    control.stop();
+    let segment = metadata_files(directory.path(), ".log").remove(0);
+    let path = directory.path().join(metadata_log::DIRECTORY).join(segment);
+    let mut bytes = fs::read(&path).unwrap();
+    bytes.truncate(bytes.len() - 3);
+    bytes.resize(bytes.len().next_multiple_of(4096), 0);
+    fs::write(&path, bytes).unwrap();
+    let refusal = start_with(options(directory.path())).err().unwrap();
+    assert!(refusal.to_string().contains("is corrupt"), "{refusal}");
+    // as after a crash
+    log_markers::mark_open(path.parent().unwrap()).unwrap();
+    let (control, _published) = start(directory.path());
+    let image = control.first_image();
+    assert!(image.next_producer_id > 0);
+    assert!(image.topics.by_name("a").unwrap().partitions[0].leader_epoch > 0);
+    let names: Vec<_> = control.first_image().topics.sorted();
+    assert_eq!(
+        names.iter().map(|topic| &*topic.name).collect::<Vec<_>>(),
+        ["a"]
+    );
+    create(&control, vec![topic("b", 1, 1)]);
+    control.stop();
+    let (control, _published) = start(directory.path());
+    assert_eq!(control.first_image().topics.len(), 2);
+    control.stop();
+}
+
+#[test]
+fn a_directory_of_another_node_is_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    start(directory.path()).0.stop();
+    let mut other = options(directory.path());
+    other.settings.node_id = 2;
+    assert!(start_with(other).is_err());
+    let mut other = options(directory.path());
+    other.cluster_id = Some(String::from("another"));
+    assert!(start_with(other).is_err());
+}
+
+/// Detects an executor that wrongly polls for completions, which costs 4 ms per write. With polling no attempt
+/// is fast; without it at least one is, even on a busy machine.
+#[test]
+fn a_commit_takes_no_longer_than_the_disk_does() {
+    const WRITES: u32 = 10;
+    let directory = tempfile::tempdir().unwrap();
+    let (control, _published) = start(directory.path());
+    let mut plain = fs::File::create(directory.path().join("plain")).unwrap();
+    let is_prompt = (0..20).any(|attempt| {
+        let begin = runtime::clock::monotonic();
+        for _ in 0..WRITES {
+            std::io::Write::write_all(&mut plain, &[1; 4096]).unwrap();
+            plain.sync_data().unwrap();
+        }
+        let of_disk = runtime::clock::monotonic() - begin;
+        let begin = runtime::clock::monotonic();
+        for write in 0..WRITES {
+            create(&control, vec![topic(&format!("t{attempt}-{write}"), 1, 1)]);
+        }
+        let of_commits = runtime::clock::monotonic() - begin;
+        of_commits < of_disk * 3 + Duration::from_millis(2) * WRITES
+    });
+    control.stop();
+    assert!(is_prompt, "each commit waits for more than the disk");
+}
+
+#[test]
+fn a_request_after_the_end_is_answered() {
+    let directory = tempfile::tempdir().unwrap();
+    let (control, _published) = start(directory.path());
+    let handle = control.control.handle();
+    control.stop();
+    let (sender, receiver) = mpsc::channel();
+    let reply = move |response| drop(sender.send(response));
+    let request = ControlRequest::CreateTopics(CreateTopicsRequest::default(), 7);
+    handle.submit(request, None, Box::new(reply));
+    assert_eq!(
+        receiver.recv_timeout(Duration::from_secs(5)),
+        Ok(ControlResponse::Unavailable)
+    );
+}

@@ -1,0 +1,19 @@
+//! SASL authentication, as configured per listener. Pure and shell; each file says which.
+
+pub(crate) mod credentials;
+mod exchange;
+mod jaas_file;
+mod jwks;
+mod jwt;
+mod modules;
+mod offered;
+mod provider;
+mod refreshed;
+mod session;
+#[cfg(test)]
+mod tests;
+mod token_validation;
+
+pub use self::exchange::Known;
+pub use self::offered::Logins;
+pub use self::session::{Failure, Session, Step, framed};

@@ -1,0 +1,407 @@
+//! The SASL state machine of a connection: which frames are allowed before and during
+//! authentication, and after the session expires (KIP-368). Pure.
+//!
+//! Every frame on a SASL listener passes through here first. Until authentication completes, only
+//! `ApiVersions` is served.
+
+use std::mem;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use gssapi::{Acceptor, ServerStep};
+use metadata::client_metrics::software::has_valid_software;
+use protocol::api_key::ApiKey;
+use protocol::codec::{Message as _, Reader, Request, Writer};
+use protocol::error_code::ErrorCode;
+use protocol::frame::{RequestHeader, ResponseHeader};
+use protocol::messages::api_versions_request::ApiVersionsRequest;
+use protocol::messages::api_versions_response::ApiVersionsResponse;
+use protocol::messages::sasl_authenticate_request::SaslAuthenticateRequest;
+use protocol::messages::sasl_authenticate_response::SaslAuthenticateResponse;
+use protocol::messages::sasl_handshake_request::SaslHandshakeRequest;
+use protocol::messages::sasl_handshake_response::SaslHandshakeResponse;
+use sasl::{Denied, Mechanism};
+
+use super::exchange::{Exchange, Identity, Known, Progress, kerberos_progress};
+use super::offered::{Check, Logins, Offered};
+use crate::principal::Principal;
+
+/// A handshake within this time of the last re-authentication does not start another one.
+const REAUTH_INTERVAL_MIN: Duration = Duration::from_secs(1);
+
+/// The action to take for a frame.
+#[derive(Debug)]
+pub enum Step {
+    /// Serve it as an ordinary request.
+    Serve,
+    /// Send this response. Authentication continues.
+    Reply(Bytes),
+    /// Authentication succeeded as this principal. Send the mechanism's final response, if it has
+    /// one.
+    Welcome(Option<Bytes>, Principal),
+    /// Verify this Kerberos token, which may block, and pass the result to
+    /// [`Session::ticket_verified`].
+    VerifyTicket(Arc<Acceptor>, Bytes),
+}
+
+/// An error that closes the connection.
+#[derive(Debug, thiserror::Error)]
+#[error("{reason}")]
+pub struct Failure {
+    reason: String,
+    pub reply: Option<Bytes>,
+    /// Whether the failure is delayed by `connection.failed.authentication.delay.ms`.
+    pub is_delayed: bool,
+}
+
+impl Failure {
+    pub fn at_once(reason: &str) -> Self {
+        Self {
+            reason: reason.to_owned(),
+            reply: None,
+            is_delayed: false,
+        }
+    }
+
+    pub fn delayed(reason: &str, reply: Option<Bytes>) -> Self {
+        Self {
+            reason: format!("authentication failed: {reason}"),
+            reply,
+            is_delayed: true,
+        }
+    }
+}
+
+#[derive(Debug)]
+enum State {
+    New {
+        knows_versions: bool,
+    },
+    /// `is_raw` is set after a version 0 handshake, when SASL tokens are not wrapped in requests.
+    Authenticating {
+        offered: Arc<Offered>,
+        exchange: Exchange,
+        is_raw: bool,
+    },
+    /// `header` is that of the request with the ticket, or `None` for a raw token.
+    VerifyingTicket {
+        offered: Arc<Offered>,
+        header: Option<RequestHeader>,
+    },
+    Open,
+    Failed,
+}
+
+/// The SASL state of one connection.
+#[derive(Debug)]
+pub struct Session {
+    state: State,
+    /// The mechanism and principal of the first authentication. A re-authentication must match
+    /// them.
+    first: Option<(Mechanism, Principal)>,
+    ends_at: Option<Duration>,
+    renewable_from: Duration,
+}
+
+impl Session {
+    pub fn new() -> Self {
+        Self {
+            state: State::New {
+                knows_versions: false,
+            },
+            first: None,
+            ends_at: None,
+            renewable_from: Duration::ZERO,
+        }
+    }
+
+    pub fn is_open(&self) -> bool {
+        matches!(self.state, State::Open)
+    }
+
+    /// The fast path: whether a frame can be served without a change of state.
+    pub fn passes(&self, frame: &[u8], now: impl FnOnce() -> Duration) -> bool {
+        let is_handshake = frame.starts_with(&ApiKey::SaslHandshake.code().to_be_bytes());
+        self.is_open() && self.ends_at.is_none_or(|end| !is_handshake && now() < end)
+    }
+
+    /// # Errors
+    /// The connection has to be closed; every later frame fails too.
+    pub fn take(
+        &mut self,
+        frame: &Bytes,
+        logins: &Logins,
+        known: Known<'_>,
+    ) -> Result<Step, Failure> {
+        if self.passes(frame, || known.now) {
+            return Ok(Step::Serve);
+        }
+        match (
+            mem::replace(&mut self.state, State::Failed),
+            read::<SaslHandshakeRequest>(frame),
+        ) {
+            (
+                State::Authenticating {
+                    offered,
+                    exchange,
+                    is_raw,
+                },
+                _,
+            ) => self.authenticate(offered, exchange, is_raw, frame, known),
+            (State::New { .. }, Some(handshake)) => self.handle_handshake(logins, &handshake),
+            (
+                State::New {
+                    knows_versions: false,
+                },
+                None,
+            ) if frame.starts_with(&ApiKey::ApiVersions.code().to_be_bytes()) => {
+                let asked = read::<ApiVersionsRequest>(frame);
+                let knows_versions = asked.is_some_and(|(header, request)| {
+                    has_valid_software(&request, header.api_version)
+                });
+                self.state = State::New { knows_versions };
+                Ok(Step::Serve)
+            }
+            (State::New { .. } | State::VerifyingTicket { .. } | State::Failed, _) => {
+                Err(Failure::at_once(
+                    "a request came before its login: is its security.protocol one with SASL?",
+                ))
+            }
+            (State::Open, Some(handshake)) if known.now >= self.renewable_from => {
+                self.renewable_from = known.now + REAUTH_INTERVAL_MIN;
+                self.handle_handshake(logins, &handshake)
+            }
+            (State::Open, _) if self.ends_at > Some(known.now) => {
+                self.state = State::Open;
+                Ok(Step::Serve)
+            }
+            (State::Open, _) => Err(Failure::at_once(
+                "the SASL session expired without re-authentication",
+            )),
+        }
+    }
+
+    fn handle_handshake(
+        &mut self,
+        logins: &Logins,
+        (header, request): &(RequestHeader, SaslHandshakeRequest),
+    ) -> Result<Step, Failure> {
+        let reply = |error: ErrorCode| {
+            let mechanisms = logins
+                .offered
+                .iter()
+                .map(|offered| offered.mechanism.name().to_owned())
+                .collect();
+            framed::<SaslHandshakeRequest>(
+                header,
+                &SaslHandshakeResponse {
+                    error_code: error.code(),
+                    mechanisms,
+                },
+            )
+        };
+        let Some(offered) = logins.find(&request.mechanism).cloned() else {
+            let reply = reply(ErrorCode::UnsupportedSaslMechanism);
+            return Err(Failure::delayed(
+                "its mechanism is not in sasl.enabled.mechanisms",
+                Some(reply),
+            ));
+        };
+        self.state = State::Authenticating {
+            offered,
+            exchange: Exchange::First,
+            is_raw: header.api_version == 0,
+        };
+        Ok(Step::Reply(reply(ErrorCode::None)))
+    }
+
+    fn authenticate(
+        &mut self,
+        offered: Arc<Offered>,
+        exchange: Exchange,
+        is_raw: bool,
+        frame: &Bytes,
+        known: Known<'_>,
+    ) -> Result<Step, Failure> {
+        if self
+            .first
+            .as_ref()
+            .is_some_and(|(first, _)| *first != offered.mechanism)
+        {
+            return Err(Failure::delayed(
+                "the mechanism changed during re-authentication",
+                None,
+            ));
+        }
+        let (header, message) = match read::<SaslAuthenticateRequest>(frame) {
+            _ if is_raw => (None, frame.clone()),
+            Some((header, request)) => (Some(header), request.auth_bytes),
+            None => {
+                return Err(Failure::delayed(
+                    "unexpected request during SASL authentication",
+                    illegal_state_response(frame),
+                ));
+            }
+        };
+        if let (Exchange::First, Check::Kerberos(server)) = (&exchange, &offered.check) {
+            let acceptor = Arc::clone(&server.acceptor);
+            self.state = State::VerifyingTicket { offered, header };
+            return Ok(Step::VerifyTicket(acceptor, message));
+        }
+        let outcome = exchange.take(&offered.check, &message, known);
+        self.respond(offered, header.as_ref(), outcome, known)
+    }
+
+    /// Continues after [`Step::VerifyTicket`].
+    ///
+    /// # Errors
+    /// As [`Self::take`].
+    pub fn ticket_verified(
+        &mut self,
+        result: Result<ServerStep, gssapi::Error>,
+        known: Known<'_>,
+    ) -> Result<Step, Failure> {
+        let State::VerifyingTicket { offered, header } =
+            mem::replace(&mut self.state, State::Failed)
+        else {
+            unreachable!("only a session that has asked gets a result");
+        };
+        let Check::Kerberos(server) = &offered.check else {
+            unreachable!("only GSSAPI has tickets");
+        };
+        let outcome = kerberos_progress(server, result);
+        self.respond(offered, header.as_ref(), outcome, known)
+    }
+
+    /// `header` is that of the request, or `None` for a raw token.
+    fn respond(
+        &mut self,
+        offered: Arc<Offered>,
+        header: Option<&RequestHeader>,
+        outcome: Result<(Vec<u8>, Progress), Denied>,
+        known: Known<'_>,
+    ) -> Result<Step, Failure> {
+        let is_reauthentication = self.first.is_some();
+        let refused = |mut denied: Denied| {
+            if is_reauthentication {
+                denied = denied.during_reauthentication();
+            }
+            let response = SaslAuthenticateResponse {
+                error_code: ErrorCode::SaslAuthenticationFailed.code(),
+                error_message: Some(denied.told.clone()),
+                ..Default::default()
+            };
+            let reply = header.map(|header| framed::<SaslAuthenticateRequest>(header, &response));
+            Failure::delayed(&denied.to_string(), reply)
+        };
+        let (token, progress) = outcome.map_err(refused)?;
+        match progress {
+            Progress::Continue(exchange) => {
+                self.state = State::Authenticating {
+                    offered,
+                    exchange,
+                    is_raw: header.is_none(),
+                };
+                Ok(Step::Reply(reply(header, token, None)))
+            }
+            Progress::Authenticated(identity) => {
+                let lifetime = self.open(&offered, &identity, known).map_err(refused)?;
+                // a raw GSSAPI exchange ends with the client's message
+                let has_reply = header.is_some() || offered.mechanism != Mechanism::Gssapi;
+                let reply = has_reply.then(|| reply(header, token, lifetime));
+                Ok(Step::Welcome(reply, identity.principal))
+            }
+        }
+    }
+
+    /// Opens the session and returns its lifetime, if that is limited.
+    fn open(
+        &mut self,
+        offered: &Offered,
+        identity: &Identity,
+        known: Known<'_>,
+    ) -> Result<Option<Duration>, Denied> {
+        let (_, first) = self
+            .first
+            .get_or_insert_with(|| (offered.mechanism, identity.principal.clone()));
+        if *first != identity.principal {
+            let (before, now) = (first.parts().1, identity.principal.parts().1);
+            let told = format!(
+                "Cannot change principals during re-authentication from User.{before}: User.{now}"
+            );
+            return Err(Denied::new(told, "a connection has one user"));
+        }
+        let left = |ends: i64| {
+            Duration::from_millis(ends.saturating_sub(known.wall_ms).max(0).unsigned_abs())
+        };
+        let lifetime = identity
+            .expires_ms
+            .map(left)
+            .into_iter()
+            .chain(offered.lifetime)
+            .min();
+        self.ends_at = lifetime.map(|lifetime| known.now + lifetime);
+        self.state = State::Open;
+        Ok(lifetime)
+    }
+}
+
+/// The frame as a request of this API, if it is one.
+fn read<R: Request>(frame: &Bytes) -> Option<(RequestHeader, R)> {
+    let mut reader = Reader::new(frame.clone());
+    let header = RequestHeader::decode(&mut reader)
+        .ok()
+        .filter(|header| header.api_key == R::KEY.code())?;
+    let request = R::decode(&mut reader, header.api_version).ok()?;
+    Some((header, request))
+}
+
+/// Frames a mechanism's response, as a raw token if the client sent one.
+fn reply(header: Option<&RequestHeader>, token: Vec<u8>, lifetime: Option<Duration>) -> Bytes {
+    let Some(header) = header else {
+        let length = i32::try_from(token.len()).unwrap_or(i32::MAX).to_be_bytes();
+        return [&length, token.as_slice()].concat().into();
+    };
+    let response = SaslAuthenticateResponse {
+        auth_bytes: token.into(),
+        session_lifetime_ms: i64::try_from(lifetime.unwrap_or_default().as_millis())
+            .unwrap_or(i64::MAX),
+        ..Default::default()
+    };
+    framed::<SaslAuthenticateRequest>(header, &response)
+}
+
+/// Builds the `ILLEGAL_SASL_STATE` response. Other APIs than these two are not even decoded for an
+/// unauthenticated client.
+fn illegal_state_response(frame: &Bytes) -> Option<Bytes> {
+    let error_code = ErrorCode::IllegalSaslState.code();
+    if let Some((header, _)) = read::<SaslHandshakeRequest>(frame) {
+        return Some(framed::<SaslHandshakeRequest>(
+            &header,
+            &SaslHandshakeResponse {
+                error_code,
+                ..Default::default()
+            },
+        ));
+    }
+    let (header, _) = read::<ApiVersionsRequest>(frame)?;
+    Some(framed::<ApiVersionsRequest>(
+        &header,
+        &ApiVersionsResponse {
+            error_code,
+            ..Default::default()
+        },
+    ))
+}
+
+/// A response with its length and header.
+pub fn framed<R: Request>(header: &RequestHeader, response: &R::Response) -> Bytes {
+    let mut writer = Writer::new();
+    writer.i32(0);
+    let correlation_id = header.correlation_id;
+    ResponseHeader { correlation_id }.encode(&mut writer, R::KEY, header.api_version);
+    response.encode(&mut writer, header.api_version);
+    client::set_length(&mut writer, 0);
+    writer.freeze()
+}

@@ -1,0 +1,180 @@
+//! Whole logins, frame by frame, and tokens that are not what they claim.
+
+use std::time::Duration;
+
+use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
+use aws_lc_rs::{hmac, rand};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use bytes::Bytes;
+use config::layers::Layers;
+use config::of_listener::OfListener;
+use metadata::image::ClusterImage;
+use protocol::codec::{Request, Writer};
+use protocol::frame::RequestHeader;
+use protocol::messages::api_versions_request::ApiVersionsRequest;
+use protocol::messages::metadata_request::MetadataRequest;
+use protocol::messages::sasl_authenticate_request::SaslAuthenticateRequest;
+use protocol::messages::sasl_handshake_request::SaslHandshakeRequest;
+use sasl::Mechanism;
+use serde_json::{Value, json};
+
+use super::jwks::KeySet;
+use super::jwt::{self, Expected};
+use super::{Known, Logins, Session, Step};
+
+fn frame<R: Request>(request: &R, api_version: i16) -> Bytes {
+    let mut writer = Writer::new();
+    RequestHeader {
+        api_key: R::KEY.code(),
+        api_version,
+        correlation_id: 1,
+        client_id: None,
+    }
+    .encode(&mut writer);
+    request.encode(&mut writer, api_version);
+    writer.freeze()
+}
+
+/// What becomes of each word of a script; a number is the second from which on the next ones come.
+fn run(script: &str) -> String {
+    let jaas = format!(
+        "{} required user_a=x user_b=y;",
+        Mechanism::Plain.login_module()
+    );
+    let settings = [
+        ("sasl.enabled.mechanisms", "PLAIN"),
+        ("connections.max.reauth.ms", "5000"),
+        ("listener.name.l.plain.sasl.jaas.config", &jaas),
+    ];
+    let logins = Logins::load(
+        &OfListener::new(&Layers::of(settings.into_iter()), "L"),
+        None,
+    )
+    .unwrap();
+    let image = ClusterImage::empty("c".into());
+    let mut known = Known {
+        image: &image,
+        tokens: None,
+        wall_ms: 0,
+        now: Duration::ZERO,
+    };
+    let (mut session, mut seen) = (Session::new(), Vec::new());
+    let handshake = |name: &str, version| {
+        frame(
+            &SaslHandshakeRequest {
+                mechanism: name.to_owned(),
+            },
+            version,
+        )
+    };
+    for word in script.split(' ') {
+        let frame = match word {
+            "versions" => frame(&ApiVersionsRequest::default(), 0),
+            "request" => frame(&MetadataRequest::default(), 1),
+            "PLAIN" | "GSSAPI" => handshake(word, 1),
+            "old" => handshake("PLAIN", 0),
+            "raw" => Bytes::from("\0a\0x"),
+            _ if word.starts_with(':') => frame(
+                &SaslAuthenticateRequest {
+                    auth_bytes: word.replace(':', "\0").into(),
+                },
+                1,
+            ),
+            second => {
+                known.now = Duration::from_secs(second.parse().unwrap());
+                continue;
+            }
+        };
+        seen.push(match session.take(&frame, &logins, known) {
+            Ok(Step::Serve) => String::from("served"),
+            Ok(Step::Reply(_)) => String::from("ok"),
+            Ok(Step::Welcome(_, user)) => user.to_string(),
+            Ok(Step::VerifyTicket(..)) => String::from("ticket"),
+            Err(failure) if failure.reply.is_some() => String::from("told"),
+            Err(_) => String::from("closed"),
+        });
+    }
+    seen.join(" ")
+}
+
+#[test]
+fn nothing_is_served_outside_of_a_session() {
+    for (script, expected) in [
+        ("versions PLAIN :a:x request", "served ok User:a served"),
+        ("old raw request", "ok User:a served"),
+        ("request PLAIN", "closed closed"),
+        ("versions versions", "served closed"),
+        (":a:x", "closed"),
+        ("GSSAPI PLAIN", "told closed"),
+        ("PLAIN request", "ok closed"),
+        ("PLAIN PLAIN", "ok told"),
+        ("PLAIN :a:y :a:x request", "ok told closed closed"),
+        ("PLAIN :a:x 5 request", "ok User:a closed"),
+        (
+            "PLAIN :a:x 9 PLAIN :a:x PLAIN 13 request",
+            "ok User:a ok User:a served served",
+        ),
+        (
+            "PLAIN :a:x 2 PLAIN :b:y request",
+            "ok User:a ok told closed",
+        ),
+        ("PLAIN :a:x 2 PLAIN request", "ok User:a ok closed"),
+    ] {
+        assert_eq!(run(script), expected, "{script}");
+    }
+}
+
+#[test]
+fn a_token_needs_the_providers_signature_and_the_right_claims() {
+    let pair = EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING).unwrap();
+    let (x, y) = pair.public_key().as_ref()[1..].split_at(32);
+    let own = json!({"kty": "EC", "crv": "P-256", "kid": "k", "x": BASE64.encode(x), "y": BASE64.encode(y)});
+    let shared = json!({"kty": "oct", "kid": "k", "k": BASE64.encode(x)});
+    let keys = KeySet::read(&json!({"keys": [{"kty": "new"}, shared, own]}).to_string()).unwrap();
+    let expected = Expected {
+        subject_claim: "sub".into(),
+        scope_claim: "scope".into(),
+        scopes: Vec::new(),
+        audiences: vec!["kafka".into()],
+        issuer: Some("i".into()),
+        skew_ms: 30_000,
+    };
+    let check = |token: &str| expected.check(token, Some(&keys), 1_000_000);
+    let claims = json!({"sub": "olga", "aud": ["x", "kafka"], "iss": "i", "iat": 900, "exp": 980});
+    let text = |alg: &str, claims: &Value| {
+        [&json!({"alg": alg, "kid": "k"}), claims]
+            .map(|part| BASE64.encode(part.to_string()))
+            .join(".")
+    };
+    let sign = |text: String| {
+        format!(
+            "{text}.{}",
+            BASE64.encode(
+                pair.sign(&rand::SystemRandom::new(), text.as_bytes())
+                    .unwrap()
+            )
+        )
+    };
+
+    let good = sign(text("ES256", &claims));
+    assert_eq!(check(&good), Ok((String::from("olga"), 980_000)));
+    for end in 0..good.len() {
+        assert!(check(&good[..end]).is_err(), "{end}");
+    }
+    let by_secret = text("HS256", &claims);
+    let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, x), by_secret.as_bytes());
+    for forged in [
+        jwt::unsigned(&claims),
+        format!("{by_secret}.{}", BASE64.encode(tag)),
+        sign(text("RS256", &claims)),
+    ] {
+        assert!(check(&forged).is_err(), "{forged}");
+    }
+    let wrong = json!({"sub": " ", "aud": "x", "iss": "j", "iat": null, "exp": 970, "nbf": 1031});
+    for (claim, value) in wrong.as_object().unwrap() {
+        let mut claims = claims.clone();
+        claims[claim] = value.clone();
+        assert!(check(&sign(text("ES256", &claims))).is_err(), "{claim}");
+    }
+}

@@ -1,0 +1,93 @@
+//! How a listener validates OAUTHBEARER tokens, from its settings. Shell: it fetches the provider's keys.
+
+use anyhow::ensure;
+use config::of_listener::OfListener;
+use sasl::jaas::Module;
+
+use super::jwt::Expected;
+use super::modules::class;
+use super::offered::{Check, HANDLER};
+use super::provider;
+
+const VALIDATING_HANDLER: &str = "OAuthBearerValidatorCallbackHandler";
+const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
+const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
+
+pub(super) fn load(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Check> {
+    let handlers = [
+        VALIDATING_HANDLER,
+        "OAuthBearerUnsecuredValidatorCallbackHandler",
+    ];
+    match class(settings, HANDLER, &handlers)? {
+        Some(VALIDATING_HANDLER) => signed_tokens(settings, module),
+        _ => unsigned_tokens(settings, module),
+    }
+}
+
+fn signed_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Check> {
+    class(
+        settings,
+        "sasl.oauthbearer.jwt.validator.class",
+        &["DefaultJwtValidator", "BrokerJwtValidator"],
+    )?;
+    let expected = Expected {
+        subject_claim: settings.text("sasl.oauthbearer.sub.claim.name").to_owned(),
+        scope_claim: settings
+            .text("sasl.oauthbearer.scope.claim.name")
+            .to_owned(),
+        scopes: Vec::new(),
+        audiences: settings.list(AUDIENCE).map(str::to_owned).collect(),
+        issuer: settings.get(ISSUER).map(str::to_owned),
+        skew_ms: settings.number::<i64>("sasl.oauthbearer.clock.skew.seconds") * 1000,
+    };
+    if expected.audiences.is_empty() {
+        tracing::warn!(
+            listener = settings.listener(),
+            "{AUDIENCE} is not set: tokens without aud are accepted whichever service they are for, and tokens with aud are rejected"
+        );
+    }
+    if expected.issuer.is_none() {
+        tracing::warn!(
+            listener = settings.listener(),
+            "{ISSUER} is not set: tokens of every issuer that uses the provider's keys are accepted"
+        );
+    }
+    Ok(Check::Bearer(
+        Some(provider::key_set(settings, module)?),
+        expected,
+    ))
+}
+
+/// Kafka's default accepts unsigned tokens, so a client can claim any principal. It is enabled only
+/// if an option explicitly asks for it.
+fn unsigned_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Check> {
+    ensure!(
+        module.options_after("unsecured").next().is_some()
+            && settings.own(provider::JWKS_URL).is_none(),
+        "OAUTHBEARER would take tokens that nobody has signed: set {} to \
+         org.apache.kafka.common.security.oauthbearer.{VALIDATING_HANDLER}, and {}",
+        settings.own_name(HANDLER),
+        provider::JWKS_URL,
+    );
+    tracing::warn!(
+        "listener {} takes unsigned OAUTHBEARER tokens: anybody may be anybody",
+        settings.listener()
+    );
+    let option = |name: &str, default| {
+        module
+            .option(&format!("unsecuredValidator{name}"))
+            .unwrap_or(default)
+    };
+    let expected = Expected {
+        subject_claim: option("PrincipalClaimName", "sub").to_owned(),
+        scope_claim: option("ScopeClaimName", "scope").to_owned(),
+        scopes: option("RequiredScope", "")
+            .split_whitespace()
+            .map(str::to_owned)
+            .collect(),
+        audiences: Vec::new(),
+        issuer: None,
+        skew_ms: option("AllowableClockSkewMs", "0").parse().unwrap_or(0),
+    };
+    Ok(Check::Bearer(None, expected))
+}

@@ -1,0 +1,62 @@
+//! The TLS and SASL configuration of outbound connections. As in Kafka, a node uses the settings of
+//! the listener that it connects to. Shell.
+
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use client::Credentials;
+use config::layers::Layers;
+use config::listeners::SecurityProtocol;
+use config::of_listener::OfListener;
+
+use super::authentication::credentials;
+use super::tls::client_config;
+
+/// The configuration, or the reason why no connection can be made. The error is harmless for a
+/// standalone node.
+pub(crate) type Outbound = Result<client::Security, String>;
+
+/// `mechanism` is the name of the setting that selects the SASL mechanism. On a reload, the node
+/// keeps the credentials in `before`.
+pub(crate) fn of_node(
+    layers: &Layers,
+    listener: &str,
+    mechanism: &str,
+    before: Option<&Outbound>,
+) -> Outbound {
+    let settings = OfListener::new(layers, listener);
+    let kept = before.and_then(|outbound| outbound.as_ref().ok()?.credentials.clone());
+    let loaded = load(&settings, settings.protocol(), mechanism, kept);
+    loaded.map_err(|error| {
+        format!("this node cannot connect to the listener {listener} of others: {error:#}")
+    })
+}
+
+/// Builds the configuration from the properties of a Java client.
+///
+/// # Errors
+/// The error names the invalid property.
+pub fn of_tool(properties: &Layers) -> anyhow::Result<client::Security> {
+    let settings = OfListener::of_client(properties);
+    let name = settings.get("security.protocol").unwrap_or("PLAINTEXT");
+    let protocol = SecurityProtocol::parse(&name.to_ascii_uppercase());
+    let protocol = protocol.with_context(|| format!("security.protocol: {name:?} is not known"))?;
+    load(&settings, protocol, "sasl.mechanism", None)
+}
+
+fn load(
+    settings: &OfListener<'_>,
+    protocol: SecurityProtocol,
+    mechanism: &str,
+    kept: Option<Arc<Credentials>>,
+) -> anyhow::Result<client::Security> {
+    let tls = protocol
+        .has_tls()
+        .then(|| client_config(settings).map(Arc::new))
+        .transpose()?;
+    let credentials = match kept {
+        None if protocol.has_sasl() => Some(Arc::new(credentials::load(settings, mechanism)?)),
+        kept => kept,
+    };
+    Ok(client::Security { tls, credentials })
+}

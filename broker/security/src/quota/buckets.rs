@@ -1,0 +1,57 @@
+//! The token buckets in use, keyed by the quota entity that shares each. Pure but for the lock around the
+//! broker-wide instance.
+#![expect(
+    clippy::disallowed_types,
+    reason = "locked when a connection finds its buckets, not when it counts"
+)]
+
+use std::collections::HashMap;
+use std::hash::{BuildHasher as _, Hash};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use crate::quota::rate::{Bucket, Rate};
+
+/// Clients choose their own ids, so the number of buckets needs a bound. Beyond it, buckets that no connection uses
+/// are dropped with their debts.
+const KEPT_MAX: usize = 100_000;
+
+static SHARED: LazyLock<Mutex<Buckets>> = LazyLock::new(Mutex::default);
+
+/// Locks the buckets that all shards share.
+pub fn shared() -> MutexGuard<'static, Buckets> {
+    SHARED.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[derive(Debug, Default)]
+pub struct Buckets {
+    /// Keyed by a hash with a random key, so a long name takes no more memory than a short one.
+    by_sharers: HashMap<u64, Arc<Bucket>>,
+    /// Above this number of buckets, the unused ones that are full again are dropped.
+    swept_at: usize,
+}
+
+impl Buckets {
+    pub fn rate(
+        &mut self,
+        (limit, sharers): (f64, impl Hash),
+        burst: Duration,
+        now: Duration,
+    ) -> Rate {
+        let buckets = &mut self.by_sharers;
+        if buckets.len() > self.swept_at {
+            let has_room = buckets.len() < KEPT_MAX;
+            buckets.retain(|_, bucket| {
+                Arc::strong_count(bucket) > 1 || (has_room && !bucket.is_full(burst, now))
+            });
+            self.swept_at = 2 * buckets.len();
+        }
+        let key = buckets.hasher().hash_one(sharers);
+        Rate::new(
+            Arc::clone(buckets.entry(key).or_default()),
+            limit,
+            burst,
+            now,
+        )
+    }
+}

@@ -1,0 +1,18 @@
+//! TLS, as configured per listener. Pure and shell; each file says which.
+
+mod cipher_suites;
+pub mod client;
+mod client_certificates;
+mod der;
+pub mod https;
+mod materials;
+mod pkix;
+mod principal_rules;
+pub mod server;
+mod stores;
+mod subject;
+mod warnings;
+
+pub(crate) use self::client::client_config;
+pub(crate) use self::materials::trusted_or_system;
+pub use self::server::TlsServer;

@@ -1,0 +1,408 @@
+//! Tests a coordinator on its own shard, with a journal that the test can fill.
+
+use std::path::{Path, PathBuf};
+use std::pin::pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use config::Settings;
+use config::effective;
+use config::load::{Inputs, Override, load};
+use controller::fixtures;
+use controller::topics::create_topics;
+use coordinator::group::Groups;
+use coordinator::group::offset_commit::{Committer, OffsetToCommit};
+use coordinator::machine::Transaction;
+use coordinator::txn::init::{InitOutcome, InitRequest};
+use coordinator::txn::transactions::Transactions;
+use host::log_dir::LogDir;
+use metadata::delta::ImageChange;
+use metadata::image::{ClusterImage, PartitionImage};
+use metadata::records::MetadataRecord;
+use protocol::error_code::ErrorCode;
+use protocol::messages::create_topics_request::CreateTopicsRequest;
+use protocol::messages::metadata::partition_change_record::PartitionChangeRecord;
+use protocol::types::Uuid;
+use runtime::extent::{ExtentPool, PoolOptions};
+use runtime::ring::{Ring, RingOptions};
+use runtime::tasks;
+use storage::log::transactions::{Marker, TransactionEnd};
+use storage::log::{Log, LogId};
+use storage::store::{Durability, Store, StoreOptions};
+
+use super::Coordinated;
+use super::running::Running;
+use crate::api::offset_commit::commit_in_parts;
+use crate::partition::Partition;
+use crate::partition::config::log_config;
+use crate::shard::mailbox::{Lanes, Mailbox};
+use crate::shard::{Parts, Shard, append_order};
+use crate::txn::markers;
+
+/// Longer than any operation here takes unless it is blocked.
+const A_MOMENT: Duration = Duration::from_millis(50);
+const A_MINUTE: Duration = Duration::from_secs(60);
+const COMMIT: Marker = Marker {
+    producer_id: 7,
+    producer_epoch: 0,
+    end: TransactionEnd {
+        committed: true,
+        coordinator_epoch: 0,
+    },
+    bumps_epoch: false,
+};
+
+fn settings(dir: &Path) -> Arc<Settings> {
+    let set = |name: &str, value: &str| Override {
+        name: name.to_owned(),
+        value: value.to_owned(),
+        flag: "--override",
+    };
+    let inputs = Inputs {
+        file: None,
+        mounted_file: PathBuf::from("/nonexistent/server.properties"),
+        environment: Vec::new(),
+        overrides: vec![
+            set("log.dirs", &dir.to_string_lossy()),
+            set("millrace.shards", "1"),
+        ],
+        ..Inputs::default()
+    };
+    let machine = effective::Machine {
+        cores: 1,
+        memory_bytes: None,
+        host_name: || "box".to_owned(),
+    };
+    Arc::new(load(&inputs, &machine).unwrap().0)
+}
+
+/// A cluster with one topic, which has a replica on each broker.
+fn cluster_with(topic: &str, partitions: i32, brokers: i16) -> Arc<ClusterImage> {
+    let request = CreateTopicsRequest {
+        topics: vec![fixtures::topic(topic, partitions, brokers)],
+        ..Default::default()
+    };
+    let cluster = fixtures::cluster(brokers.into());
+    let records = create_topics(&cluster, &request, &fixtures::settings(), &mut || 7).0;
+    Arc::new(fixtures::apply(&cluster, &records))
+}
+
+/// Runs `body` with a single shard and the coordinator of one partition.
+fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
+    body: impl FnOnce(Rc<Shard>, Rc<Running<M>>) -> Fut,
+) {
+    let dir = tempfile::tempdir().unwrap();
+    let settings = settings(dir.path());
+    let ring = Ring::new(&RingOptions::default()).unwrap();
+    let handle = ring.clone();
+    tasks::block_on(&handle, async move {
+        let pool = ExtentPool::new(PoolOptions {
+            idle_bytes_max: 1 << 20,
+        });
+        let options = StoreOptions {
+            data_dir: settings.data_dir.clone(),
+            journal_bytes: 8 << 20,
+            tail_bytes_max: 8 << 20,
+            late_tail_bytes_max: 8 << 20,
+            durability: Durability::Durable,
+            shard: 0,
+        };
+        let store = Store::open(ring.clone(), pool.clone(), options, Arc::default());
+        let store = store.await.unwrap();
+        let lanes = Lanes::new(vec![ring.notifier()], 16);
+        let parts = Parts {
+            mailbox: Mailbox::new(0, lanes, ring.clone()),
+            ring,
+            pool,
+            stores: vec![(LogDir::new(&settings.data_dir), Some(Rc::clone(&store)))],
+            control: quorum::channel().0,
+            own_controller: None,
+            broker_epoch: 0,
+            fenced: Arc::default(),
+            security: security::load(&[], &Default::default()).unwrap(),
+        };
+        let shard = Rc::new(Shard::new(0, settings, parts));
+        let id = LogId {
+            topic_id: Uuid::from_bytes([7; 16]),
+            topic: M::TOPIC.into(),
+            partition: 0,
+        };
+        let topic = &shard.settings.topics.defaults;
+        let config = log_config(topic, &shard.settings, (id.topic_id, id.partition), true);
+        let log = Log::open(&store, id, config).await.unwrap();
+        let partition = Rc::new(Partition::new(log, 0));
+        let machine = M::new(&shard.settings, &shard.image());
+        let running = Running::start(&shard, 0, partition, machine);
+        body(Rc::clone(&shard), Rc::clone(&running)).await;
+        running.end(&shard);
+        store.close().await.unwrap();
+    });
+}
+
+#[test]
+fn what_a_read_saw_is_durable_even_if_it_had_to_wait_for_room_in_the_journal() {
+    with_coordinator::<Transactions, _>(async |shard, running| {
+        let full = append_order::hold(&shard).await;
+        let request = InitRequest {
+            transactional_id: "id".to_owned(),
+            timeout_ms: 1000,
+            expected: None,
+        };
+        let (at, coordinator) = (Rc::clone(&shard), Rc::clone(&running));
+        let written = tasks::spawn(async move {
+            let rule =
+                |transactions: &mut Transactions, now| transactions.init(&request, Some(7), now);
+            coordinator.write(&at, rule).await
+        });
+        let (at, coordinator) = (Rc::clone(&shard), Rc::clone(&running));
+        let seen = tasks::spawn(async move {
+            let look = |transactions: &Transactions| transactions.describe("id").error_code;
+            coordinator.read(&at, look).await
+        });
+        tasks::sleep(A_MOMENT).await;
+        assert!(!written.is_finished(), "there is no room");
+        assert!(!seen.is_finished(), "it rests on a record that is nowhere");
+        drop(full);
+        assert!(matches!(written.await, Ok(InitOutcome::Ready(_))));
+        assert_eq!(seen.await, Ok(0));
+    });
+}
+
+#[test]
+fn records_that_another_leader_may_have_replaced_are_not_acknowledged() {
+    with_coordinator::<Transactions, _>(async |_, running| {
+        let partition = Rc::clone(&running.partition);
+        let led_by = |leader, leader_epoch| {
+            let replicas = vec![1, 2];
+            let placed = PartitionImage {
+                isr: replicas.clone(),
+                replicas,
+                leader,
+                leader_epoch,
+                ..Default::default()
+            };
+            partition.become_leader_or_follower(&placed, 1, A_MOMENT);
+        };
+        let epoch = partition.leader_epoch();
+        let waiting = Rc::clone(&partition);
+        let waits = tasks::spawn(async move { waiting.committed(1, epoch, A_MINUTE).await });
+        tasks::sleep(A_MOMENT).await;
+        assert!(!waits.is_finished(), "nothing was appended");
+        led_by(2, epoch + 1);
+        let refused = Err(ErrorCode::NotLeaderOrFollower);
+        assert_eq!(waits.await, refused);
+        led_by(1, epoch + 2);
+        assert_eq!(partition.committed(0, epoch, A_MINUTE).await, refused);
+    });
+}
+
+#[test]
+fn a_load_that_waits_for_other_replicas_ends_with_its_epoch() {
+    with_coordinator::<Transactions, _>(async |shard, running| {
+        let partition = Rc::clone(&running.partition);
+        let mut placed = PartitionImage {
+            replicas: vec![1, 2],
+            isr: vec![1, 2],
+            leader: 1,
+            leader_epoch: running.epoch,
+            ..Default::default()
+        };
+        partition.become_leader_or_follower(&placed, 1, A_MINUTE);
+        partition.log().set_replicated(0);
+        let request = InitRequest {
+            transactional_id: "id".to_owned(),
+            timeout_ms: 1000,
+            expected: None,
+        };
+        let written = running.write(&shard, |all, now| all.init(&request, Some(7), now));
+        tasks::timeout(A_MOMENT, written).await.unwrap_err();
+        let loading =
+            tasks::spawn(
+                async move { super::load::load::<Transactions>(&shard, &partition).await },
+            );
+        tasks::sleep(A_MOMENT).await;
+        assert!(!loading.is_finished(), "the follower has nothing");
+        (placed.leader, placed.leader_epoch) = (2, 2);
+        running
+            .partition
+            .become_leader_or_follower(&placed, 1, A_MINUTE);
+        assert!(matches!(
+            tasks::timeout(A_MINUTE, loading).await,
+            Ok(Err(_))
+        ));
+    });
+}
+
+#[test]
+fn a_request_with_many_offsets_leaves_turns_to_others() {
+    let image = cluster_with("t", 5_000, 1);
+    let topic = Arc::clone(image.topic("t").unwrap());
+    let offsets = (0..5_000).map(move |partition| OffsetToCommit {
+        topic: Arc::clone(&topic.name),
+        topic_id: topic.id,
+        partition,
+        offset: 5,
+        leader_epoch: -1,
+        metadata: None,
+    });
+    let committer = committer();
+    with_coordinator::<Groups, _>(async |shard, running| {
+        let committing = tasks::spawn(async move {
+            let commit = |groups: &mut Groups, now, offsets| {
+                groups.commit(&committer, -1, offsets, (now, &image))
+            };
+            commit_in_parts((&running, &shard), offsets.collect(), &commit).await
+        });
+        let mut turns = 0;
+        while !committing.is_finished() {
+            tasks::turn_end().await;
+            turns += 1;
+        }
+        assert!(turns >= 5, "it took {turns} turns");
+        assert_eq!(committing.await, Ok(vec![ErrorCode::None; 5_000]));
+    });
+}
+
+#[test]
+fn a_coordinator_that_could_not_write_is_loaded_again_unasked() {
+    let image = cluster_with(Transactions::TOPIC, 1, 1);
+    with_coordinator::<Transactions, _>(async |shard, running| {
+        shard.apply_image(image, &ImageChange::default());
+        let led_elsewhere = PartitionImage {
+            leader: 2,
+            ..Default::default()
+        };
+        running
+            .partition
+            .become_leader_or_follower(&led_elsewhere, 1, A_MOMENT);
+        let request = InitRequest {
+            transactional_id: "id".to_owned(),
+            timeout_ms: 1000,
+            expected: None,
+        };
+        let written = running.write(&shard, |all, now| all.init(&request, Some(1), now));
+        assert_eq!(written.await, Err(ErrorCode::NotCoordinator));
+        let coordinators = Transactions::coordinators(&shard);
+        let loaded = async {
+            while coordinators.all_active().is_empty() {
+                tasks::sleep(A_MOMENT).await;
+            }
+        };
+        assert!(tasks::timeout(A_MINUTE / 4, loaded).await.is_ok());
+        coordinators.end_all(&shard);
+    });
+}
+
+#[test]
+fn a_coordinator_is_loaded_again_when_its_leader_epoch_changes() {
+    let image = cluster_with(Transactions::TOPIC, 1, 1);
+    with_coordinator::<Transactions, _>(async |shard, _| {
+        shard.apply_image(Arc::clone(&image), &ImageChange::default());
+        let first = loaded::<Transactions>(&shard).await;
+        // two elections in one image: another broker may have written in between
+        let elected = MetadataRecord::PartitionChange(PartitionChangeRecord {
+            topic_id: image.topic(Transactions::TOPIC).unwrap().id,
+            partition_id: 0,
+            leader: 1,
+            ..Default::default()
+        });
+        let image = Arc::new(fixtures::apply(&image, &[elected.clone(), elected]));
+        let change = ImageChange {
+            partitions_changed: vec![(Arc::clone(image.topic(Transactions::TOPIC).unwrap()), 0)],
+            ..Default::default()
+        };
+        shard.apply_image(image, &change);
+        assert!(!first.is_loaded());
+        assert_eq!(loaded::<Transactions>(&shard).await.epoch, first.epoch + 2);
+        Transactions::coordinators(&shard).end_all(&shard);
+    });
+}
+
+async fn loaded<M: Coordinated>(shard: &Rc<Shard>) -> Rc<Running<M>> {
+    loop {
+        match super::active::<M>(shard, 0).await {
+            Err(ErrorCode::CoordinatorLoadInProgress) => {}
+            loaded => return loaded.unwrap(),
+        }
+    }
+}
+
+#[test]
+fn a_marker_counts_when_the_followers_have_it() {
+    let image = cluster_with("t", 2, 2);
+    with_coordinator::<Transactions, _>(async |shard, _| {
+        let topic = image.topic("t").unwrap();
+        let led_here = (0..2).find(|index| topic.partition(*index).unwrap().leader == 1);
+        let id = (topic.id, led_here.unwrap());
+        shard.apply_image(image, &ImageChange::default());
+        let partition = shard.partition(id).await.unwrap();
+
+        let written = tasks::spawn(async move { markers::write(&shard, vec![(id, COMMIT)]).await });
+        partition.log().durable().wait_for(1).await.unwrap();
+        tasks::sleep(A_MOMENT).await;
+        assert!(!written.is_finished(), "the follower has nothing");
+        partition.log().set_replicated(1);
+        assert_eq!(written.await, [Ok(())]);
+    });
+}
+
+fn committer() -> Committer {
+    Committer {
+        group_id: "group".to_owned(),
+        member_id: String::new(),
+        group_instance_id: None,
+        generation_or_epoch: -1,
+        version: 9,
+    }
+}
+
+#[test]
+fn a_marker_ends_no_offsets_that_come_behind_it_in_the_log() {
+    for is_journal_full in [false, true] {
+        let image = cluster_with(Groups::TOPIC, 1, 1);
+        with_coordinator::<Transactions, _>(async move |shard, _| {
+            let topic = image.topic(Groups::TOPIC).unwrap();
+            let id = (topic.id, 0);
+            shard.apply_image(Arc::clone(&image), &ImageChange::default());
+            let running = loaded::<Groups>(&shard).await;
+            running.partition.log().set_replicated(0);
+            let full = Some(append_order::hold(&shard).await).filter(|_| is_journal_full);
+            let late = markers::write(&shard, vec![(id, COMMIT)]);
+            let offset = OffsetToCommit {
+                topic: Arc::clone(&topic.name),
+                topic_id: topic.id,
+                partition: 0,
+                offset: 5,
+                leader_epoch: -1,
+                metadata: None,
+            };
+            let next = Transaction {
+                producer_id: 7,
+                producer_epoch: 0,
+            };
+            let mut late = pin!(late);
+            tasks::timeout(A_MOMENT, &mut late).await.unwrap_err();
+            let mut offsets =
+                pin!(
+                    running.write(&shard, |groups, now| groups.commit_in_transaction(
+                        &committer(),
+                        next,
+                        vec![offset],
+                        (now, &image)
+                    ))
+                );
+            tasks::timeout(A_MOMENT, &mut offsets).await.unwrap_err();
+            drop(full);
+            running.partition.log().set_replicated(i64::MAX);
+            assert_eq!(offsets.await, Ok(Ok(vec![ErrorCode::None])));
+            let late = late.await;
+            let is_pending = |groups: &Groups| groups.get("group").unwrap().offsets.has_pending();
+            assert!(running.look(is_pending));
+            assert_eq!(late[0].is_err(), is_journal_full);
+            assert_eq!(markers::write(&shard, vec![(id, COMMIT)]).await, [Ok(())]);
+            assert!(!running.look(is_pending));
+            Groups::coordinators(&shard).end_all(&shard);
+        });
+    }
+}

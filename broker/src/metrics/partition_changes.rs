@@ -1,0 +1,24 @@
+//! Updates the metrics that follow from a change of the metadata image. Shell.
+
+use host::tally::Tally;
+use metadata::delta::ImageChange;
+use metadata::image::ClusterImage;
+
+/// Counts ISR shrinks and expansions of the partitions that this broker leads and, on the active
+/// controller, unclean leader elections.
+pub(crate) fn count(before: &ClusterImage, change: &ImageChange, own: i32, is_active: bool) {
+    for (topic, index) in &change.partitions_changed {
+        let before = before
+            .topic_by_id(topic.id)
+            .and_then(|previous| previous.partition(*index));
+        let Some((before, now)) = before.zip(topic.partition(*index)) else {
+            continue;
+        };
+        if now.leader == own {
+            Tally::IsrShrinks.add(now.isr.len() < before.isr.len());
+            Tally::IsrExpands.add(now.isr.len() > before.isr.len());
+        }
+        Tally::UncleanElections
+            .add(is_active && now.leader_recovery_state > before.leader_recovery_state);
+    }
+}

@@ -1,0 +1,140 @@
+//! The quotas of one connection, and how long it is muted. Shell: it reads clocks.
+//!
+//! As in Kafka, a response is never delayed: it carries the throttle time, and the connection is muted afterwards.
+
+use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use config::access::QuotaWindows;
+use host::thread_time;
+use metadata::client_quotas::ClientQuotasImage;
+use runtime::clock;
+use security::principal::Principal;
+use security::quota::limits::{self, FETCHED_BYTES, PRODUCED_BYTES, REQUEST_PERCENTAGE};
+use security::quota::rate::Rate;
+
+use crate::metrics::meters::{Meters, OfClient, Usage};
+
+/// The quotas that apply to one user and client id.
+#[derive(Debug)]
+pub(crate) struct Rates {
+    found_in: ClientQuotasImage,
+    principal: Principal,
+    client_id: String,
+    pub(crate) window: Duration,
+    pub(crate) produced: Option<Rate>,
+    pub(crate) fetched: Option<Rate>,
+    /// The request time quota, in hundredths of a second of one core.
+    time: Option<Rate>,
+    pub(crate) usage: Rc<Usage>,
+}
+
+impl Rates {
+    /// The throttle time of the request time quota. It is capped at one window, so that the client's heartbeats
+    /// still arrive.
+    pub(crate) fn time_debt(&self) -> Duration {
+        let Some(time) = &self.time else {
+            return Duration::ZERO;
+        };
+        let now = clock::monotonic();
+        let debt = time.debt(now);
+        if debt > self.window {
+            time.bound_debt(now);
+        }
+        debt.min(self.window)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Quotas {
+    /// The rates of the latest request.
+    rates: RefCell<Option<Rc<Rates>>>,
+    is_timed: Cell<bool>,
+    muted_until: Cell<Option<Duration>>,
+}
+
+impl Quotas {
+    /// Returns the rates for a request, or `None` if the cluster has no quotas.
+    pub(crate) fn of_request(
+        &self,
+        quotas: &ClientQuotasImage,
+        windows: QuotaWindows,
+        principal: &Principal,
+        client_id: &str,
+        meters: &RefCell<Meters>,
+    ) -> Option<Rc<Rates>> {
+        let mut rates = self.rates.borrow_mut();
+        rates.take_if(|cached| {
+            !cached.found_in.is(quotas)
+                || cached.client_id != client_id
+                || cached.principal != *principal
+        });
+        if rates.is_none() && !quotas.is_empty() {
+            let rate = |key| {
+                let limit = limits::of_client(quotas, key, principal.parts().1, client_id)?;
+                Some(security::quota::shared().rate(limit, windows.whole(), clock::monotonic()))
+            };
+            *rates = Some(Rc::new(Rates {
+                found_in: quotas.clone(),
+                principal: principal.clone(),
+                client_id: client_id.to_owned(),
+                window: windows.one,
+                produced: rate(PRODUCED_BYTES),
+                fetched: rate(FETCHED_BYTES),
+                time: rate(REQUEST_PERCENTAGE),
+                usage: meters.borrow_mut().usage_of(principal.parts().1, client_id),
+            }));
+        }
+        self.is_timed
+            .set(rates.as_ref().is_some_and(|rates| rates.time.is_some()));
+        rates.clone()
+    }
+
+    /// Exempts the latest request from the request time quota.
+    pub(crate) fn exempt(&self) {
+        self.is_timed.set(false);
+    }
+
+    /// Charges the CPU time of one of the connection's tasks to the request time quota.
+    pub(crate) fn timed<F: Future>(
+        &self,
+        mut task: Pin<&mut F>,
+    ) -> impl Future<Output = F::Output> {
+        poll_fn(move |context| {
+            let began = self.is_timed.get().then(thread_time);
+            let polled = task.as_mut().poll(context);
+            if let Some(began) = began
+                && let Some(Rates {
+                    time: Some(time),
+                    usage,
+                    ..
+                }) = self.rates.borrow().as_deref()
+            {
+                let amount = 100.0 * thread_time().saturating_sub(began).as_secs_f64();
+                usage.add(
+                    OfClient::Request,
+                    amount,
+                    time.take(amount, clock::monotonic()),
+                );
+            }
+            polled
+        })
+    }
+
+    pub(crate) fn mute(&self, time: Duration) {
+        if !time.is_zero() {
+            self.muted_until
+                .update(|until| until.max(Some(clock::monotonic() + time)));
+        }
+    }
+
+    /// How much longer the connection is muted.
+    pub(crate) fn muted_for(&self) -> Option<Duration> {
+        let left = self.muted_until.get()?.checked_sub(clock::monotonic());
+        self.muted_until.update(|until| left.and(until));
+        left
+    }
+}
