@@ -187,6 +187,8 @@ impl PartitionTable {
 
 #[cfg(test)]
 mod tests {
+    use protocol::types::Uuid;
+
     use super::*;
 
     #[test]
