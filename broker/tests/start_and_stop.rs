@@ -103,20 +103,13 @@ fn nohup_keeps_it_running() {
     );
 }
 
-/// On ramfs; where this user may not mount one there is nothing to see.
 #[test]
+#[ignore = "needs root to mount a ramfs"]
 fn a_file_system_without_direct_io_serves() {
     let folder = tempfile::tempdir().unwrap();
     fs::create_dir(folder.path().join("millrace-data")).unwrap();
     let mount = "mount -t ramfs ramfs millrace-data && exec \"$@\"";
     let unshare = ["unshare", "--mount", "sh", "-c", mount, "sh"];
-    let may_mount = Command::new("unshare")
-        .args(["--mount", "sh", "-c", "mount -t ramfs ramfs /mnt"])
-        .output()
-        .is_ok_and(|tried| tried.status.success());
-    if !may_mount {
-        return;
-    }
     let mut broker = Broker::start(millrace(&unshare), folder);
     broker.wait_for("ready");
     broker.signal("-TERM");

@@ -1,70 +1,35 @@
-//! What the pages and the heads of the files promise about the structure of the code, checked against the code.
+//! Checks the structure of the source against what the documentation and the file comments say about it.
 
 #![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Imports between the rooms of `broker/src` that are not allowed: rules never know the shell around them.
-const FORBIDDEN: [(&str, &[&str]); 9] = [
-    (
-        "config",
-        &[
-            "api",
-            "controller",
-            "coordinator",
-            "net",
-            "quorum",
-            "shard",
-            "txn",
-        ],
-    ),
-    (
-        "metadata",
-        &[
-            "api",
-            "controller",
-            "coordinator",
-            "group",
-            "net",
-            "quorum",
-            "shard",
-            "txn",
-        ],
-    ),
-    (
-        "controller",
-        &[
-            "api",
-            "coordinator",
-            "group",
-            "net",
-            "quorum",
-            "shard",
-            "txn",
-        ],
-    ),
-    ("client_metrics", &["api", "net", "shard"]),
-    ("pattern", &["api", "config", "group", "metadata", "shard"]),
-    ("host", &["api", "config", "metadata", "shard"]),
-    (
-        "quorum",
-        &["api", "group", "net", "partition", "shard", "txn"],
-    ),
-    ("coordinator", &["api", "group", "net"]),
-    (
-        "partition",
-        &["api", "controller", "coordinator", "group", "net", "quorum"],
-    ),
+/// The folders of `broker/src` that share a `Shard`. Only they may import each other in a cycle.
+const SHARD_SHELL: [&str; 12] = [
+    "api",
+    "coordinator_runtime",
+    "disks",
+    "maintenance",
+    "metrics",
+    "net",
+    "partition",
+    "replication",
+    "shard",
+    "share",
+    "tiering",
+    "txn",
 ];
-/// What rules never do.
-const IMPURE: [&str; 6] = [
-    "async fn ",
-    "clock::now_ms()",
-    "clock::monotonic()",
-    "std::fs",
-    "tracing::",
-    "SystemTime",
+/// What a pure file must not contain, each with the word by which its comment may declare an exception, as in
+/// "Pure but for the clock".
+const IMPURE: [(&str, &str); 6] = [
+    ("async fn ", "`async`"),
+    ("clock::now_ms()", "clock"),
+    ("clock::monotonic()", "clock"),
+    ("SystemTime", "clock"),
+    ("std::fs", "file"),
+    ("tracing::", "log"),
 ];
 
 fn root() -> PathBuf {
@@ -76,10 +41,7 @@ fn files_below(directory: &Path, ending: &str) -> Vec<PathBuf> {
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_str().unwrap();
-        if path.is_dir()
-            && !name.starts_with('.')
-            && !["target", "node_modules", "messages"].contains(&name)
-        {
+        if path.is_dir() && !name.starts_with('.') && !["target", "node_modules"].contains(&name) {
             found.extend(files_below(&path, ending));
         } else if name.ends_with(ending) {
             found.push(path);
@@ -88,29 +50,34 @@ fn files_below(directory: &Path, ending: &str) -> Vec<PathBuf> {
     found
 }
 
-fn sources() -> impl Iterator<Item = (PathBuf, String)> {
-    let crates = [
-        "bench/src",
-        "broker/src",
-        "broker/console/src",
-        "broker/tools/src",
-        "protocol/src",
-        "protocol/client/src",
-        "protocol/gssapi/src",
-        "protocol/sasl/src",
-        "protocol/tls/src",
-        "raft/src",
-        "storage/src",
-        "storage/runtime/src",
-        "storage/tier/src",
-    ];
-    let files = crates
-        .into_iter()
-        .flat_map(|directory| files_below(&root().join(directory), ".rs"));
-    files.map(|path| {
-        let text = fs::read_to_string(&path).unwrap();
-        (path, text)
-    })
+/// The folder of each crate, outer ones first.
+fn crates() -> Vec<PathBuf> {
+    let manifests = files_below(&root(), "Cargo.toml").into_iter();
+    let mut folders: Vec<_> = manifests
+        .map(|manifest| manifest.parent().unwrap().to_owned())
+        .filter(|folder| folder.join("src").is_dir())
+        .collect();
+    folders.sort();
+    folders
+}
+
+/// The files of a crate's `src` with their text, without tests.
+fn sources_of(folder: &Path) -> Vec<(PathBuf, String)> {
+    let files = files_below(&folder.join("src"), ".rs").into_iter();
+    files
+        .filter(|path| !is_test(path))
+        .map(|path| {
+            let text = fs::read_to_string(&path).unwrap();
+            (path, without_test_module(&text).to_owned())
+        })
+        .collect()
+}
+
+fn sources() -> Vec<(PathBuf, String)> {
+    crates()
+        .iter()
+        .flat_map(|folder| sources_of(folder))
+        .collect()
 }
 
 fn head_of(text: &str) -> String {
@@ -118,13 +85,13 @@ fn head_of(text: &str) -> String {
     lines.collect::<Vec<_>>().join(" ")
 }
 
-/// The part before the tests.
-fn product(text: &str) -> &str {
-    text.split("#[cfg(test)]").next().unwrap_or_default()
+fn without_test_module(text: &str) -> &str {
+    text.split_once("mod tests {\n")
+        .map_or(text, |(before, _)| before)
 }
 
 fn is_test(path: &Path) -> bool {
-    let path = path.to_str().unwrap();
+    let path = path.strip_prefix(root()).unwrap().to_str().unwrap();
     path.contains("test") || path.contains("simulat")
 }
 
@@ -136,44 +103,118 @@ fn assert_none(wrong: &[String]) {
 #[test]
 fn every_file_says_what_it_is_for() {
     let wrong: Vec<_> = sources()
-        .filter(|(path, text)| !is_test(path) && head_of(text).trim().is_empty())
+        .into_iter()
+        .filter(|(_, text)| head_of(text).trim().is_empty())
         .map(|(path, _)| path.display().to_string())
         .collect();
     assert_none(&wrong);
 }
 
 #[test]
-fn every_file_of_the_broker_is_rules_or_shell_and_rules_do_no_input_or_output() {
+fn every_file_of_the_broker_is_pure_or_shell() {
+    let folders = [
+        "",
+        "config",
+        "controller",
+        "coordinator",
+        "host",
+        "metadata",
+        "quorum",
+        "security",
+    ];
     let mut wrong = Vec::new();
-    for (path, text) in sources().filter(|(path, _)| !is_test(path)) {
-        let (head, name) = (head_of(&text), path.display());
-        let says = ["Pure", "pure", "Shell"]
-            .iter()
-            .any(|kind| head.contains(kind));
-        if path.starts_with(root().join("broker/src")) && !path.ends_with("main.rs") && !says {
-            wrong.push(format!("{name}: neither pure nor shell"));
-        }
-        if head.contains("Pure.") {
-            let found = IMPURE.iter().filter(|what| product(&text).contains(**what));
-            wrong.extend(found.map(|what| format!("{name}: pure, and has {what}")));
+    for folder in folders {
+        for (path, text) in sources_of(&root().join("broker").join(folder)) {
+            let head = head_of(&text);
+            let says = ["Pure", "pure", "Shell"]
+                .iter()
+                .any(|kind| head.contains(kind));
+            if !says && !path.ends_with("main.rs") {
+                wrong.push(format!("{}: neither pure nor shell", path.display()));
+            }
         }
     }
     assert_none(&wrong);
 }
 
 #[test]
-fn no_room_imports_what_is_built_on_it() {
+fn pure_files_do_no_input_or_output_beyond_what_they_declare() {
     let mut wrong = Vec::new();
-    for (room, forbidden) in FORBIDDEN {
-        for path in files_below(&root().join("broker/src").join(room), ".rs") {
-            if is_test(&path) {
-                continue;
+    for (path, text) in sources() {
+        let head = head_of(&text);
+        let Some((_, rest)) = head.split_once("Pure") else {
+            continue;
+        };
+        let exceptions = rest.split('.').next().unwrap();
+        for (code, word) in IMPURE {
+            if text.contains(code) && !exceptions.contains(word) {
+                wrong.push(format!("{}: pure, and has {code}", path.display()));
             }
-            let text = fs::read_to_string(&path).unwrap();
-            let imports = forbidden
-                .iter()
-                .filter(|other| product(&text).contains(&format!("crate::{other}::")));
-            wrong.extend(imports.map(|other| format!("{}: imports {other}", path.display())));
+        }
+    }
+    assert_none(&wrong);
+}
+
+#[test]
+fn no_crate_has_more_than_a_quarter_of_the_rust() {
+    let crates = crates();
+    let mut lines: BTreeMap<&Path, usize> = BTreeMap::new();
+    for path in files_below(&root(), ".rs") {
+        let innermost = crates.iter().rfind(|folder| path.starts_with(folder));
+        let count = fs::read_to_string(&path).unwrap().lines().count();
+        *lines.entry(innermost.unwrap()).or_default() += count;
+    }
+    let total: usize = lines.values().sum();
+    assert!(
+        lines.values().all(|count| 4 * count <= total),
+        "of {total} lines: {lines:#?}"
+    );
+}
+
+/// For each top-level folder of a crate, the others that it imports.
+fn imports_between_folders(folder: &Path) -> BTreeMap<String, BTreeSet<String>> {
+    let src = folder.join("src");
+    let mut imports: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for (path, text) in sources_of(folder) {
+        let importer = path.strip_prefix(&src).unwrap().iter().next().unwrap();
+        let importer = importer.to_str().unwrap();
+        let code = text
+            .lines()
+            .filter(|line| !line.trim_start().starts_with("//"));
+        let paths = code.flat_map(|line| line.split("crate::").skip(1));
+        let modules = paths.filter_map(|path| path.split([':', ';']).next());
+        let others = modules.filter(|module| {
+            *module != importer && !module.is_empty() && src.join(module).is_dir()
+        });
+        imports
+            .entry(importer.to_owned())
+            .or_default()
+            .extend(others.map(str::to_owned));
+    }
+    imports
+}
+
+/// Cargo rules out cycles between crates.
+#[test]
+fn no_folder_outside_the_shards_shell_is_in_an_import_cycle() {
+    let mut wrong = Vec::new();
+    for folder in crates() {
+        let imports = imports_between_folders(&folder);
+        for (start, direct) in &imports {
+            let mut reached = BTreeSet::new();
+            let mut pending: Vec<_> = direct.iter().collect();
+            while let Some(next) = pending.pop() {
+                if reached.insert(next) {
+                    pending.extend(imports.get(next).into_iter().flatten());
+                }
+            }
+            let is_shell = folder.ends_with("broker") && SHARD_SHELL.contains(&start.as_str());
+            if reached.contains(start) && !is_shell {
+                wrong.push(format!(
+                    "{}: {start} imports itself through {direct:?}",
+                    folder.display()
+                ));
+            }
         }
     }
     assert_none(&wrong);

@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn shards_are_tied_only_where_every_one_has_a_whole_core() {
+    fn shards_are_pinned_only_if_each_has_a_whole_core() {
         assert_eq!(placement(&[1, 3, 5], 3, 2), Some(vec![1, 3]));
         assert_eq!(placement(&[1, 3], 2, 4), None, "more shards than cores");
         assert_eq!(placement(&[0, 1, 2, 3], 2, 2), None, "a quota of two cores");

@@ -152,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_second_taker_learns_who_holds_the_directory() {
+    fn a_second_lock_attempt_names_the_holder() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a/b");
         let lock = DirectoryLock::take(&path).unwrap();
@@ -168,7 +168,7 @@ mod tests {
     /// The lock file names this process, and what holds the lock is no process any more: a kill leaves writes that
     /// go on. Here a thread has the lock in a file that this process does not show by that name.
     #[test]
-    fn a_former_holder_with_the_same_number_is_waited_for() {
+    fn a_former_holder_with_the_same_pid_is_waited_for() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join(LOCK_FILE);
         let mut killed = Command::new("flock")
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_that_cannot_be_made_is_refused() {
+    fn a_directory_that_cannot_be_created_is_an_error() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("file");
         fs::write(&file, "").unwrap();

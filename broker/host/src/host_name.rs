@@ -17,8 +17,8 @@ use socket2::SockAddr;
 pub fn canonical() -> String {
     static NAME: OnceLock<String> = OnceLock::new();
     let name = NAME.get_or_init(|| {
-        let own = of_kernel();
-        let found = looked_up(&own);
+        let own = kernel_host_name();
+        let found = lookup(&own);
         chosen(own, found)
     });
     name.clone()
@@ -26,11 +26,11 @@ pub fn canonical() -> String {
 
 /// As Java's `getHostName`: a name stays as it is, and an address becomes its name if it has one. May block.
 pub fn of_peer(host: &str) -> String {
-    let name = host.parse::<IpAddr>().ok().and_then(|_| looked_up(host));
+    let name = host.parse::<IpAddr>().ok().and_then(|_| lookup(host));
     name.unwrap_or_else(|| host.to_owned())
 }
 
-fn of_kernel() -> String {
+fn kernel_host_name() -> String {
     let name = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     match name.trim() {
         "" | "(none)" => "localhost".to_owned(),
@@ -47,7 +47,7 @@ fn chosen(own: String, found: Option<String>) -> String {
 }
 
 /// The reverse lookup of the host's first address, if that name resolves back to the address.
-fn looked_up(host: &str) -> Option<String> {
+fn lookup(host: &str) -> Option<String> {
     let addresses: Vec<SocketAddr> = (host, 0).to_socket_addrs().ok()?.collect();
     let version_4 = addresses.iter().find(|address| address.is_ipv4());
     let address = version_4.or_else(|| addresses.first())?;
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_whole_name_counts_unless_it_is_good_for_this_machine_only() {
+    fn the_canonical_name_is_used_unless_it_is_local() {
         let chosen = |found: &str| chosen("kafka-0".to_owned(), Some(found.to_owned()));
         let whole = "kafka-0.kafka.prod.svc.cluster.local";
         assert_eq!(chosen(whole), whole);
@@ -95,7 +95,7 @@ mod tests {
     #[test]
     fn this_machine_has_a_name_and_localhost_an_address() {
         assert!(!canonical().is_empty());
-        assert_eq!(looked_up("no-such-host.invalid"), None);
+        assert_eq!(lookup("no-such-host.invalid"), None);
         let local = SocketAddr::from(([127, 0, 0, 1], 0));
         assert!(name_of(&local).is_none_or(|name| !name.is_empty()));
     }

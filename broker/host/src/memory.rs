@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use mimalloc as _; // links `mi_collect`
+
 /// Returns `None` if the system does not report it.
 pub fn bytes() -> Option<u64> {
     bytes_below(Path::new("/"))

@@ -15,10 +15,10 @@ pub async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     let (found, addresses) = async_channel::bounded(1);
     let host = host.to_owned();
     let look_up = move || {
-        let looked_up = (host.as_str(), port)
+        let lookup = (host.as_str(), port)
             .to_socket_addrs()
             .map(Iterator::collect);
-        drop(found.try_send(looked_up)); // the caller may have been cancelled
+        drop(found.try_send(lookup)); // the caller may have been cancelled
     };
     thread::Builder::new()
         .name("resolver".into())

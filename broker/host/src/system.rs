@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shortage_names_cause_and_cure() {
+    fn a_shortage_names_its_cause_and_remedy() {
         let resource = Resource::LockedMemory;
         let allowance = Allowance {
             resource,
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn a_thread_is_tied_to_an_allowed_core_only() {
+    fn a_thread_is_pinned_to_an_allowed_core_only() {
         let core = super::super::cores::allowed().unwrap()[0];
         thread::spawn(move || {
             pin_to_core(core).unwrap();
@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn free_space_is_told_for_a_path_that_exists() {
+    fn free_space_is_reported_for_a_path_that_exists() {
         let root = volume(Path::new("/")).unwrap();
         assert!(root.usable_bytes > 0 && root.usable_bytes <= root.total_bytes);
         assert!(volume(Path::new("/nonexistent")).is_err());

@@ -3,7 +3,7 @@
 use std::fs;
 
 /// `USER_HZ`, the same on every machine that Linux runs on today.
-const TICKS_A_SECOND: f64 = 100.0;
+const TICKS_PER_SECOND: f64 = 100.0;
 
 #[derive(Debug)]
 pub struct ProcessUsage {
@@ -43,7 +43,7 @@ impl ProcessUsage {
             cpu_seconds: user_and_system
                 .filter_map(|ticks| ticks.parse::<f64>().ok())
                 .sum::<f64>()
-                / TICKS_A_SECOND,
+                / TICKS_PER_SECOND,
             descriptors: fs::read_dir("/proc/self/fd").map_or(0, Iterator::count) as f64,
             descriptors_max: runtime::ring::descriptors_max() as f64,
             resident_bytes: field(&status, "VmRSS:") * 1024.0,

@@ -5,6 +5,7 @@
 //! and the count is logged when there is room again. Lines go to standard output, where container tools and test
 //! harnesses expect Kafka's log.
 
+mod filter;
 pub mod line_limit;
 pub mod loggers;
 
@@ -61,12 +62,10 @@ pub enum LogFormat {
 /// # Errors
 /// The filter is invalid, or the writer thread cannot be spawned.
 pub fn start(filter: &str, format: LogFormat) -> Result<LogGuard, LoggingError> {
-    let env_filter = EnvFilter::builder()
-        .parse(filter)
-        .map_err(|error| LoggingError::Filter {
-            filter: filter.to_owned(),
-            reason: error.to_string(),
-        })?;
+    let env_filter = filter::parse(filter).map_err(|error| LoggingError::Filter {
+        filter: filter.to_owned(),
+        reason: error.to_string(),
+    })?;
     let (queue, guard) = writer(io::stdout())?;
     let builder = tracing_subscriber::fmt()
         .with_env_filter(env_filter)
@@ -97,7 +96,7 @@ static RELOAD: OnceLock<Reload> = OnceLock::new();
 
 /// Applies a new log filter.
 pub fn set_filter(filter: &str) {
-    let applied = match (EnvFilter::builder().parse(filter), RELOAD.get()) {
+    let applied = match (filter::parse(filter), RELOAD.get()) {
         (Ok(filter), Some(reload)) => reload(filter).map_err(|error| error.to_string()),
         (Err(error), _) => Err(error.to_string()),
         (Ok(_), None) => Err("logging is not set up".to_owned()),
@@ -337,7 +336,7 @@ mod tests {
 
     use super::*;
 
-    /// Hands every write on, and waits for a word to go on when told so.
+    /// Forwards every write to a channel. With a gate, each write first waits for a message.
     struct Tap {
         written: mpsc::Sender<String>,
         gate: Option<Receiver<()>>,
@@ -397,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stuck_output_drops_lines_and_tells_how_many() {
+    fn a_stuck_output_drops_lines_and_logs_how_many() {
         let (written, lines) = mpsc::channel();
         let (open, gate) = mpsc::channel();
         let (queue, guard) = writer(Tap {
@@ -421,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn a_filter_that_does_not_parse_is_refused() {
+    fn a_filter_that_does_not_parse_is_rejected() {
         let error = start("millrace=loud", LogFormat::Text).unwrap_err();
         assert!(
             error
