@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::address::RawAddress;
 use super::effective::Reader;
 use super::layers::Layers;
 use super::problem::Problem;
@@ -141,9 +142,9 @@ fn controllers(read: &Reader<'_>) -> Result<Vec<ControllerAddress>, (&'static st
 }
 
 fn address_of(id: Option<i32>, text: &str) -> Option<ControllerAddress> {
-    let (host, port) = text.rsplit_once(':')?;
-    let port = port.trim().parse().ok()?;
-    let host = host.trim().trim_matches(['[', ']']).to_owned();
+    let address = RawAddress::split(text)?.trim();
+    let port = address.port.parse().ok()?;
+    let host = address.lenient_host().to_owned();
     (!host.is_empty()).then_some(ControllerAddress { id, host, port })
 }
 

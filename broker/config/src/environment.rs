@@ -7,6 +7,7 @@
 
 use host::logging::loggers::AUDIT;
 
+use super::address::RawAddress;
 use super::problem::{Notice, Place, Weight};
 
 /// The cluster id for a new data directory, in Bitnami's images.
@@ -179,8 +180,8 @@ pub(crate) fn advertised_listeners(assignments: &[Assignment]) -> Option<Assignm
 }
 
 fn on_every_interface(advertised: &str) -> String {
-    match (advertised.split_once("://"), advertised.rsplit_once(':')) {
-        (Some((name, _)), Some((_, port))) => format!("{}://:{port}", name.trim()),
+    match (advertised.split_once("://"), RawAddress::split(advertised)) {
+        (Some((name, _)), Some(address)) => format!("{}://:{}", name.trim(), address.port),
         _ => advertised.to_owned(),
     }
 }

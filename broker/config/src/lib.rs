@@ -7,9 +7,11 @@
 //! `DescribeConfigs` reads `describe`. All but `load` and `of_tool` is pure.
 
 pub mod access;
+pub mod address;
 pub mod cluster;
 pub mod consumer_groups;
 pub mod describe;
+pub mod duration;
 pub mod dynamic;
 pub mod effective;
 pub mod environment;

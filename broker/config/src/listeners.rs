@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use super::address::RawAddress;
 use super::setting::list_elements;
 
 /// How a listener's connections are secured.
@@ -63,7 +64,8 @@ impl Endpoint {
     pub fn parse(text: &str) -> Result<Self, String> {
         let wrong = || format!("{text:?} is not NAME://host:port");
         let (name, address) = text.split_once("://").ok_or_else(wrong)?;
-        let (host, port) = address.rsplit_once(':').ok_or_else(wrong)?;
+        let address = RawAddress::split(address).ok_or_else(wrong)?;
+        let port = address.port;
         let port = port
             .parse::<u16>()
             .map_err(|_| format!("{port:?} in {text:?} is not a port"))?;
@@ -71,10 +73,7 @@ impl Endpoint {
             && name
                 .chars()
                 .all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.'));
-        let host = match host.strip_prefix('[') {
-            Some(inner) => inner.strip_suffix(']').ok_or_else(wrong)?,
-            None => host,
-        };
+        let host = address.strict_host().ok_or_else(wrong)?;
         if !named || host.contains(['/', '[', ']', ' ']) {
             return Err(wrong());
         }

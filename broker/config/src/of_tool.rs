@@ -2,17 +2,35 @@
 //! `KAFKA_OPTS`. Shell: providers read files.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use anyhow::anyhow;
 
 use super::environment::{jaas_file, path_property, system_property};
 use super::layers::Layers;
-use super::load::provider_sources;
+use super::load::{provider_sources, read_file};
 use super::problem::ConfigError;
-use super::providers;
+use super::{properties, providers};
 
 /// The properties of a Java client.
 pub type Properties = BTreeMap<String, String>;
+
+/// Reads a properties file. The last value of a name wins.
+///
+/// # Errors
+/// The file is unreadable or too long.
+pub fn read_properties(path: &Path) -> anyhow::Result<Properties> {
+    let parsed = properties::parse(&read_file(path)?).into_iter();
+    Ok(parsed
+        .map(|property| (property.name, property.value))
+        .collect())
+}
+
+/// Returns the properties in the form in which settings are read.
+pub fn to_layers(properties: &Properties) -> Layers {
+    let values = properties.iter();
+    Layers::of(values.map(|(name, value)| (name.as_str(), value.as_str())))
+}
 
 /// Resolves references such as `${file:...}`, and adds the JAAS file and the trust store that `KAFKA_OPTS` names.
 ///
@@ -22,8 +40,7 @@ pub fn complete(
     mut properties: Properties,
     variables: &[(String, String)],
 ) -> anyhow::Result<Properties> {
-    let given = properties.iter();
-    let mut layers = Layers::of(given.map(|(name, value)| (name.as_str(), value.as_str())));
+    let mut layers = to_layers(&properties);
     let sources = provider_sources(variables);
     providers::resolve(&mut layers, &sources).map_err(|mut problems| {
         for problem in &mut problems {

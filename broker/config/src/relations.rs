@@ -2,6 +2,7 @@
 //! quorum settings. Pure.
 
 use super::access;
+use super::address::RawAddress;
 use super::cluster;
 use super::effective::{Listener, Machine, Reader};
 use super::layers::{Layers, Source};
@@ -101,13 +102,13 @@ fn ip_overrides(layers: &Layers) -> Option<Problem> {
     Some(problem(layers, name, reason))
 }
 
-/// `address:count` pairs; an IPv6 address has its own colons, the count is after the last one.
+/// Parses `address:count` pairs, which are written like `host:port`.
 pub(crate) fn per_ip_overrides(text: &str) -> Result<Vec<(String, u32)>, String> {
     let pairs = list_elements(text).map(|element| {
         let wrong = || format!("{element:?} is not address:count");
-        let (address, count) = element.rsplit_once(':').ok_or_else(wrong)?;
-        let count = count.trim().parse::<u32>().map_err(|_| wrong())?;
-        let address = address.trim().trim_matches(['[', ']']);
+        let parts = RawAddress::split(element).ok_or_else(wrong)?.trim();
+        let count = parts.port.parse::<u32>().map_err(|_| wrong())?;
+        let address = parts.lenient_host();
         if address.is_empty() {
             return Err(wrong());
         }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::effective::Reader;
 use super::of_group::{Bounded, MembershipSettings, OfGroup, count, millis};
+use crate::duration;
 use crate::dynamic::DynamicConfigs;
 
 pub const RESET: &str = "share.auto.offset.reset";
@@ -49,37 +50,16 @@ impl Reset {
         match text.trim() {
             "earliest" => Some(Self::Earliest),
             "latest" => Some(Self::Latest),
-            other => duration_ms(&other.strip_prefix("by_duration:")?.to_ascii_uppercase())
-                .map(Self::Back),
-        }
-    }
-}
-
-fn duration_ms(text: &str) -> Option<i64> {
-    let text = text
-        .strip_prefix('P')
-        .filter(|rest| !rest.is_empty() && !rest.ends_with('T'))?;
-    let (days, time) = text.split_once('T').unwrap_or((text, ""));
-    let mut seconds = 0.0;
-    for (mut rest, units) in [
-        (days, &[('D', 86_400.0)][..]),
-        (time, &[('H', 3600.0), ('M', 60.0), ('S', 1.0)]),
-    ] {
-        for (letter, length) in units {
-            if let Some((number, behind)) = rest.split_once(*letter) {
-                seconds += number.parse::<f64>().ok()? * length;
-                rest = behind;
+            other => {
+                let period = other.strip_prefix("by_duration:")?.to_ascii_uppercase();
+                // Java requires a component after `P`, and after `T`.
+                if period.ends_with(['P', 'T']) {
+                    return None;
+                }
+                duration::parse_ms(&period).map(Self::Back)
             }
         }
-        if !rest.is_empty() {
-            return None;
-        }
     }
-    Duration::try_from_secs_f64(seconds)
-        .ok()?
-        .as_millis()
-        .try_into()
-        .ok()
 }
 
 impl ShareGroupSettings {

@@ -163,30 +163,8 @@ const NAME_CHARS_MAX: usize = 96;
 
 /// The edit distance (insert, delete, replace, transpose). `.`, `_` and `-` count as equal.
 fn distance(left: &str, right: &str) -> usize {
-    let normal = |text: &str| -> Vec<char> {
-        text.chars()
-            .map(|c| if matches!(c, '_' | '-') { '.' } else { c })
-            .collect()
-    };
-    let (left, right) = (normal(left), normal(right));
-    let mut before_last: Vec<usize> = Vec::new();
-    let mut last: Vec<usize> = (0..=right.len()).collect();
-    for i in 1..=left.len() {
-        let mut row = vec![i; right.len() + 1];
-        for j in 1..=right.len() {
-            let same = left[i - 1] == right[j - 1];
-            row[j] = (last[j] + 1)
-                .min(row[j - 1] + 1)
-                .min(last[j - 1] + usize::from(!same));
-            let swapped =
-                i > 1 && j > 1 && left[i - 1] == right[j - 2] && left[i - 2] == right[j - 1];
-            if swapped {
-                row[j] = row[j].min(before_last[j - 2] + 1);
-            }
-        }
-        before_last = std::mem::replace(&mut last, row);
-    }
-    last[right.len()]
+    let normalize = |name: &str| name.replace(['_', '-'], ".");
+    strsim::osa_distance(&normalize(left), &normalize(right))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
-//! Command-line tools for any Kafka cluster: `commands` are Millrace's own, and `scripts` replace those in Kafka's
-//! `bin` directory. Both, like the console, are blocking clients: `cluster` sends the requests, and `views` turns the
-//! responses into tables.
+//! The command line of `millrace`. `cli` parses it, and has the commands for a node's configuration and files and for
+//! operating a cluster. `commands` are Millrace's own client commands, and `scripts` replace those in Kafka's `bin`
+//! directory. Both, like the console, are blocking clients of any Kafka cluster: `cluster` sends the requests, and `views`
+//! turns the responses into tables.
 #![expect(
     clippy::missing_errors_doc,
     reason = "each call fails in the same two ways: the cluster is unreachable, or returns an error"
@@ -9,12 +10,11 @@
 #[macro_use]
 mod output;
 
+pub mod cli;
 pub mod cluster;
-pub mod commands;
+mod commands;
 pub mod records;
-pub mod scripts;
+mod scripts;
 mod target;
-pub mod text;
+mod text;
 pub mod views;
-
-pub use self::target::{Properties, PropertyReader, Target};

@@ -1,27 +1,19 @@
 //! The options that select the cluster and the client's credentials. Shell.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Result;
 use clap::Args;
-use client::Security;
-pub use config::of_tool::Properties;
+use config::load::process_environment;
+use config::of_tool::{complete, read_properties, to_layers};
+use security::outbound;
 
 use crate::cluster::{Cluster, Route};
 use crate::text::{address, pair};
 
-/// The broker's functions for reading properties and key stores.
-#[derive(Debug, Clone, Copy)]
-pub struct PropertyReader {
-    pub file: fn(&Path) -> Result<Properties>,
-    /// Applies config providers and `KAFKA_OPTS`.
-    pub complete: fn(Properties) -> Result<Properties>,
-    pub security: fn(&Properties) -> Result<Security>,
-}
-
 #[derive(Args, Debug, Clone)]
-pub struct Target {
+pub(crate) struct Target {
     /// Brokers to connect to [default: 127.0.0.1:9092]
     #[arg(short, long, global = true, value_name = "HOST:PORT,...")]
     bootstrap_server: Option<String>,
@@ -35,20 +27,15 @@ pub struct Target {
 
 impl Target {
     /// Creates the client. `retry_timeout` is how long retriable errors are retried.
-    pub(crate) fn open(
-        &self,
-        reader: PropertyReader,
-        client_id: &str,
-        retry_timeout: Duration,
-    ) -> Result<Cluster> {
+    pub(crate) fn open(&self, client_id: &str, retry_timeout: Duration) -> Result<Cluster> {
         let mut properties = self
             .command_config
             .as_deref()
-            .map(reader.file)
+            .map(read_properties)
             .transpose()?
             .unwrap_or_default();
         properties.extend(self.command_property.iter().cloned());
-        let properties = (reader.complete)(properties)?;
+        let properties = complete(properties, &process_environment())?;
         let servers = self
             .bootstrap_server
             .as_ref()
@@ -59,7 +46,7 @@ impl Target {
             .filter(|server| !server.trim().is_empty());
         let route = Route {
             servers: servers.map(address).collect::<Result<_>>()?,
-            security: (reader.security)(&properties)?,
+            security: outbound::of_tool(&to_layers(&properties))?,
             client_id: properties
                 .get("client.id")
                 .map_or(client_id, String::as_str)

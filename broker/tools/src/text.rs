@@ -4,8 +4,10 @@ use std::fmt::{Display, Write as _};
 use std::iter;
 use std::str::FromStr;
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use chrono::{DateTime, NaiveDateTime, SecondsFormat};
+use config::address::RawAddress;
+use config::duration;
 use host::escape::{escaped, needs_escape};
 use regex::Regex;
 
@@ -42,15 +44,13 @@ pub(crate) fn pairs(text: &str) -> Result<Vec<(String, String)>> {
 /// Parses `host:port`, optionally prefixed with a listener name.
 pub(crate) fn address(text: &str) -> Result<(String, u16)> {
     let bare = text.split_once("://").map_or(text, |(_, rest)| rest).trim();
-    let (host, port) = bare
-        .rsplit_once(':')
-        .with_context(|| format!("{text:?} is not host:port"))?;
-    let host = if host.is_empty() {
+    let address = RawAddress::split(bare).with_context(|| format!("{text:?} is not host:port"))?;
+    let host = if address.host.is_empty() {
         "localhost"
     } else {
-        host.trim_matches(['[', ']'])
+        address.lenient_host()
     };
-    Ok((host.to_owned(), number(port)?))
+    Ok((host.to_owned(), number(address.port)?))
 }
 
 pub(crate) fn number<T: FromStr>(text: &str) -> Result<T> {
@@ -80,21 +80,16 @@ pub(crate) fn time_ms(text: &str) -> Result<i64> {
         .timestamp_millis())
 }
 
-/// ISO 8601: `P1DT2H30M`.
+/// ISO 8601, with whole numbers only: `P1DT2H30M`.
 pub(crate) fn duration_ms(text: &str) -> Result<i64> {
-    let form = Regex::new(r"(?i)^P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$")?;
-    let parts = form
-        .captures(text)
-        .context("expected a duration such as P1DT2H30M")?;
-    let parts = parts
-        .iter()
-        .skip(1)
-        .zip([86_400_000, 3_600_000, 60_000, 1_000]);
-    parts
-        .map(|(part, unit)| {
-            Ok(i64::from(part.map_or(Ok(0), |digits| number::<u32>(digits.as_str()))?) * unit)
-        })
-        .sum()
+    const EXPECTED: &str = "expected a duration such as P1DT2H30M";
+    let text = text.to_ascii_uppercase();
+    let amounts = text.split(['P', 'D', 'T', 'H', 'M', 'S']);
+    for amount in amounts.filter(|amount| !amount.is_empty()) {
+        ensure!(amount.bytes().all(|byte| byte.is_ascii_digit()), EXPECTED);
+        number::<u32>(amount)?;
+    }
+    duration::parse_ms(&text).context(EXPECTED)
 }
 
 pub(crate) fn time(ms: i64) -> String {
@@ -116,9 +111,13 @@ pub(crate) fn or_dash(value: Option<impl Display>) -> String {
     value.map_or_else(|| "-".into(), |value| value.to_string())
 }
 
-/// Appends a line break, and escapes everything that a terminal would interpret. It uses JSON's escapes, so JSON output
-/// keeps its value.
 pub(crate) fn output_line(text: &str) -> String {
+    escape_for_terminal(text) + "\n"
+}
+
+/// Escapes everything that a terminal would interpret, except line breaks and tabs. It uses JSON's escapes, so JSON
+/// output keeps its value.
+pub(crate) fn escape_for_terminal(text: &str) -> String {
     let mut line = String::with_capacity(text.len() + 1);
     for character in text.chars() {
         if needs_escape(character) && !matches!(character, '\n' | '\t') {
@@ -127,7 +126,7 @@ pub(crate) fn output_line(text: &str) -> String {
             line.push(character);
         }
     }
-    line + "\n"
+    line
 }
 
 /// Formats a table. Each column is as wide as its widest cell, and at least as wide as the minimum in `head`.
@@ -189,7 +188,10 @@ mod tests {
             assert_eq!(time_ms(text).unwrap(), 1000, "{text}");
         }
         assert_eq!(duration_ms("P1DT1M1S").unwrap(), 86_461_000);
-        assert!(duration_ms("1h").is_err());
+        assert_eq!(duration_ms("pt").unwrap(), 0);
+        for invalid in ["1h", "PT1.5S", "PT+1S", "PT1S1H", "PTS", "P4294967296D"] {
+            assert!(duration_ms(invalid).is_err(), "{invalid}");
+        }
     }
 
     #[test]

@@ -4,6 +4,7 @@
 pub(crate) mod acls;
 pub(crate) mod assignment;
 pub mod configs;
+mod failover;
 pub mod groups;
 pub mod limits;
 pub mod offsets;
@@ -19,6 +20,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use client::{Connection, ConnectionError, Security};
+use config::of_tool::Properties;
 use protocol::api_key::ApiKey;
 use protocol::codec::Request;
 use protocol::error_code::ErrorCode;
@@ -28,7 +30,6 @@ use runtime::{clock, tasks};
 
 use crate::cluster::limits::MemoryLimit;
 use crate::cluster::refused::Refused;
-use crate::target::Properties;
 use crate::text::number;
 
 /// Used instead of a broker id when any broker will do.
@@ -36,7 +37,11 @@ pub(crate) const ANY: i32 = -1;
 /// The timeout sent in requests. It is shorter than the connection's own wait for a response.
 pub(crate) const TIMEOUT_MS: i32 = 25_000;
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
-const TIMED_OUT: &str = "the call timed out; use the command line";
+
+/// The error of every request after [`Cluster::deadline`].
+#[derive(Debug, thiserror::Error)]
+#[error("the call timed out; use the command line")]
+struct DeadlineExceeded;
 
 /// A topic name and a partition index.
 pub type Place = (String, i32);
@@ -58,7 +63,7 @@ pub struct Cluster {
     route: Route,
     pub(crate) retry_timeout: Duration,
     pub memory: MemoryLimit,
-    /// On the monotonic clock. Every request fails from then on. Commands have none.
+    /// On the monotonic clock. Every request fails from then on.
     pub deadline: Option<Duration>,
     pub(crate) properties: Properties,
     connections: BTreeMap<i32, Connection>,
@@ -117,6 +122,10 @@ impl Cluster {
         {
             node = self.metadata(Some(&[]), false)?.controller_id;
         }
+        self.call_node(node, request)
+    }
+
+    fn call_node<R: Request>(&mut self, node: i32, request: &R) -> Result<R::Response> {
         self.call_all(&[(node, request.clone())])?
             .pop()
             .context("no response")
@@ -230,8 +239,9 @@ fn run_until<F: Future>(ring: &Ring, deadline: Option<Duration>, future: F) -> R
     let Some(deadline) = deadline else {
         return Ok(tasks::block_on(ring, future));
     };
-    ensure!(clock::monotonic() < deadline, TIMED_OUT);
-    tasks::block_on(ring, tasks::until(deadline, Box::pin(future))).map_err(|_| anyhow!(TIMED_OUT))
+    ensure!(clock::monotonic() < deadline, DeadlineExceeded);
+    tasks::block_on(ring, tasks::until(deadline, Box::pin(future)))
+        .map_err(|_| DeadlineExceeded.into())
 }
 
 async fn exchange<R: Request>(

@@ -8,7 +8,7 @@ use crate::target::Target;
 use crate::text::pair;
 
 #[derive(Debug, Subcommand)]
-pub enum ClientCommand {
+pub(crate) enum ClientCommand {
     /// List, describe, create and delete topics, and add partitions
     Topic(CommandArguments<Subcommands<TopicAction>>),
     /// List and describe consumer groups with their lag, and reset their offsets
@@ -24,7 +24,7 @@ pub enum ClientCommand {
 }
 
 #[derive(Args, Debug, Clone)]
-pub struct CommandArguments<T: Args> {
+pub(crate) struct CommandArguments<T: Args> {
     #[command(flatten)]
     pub(super) what: T,
     #[command(flatten)]
@@ -35,13 +35,13 @@ pub struct CommandArguments<T: Args> {
 }
 
 #[derive(Args, Debug)]
-pub struct Subcommands<T: Subcommand> {
+pub(crate) struct Subcommands<T: Subcommand> {
     #[command(subcommand)]
     pub(super) action: T,
 }
 
 #[derive(Debug, Subcommand)]
-pub enum TopicAction {
+pub(crate) enum TopicAction {
     /// List all topics
     List,
     /// Show a topic's partitions with their leader, ISR and offsets
@@ -69,7 +69,7 @@ pub enum TopicAction {
 }
 
 #[derive(Debug, Subcommand)]
-pub enum GroupAction {
+pub(crate) enum GroupAction {
     /// List all groups
     List,
     /// Show a group's committed offset and lag for each partition
@@ -92,7 +92,7 @@ pub enum GroupAction {
 }
 
 #[derive(Debug, Subcommand)]
-pub enum AclAction {
+pub(crate) enum AclAction {
     /// List all ACLs
     List,
     /// Add an ACL: millrace acl add User:alice read,describe topic orders
@@ -102,7 +102,7 @@ pub enum AclAction {
 }
 
 #[derive(Args, Debug)]
-pub struct Rule {
+pub(crate) struct Rule {
     pub(super) principal: String,
     /// Comma-separated operations: read, write, create, delete, alter, describe, all and others
     pub(super) operations: String,
@@ -122,7 +122,7 @@ pub struct Rule {
 }
 
 #[derive(Debug, Clone, Subcommand)]
-pub enum ConfigCommand {
+pub(crate) enum ConfigCommand {
     /// Show the configs of a topic, broker or group in a running cluster
     Get(CommandArguments<GetArguments>),
     /// Change configs in a running cluster: millrace config set topic orders retention.ms=60000
@@ -130,7 +130,7 @@ pub enum ConfigCommand {
 }
 
 #[derive(Args, Debug, Clone)]
-pub struct GetArguments {
+pub(crate) struct GetArguments {
     pub(super) kind: Kind,
     /// The resource name; "" for the defaults of all brokers
     pub(super) name: String,
@@ -140,7 +140,7 @@ pub struct GetArguments {
 }
 
 #[derive(Args, Debug, Clone)]
-pub struct SetArguments {
+pub(crate) struct SetArguments {
     pub(super) kind: Kind,
     /// The resource name; "" for the defaults of all brokers
     pub(super) name: String,
@@ -152,7 +152,7 @@ pub struct SetArguments {
 }
 
 #[derive(Args, Debug)]
-pub struct ProduceArguments {
+pub(crate) struct ProduceArguments {
     pub(super) topic: String,
     /// Split each line into key and value at this text
     #[arg(short, long, value_name = "TEXT")]
@@ -166,7 +166,7 @@ pub struct ProduceArguments {
 }
 
 #[derive(Args, Debug)]
-pub struct ConsumeArguments {
+pub(crate) struct ConsumeArguments {
     pub(super) topic: String,
     /// start, end, an offset, -N from the end, or a time such as 2026-01-31T12:00:00
     #[arg(long, default_value = "start", allow_negative_numbers = true)]
@@ -186,7 +186,7 @@ pub struct ConsumeArguments {
 }
 
 #[derive(Args, Debug)]
-pub struct TopArguments {
+pub(crate) struct TopArguments {
     /// Time between refreshes
     #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..))]
     pub(super) interval: u32,

@@ -1,6 +1,6 @@
 //! `millrace topic`, `group`, `acl`, `config get|set`, `produce`, `consume` and `top`. Shell.
 
-pub mod arguments;
+pub(crate) mod arguments;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -27,7 +27,6 @@ use crate::output::exit_code;
 use crate::records::consumer::{Consumer, Event, Source};
 use crate::records::lines::LineForm;
 use crate::records::reader::Consumed;
-use crate::target::PropertyReader;
 use crate::views;
 use crate::views::Table;
 
@@ -39,22 +38,22 @@ const JSON_HEADER_BYTES: usize = 2048;
 const CLEAR_SCREEN: &[u8] = b"\x1b[H\x1b[2J\n";
 
 impl ClientCommand {
-    pub fn run(self, reader: PropertyReader) -> ExitCode {
+    pub(crate) fn run(self) -> ExitCode {
         match self {
-            Self::Topic(command) => command.run(reader, |cluster, arguments, json| {
-                topic(cluster, arguments.action, json)
-            }),
-            Self::Group(command) => command.run(reader, |cluster, arguments, json| {
-                group(cluster, arguments.action, json)
-            }),
-            Self::Acl(command) => command.run(reader, |cluster, arguments, json| {
-                acl(cluster, &arguments.action, json)
-            }),
-            Self::Consume(command) => command.run(reader, consume),
-            Self::Top(command) => command.run(reader, |cluster, arguments, json| {
-                top(cluster, &arguments, json)
-            }),
-            Self::Produce(command) => command.run(reader, |cluster, arguments, _| {
+            Self::Topic(command) => {
+                command.run(|cluster, arguments, json| topic(cluster, arguments.action, json))
+            }
+            Self::Group(command) => {
+                command.run(|cluster, arguments, json| group(cluster, arguments.action, json))
+            }
+            Self::Acl(command) => {
+                command.run(|cluster, arguments, json| acl(cluster, &arguments.action, json))
+            }
+            Self::Consume(command) => command.run(consume),
+            Self::Top(command) => {
+                command.run(|cluster, arguments, json| top(cluster, &arguments, json))
+            }
+            Self::Produce(command) => command.run(|cluster, arguments, _| {
                 cluster.set_property("compression.type", arguments.compression.as_deref());
                 LineForm {
                     key_separator: arguments.key_separator,
@@ -68,12 +67,12 @@ impl ClientCommand {
 }
 
 impl ConfigCommand {
-    pub fn run(self, reader: PropertyReader) -> ExitCode {
+    pub(crate) fn run(self) -> ExitCode {
         match self {
-            Self::Get(command) => command.run(reader, |cluster, arguments, json| {
+            Self::Get(command) => command.run(|cluster, arguments, json| {
                 views::configs(cluster, arguments.kind, &arguments.name, arguments.all)?.print(json)
             }),
-            Self::Set(command) => command.run(reader, |cluster, arguments, _| {
+            Self::Set(command) => command.run(|cluster, arguments, _| {
                 let set = arguments
                     .values
                     .into_iter()
@@ -89,14 +88,10 @@ impl ConfigCommand {
 }
 
 impl<T: Args> CommandArguments<T> {
-    fn run(
-        self,
-        reader: PropertyReader,
-        command: fn(&mut Cluster, T, bool) -> Result<()>,
-    ) -> ExitCode {
+    fn run(self, command: fn(&mut Cluster, T, bool) -> Result<()>) -> ExitCode {
         let done = self
             .target
-            .open(reader, "millrace", Duration::ZERO)
+            .open("millrace", Duration::ZERO)
             .and_then(|mut cluster| {
                 cluster.log_in()?; // report a wrong address without retrying
                 cluster.retry_timeout = RETRY_TIMEOUT;

@@ -12,7 +12,6 @@ use protocol::messages::describe_acls_response::AclDescription;
 use crate::cluster::Cluster;
 use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, Pattern, RESOURCES};
 use crate::scripts::Script;
-use crate::target::PropertyReader;
 use crate::text::join;
 
 #[derive(Args, Debug)]
@@ -65,7 +64,7 @@ const CLUSTER: &str = "kafka-cluster";
 impl Script for Acls {
     const FAILURE: Option<&str> = Some("Error while executing ACL command: ");
 
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         let patterns = self.patterns()?;
         if patterns.is_empty() {
             ensure!(self.list, "name a resource, such as a --topic");

@@ -8,7 +8,6 @@ use protocol::types::Uuid;
 use crate::cluster::Cluster;
 use crate::cluster::configs::Kind;
 use crate::scripts::Script;
-use crate::target::PropertyReader;
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]
@@ -36,7 +35,7 @@ pub(super) struct ClientMetrics {
 impl Script for ClientMetrics {
     const FAILURE: Option<&str> = Some("Error while executing client metrics command : ");
 
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         let kind = Kind::ClientMetrics;
         if self.list {
             let names: Vec<_> = cluster

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, bail, ensure};
 use bytes::Bytes;
 use clap::{ArgGroup, Args};
+use config::of_tool::read_properties;
 use host::escape::escaped;
 use protocol::messages::alter_client_quotas_request::{
     self, AlterClientQuotasRequest, EntityData, OpData,
@@ -24,7 +25,6 @@ use crate::cluster::configs::{Change, Kind, source_name};
 use crate::cluster::refused::check_with_message;
 use crate::cluster::{ANY, Cluster};
 use crate::scripts::Script;
-use crate::target::PropertyReader;
 use crate::text::{join, number, pairs};
 
 #[derive(Args, Debug)]
@@ -76,7 +76,7 @@ pub(super) struct Configs {
 type Entity<'a> = (&'a str, Option<&'a str>);
 
 impl Script for Configs {
-    fn run(self, cluster: &mut Cluster, reader: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         let entities = self.entities()?;
         let &(types, name) = entities.first().context("name an --entity-type")?;
         let kind = match types {
@@ -103,7 +103,7 @@ impl Script for Configs {
         let mut set = self
             .add_config_file
             .as_deref()
-            .map(reader.file)
+            .map(read_properties)
             .transpose()?
             .unwrap_or_default();
         set.extend(

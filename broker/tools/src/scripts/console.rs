@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::{ArgGroup, Args};
+use config::of_tool::{Properties, read_properties};
 
 use crate::cluster::Cluster;
 use crate::cluster::offsets::Position;
@@ -13,7 +14,6 @@ use crate::records::consumer::{Consumer, Source};
 use crate::records::lines::LineForm;
 use crate::records::reader::Consumed;
 use crate::scripts::Script;
-use crate::target::{Properties, PropertyReader};
 use crate::text::{pair, pattern};
 
 #[derive(Args, Debug)]
@@ -68,12 +68,8 @@ pub(super) struct ConsoleConsumer {
 struct Form(Properties);
 
 impl Form {
-    fn new(
-        reader: PropertyReader,
-        file: Option<&Path>,
-        given: Vec<(String, String)>,
-    ) -> Result<Self> {
-        let mut all = file.map(reader.file).transpose()?.unwrap_or_default();
+    fn new(file: Option<&Path>, given: Vec<(String, String)>) -> Result<Self> {
+        let mut all = file.map(read_properties).transpose()?.unwrap_or_default();
         all.extend(given);
         Ok(Self(all))
     }
@@ -159,11 +155,11 @@ impl Form {
 }
 
 impl Script for ConsoleProducer {
-    fn run(self, cluster: &mut Cluster, reader: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         cluster.set_property("compression.type", self.compression_codec.as_deref());
         cluster.set_property("acks", self.request_required_acks.as_deref());
         cluster.set_property("batch.size", self.batch_size.as_deref());
-        let form = Form::new(reader, self.reader_config.as_deref(), self.reader_property)?;
+        let form = Form::new(self.reader_config.as_deref(), self.reader_property)?;
         let separators = [
             ("headers.delimiter", "\t"),
             ("headers.separator", ","),
@@ -185,14 +181,10 @@ impl Script for ConsoleProducer {
 }
 
 impl Script for ConsoleConsumer {
-    fn run(self, cluster: &mut Cluster, reader: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         cluster.set_property("group.id", self.group.as_deref());
         cluster.set_property("isolation.level", self.isolation_level.as_deref());
-        let form = Form::new(
-            reader,
-            self.formatter_config.as_deref(),
-            self.formatter_property,
-        )?;
+        let form = Form::new(self.formatter_config.as_deref(), self.formatter_property)?;
         self.topic
             .iter()
             .try_for_each(|topic| cluster.await_topic(topic))?;

@@ -21,7 +21,6 @@ use crate::cluster::offsets::{Offsets, Position};
 use crate::cluster::refused::{Refused, check};
 use crate::cluster::{Cluster, by_topic};
 use crate::scripts::Script;
-use crate::target::PropertyReader;
 use crate::text::{columns, duration_ms, join, time_ms};
 
 #[derive(Args, Debug)]
@@ -100,7 +99,7 @@ pub(super) struct Groups {
 impl Script for ConsumerGroups {
     const FAILURE: Option<&str> = Some("\nError: ");
 
-    fn run(mut self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(mut self, cluster: &mut Cluster) -> Result<()> {
         cluster.retry_timeout = self
             .timeout
             .map_or(cluster.retry_timeout, Duration::from_millis);
@@ -364,7 +363,7 @@ impl ConsumerGroups {
 }
 
 impl Script for Groups {
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         let types = [
             self.group_type.as_deref(),
             self.share.then_some("share"),

@@ -12,7 +12,6 @@ use protocol::releases::{level_of, name_of};
 use crate::cluster::refused::{check, check_with_message};
 use crate::cluster::{ANY, Cluster, TIMEOUT_MS};
 use crate::scripts::Script;
-use crate::target::PropertyReader;
 use crate::text::{join, number, pair};
 
 const METADATA_VERSION: &str = "metadata.version";
@@ -44,7 +43,7 @@ pub(super) struct Update {
 }
 
 impl Script for Features {
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         let (verb, update) = match self.action {
             FeatureAction::Describe => return describe(cluster),
             FeatureAction::Upgrade(update) => ("upgrade", update),

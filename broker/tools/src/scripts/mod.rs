@@ -31,15 +31,15 @@ use serde::de::DeserializeOwned;
 use crate::cluster::Cluster;
 use crate::cluster::refused::Refused;
 use crate::output::exit_code;
-use crate::target::{PropertyReader, Target};
+use crate::target::Target;
 
 /// Init containers that create topics rely on this timeout while their broker starts.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs a script with its command line.
-pub type Runner = fn(&'static str, &[OsString], PropertyReader) -> ExitCode;
+pub(crate) type Runner = fn(&'static str, &[OsString]) -> ExitCode;
 
-pub const SCRIPTS: [(&str, Runner); 22] = [
+pub(crate) const SCRIPTS: [(&str, Runner); 22] = [
     ("kafka-acls", run::<acls::Acls>),
     ("kafka-broker-api-versions", run::<nodes::ApiVersions>),
     ("kafka-client-metrics", run::<client_metrics::ClientMetrics>),
@@ -83,10 +83,10 @@ pub(crate) trait Script: Args {
     /// Some scripts also print a failure on standard output, after this prefix.
     const FAILURE: Option<&str> = None;
 
-    fn run(self, cluster: &mut Cluster, reader: PropertyReader) -> Result<()>;
+    fn run(self, cluster: &mut Cluster) -> Result<()>;
 }
 
-fn run<S: Script>(name: &'static str, line: &[OsString], reader: PropertyReader) -> ExitCode {
+fn run<S: Script>(name: &'static str, line: &[OsString]) -> ExitCode {
     let grammar = Target::augment_args(S::augment_args(clap::Command::new(name)));
     let grammar = grammar
         .about("Millrace's stand-in for Kafka's script of this name; the options mean the same.")
@@ -109,9 +109,9 @@ fn run<S: Script>(name: &'static str, line: &[OsString], reader: PropertyReader)
             return ExitCode::from(u8::from(error.use_stderr()));
         }
     };
-    let cluster = target.open(reader, name.trim_start_matches("kafka-"), RETRY_TIMEOUT);
+    let cluster = target.open(name.trim_start_matches("kafka-"), RETRY_TIMEOUT);
     exit_code(
-        cluster.and_then(|mut cluster| script.run(&mut cluster, reader)),
+        cluster.and_then(|mut cluster| script.run(&mut cluster)),
         |error| {
             if let Some(words) = S::FAILURE {
                 say!("{words}{error:#}");
@@ -137,14 +137,9 @@ mod tests {
 
     #[test]
     fn every_grammar_holds_together_and_refuses_an_unknown_option() {
-        let reader = PropertyReader {
-            file: |_| unreachable!(),
-            complete: |_| unreachable!(),
-            security: |_| unreachable!(),
-        };
         for (name, run) in SCRIPTS {
             assert_eq!(
-                run(name, &[name.into(), "--unheard-of".into()], reader),
+                run(name, &[name.into(), "--unheard-of".into()]),
                 ExitCode::FAILURE
             );
         }

@@ -18,7 +18,6 @@ use super::voters::{AddController, RemoveController};
 use crate::cluster::refused::check_with_message;
 use crate::cluster::{ANY, Cluster};
 use crate::scripts::Script;
-use crate::target::PropertyReader;
 use crate::text::{columns, join};
 
 #[derive(Args, Debug)]
@@ -62,7 +61,7 @@ enum QuorumAction {
 }
 
 impl Script for ApiVersions {
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         for (id, broker) in cluster.brokers()? {
             let offered = api_versions(cluster, id)?.api_keys;
             let line = |key: &ApiKey| {
@@ -99,7 +98,7 @@ fn cluster_id(cluster: &mut Cluster) -> Result<String> {
 }
 
 impl Script for ClusterTool {
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         match self.action {
             ClusterAction::ClusterId => say!("Cluster ID: {}", cluster_id(cluster)?),
             ClusterAction::Unregister { id } => {
@@ -149,13 +148,13 @@ impl Script for ClusterTool {
 }
 
 impl Script for MetadataQuorum {
-    fn run(self, cluster: &mut Cluster, reader: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         let (status, replication) = match self.action {
             QuorumAction::Describe {
                 status,
                 replication,
             } => (status, replication),
-            QuorumAction::AddController(add) => return add.run(cluster, reader),
+            QuorumAction::AddController(add) => return add.run(cluster),
             QuorumAction::RemoveController(remove) => return remove.run(cluster),
         };
         let topics = vec![describe_quorum_request::TopicData {

@@ -22,7 +22,6 @@ use crate::cluster::offsets::Offsets;
 use crate::cluster::refused::{Refused, check, check_with_message};
 use crate::cluster::{ANY, Cluster, TIMEOUT_MS, by_topic};
 use crate::scripts::{Script, read_json};
-use crate::target::PropertyReader;
 use crate::text::{join, number, pattern};
 
 #[derive(Args, Debug)]
@@ -83,7 +82,7 @@ struct ListedPartition {
 }
 
 impl Script for GetOffsets {
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         const TIMES: [&str; 6] = [
             "latest",
             "earliest",
@@ -142,7 +141,7 @@ fn range(text: &str) -> Result<(Regex, Range<i32>)> {
 }
 
 impl Script for DeleteRecords {
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         let listed = read_json::<Listed>(&self.offset_json_file)?.partitions;
         let offsets: Offsets = listed
             .iter()
@@ -192,7 +191,7 @@ impl Script for DeleteRecords {
 }
 
 impl Script for LeaderElection {
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         let listed = self
             .path_to_json_file
             .as_deref()
@@ -250,7 +249,7 @@ impl Script for LeaderElection {
 }
 
 impl Script for LogDirs {
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         let ids = if self.broker_list.is_empty() {
             cluster.brokers()?.into_keys().collect()
         } else {

@@ -16,7 +16,6 @@ use crate::records::consumer::{Consumer, Event, Source};
 use crate::records::producer::Producer;
 use crate::records::reader::Reader;
 use crate::scripts::Script;
-use crate::target::PropertyReader;
 
 const MEBIBYTE: f64 = 1_048_576.0;
 
@@ -78,7 +77,7 @@ fn record_latency(latencies: &mut Histogram<u64>, since: Duration) -> Result<()>
 }
 
 impl Script for ProducerPerformance {
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         let (mut producer, mut latencies, mut waiting) = (
             Producer::new(cluster, &self.topic)?,
             Histogram::new(3)?,
@@ -121,7 +120,7 @@ impl Script for ProducerPerformance {
 }
 
 impl Script for ConsumerPerformance {
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         cluster.set_property("group.id", self.group.as_deref());
         let mut consumer = Consumer::new(
             Source::Topic(self.topic),
@@ -176,7 +175,7 @@ impl Script for ConsumerPerformance {
 }
 
 impl Script for EndToEndLatency {
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         cluster.set_property("acks", Some(&self.producer_acks));
         let (mut producer, places, mut latencies) = (
             Producer::new(cluster, &self.topic)?,

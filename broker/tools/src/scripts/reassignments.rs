@@ -18,7 +18,6 @@ use crate::cluster::configs::Kind;
 use crate::cluster::refused::{check, check_with_message};
 use crate::cluster::{ANY, Cluster, Place, TIMEOUT_MS, by_topic};
 use crate::scripts::{Script, read_json};
-use crate::target::PropertyReader;
 use crate::text::join;
 
 const ANY_DIRECTORY: &str = "any";
@@ -149,7 +148,7 @@ impl PartitionPlan {
 impl Script for Reassign {
     const FAILURE: Option<&str> = Some("Error: ");
 
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         let moves = cluster.reassignments()?;
         if self.list {
             say!(

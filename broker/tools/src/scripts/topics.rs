@@ -16,7 +16,6 @@ use crate::cluster::configs::{DEFAULT_SOURCE, Kind};
 use crate::cluster::refused::Refused;
 use crate::cluster::{ANY, Cluster, Place};
 use crate::scripts::Script;
-use crate::target::PropertyReader;
 use crate::text::{join, number, numbers, pair, pattern};
 
 #[derive(Args, Debug)]
@@ -70,7 +69,7 @@ type Moves = BTreeMap<Place, OngoingPartitionReassignment>;
 impl Script for Topics {
     const FAILURE: Option<&str> = Some("Error while executing topic command : ");
 
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         let name = self.topic.as_deref().unwrap_or(".*");
         let assignment = self
             .replica_assignment

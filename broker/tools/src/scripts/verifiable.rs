@@ -15,7 +15,6 @@ use crate::output::interruption;
 use crate::records::consumer::{Consumer, Event, Source};
 use crate::records::producer::Producer;
 use crate::scripts::Script;
-use crate::target::PropertyReader;
 
 #[derive(Args, Debug)]
 pub(super) struct VerifiableProducer {
@@ -59,7 +58,7 @@ fn print_event(name: &str, mut event: Value) -> Result<()> {
 }
 
 impl Script for VerifiableProducer {
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         cluster.set_property("acks", self.acks.as_deref());
         let (mut producer, is_interrupted, begun) = (
             Producer::new(cluster, &self.topic)?,
@@ -99,7 +98,7 @@ impl Script for VerifiableProducer {
 }
 
 impl Script for VerifiableConsumer {
-    fn run(self, cluster: &mut Cluster, _: PropertyReader) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         cluster.set_property("group.id", Some(&self.group_id));
         cluster.set_property("group.protocol", self.group_protocol.as_deref());
         cluster.set_property("session.timeout.ms", self.session_timeout.as_deref());

@@ -4,13 +4,13 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
+use config::of_tool::read_properties;
 use protocol::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use protocol::types::Uuid;
 
 use crate::cluster::refused::check_with_message;
 use crate::cluster::{ANY, Cluster};
-use crate::target::PropertyReader;
 use crate::text::{address, join, number};
 
 /// How long the active controller waits for the new one to catch up.
@@ -34,13 +34,13 @@ pub(super) struct RemoveController {
 }
 
 impl AddController {
-    pub(super) fn run(self, cluster: &mut Cluster, reader: PropertyReader) -> Result<()> {
+    pub(super) fn run(self, cluster: &mut Cluster) -> Result<()> {
         let voter_id: i32 = number(required(cluster, "node.id")?)?;
         ensure!(
             list(required(cluster, "process.roles")?).any(|role| role == "controller"),
             "process.roles does not contain controller"
         );
-        let voter_directory_id = directory_id(cluster, reader)?;
+        let voter_directory_id = directory_id(cluster)?;
         let names = list(required(cluster, "controller.listener.names")?);
         let listeners = names.map(|name| listener(cluster, name));
         let listeners = listeners.collect::<Result<Vec<_>>>()?;
@@ -109,13 +109,13 @@ fn uuid(text: &str) -> Result<Uuid> {
 }
 
 /// From `meta.properties` beside the controller's metadata log.
-fn directory_id(cluster: &Cluster, reader: PropertyReader) -> Result<Uuid> {
+fn directory_id(cluster: &Cluster) -> Result<Uuid> {
     let first_log_dir = || list(cluster.property("log.dirs")?).next();
     let directory = (cluster.property("metadata.log.dir"))
         .or_else(first_log_dir)
         .context("neither metadata.log.dir nor log.dirs is set")?;
     let path = Path::new(directory).join("meta.properties");
-    let properties = (reader.file)(&path)?;
+    let properties = read_properties(&path)?;
     let id = properties.get("directory.id");
     uuid(id.with_context(|| format!("{} has no directory.id", path.display()))?)
 }

@@ -6,7 +6,8 @@ use config::layers::{Layers, Source};
 use config::problem::Notice;
 use config::setting::Setting;
 use config::{Settings, exposure, table};
-use host::logging::write_json_text;
+
+use super::json;
 
 /// Formats `name = value` lines with the source of each value, followed by the notices.
 pub(crate) fn text(layers: &Layers, notices: &[Notice], all: bool) -> String {
@@ -90,20 +91,7 @@ pub(crate) fn json(layers: &Layers) -> String {
             ("update", Some(setting.update.name())),
             ("treatment", Some(setting.treatment.name())),
         ];
-        let mut row = String::from("{");
-        for (index, (name, text)) in fields.into_iter().enumerate() {
-            row.push_str(if index == 0 { "" } else { "," });
-            let _ = write_json_text(&mut row, name);
-            row.push(':');
-            match text {
-                Some(text) => {
-                    let _ = write_json_text(&mut row, text);
-                }
-                None => row.push_str("null"),
-            }
-        }
-        row.push('}');
-        row
+        json::object(fields)
     });
     format!("[\n{}\n]\n", rows.collect::<Vec<_>>().join(",\n"))
 }

@@ -22,9 +22,9 @@ use quorum::format::meta_properties::MetaProperties;
 use quorum::log::voters::{uuid_of, voter};
 use raft::{Quorum, Voter, VoterSet};
 
-use super::super::arguments::FormatArguments;
 use super::{directories, initial_controllers, scram};
-use crate::startup::controller_endpoints;
+use crate::cli::arguments::FormatArguments;
+use crate::cli::node_options::controller_endpoints;
 
 /// The first `metadata.version` level that supports SCRAM credentials.
 const SCRAM_LEVEL: i16 = 11;

@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus};
+use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
@@ -12,13 +13,12 @@ use config::listeners::HostPort;
 use host::child;
 use host::directory::{DirectoryError, DirectoryLock};
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
-use runtime::ring::Ring;
-use runtime::{clock, tasks};
+use runtime::clock;
 use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
-use super::admin::{Admin, RING};
 use super::arguments::UpArguments;
+use super::new_client;
 use super::prepare::{self, NodeDirectory};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -31,16 +31,15 @@ pub(super) fn run(arguments: &UpArguments) -> anyhow::Result<()> {
     clock::monotonic(); // the first call starts the clock
     let mut signals = Signals::new([SIGINT, SIGTERM, SIGHUP, SIGCHLD])?;
     let _lock = DirectoryLock::take(&arguments.data)?;
-    let ring = Ring::new(&RING)?;
     let directories = prepare::nodes(arguments)?;
     for directory in &directories {
-        tasks::block_on(&ring, wait_until_free(&directory.settings()?.data_dir))?;
+        wait_until_free(&directory.settings()?.data_dir)?;
     }
     let mut nodes = Vec::new();
     for directory in directories {
         nodes.push(Node::start(directory, &arguments.overrides)?);
     }
-    if tasks::block_on(&ring, wait_until_ready(&ring, &mut nodes, &mut signals))? {
+    if wait_until_ready(&mut nodes, &mut signals)? {
         say(&banner(&nodes, &arguments.data));
         while nodes.iter().any(|node| node.ended.is_none()) && !has_stop_signal(signals.wait()) {
             nodes.iter_mut().for_each(Node::report_exit);
@@ -50,14 +49,14 @@ pub(super) fn run(arguments: &UpArguments) -> anyhow::Result<()> {
 }
 
 /// The nodes of a former `cluster up` that was killed may still be stopping.
-async fn wait_until_free(data: &Path) -> Result<(), DirectoryError> {
+fn wait_until_free(data: &Path) -> Result<(), DirectoryError> {
     let begun = clock::monotonic();
     loop {
         match DirectoryLock::take(data) {
             Err(DirectoryError::InUse { .. }) if clock::monotonic() - begun < LOCK_TIMEOUT => {}
             taken => return taken.map(drop),
         }
-        tasks::sleep(POLL_INTERVAL).await;
+        thread::sleep(POLL_INTERVAL);
     }
 }
 
@@ -125,17 +124,9 @@ impl Node {
 }
 
 /// Waits until all nodes serve. Returns false if a stop signal arrives first.
-async fn wait_until_ready(
-    ring: &Ring,
-    nodes: &mut [Node],
-    signals: &mut Signals,
-) -> anyhow::Result<bool> {
+fn wait_until_ready(nodes: &mut [Node], signals: &mut Signals) -> anyhow::Result<bool> {
     let addresses: Vec<_> = nodes.iter().map(|node| node.address.clone()).collect();
-    let mut admin = Admin::new(
-        ring.clone(),
-        &addresses.join(","),
-        client::Security::default(),
-    )?;
+    let mut cluster = new_client(&addresses.join(","), client::Security::default())?;
     while !has_stop_signal(signals.pending()) {
         let mut nodes = nodes.iter_mut();
         if let Some(node) = nodes.find_map(|node| node.has_ended().then_some(node)) {
@@ -147,11 +138,11 @@ async fn wait_until_ready(
                 last_lines(&log)
             );
         }
-        let response = admin.call(&DescribeClusterRequest::default()).await;
-        if response.is_ok_and(|cluster| cluster.brokers.len() >= addresses.len()) {
+        let response = cluster.call_with_failover(&DescribeClusterRequest::default());
+        if response.is_ok_and(|described| described.brokers.len() >= addresses.len()) {
             return Ok(true);
         }
-        tasks::sleep(POLL_INTERVAL).await;
+        thread::sleep(POLL_INTERVAL);
     }
     Ok(false)
 }

@@ -15,11 +15,11 @@ use quorum::driver::startup::random_id;
 use quorum::format::meta_properties::MetaProperties;
 use storage::durable_file;
 
-use super::super::arguments::{FormatArguments, StartArguments};
-use super::super::storage::format;
-use super::super::{Environment, configure};
 use super::arguments::UpArguments;
 use super::local_node::{LocalNode, new_nodes};
+use crate::cli::arguments::{FormatArguments, StartArguments};
+use crate::cli::storage::format;
+use crate::cli::{Environment, configure};
 
 /// Default number of nodes in a new cluster.
 const NODES: u16 = 3;

@@ -10,35 +10,32 @@ use protocol::messages::describe_quorum_request::{
 };
 use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
 use protocol::messages::metadata_request::MetadataRequest;
-use runtime::tasks;
 
-use super::admin::Admin;
-use super::picture::{ClusterState, Quorum};
+use super::state::{ClusterState, Quorum};
+use crate::cluster::Cluster;
 
-const BROKERS: i8 = 1;
+const BROKER_ENDPOINTS: i8 = 1;
 /// Timeout for requests that need the active controller, since there may be none.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// # Errors
 /// Fails if no broker responds.
-pub(super) async fn describe_cluster(admin: &mut Admin) -> anyhow::Result<ClusterState> {
-    let cluster = DescribeClusterRequest {
-        endpoint_type: BROKERS,
+pub(super) fn describe_cluster(cluster: &mut Cluster) -> anyhow::Result<ClusterState> {
+    let request = DescribeClusterRequest {
+        endpoint_type: BROKER_ENDPOINTS,
         include_fenced_brokers: true,
         ..Default::default()
     };
-    let cluster = admin.call(&cluster).await?;
-    Refusal::check(cluster.error_code)?;
-    let quorum = tasks::timeout(CONTROLLER_TIMEOUT, Box::pin(quorum(admin))).await;
-    let quorum = quorum.ok().transpose()?.flatten();
-    let mut moving = Default::default();
+    let described = cluster.call_with_failover(&request)?;
+    Refusal::check(described.error_code)?;
+    let quorum = describe_quorum(cluster)?;
+    let mut reassignments = None;
     if quorum.is_some() {
         let request = ListPartitionReassignmentsRequest {
             topics: None,
             ..Default::default()
         };
-        let listed = tasks::timeout(CONTROLLER_TIMEOUT, Box::pin(admin.call(&request))).await;
-        moving = listed.ok().transpose()?.unwrap_or_default();
+        reassignments = cluster.call_with_timeout(&request, CONTROLLER_TIMEOUT)?;
     }
     // Metadata is fetched after the reassignments, so that one that completes in between appears as
     // completed.
@@ -46,14 +43,15 @@ pub(super) async fn describe_cluster(admin: &mut Admin) -> anyhow::Result<Cluste
         topics: None,
         ..Default::default()
     };
-    let metadata = admin.call(&all_topics).await?;
+    let metadata = cluster.call_with_failover(&all_topics)?;
     Ok(ClusterState {
         quorum,
-        ..ClusterState::new(&cluster, &metadata, &moving)
+        ..ClusterState::new(&described, &metadata, &reassignments.unwrap_or_default())
     })
 }
 
-async fn quorum(admin: &mut Admin) -> anyhow::Result<Option<Quorum>> {
+/// Returns `None` if the quorum has no leader.
+fn describe_quorum(cluster: &mut Cluster) -> anyhow::Result<Option<Quorum>> {
     let partitions = vec![PartitionData { partition_index: 0 }];
     let request = DescribeQuorumRequest {
         topics: vec![TopicData {
@@ -61,7 +59,9 @@ async fn quorum(admin: &mut Admin) -> anyhow::Result<Option<Quorum>> {
             partitions,
         }],
     };
-    let described = admin.call(&request).await?;
+    let Some(described) = cluster.call_with_timeout(&request, CONTROLLER_TIMEOUT)? else {
+        return Ok(None);
+    };
     let mut partitions = described.topics.iter().flat_map(|topic| &topic.partitions);
     Ok(partitions
         .next()

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::picture::{ClusterState, Partition};
+use super::state::{ClusterState, Partition};
 
 /// The target replicas of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -92,7 +92,7 @@ fn replacement(
 
 #[cfg(test)]
 mod tests {
-    use super::super::picture::Broker;
+    use super::super::state::Broker;
     use super::*;
 
     fn picture(racks: &[Option<&str>], replicas: &[&[i32]]) -> ClusterState {

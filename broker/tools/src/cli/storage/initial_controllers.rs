@@ -1,5 +1,6 @@
 //! The list of a new cluster's controllers, `id@host:port:directory-id,...`, as Kafka's tool takes it. Pure.
 
+use config::address::RawAddress;
 use protocol::types::Uuid;
 use quorum::log::voters::{KRAFT_VERSIONS, replica_key};
 use raft::{Endpoint, Voter, VoterSet};
@@ -33,17 +34,14 @@ pub(super) fn parse(text: &str, listener: &str) -> Result<VoterSet, String> {
 fn controller(text: &str, listener: &str) -> Option<Voter> {
     let (id, address) = text.split_once('@')?;
     let (address, directory) = address.rsplit_once(':')?;
-    let (host, port) = address.rsplit_once(':')?;
-    let host = match host.strip_prefix('[') {
-        Some(host) => host.strip_suffix(']')?,
-        None => host,
-    };
+    let address = RawAddress::split(address)?;
+    let host = address.strict_host()?;
     let directory: Uuid = directory.parse().ok()?;
     let id = id.parse().ok().filter(|id| *id >= 0)?;
     let endpoint = Endpoint {
         listener: listener.to_owned(),
         host: host.to_owned(),
-        port: port.parse().ok()?,
+        port: address.port.parse().ok()?,
     };
     (!endpoint.host.is_empty()).then(|| Voter {
         key: replica_key(id, directory),

@@ -9,11 +9,11 @@ use storage::offline::{
     JournalRepair, Journals, PartitionReport, RepairOptions, RepairPlan, check_partition,
 };
 
-use super::super::row::Row;
 use super::arguments::RepairArguments;
-use super::place::Target;
+use super::target::Target;
 use super::verify::{journal_findings, row_of};
 use super::{CORRUPT, Output};
+use crate::cli::row::Row;
 
 /// What the marker means, printed once after the steps.
 const INCOMPLETE: &str = "in a cluster the broker replicates an incomplete replica again from a healthy one, and nothing is \

@@ -15,10 +15,10 @@ use storage::log::partition_offsets::PartitionOffsets;
 use storage::log::snapshot;
 use storage::offline::{JournalFile, Piece, SegmentBytes, SegmentWalk};
 
-use super::super::row::Row;
 use super::Output;
 use super::arguments::{Decoder, DumpArguments};
 use super::decode::readable;
+use crate::cli::row::Row;
 
 /// Maximum decompressed size of one batch.
 const DECOMPRESSED_BYTES_MAX: usize = 1 << 30;

@@ -1,18 +1,18 @@
 //! `millrace cluster status`: prints nodes and unhealthy partitions, as tables or as JSON. Pure but
 //! for [`run`].
 
-use super::admin::Admin;
-use super::look::describe_cluster;
-use super::picture::{ClusterState, Partition, Quorum};
+use super::describe::describe_cluster;
+use super::state::{ClusterState, Partition, Quorum};
 use crate::cli::print;
 use crate::cli::row::{Row, table};
+use crate::cluster::Cluster;
 
 /// Maximum number of partitions listed in text output.
 const LISTED_MAX: usize = 20;
 
 /// Prints the state and returns whether the cluster is healthy.
-pub(super) async fn run(mut admin: Admin, json: bool) -> anyhow::Result<bool> {
-    let picture = describe_cluster(&mut admin).await?;
+pub(super) fn run(cluster: &mut Cluster, json: bool) -> anyhow::Result<bool> {
+    let picture = describe_cluster(cluster)?;
     print(&text(&picture, json));
     Ok(picture.is_healthy())
 }
@@ -72,7 +72,7 @@ fn summary(picture: &ClusterState) -> Row {
 }
 
 fn brokers(picture: &ClusterState) -> Vec<Row> {
-    let row = |(id, broker): (&i32, &super::picture::Broker)| {
+    let row = |(id, broker): (&i32, &super::state::Broker)| {
         let count = |has: &dyn Fn(&Partition) -> bool| {
             picture
                 .partitions
@@ -102,7 +102,7 @@ fn brokers(picture: &ClusterState) -> Vec<Row> {
 }
 
 fn controllers(quorum: &Quorum) -> Vec<Row> {
-    let row = |controller: &super::picture::Controller| {
+    let row = |controller: &super::state::Controller| {
         let state = match controller.is_voter {
             _ if controller.id == quorum.leader => "leader",
             true if controller.follows() => "follower",

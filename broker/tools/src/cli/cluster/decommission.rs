@@ -14,13 +14,12 @@ use protocol::messages::alter_partition_reassignments_request::{
 };
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
-use runtime::tasks;
 
-use super::admin::Admin;
 use super::arguments::DecommissionArguments;
-use super::look::describe_cluster;
-use super::picture::ClusterState;
+use super::describe::describe_cluster;
 use super::plan::{Move, plan};
+use super::state::ClusterState;
+use crate::cluster::Cluster;
 
 /// Maximum concurrent reassignments. Each one copies a whole partition.
 const MOVING_MAX: usize = 50;
@@ -38,23 +37,23 @@ const STUCK_POLLS_MAX: u32 = 3;
 const NAMED_MAX: usize = 5;
 
 /// Returns when the node has been removed.
-pub(super) async fn run(mut admin: Admin, arguments: &DecommissionArguments) -> anyhow::Result<()> {
+pub(super) fn run(cluster: &mut Cluster, arguments: &DecommissionArguments) -> anyhow::Result<()> {
     let id = arguments.id;
-    let state = describe_cluster(&mut admin).await?;
+    let state = describe_cluster(cluster)?;
     check(&state, id)?;
     let broker = state.brokers.get(&id);
     let is_running = broker.is_some_and(|broker| !broker.is_fenced);
-    move_partitions(&mut admin, arguments, state).await?;
+    move_partitions(cluster, arguments, state)?;
     for _ in 0..REMOVALS_MAX {
-        let was_voter = remove_voter(&mut admin, id).await?;
-        unregister(&mut admin, id).await?;
+        let was_voter = remove_voter(cluster, id)?;
+        unregister(cluster, id)?;
         if !was_voter || !is_running {
             say(&format!(
                 "node {id} is out of the cluster; a start would bring it back"
             ));
             return Ok(());
         }
-        tasks::sleep(REJOIN_LIMIT).await;
+        cluster.pause(REJOIN_LIMIT);
     }
     bail!(
         "node {id} keeps rejoining the voters (controller.quorum.auto.join.enable): stop it, then run this command again"
@@ -87,8 +86,8 @@ fn check(state: &ClusterState, id: i32) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn move_partitions(
-    admin: &mut Admin,
+fn move_partitions(
+    cluster: &mut Cluster,
     arguments: &DecommissionArguments,
     mut state: ClusterState,
 ) -> anyhow::Result<()> {
@@ -115,7 +114,7 @@ async fn move_partitions(
         if next.stuck.is_empty() {
             stuck_polls = 0;
             next.moves.truncate(MOVING_MAX.saturating_sub(in_progress));
-            reassign(admin, next.moves).await?;
+            reassign(cluster, next.moves)?;
         } else if stuck_polls < STUCK_POLLS_MAX {
             stuck_polls += 1;
         } else {
@@ -129,12 +128,12 @@ async fn move_partitions(
                 names.join(", ")
             );
         }
-        tasks::sleep(POLL_INTERVAL).await;
-        state = describe_cluster(admin).await?;
+        cluster.pause(POLL_INTERVAL);
+        state = describe_cluster(cluster)?;
     }
 }
 
-async fn reassign(admin: &mut Admin, moves: Vec<Move>) -> anyhow::Result<()> {
+fn reassign(cluster: &mut Cluster, moves: Vec<Move>) -> anyhow::Result<()> {
     let mut topics: BTreeMap<String, Vec<ReassignablePartition>> = BTreeMap::new();
     for Move {
         topic,
@@ -161,7 +160,7 @@ async fn reassign(admin: &mut Admin, moves: Vec<Move>) -> anyhow::Result<()> {
             .collect(),
         ..Default::default()
     };
-    let response = admin.call(&request).await?;
+    let response = cluster.call_with_failover(&request)?;
     let of_partitions = response.responses.iter().flat_map(|topic| {
         let partitions = topic.partitions.iter();
         partitions.map(|partition| (partition.error_code, partition.error_message.clone()))
@@ -178,10 +177,10 @@ async fn reassign(admin: &mut Admin, moves: Vec<Move>) -> anyhow::Result<()> {
 }
 
 /// Removes the node from the voters. Returns whether it was a voter.
-async fn remove_voter(admin: &mut Admin, id: i32) -> anyhow::Result<bool> {
+fn remove_voter(cluster: &mut Cluster, id: i32) -> anyhow::Result<bool> {
     let mut last_error = anyhow!("no controller leads the cluster");
     for _ in 0..ATTEMPTS_MAX {
-        if let Some(quorum) = describe_cluster(admin).await?.quorum {
+        if let Some(quorum) = describe_cluster(cluster)?.quorum {
             let Some(voter) = quorum.voter(id) else {
                 return Ok(false);
             };
@@ -190,7 +189,7 @@ async fn remove_voter(admin: &mut Admin, id: i32) -> anyhow::Result<bool> {
                 voter_directory_id: voter.directory_id,
                 cluster_id: None,
             };
-            let response = admin.call(&request).await?;
+            let response = cluster.call_with_failover(&request)?;
             match check_response(response.error_code, response.error_message) {
                 Ok(()) => {
                     say(&format!("node {id} is no voter any more"));
@@ -199,17 +198,15 @@ async fn remove_voter(admin: &mut Admin, id: i32) -> anyhow::Result<bool> {
                 Err(error) => last_error = error,
             }
         }
-        tasks::sleep(POLL_INTERVAL).await;
+        cluster.pause(POLL_INTERVAL);
     }
     Err(last_error)
 }
 
-async fn unregister(admin: &mut Admin, id: i32) -> anyhow::Result<()> {
+fn unregister(cluster: &mut Cluster, id: i32) -> anyhow::Result<()> {
     let mut last_error = None;
     for _ in 0..ATTEMPTS_MAX {
-        let response = admin
-            .call(&UnregisterBrokerRequest { broker_id: id })
-            .await?;
+        let response = cluster.call_with_failover(&UnregisterBrokerRequest { broker_id: id })?;
         if response.error_code == ErrorCode::BrokerIdNotRegistered.code() {
             return Ok(());
         }
@@ -217,7 +214,7 @@ async fn unregister(admin: &mut Admin, id: i32) -> anyhow::Result<()> {
             Ok(()) => return Ok(()),
             Err(error) => last_error = Some(error),
         }
-        tasks::sleep(POLL_INTERVAL).await;
+        cluster.pause(POLL_INTERVAL);
     }
     last_error.map_or(Ok(()), Err)
 }

@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
+use crate::commands::arguments::{ClientCommand, ConfigCommand};
 use clap::{Args, Parser, Subcommand};
 use config::load::Override;
-use tools::commands::arguments::{ClientCommand, ConfigCommand};
 
 use super::check::{CheckArguments, TuneArguments};
 use super::cluster::arguments::ClusterCommand;

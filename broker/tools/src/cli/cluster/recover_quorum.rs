@@ -11,8 +11,8 @@ use runtime::clock;
 
 use super::arguments::RecoverQuorumArguments;
 use crate::cli::arguments::StartArguments;
+use crate::cli::node_options::control_options;
 use crate::cli::{Environment, configure, print};
-use crate::startup::control_options;
 
 const COST: &str = "What the others have decided after that is lost: topics, settings, users, who leads a partition and who is in \
                     sync.\nTheir brokers count as dead: replicas lead that are in sync here.\n";

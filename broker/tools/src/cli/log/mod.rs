@@ -6,16 +6,16 @@
 pub(crate) mod arguments;
 mod decode;
 mod dump;
-mod place;
 mod progress;
 mod repair;
+mod target;
 mod verify;
 
 use std::io::{self, BufWriter, StdoutLock, Write as _};
 use std::process::ExitCode;
 
 use self::arguments::LogCommand;
-use self::place::Target;
+use self::target::Target;
 use super::row::Row;
 
 /// Exit code when corruption was found or a repair is needed.
@@ -25,7 +25,11 @@ const CORRUPT: u8 = 3;
 pub(super) fn run(command: &LogCommand) -> ExitCode {
     let done = match command {
         LogCommand::Dump(arguments) => {
-            if let Some(note) = arguments.paths.first().and_then(|path| place::in_use(path)) {
+            if let Some(note) = arguments
+                .paths
+                .first()
+                .and_then(|path| target::in_use(path))
+            {
                 super::complain(&note, 0);
             }
             let mut output = Output::new(arguments.json);
@@ -33,7 +37,7 @@ pub(super) fn run(command: &LogCommand) -> ExitCode {
             dumped.and_then(|()| Ok(output.finish()?)).map(|()| 0)
         }
         LogCommand::Verify(arguments) => {
-            Target::lock_for_reading(arguments).and_then(|place| verify::run(&place, arguments))
+            Target::lock_for_reading(arguments).and_then(|target| verify::run(&target, arguments))
         }
         LogCommand::Repair(arguments) => repair::run(arguments),
     };

@@ -12,11 +12,11 @@ use quorum::log::metadata_log;
 use quorum::log::quorum_state;
 use storage::offline::{Effect, Finding, Journals, bytes_of, check_partition};
 
-use super::super::row::Row;
 use super::arguments::VerifyArguments;
-use super::place::Target;
 use super::progress::Progress;
+use super::target::Target;
 use super::{CORRUPT, Output};
+use crate::cli::row::Row;
 
 /// Checks what the arguments name; returns the exit code.
 pub(super) fn run(target: &Target, arguments: &VerifyArguments) -> anyhow::Result<u8> {

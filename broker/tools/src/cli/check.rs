@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::views::Table;
 use anyhow::ensure;
 use clap::Args;
 use host::directory::volume;
@@ -13,7 +14,6 @@ use host::file_system::FileSystem;
 use host::{Resource, cores, memory};
 use runtime::ring::{Ring, RingOptions};
 use serde_json::json;
-use tools::views::Table;
 
 /// Exit code when there is at least one recommendation.
 const HAS_ADVICE: u8 = 3;

@@ -4,10 +4,10 @@ use std::fs;
 use std::io;
 use std::path::PathBuf;
 
+use crate::scripts::SCRIPTS;
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Subcommand};
 use clap_complete::Shell;
-use tools::scripts::SCRIPTS;
 
 use crate::cli::arguments::CommandLine;
 

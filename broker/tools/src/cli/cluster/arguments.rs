@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use super::super::arguments::parse_override;
+use crate::cli::arguments::parse_override;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {

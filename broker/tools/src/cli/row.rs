@@ -1,8 +1,12 @@
 //! Formats an output row as text or as a JSON object, and rows of one kind as a table. Pure.
 
 use std::fmt::{self, Write as _};
+use std::iter;
 
-use host::logging::write_json_text;
+use serde::Serialize;
+
+use super::json;
+use crate::text::columns;
 
 /// A row with a kind and named fields. A deeper row belongs to the preceding shallower row.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -12,7 +16,8 @@ pub(super) struct Row {
     cells: Vec<(&'static str, Cell)>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(untagged)]
 pub(super) enum Cell {
     Number(i128),
     Text(String),
@@ -58,7 +63,7 @@ impl Row {
     fn text(&self) -> String {
         let mut line = format!("{}{}", "  ".repeat(self.depth), self.kind);
         for (name, cell) in &self.cells {
-            // writing to a String cannot fail, here and below
+            // writing to a String cannot fail
             let _ = write!(line, " {name}: {cell}");
         }
         line.push('\n');
@@ -66,21 +71,9 @@ impl Row {
     }
 
     fn json(&self) -> String {
-        let mut line = String::from("{\"kind\":");
-        let _ = write_json_text(&mut line, self.kind);
-        for (name, cell) in &self.cells {
-            line.push(',');
-            let _ = write_json_text(&mut line, name);
-            line.push(':');
-            let _ = match cell {
-                Cell::Number(number) => write!(line, "{number}"),
-                Cell::Text(text) => write_json_text(&mut line, text),
-                Cell::Flag(flag) => write!(line, "{flag}"),
-                Cell::Nothing => line.write_str("null"),
-            };
-        }
-        line.push_str("}\n");
-        line
+        let kind = Cell::from(self.kind);
+        let cells = self.cells.iter().map(|(name, cell)| (*name, cell));
+        json::object(iter::once(("kind", &kind)).chain(cells)) + "\n"
     }
 }
 
@@ -91,26 +84,14 @@ pub(super) fn table(rows: &[Row]) -> String {
         return String::new();
     };
     let names = first.cells.iter().skip(1).map(|(name, _)| *name);
-    let names = [first.kind].into_iter().chain(names);
-    let mut lines = vec![names.map(str::to_uppercase).collect::<Vec<_>>()];
-    lines.extend(rows.iter().map(|row| {
-        let cells = row.cells.iter();
-        cells.map(|(_, cell)| cell.to_string()).collect()
-    }));
-    let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max();
-    let widths: Vec<_> = (0..lines[0].len())
-        .map(|column| width(column).unwrap_or(0))
+    let names: Vec<_> = iter::once(first.kind)
+        .chain(names)
+        .map(str::to_uppercase)
         .collect();
-    let mut text = String::new();
-    for line in &lines {
-        let cells = line
-            .iter()
-            .zip(&widths)
-            .map(|(cell, width)| format!("{cell:width$}"));
-        text.push_str(cells.collect::<Vec<_>>().join("  ").trim_end());
-        text.push('\n');
-    }
-    text
+    let head: Vec<_> = names.iter().map(|name| (name.as_str(), 0)).collect();
+    let texts = |row: &Row| row.cells.iter().map(|(_, cell)| cell.to_string()).collect();
+    let rows: Vec<Vec<String>> = rows.iter().map(texts).collect();
+    columns(&head, &rows, "  ") + "\n"
 }
 
 macro_rules! numbers {

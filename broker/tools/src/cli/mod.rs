@@ -1,0 +1,205 @@
+//! The command line: dispatches the commands of `millrace` and chooses the exit code. Shell.
+//!
+//! `main` passes [`run`] the function that starts a broker. This module handles everything around
+//! it: argument parsing, configuration, logging and error reporting.
+
+mod arguments;
+mod check;
+mod cluster;
+mod generate;
+mod json;
+mod log;
+mod node_options;
+mod preflight;
+mod row;
+mod show;
+mod storage;
+
+use std::env;
+use std::io::{self, Write};
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use arguments::{Command, CommandLine, ConfigArguments, StartArguments};
+use clap::Parser;
+use config::Settings;
+use config::effective::Machine;
+use config::load::{Inputs, MOUNTED_FILE, load, process_environment};
+use config::problem::{ConfigError, Notice, Weight};
+use host::logging;
+use host::{cores, host_name, memory};
+
+use crate::scripts::SCRIPTS;
+
+/// Exit code for a failure at startup or at run time. A clean shutdown exits with 0.
+const FAILED: u8 = 1;
+/// Exit code for invalid usage or configuration. Nothing was started or written.
+const WRONG_CONFIGURATION: u8 = 2;
+
+/// Runs the command on the command line. `start` runs a broker until it shuts down.
+pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
+    let mut line: Vec<_> = env::args_os().collect();
+    let program = PathBuf::from(line.first().cloned().unwrap_or_default());
+    let is_called = |name: &str| program.file_stem().is_some_and(|stem| stem == name);
+    if let Some((name, run)) = SCRIPTS.iter().find(|script| is_called(script.0)) {
+        return run(name, &line);
+    }
+    if let Some((_, command)) = generate::OWN_SCRIPTS
+        .iter()
+        .find(|script| is_called(script.0))
+    {
+        line.insert(1, command.into());
+    }
+    let line = match CommandLine::try_parse_from(line) {
+        Ok(line) => line,
+        Err(error) => {
+            // clap also returns `--help` and `--version` as errors, with exit code 0. A failure to
+            // print cannot be reported anywhere.
+            drop(error.print());
+            return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(WRONG_CONFIGURATION));
+        }
+    };
+    match line.command {
+        None => run_broker(&line.start, start),
+        Some(Command::Start(arguments)) => run_broker(&arguments, start),
+        Some(Command::Client(command)) => command.run(),
+        Some(Command::Check(arguments)) => exit_code(check::check(&arguments)),
+        Some(Command::Tune(arguments)) => exit_code(check::tune(&arguments)),
+        Some(Command::Generate(command)) => exit_code(generate::run(command)),
+        Some(Command::Config(ConfigArguments {
+            running: Some(command),
+            ..
+        })) => command.run(),
+        Some(Command::Config(arguments)) => print_config(&arguments),
+        Some(Command::Cluster(command)) => cluster::run(&command),
+        Some(Command::Log(command)) => log::run(&command),
+        Some(Command::Storage(command)) => storage::run(&command),
+    }
+}
+
+fn run_broker(
+    arguments: &StartArguments,
+    start: impl FnOnce(Settings) -> anyhow::Result<()>,
+) -> ExitCode {
+    let (settings, notices) = match configure(arguments, Environment::Counts) {
+        Ok(configured) => configured,
+        Err(error) => return refuse(&error),
+    };
+    let log = match logging::start(&settings.log_filter, settings.log_format) {
+        Ok(log) => log,
+        Err(error) => return complain(&error.to_string(), WRONG_CONFIGURATION),
+    };
+    for notice in &notices {
+        match notice.weight {
+            Weight::Remark => tracing::info!(target: "millrace::config", "{notice}"),
+            Weight::Warning => tracing::warn!(target: "millrace::config", "{notice}"),
+        }
+    }
+    let result = start(settings);
+    drop(log);
+    match result {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => complain(&format!("{error:#}"), FAILED),
+    }
+}
+
+/// Whether environment variables are a source of settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Environment {
+    Counts,
+    Ignored,
+}
+
+fn configure(
+    arguments: &StartArguments,
+    environment: Environment,
+) -> Result<(Settings, Vec<Notice>), ConfigError> {
+    let environment = match environment {
+        Environment::Counts => process_environment(),
+        Environment::Ignored => Vec::new(),
+    };
+    let inputs = Inputs {
+        file: arguments.file.clone(),
+        mounted_file: PathBuf::from(MOUNTED_FILE),
+        environment,
+        overrides: arguments.values(),
+        defaults: arguments.default_values(),
+    };
+    load(
+        &inputs,
+        &Machine {
+            cores: cores::count(),
+            memory_bytes: memory::bytes(),
+            host_name: host_name::canonical,
+        },
+    )
+}
+
+fn print_config(arguments: &ConfigArguments) -> ExitCode {
+    if arguments.doc {
+        return print(&show::documentation());
+    }
+    let (settings, notices) = match configure(&arguments.start, Environment::Counts) {
+        Ok(configured) => configured,
+        Err(error) => return refuse(&error),
+    };
+    let unknown = settings.unknown_names();
+    if !unknown.is_empty() {
+        let text = format!(
+            "{}\na broker starts without them",
+            ConfigError::Invalid(unknown)
+        );
+        return complain(&text, WRONG_CONFIGURATION);
+    }
+    if arguments.json {
+        return print(&show::json(settings.layers()));
+    }
+    let values = show::text(settings.layers(), &notices, arguments.all);
+    let printed = print(&format!("{values}{}", show::ports(&settings)));
+    // This is only a warning, because a file is often checked on a machine that lacks its key
+    // stores and trust stores.
+    if let Err(error) = preflight::check_stores(&settings) {
+        print_error(&format!("warning: a node would not start here: {error:#}"));
+    }
+    printed
+}
+
+fn print(text: &str) -> ExitCode {
+    match io::stdout().lock().write_all(text.as_bytes()) {
+        // A reader that closes the pipe early (`| head`) is not a failure.
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            complain(&format!("cannot write: {error}"), FAILED)
+        }
+        _ => ExitCode::SUCCESS,
+    }
+}
+
+/// Reports an invalid configuration, one line per problem.
+fn refuse(error: &ConfigError) -> ExitCode {
+    let code = complain(&error.to_string(), WRONG_CONFIGURATION);
+    drop(writeln!(
+        io::stderr(),
+        "millrace: not started; `millrace config --doc` explains every setting"
+    ));
+    code
+}
+
+fn complain(text: &str, code: u8) -> ExitCode {
+    print_error(text);
+    ExitCode::from(code)
+}
+
+fn print_error(text: &str) {
+    let mut stderr = io::stderr().lock();
+    for line in text.lines() {
+        // A failure to write to stderr cannot be reported anywhere.
+        drop(writeln!(stderr, "millrace: {line}"));
+    }
+}
+
+fn exit_code(done: anyhow::Result<u8>) -> ExitCode {
+    done.map_or_else(
+        |error| complain(&format!("{error:#}"), FAILED),
+        ExitCode::from,
+    )
+}

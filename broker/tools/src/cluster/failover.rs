@@ -1,0 +1,56 @@
+//! Sends requests to whichever bootstrap broker is reachable, for commands that must outlast the loss of a broker. Shell.
+
+use std::slice;
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use protocol::codec::Request;
+use runtime::clock;
+
+use crate::cluster::{ANY, Cluster, DeadlineExceeded};
+
+impl Cluster {
+    /// Sends the request on the open connection. If there is none or it fails, sends it to the first reachable bootstrap
+    /// broker.
+    pub(crate) fn call_with_failover<R: Request>(&mut self, request: &R) -> Result<R::Response> {
+        if self.connections.contains_key(&ANY) {
+            match self.call_node(ANY, request) {
+                Ok(response) => return Ok(response),
+                Err(_) => self.connections.clear(),
+            }
+        }
+        self.connect_to_first_reachable()?;
+        self.call_node(ANY, request)
+    }
+
+    /// Like [`Self::call_with_failover`], but returns `None` if there is no response within `timeout`.
+    pub(crate) fn call_with_timeout<R: Request>(
+        &mut self,
+        request: &R,
+        timeout: Duration,
+    ) -> Result<Option<R::Response>> {
+        let outer_deadline = self.deadline.replace(clock::monotonic() + timeout);
+        let response = self.call_with_failover(request);
+        self.deadline = outer_deadline;
+        match response {
+            Err(error) if error.is::<DeadlineExceeded>() => Ok(None),
+            response => response.map(Some),
+        }
+    }
+
+    /// Tries each bootstrap broker once, even after an error that is not retriable.
+    fn connect_to_first_reachable(&mut self) -> Result<()> {
+        let mut reasons = Vec::new();
+        for server in &self.route.servers {
+            match self.connect(slice::from_ref(server)) {
+                Ok(connection) => {
+                    self.connections.insert(ANY, connection);
+                    return Ok(());
+                }
+                Err(error) if error.is::<DeadlineExceeded>() => return Err(error),
+                Err(error) => reasons.push(error.to_string()),
+            }
+        }
+        bail!("no broker is reachable: {}", reasons.join("; "))
+    }
+}
