@@ -45,7 +45,7 @@ use crate::cli::banner::{self, Started};
 use crate::maintenance::cleaner::Cleaner;
 use crate::maintenance::scrubber::Scrubber;
 use crate::metrics::http;
-use crate::metrics::monitor::{Monitor, Stage};
+use crate::metrics::monitor::{BrokerState, Monitor};
 use crate::net::listener;
 use crate::shard::mailbox::Lanes;
 use crate::shard::run::{self, Assembly, ShardStart, StartReport};
@@ -65,15 +65,15 @@ const HANDOVER_FRACTION: f64 = 0.3;
 pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     clock::monotonic(); // the first call sets the clock's origin
     // `nohup` ignores SIGHUP so that the broker outlives its terminal; keep it ignored.
-    let stops = [SIGTERM, SIGINT, SIGHUP].into_iter();
-    let stops = stops.filter(|signal| *signal != SIGHUP || !host::is_ignored(SIGHUP));
-    let mut signals = Signals::new(stops).context("cannot wait for signals")?;
+    let stop_signals = [SIGTERM, SIGINT, SIGHUP].into_iter();
+    let stop_signals = stop_signals.filter(|signal| *signal != SIGHUP || !host::is_ignored(SIGHUP));
+    let mut signals = Signals::new(stop_signals).context("cannot wait for signals")?;
     let fatal = Fatal::new(signals.handle());
     raise_limits(&settings);
     drop_unusable_controller_listeners(&mut settings);
     let security = security::load(&settings.listeners, settings.layers())?;
     check_outbound(&settings, &security)?;
-    let (dirs, locks, Ports { listeners, http }) = take_directories_and_ports(&mut settings)?;
+    let (dirs, locks, Ports { listeners, http }) = lock_directories_and_bind(&mut settings)?;
     let remote = tiering::open(&settings)?;
     let ports = settings
         .shown_listeners()
@@ -110,7 +110,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     if link.serve(should_stop)? {
         lanes.tell(ACCEPTOR, move |shard| run::accept(shard, listeners));
         link.observer.hand_over();
-        monitor.enter(Stage::Running);
+        monitor.set_state(BrokerState::Running);
         logging::ready(settings.node_id);
         let took = clock::monotonic();
         let started = Started {
@@ -123,9 +123,9 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
                 .weakness(),
         };
         banner::show(&settings, &started);
-        wait(signals);
+        wait_for_signal(signals);
     }
-    monitor.enter(Stage::Stopping);
+    monitor.set_state(BrokerState::Stopping);
     if !fatal.is_raised() {
         link.leave(settings.shutdown_timeout.mul_f64(HANDOVER_FRACTION));
     }
@@ -155,10 +155,10 @@ fn raise_limits(settings: &Settings) {
             host::LOCKED_MEMORY_MIN,
         ),
     ];
-    for (resource, wanted, least) in wanted {
+    for (resource, wanted, minimum) in wanted {
         match host::raise(resource, wanted) {
             Ok(allowance) => match allowance.shortage(wanted) {
-                Some(shortage) if allowance.shortage(least).is_some() => {
+                Some(shortage) if allowance.shortage(minimum).is_some() => {
                     tracing::warn!("{shortage}");
                 }
                 Some(shortage) => tracing::debug!("{shortage}"),
@@ -173,15 +173,15 @@ fn raise_limits(settings: &Settings) {
 /// node and the listener's security cannot be loaded.
 fn drop_unusable_controller_listeners(settings: &mut Settings) {
     let (cluster, layers) = (settings.cluster.clone(), settings.layers().clone());
-    let can_be_secured = |listener: &Listener| {
-        let loaded = security::load_one(listener, &layers, None);
+    let has_valid_security = |listener: &Listener| {
+        let loaded = security::load_listener(listener, &layers, None);
         loaded
             .inspect_err(|error| tracing::warn!("{error:#}; the listener stays closed"))
             .is_ok()
     };
     settings.listeners.retain(|listener| {
         !listener.controller
-            || (cluster.has_controller && (cluster.needs_others() || can_be_secured(listener)))
+            || (cluster.has_controller && (cluster.needs_others() || has_valid_security(listener)))
     });
 }
 
@@ -195,11 +195,11 @@ fn check_outbound(settings: &Settings, security: &SharedSecurity) -> anyhow::Res
         .and_then(|outbound| outbound.credentials.as_ref());
     let name = config::replication::listener(settings.layers());
     let mut own = settings.listeners.iter().zip(&security.listeners);
-    let logins = own
+    let sasl = own
         .find(|(listener, _)| listener.endpoint.name == name)
         .and_then(|(_, security)| security.logins.as_ref());
-    if let (Some(credentials), Some(logins)) = (to_brokers, logins)
-        && !logins.has(credentials.mechanism().name())
+    if let (Some(credentials), Some(sasl)) = (to_brokers, sasl)
+        && !sasl.is_enabled(credentials.mechanism().name())
     {
         bail!(
             "sasl.mechanism.inter.broker.protocol is not in sasl.enabled.mechanisms of the listener {name}"
@@ -222,7 +222,7 @@ struct Ports {
 /// Locks the data directories and binds the ports. For a new directory the ports come first, so that a port in use
 /// leaves it untouched. A used directory is locked first, because its lock waits for a killed process and names a
 /// running one.
-fn take_directories_and_ports(
+fn lock_directories_and_bind(
     settings: &mut Settings,
 ) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>, Ports)> {
     if settings.data_dir.join(host::directory::LOCK_FILE).exists() {
@@ -258,12 +258,12 @@ fn bind(settings: &mut Settings) -> anyhow::Result<Ports> {
     let sockets = settings.sockets;
     for (index, listener) in settings.listeners.iter_mut().enumerate() {
         let endpoint = &mut listener.endpoint;
-        let of_host = listener::bind(&endpoint.host, endpoint.port, &sockets)?;
-        endpoint.port = of_host[0].local_addr()?.port();
+        let host_sockets = listener::bind(&endpoint.host, endpoint.port, &sockets)?;
+        endpoint.port = host_sockets[0].local_addr()?.port();
         if listener.advertised_port == 0 {
             listener.advertised_port = endpoint.port;
         }
-        bound.extend(of_host.into_iter().map(|socket| (index, socket)));
+        bound.extend(host_sockets.into_iter().map(|socket| (index, socket)));
     }
     Ok(Ports {
         listeners: bound,
@@ -356,7 +356,7 @@ impl Shards {
             };
             threads.push(spawn(index, cores.map(|cores| cores[index]), start)?);
         }
-        let (notifiers, io) = rings(&reports, threads.len())?;
+        let (notifiers, io) = wait_for_rings(&reports, threads.len())?;
         let lanes = Lanes::new(notifiers, settings.limits.mailbox_messages as usize);
         Ok(Self {
             dirs,
@@ -461,7 +461,7 @@ fn store_options(settings: &Settings, shard: u32) -> StoreOptions {
 }
 
 /// Waits for every shard's ring.
-fn rings(
+fn wait_for_rings(
     reports: &Receiver<StartReport>,
     shards: usize,
 ) -> anyhow::Result<(Vec<Notifier>, String)> {
@@ -500,21 +500,20 @@ fn link_to_cluster(
             lanes.tell(shard, move |shard| shard.apply_image(image, &change));
         }
     };
-    let (control, own) = match settings.cluster.has_controller {
-        true => {
-            let (control, mut own) = Control::start(control_options(settings))?;
-            own.sockets = controller_sockets;
-            let is_secured = |listener: &Listener| listener.protocol != SecurityProtocol::Plaintext;
-            if settings.listeners.iter().any(is_secured)
-                && let Err(error) = data_dirs::keep_private(&settings.metadata_dir)
-            {
-                tracing::warn!(
-                    "other users of this machine may read the secrets in the metadata log: {error}"
-                );
-            }
-            (Some(control), Some(own))
+    let (control, own) = if settings.cluster.has_controller {
+        let (control, mut own) = Control::start(control_options(settings))?;
+        own.sockets = controller_sockets;
+        let is_secured = |listener: &Listener| listener.protocol != SecurityProtocol::Plaintext;
+        if settings.listeners.iter().any(is_secured)
+            && let Err(error) = data_dirs::keep_private(&settings.metadata_dir)
+        {
+            tracing::warn!(
+                "other users of this machine may read the secrets in the metadata log: {error}"
+            );
         }
-        false => (None, None),
+        (Some(control), Some(own))
+    } else {
+        (None, None)
     };
     let observer = Observer::start(options, own, Box::new(publish), should_stop)?;
     Ok(observer.map(|observer| ClusterLink { observer, control }))
@@ -650,7 +649,7 @@ fn recover(
     Ok(report)
 }
 
-fn wait(mut signals: Signals) {
+fn wait_for_signal(mut signals: Signals) {
     let name = match signals.forever().next() {
         Some(SIGINT) => "SIGINT",
         Some(SIGHUP) => "SIGHUP",

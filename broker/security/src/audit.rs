@@ -18,7 +18,7 @@ const CHARACTERS_MAX: usize = 1024;
 
 static DENIALS: LineLimit = LineLimit::new(200);
 
-pub fn shows_permissions() -> bool {
+pub fn logs_allowed_operations() -> bool {
     tracing::enabled!(target: AUDIT, Level::DEBUG)
 }
 
@@ -55,9 +55,10 @@ pub fn log_suppressed() {
 pub fn one_line(text: &dyn Display) -> String {
     let mut line = String::new();
     for character in text.to_string().chars().take(CHARACTERS_MAX) {
-        match character.is_control() {
-            true => line.extend(character.escape_default()),
-            false => line.push(character),
+        if character.is_control() {
+            line.extend(character.escape_default())
+        } else {
+            line.push(character)
         }
     }
     line

@@ -12,7 +12,7 @@ use super::principal::Caller;
 
 pub const EVERY_USER: &str = "User:*";
 /// The placeholder topic that Kafka checks first when it authorizes by resource type.
-const SOME_TOPIC: &str = "hardcode";
+const PLACEHOLDER_TOPIC: &str = "hardcode";
 
 /// An operation on a resource.
 #[derive(Clone, Copy, Debug)]
@@ -99,7 +99,7 @@ pub fn decide<'a>(
 
 /// Whether the caller may write to some topic: there is an allow ACL that no deny ACL covers
 /// completely.
-pub fn may_write_somewhere(
+pub fn may_write_any_topic(
     settings: &AuthorizerSettings,
     acls: &AclsImage,
     caller: &Caller,
@@ -126,7 +126,7 @@ pub fn may_write_somewhere(
         Action {
             operation,
             resource,
-            name: SOME_TOPIC,
+            name: PLACEHOLDER_TOPIC,
         },
     )
     .allows()
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_denial_goes_first_and_implies_nothing() {
+    fn a_deny_acl_takes_precedence_and_implies_no_other_operation() {
         use Operation::{Describe, Read, Write};
         let from = |host: &str, name| Acl {
             host: host.to_owned(),
@@ -228,13 +228,13 @@ mod tests {
     }
 
     #[test]
-    fn an_idempotent_producer_needs_one_topic_that_is_left_to_it() {
+    fn an_idempotent_producer_needs_write_on_a_topic_that_is_not_denied() {
         let may = |allowed: (i8, &str), denied: (i8, &str)| {
             let acls = [
                 acl(ALLOW, Operation::Write, allowed.0, allowed.1),
                 acl(DENY, Operation::All, denied.0, denied.1),
             ];
-            may_write_somewhere(&authorizer(false), &image(&acls).acls, &caller("a"))
+            may_write_any_topic(&authorizer(false), &image(&acls).acls, &caller("a"))
         };
         assert!(may((PREFIXED, "a"), (LITERAL, "a")) && may((PREFIXED, "a"), (PREFIXED, "ab")));
         assert!(!may((LITERAL, "a"), (LITERAL, "a")) && !may((PREFIXED, "ab"), (PREFIXED, "a")));
@@ -245,7 +245,7 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn the_index_finds_what_a_look_at_every_entry_does(
+        fn the_index_finds_the_same_acls_as_a_full_scan(
             patterns in prop::collection::vec((LITERAL..=PREFIXED, "[aä*]{1,3}"), 0..20),
             kept in 0..20_usize,
             name in "[aä*]{0,4}",

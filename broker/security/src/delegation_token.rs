@@ -36,14 +36,14 @@ fn key(settings: &TokenSettings) -> hmac::Key {
 }
 
 /// The token's owner, requester and renewers.
-pub fn keepers(token: &DelegationTokenRecord) -> impl Iterator<Item = &String> {
+pub fn owner_and_renewers(token: &DelegationTokenRecord) -> impl Iterator<Item = &String> {
     [&token.owner, &token.requester]
         .into_iter()
         .chain(&token.renewers)
 }
 
-pub fn is_keeper(token: &DelegationTokenRecord, principal: &Principal) -> bool {
-    keepers(token).any(|keeper| **keeper == **principal.text())
+pub fn is_owner_or_renewer(token: &DelegationTokenRecord, principal: &Principal) -> bool {
+    owner_and_renewers(token).any(|permitted| **permitted == **principal.text())
 }
 
 pub fn is_expired(token: &DelegationTokenRecord, now_ms: i64) -> bool {

@@ -26,20 +26,21 @@ use config::{cluster, replication};
 
 use self::outbound::Outbound;
 use self::tls::TlsServer;
-use crate::authentication::Logins;
+use crate::authentication::SaslServerConfig;
 
 /// The TLS and SASL configuration of one listener.
 #[derive(Clone, Debug)]
 pub struct ListenerSecurity {
     pub tls: Option<Arc<TlsServer>>,
-    pub logins: Option<Arc<Logins>>,
+    pub logins: Option<Arc<SaslServerConfig>>,
 }
 
 impl ListenerSecurity {
     /// A key store that cannot be loaded must not keep a removed PLAIN user valid.
     fn with_current_users(&self, settings: &OfListener<'_>) -> Self {
-        let reloaded = |before: &Arc<Logins>| {
-            Logins::load(settings, Some(&**before)).map_or_else(|_| Arc::clone(before), Arc::new)
+        let reloaded = |before: &Arc<SaslServerConfig>| {
+            SaslServerConfig::load(settings, Some(&**before))
+                .map_or_else(|_| Arc::clone(before), Arc::new)
         };
         Self {
             tls: self.tls.clone(),
@@ -56,7 +57,7 @@ pub struct Security {
     pub to_brokers: Outbound,
     pub to_controllers: Outbound,
     /// The inputs as of just before the latest load, whether or not it succeeded.
-    ingredients: Ingredients,
+    inputs: SecurityInputs,
 }
 
 /// Shared by all threads and replaced atomically.
@@ -65,15 +66,18 @@ pub type SharedSecurity = Arc<ArcSwap<Security>>;
 /// Loads the security configuration at startup.
 ///
 /// # Errors
-/// As [`load_one`].
+/// As [`load_listener`].
 pub fn load(listeners: &[Listener], layers: &Layers) -> anyhow::Result<SharedSecurity> {
-    let ingredients = Ingredients::collect(layers);
+    let inputs = SecurityInputs::collect(layers);
     let loaded = listeners
         .iter()
-        .map(|listener| load_one(listener, layers, None));
-    let security = Security::new(loaded.collect::<Result<_, _>>()?, layers, ingredients, None);
+        .map(|listener| load_listener(listener, layers, None));
+    let security = Security::new(loaded.collect::<Result<_, _>>()?, layers, inputs, None);
     for (listener, loaded) in listeners.iter().zip(&security.listeners) {
-        if let Some(kerberos) = loaded.logins.as_deref().and_then(Logins::kerberos)
+        if let Some(kerberos) = loaded
+            .logins
+            .as_deref()
+            .and_then(SaslServerConfig::kerberos)
             && !listener.controller
         {
             kerberos.warn_of_other_host(&listener.endpoint.name, &listener.advertised_host);
@@ -86,7 +90,7 @@ impl Security {
     fn new(
         listeners: Vec<ListenerSecurity>,
         layers: &Layers,
-        ingredients: Ingredients,
+        inputs: SecurityInputs,
         before: Option<&Self>,
     ) -> Self {
         let (brokers, controllers) = (replication::listener(layers), cluster::listener(layers));
@@ -96,7 +100,7 @@ impl Security {
         };
         Self {
             listeners,
-            ingredients,
+            inputs,
             to_brokers: outbound(
                 &brokers,
                 "sasl.mechanism.inter.broker.protocol",
@@ -117,8 +121,8 @@ impl Security {
             .has_store_references()
             .then(|| with_current_stores(layers));
         let layers = resolved.as_ref().unwrap_or(layers);
-        let ingredients = Ingredients::collect(layers);
-        if ingredients == self.ingredients {
+        let inputs = SecurityInputs::collect(layers);
+        if inputs == self.inputs {
             return None;
         }
         let mut all_loaded = true;
@@ -126,23 +130,24 @@ impl Security {
             .iter()
             .zip(&self.listeners)
             .map(|(listener, before)| {
-                load_one(listener, layers, Some(before)).unwrap_or_else(|error| {
+                load_listener(listener, layers, Some(before)).unwrap_or_else(|error| {
                     tracing::error!("changed keys and certificates are not taken up: {error:#}");
                     all_loaded = false;
                     before.with_current_users(&OfListener::new(layers, &listener.endpoint.name))
                 })
             });
         let listeners = loaded.collect();
-        Some(match all_loaded {
-            true => Self::new(listeners, layers, ingredients, Some(self)),
+        Some(if all_loaded {
+            Self::new(listeners, layers, inputs, Some(self))
+        } else {
             // Keep the outbound configuration too: a certificate that was rejected for its name
             // would change this node's principal.
-            false => Self {
+            Self {
                 listeners,
                 to_brokers: self.to_brokers.clone(),
                 to_controllers: self.to_controllers.clone(),
-                ingredients,
-            },
+                inputs,
+            }
         })
     }
 }
@@ -152,14 +157,14 @@ impl Security {
 ///
 /// # Errors
 /// The error names the listener, the setting and the problem.
-pub fn load_one(
+pub fn load_listener(
     listener: &Listener,
     layers: &Layers,
     before: Option<&ListenerSecurity>,
 ) -> anyhow::Result<ListenerSecurity> {
     let name = &listener.endpoint.name;
     let settings = OfListener::new(layers, name);
-    let loaded = load_listener(&settings, listener.protocol, before).and_then(|loaded| {
+    let loaded = load_tls_and_sasl(&settings, listener.protocol, before).and_then(|loaded| {
         let before = before.and_then(|before| before.tls.as_ref());
         if let (Some(tls), Some(before)) = (&loaded.tls, before) {
             tls.check_names(before, &settings)?;
@@ -169,7 +174,7 @@ pub fn load_one(
     loaded.with_context(|| format!("listener {name}"))
 }
 
-fn load_listener(
+fn load_tls_and_sasl(
     settings: &OfListener<'_>,
     protocol: SecurityProtocol,
     before: Option<&ListenerSecurity>,
@@ -178,7 +183,9 @@ fn load_listener(
         .has_tls()
         .then(|| TlsServer::load(settings, protocol.has_sasl()));
     let before = before.and_then(|before| before.logins.as_deref());
-    let logins = protocol.has_sasl().then(|| Logins::load(settings, before));
+    let logins = protocol
+        .has_sasl()
+        .then(|| SaslServerConfig::load(settings, before));
     Ok(ListenerSecurity {
         tls: tls.transpose()?.map(Arc::new),
         logins: logins.transpose()?.map(Arc::new),
@@ -187,27 +194,27 @@ fn load_listener(
 
 /// The settings and file metadata that listener security is loaded from, for detecting changes.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Ingredients(Vec<(String, String, Option<Stamp>)>);
+pub struct SecurityInputs(Vec<(String, String, Option<FileStamp>)>);
 
 /// Omits the values, which contain secrets.
-impl fmt::Debug for Ingredients {
+impl fmt::Debug for SecurityInputs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Ingredients").finish_non_exhaustive()
     }
 }
 
 /// A file's modification time (seconds and nanoseconds), length and inode number.
-type Stamp = (i64, i64, u64, u64);
+type FileStamp = (i64, i64, u64, u64);
 
-impl Ingredients {
+impl SecurityInputs {
     /// Whether a setting is an input of listener security.
-    pub fn has(name: &str) -> bool {
+    pub fn includes(name: &str) -> bool {
         name.contains("ssl.") || name.contains("sasl.")
     }
 
     fn collect(layers: &Layers) -> Self {
-        let of_security = layers.iter().filter(|(name, _)| Self::has(name));
-        let ingredient = |(name, given): (&str, &[Given])| {
+        let of_security = layers.iter().filter(|(name, _)| Self::includes(name));
+        let input = |(name, given): (&str, &[Given])| {
             let text = given.first()?.text.trim().to_owned();
             let file = name.ends_with(".location").then(|| fs::metadata(&text));
             let stamp = file.and_then(Result::ok).map(|metadata| {
@@ -216,6 +223,6 @@ impl Ingredients {
             });
             Some((name.to_owned(), text, stamp))
         };
-        Self(of_security.filter_map(ingredient).collect())
+        Self(of_security.filter_map(input).collect())
     }
 }

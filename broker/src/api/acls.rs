@@ -13,14 +13,14 @@ use protocol::messages::delete_acls_request::DeleteAclsRequest;
 use protocol::messages::describe_acls_request::DescribeAclsRequest;
 use protocol::messages::describe_acls_response::DescribeAclsResponse;
 
-use crate::api::admin::ask;
+use crate::api::common::forwarding::send_to_controller;
 use crate::api::{Call, CloseReason, Outcome};
 
 const NO_AUTHORIZER: &str = "No Authorizer is configured.";
 
 pub(crate) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeAclsRequest = call.request()?;
-    check(
+    reject_unknown_enums(
         &call,
         [
             request.resource_type_filter,
@@ -29,7 +29,7 @@ pub(crate) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
             request.permission_type,
         ],
     )?;
-    if call.rights().is_enforced() {
+    if call.authorizer().is_enforced() {
         let shard = &call.connection.shard;
         let image = shard.image();
         shard.long_work.pieces().spend(image.acls.len()).await;
@@ -45,7 +45,7 @@ pub(crate) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
 pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
     let request: CreateAclsRequest = call.request()?;
     for acl in &request.creations {
-        check(
+        reject_unknown_enums(
             &call,
             [
                 acl.resource_type,
@@ -55,19 +55,17 @@ pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
             ],
         )?;
     }
-    Ok(call.respond(&match call.rights().is_enforced() {
-        true => ask(&call, request, call.header.api_version).await?,
-        false => creations_refused(
-            &request,
-            ApiError::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER),
-        ),
-    }))
+    if !call.authorizer().is_enforced() {
+        return Ok(call.respond(&creations_refused(&request, security_disabled())));
+    }
+    let response = send_to_controller(&call, request, call.header.api_version).await?;
+    Ok(call.respond(&response))
 }
 
 pub(crate) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
     let request: DeleteAclsRequest = call.request()?;
     for filter in &request.filters {
-        check(
+        reject_unknown_enums(
             &call,
             [
                 filter.resource_type_filter,
@@ -77,17 +75,19 @@ pub(crate) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
             ],
         )?;
     }
-    Ok(call.respond(&match call.rights().is_enforced() {
-        true => ask(&call, request, call.header.api_version).await?,
-        false => deletions_refused(
-            &request,
-            ApiError::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER),
-        ),
-    }))
+    if !call.authorizer().is_enforced() {
+        return Ok(call.respond(&deletions_refused(&request, security_disabled())));
+    }
+    let response = send_to_controller(&call, request, call.header.api_version).await?;
+    Ok(call.respond(&response))
 }
 
-fn check(call: &Call, kinds: [i8; 4]) -> Result<(), CloseReason> {
-    if kinds.contains(&UNKNOWN) {
+fn security_disabled() -> ApiError {
+    ApiError::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER)
+}
+
+fn reject_unknown_enums(call: &Call, enum_values: [i8; 4]) -> Result<(), CloseReason> {
+    if enum_values.contains(&UNKNOWN) {
         return Err(CloseReason::UnknownKind {
             what: call.key.name(),
         });

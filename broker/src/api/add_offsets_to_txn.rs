@@ -10,7 +10,8 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
 use protocol::messages::add_offsets_to_txn_response::AddOffsetsToTxnResponse;
 
-use crate::api::{Call, CloseReason, Outcome, transactional};
+use crate::api::common::producer_fencing;
+use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime::key;
 use crate::shard::Shard;
 use crate::txn::requests;
@@ -19,7 +20,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: AddOffsetsToTxnRequest = call.request()?;
     let added = add(&call.connection.shard, request).await;
     let error = added.err().unwrap_or(ErrorCode::None);
-    let error = transactional::fencing_error(error, call.header.api_version);
+    let error = producer_fencing::fencing_error(error, call.header.api_version);
     Ok(call.respond(&AddOffsetsToTxnResponse {
         error_code: error.into(),
         ..Default::default()

@@ -20,7 +20,8 @@ use protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnTopicResult,
 };
 
-use crate::api::{Call, CloseReason, Outcome, transactional};
+use crate::api::common::producer_fencing;
+use crate::api::{Call, CloseReason, Outcome};
 use crate::shard::Shard;
 use crate::txn::requests;
 
@@ -61,56 +62,55 @@ async fn add(
     version: i16,
 ) -> Vec<AddPartitionsToTxnTopicResult> {
     let topics = &transaction.topics;
-    let (shard, rights) = (&call.connection.shard, call.rights());
+    let (shard, authorizer) = (&call.connection.shard, call.authorizer());
     let mut denied = HashSet::new();
     if version < BATCHED_FROM_VERSION {
-        if let Err(error) = rights.transaction(Write, &transaction.transactional_id) {
+        if let Err(error) =
+            authorizer.authorize_transactional_id(Write, &transaction.transactional_id)
+        {
             return results(topics, |_, _| error);
         }
         // Clients may not write to internal topics.
-        denied.extend(
-            topics
-                .iter()
-                .map(|topic| &*topic.name)
-                .filter(|name| is_internal_topic(name) || rights.topic(Write, name).is_err()),
-        );
+        denied.extend(topics.iter().map(|topic| &*topic.name).filter(|name| {
+            is_internal_topic(name) || authorizer.authorize_topic(Write, name).is_err()
+        }));
     }
     let image = shard.image();
-    let refusal = |topic: &str, index: i32| refusal(&image, &denied, topic, index);
-    let is_refused = |topic: &AddPartitionsToTxnTopic| {
+    let partition_error = |topic: &str, index: i32| partition_error(&image, &denied, topic, index);
+    let has_error = |topic: &AddPartitionsToTxnTopic| {
         let mut partitions = topic.partitions.iter();
-        partitions.any(|index| refusal(&topic.name, *index).is_some())
+        partitions.any(|index| partition_error(&topic.name, *index).is_some())
     };
-    if topics.iter().any(is_refused) {
+    if topics.iter().any(has_error) {
         let mut results = results(topics, |topic, index| {
-            refusal(topic, index).unwrap_or(ErrorCode::OperationNotAttempted)
+            partition_error(topic, index).unwrap_or(ErrorCode::OperationNotAttempted)
         });
-        leave_out_empty(&mut results, version);
+        remove_empty_topics(&mut results, version);
         return results;
     }
     let added = add_existing(shard, transaction, version).await;
     let mut results = match added {
-        Ok(refused) => results(topics, |topic, index| {
-            let refused = refused.get(topic);
-            if refused.is_some_and(|refused| refused.contains(&index)) {
+        Ok(missing) => results(topics, |topic, index| {
+            let missing = missing.get(topic);
+            if missing.is_some_and(|missing| missing.contains(&index)) {
                 ErrorCode::TransactionAbortable
             } else {
                 ErrorCode::None
             }
         }),
         Err(error) => {
-            let error = transactional::fencing_error(error, version);
+            let error = producer_fencing::fencing_error(error, version);
             results(topics, |_, _| error)
         }
     };
     if transaction.verify_only {
-        leave_out_empty(&mut results, version);
+        remove_empty_topics(&mut results, version);
     }
     results
 }
 
 /// Kafka lists topics without partitions only when the coordinator was asked to add partitions.
-fn leave_out_empty(results: &mut Vec<AddPartitionsToTxnTopicResult>, version: i16) {
+fn remove_empty_topics(results: &mut Vec<AddPartitionsToTxnTopicResult>, version: i16) {
     if version >= BATCHED_FROM_VERSION {
         results.retain(|topic| !topic.results_by_partition.is_empty());
     }
@@ -148,7 +148,7 @@ async fn add_existing(
 }
 
 /// The error for a partition that cannot be added.
-fn refusal(
+fn partition_error(
     image: &ClusterImage,
     denied: &HashSet<&str>,
     topic: &str,

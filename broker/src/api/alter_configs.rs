@@ -4,15 +4,15 @@ use metadata::acls::Operation::AlterConfigs;
 use protocol::messages::alter_configs_request::AlterConfigsRequest;
 use protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
 
-use super::admin::{ask, take_denied};
 use super::{Call, CloseReason, Outcome};
+use crate::api::common::forwarding::{send_to_controller, take_denied};
 
 pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: AlterConfigsRequest = call.request()?;
     let denied = take_denied(&mut request.resources, |resource| {
         let error = call
-            .rights()
-            .configs(
+            .authorizer()
+            .authorize_configs(
                 AlterConfigs,
                 resource.resource_type,
                 &resource.resource_name,
@@ -25,7 +25,7 @@ pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             resource_name: resource.resource_name.clone(),
         })
     });
-    let mut response = ask(&call, request, call.header.api_version).await?;
+    let mut response = send_to_controller(&call, request, call.header.api_version).await?;
     response.responses.extend(denied);
     Ok(call.respond(&response))
 }

@@ -10,9 +10,9 @@ use protocol::messages::consumer_group_describe_response::{
     ConsumerGroupDescribeResponse, DescribedGroup,
 };
 
+use crate::api::common::group_coordinator::authorize_group_topic;
 use crate::api::consumer_group_heartbeat::is_offered;
 use crate::api::describe_groups::ENTRIES_PER_GROUP;
-use crate::api::group_turns::authorize_group_topic;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;
 use crate::shard::Shard;
@@ -31,7 +31,8 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             ..DescribedGroup::default()
         });
         if request.include_authorized_operations && described.error_code == 0 {
-            described.authorized_operations = call.rights().group_operations(&described.group_id);
+            described.authorized_operations =
+                call.authorizer().group_operations(&described.group_id);
         }
         response.groups.push(described);
     }
@@ -39,11 +40,11 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
 }
 
 async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, ErrorCode> {
-    let (shard, rights) = (&call.connection.shard, call.rights());
+    let (shard, authorizer) = (&call.connection.shard, call.authorizer());
     if !is_offered(shard) {
         return Err(ErrorCode::UnsupportedVersion);
     }
-    rights.group(Describe, &group_id)?;
+    authorizer.authorize_group(Describe, &group_id)?;
     if group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
@@ -59,10 +60,10 @@ async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, Error
         .members
         .iter()
         .flat_map(|member| [&member.assignment, &member.target_assignment]);
-    let right = assignments
+    let authorized = assignments
         .flat_map(|assignment| &assignment.topic_partitions)
         .try_for_each(|topic| authorize_group_topic(call, &topic.topic_name));
-    Ok(match right {
+    Ok(match authorized {
         Ok(()) => described,
         Err(refusal) => DescribedGroup {
             group_id: described.group_id,

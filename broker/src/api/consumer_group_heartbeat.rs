@@ -19,9 +19,9 @@ use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeat
 use protocol::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 use security::principal::Caller;
 
-use crate::api::group_turns;
-use crate::api::member::random_uuid;
-use crate::api::rights::Rights;
+use crate::api::common::authorization::RequestAuthorizer;
+use crate::api::common::group_coordinator;
+use crate::api::common::member_identity::random_uuid;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;
 use crate::coordinator_runtime::running::Running;
@@ -29,26 +29,28 @@ use crate::shard::Shard;
 use crate::shard::long_work::Pieces;
 
 /// The number of matches after which they are applied to the group. A batch has at least one whole pattern.
-const MATCHES_AT_ONCE: usize = 20_000;
+const MATCHES_PER_BATCH: usize = 20_000;
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: ConsumerGroupHeartbeatRequest = call.request()?;
     let shard = &call.connection.shard;
     if !is_offered(shard) {
-        return Ok(call.respond(&refused(ErrorCode::UnsupportedVersion, None)));
+        return Ok(call.respond(&error_response(ErrorCode::UnsupportedVersion, None)));
     }
     let mut subscribed = request.subscribed_topic_names.iter().flatten();
-    if let Err(error) = subscribed.try_for_each(|name| call.rights().topic(Describe, name)) {
-        return Ok(call.respond(&refused(error, None)));
+    if let Err(error) =
+        subscribed.try_for_each(|name| call.authorizer().authorize_topic(Describe, name))
+    {
+        return Ok(call.respond(&error_response(error, None)));
     }
     let sender = Sender {
         fresh_id: random_uuid(shard),
-        ..group_turns::sender(&call)
+        ..group_coordinator::sender(&call)
     };
     let response = match send_to_coordinator(&call, request, sender).await {
         Ok(Ok(response)) => response,
-        Ok(Err(refusal)) => refused(refusal.error, Some(refusal.message)),
-        Err(error) => refused(error, None),
+        Ok(Err(refusal)) => error_response(refusal.error, Some(refusal.message)),
+        Err(error) => error_response(error, None),
     };
     Ok(call.respond(&response))
 }
@@ -58,7 +60,7 @@ pub(crate) fn is_offered(shard: &Shard) -> bool {
     shard.image().feature("group.version") >= 1 && shard.settings.groups.consumer.is_offered
 }
 
-fn refused(error: ErrorCode, message: Option<String>) -> ConsumerGroupHeartbeatResponse {
+fn error_response(error: ErrorCode, message: Option<String>) -> ConsumerGroupHeartbeatResponse {
     ConsumerGroupHeartbeatResponse {
         error_code: error.into(),
         error_message: message,
@@ -71,11 +73,9 @@ async fn send_to_coordinator(
     request: ConsumerGroupHeartbeatRequest,
     sender: Sender,
 ) -> Result<Result<ConsumerGroupHeartbeatResponse, Refusal>, ErrorCode> {
-    let (shard, version, caller) = (
-        &call.connection.shard,
-        call.header.api_version,
-        (*call.caller).clone(),
-    );
+    let shard = &call.connection.shard;
+    let version = call.header.api_version;
+    let caller = (*call.caller).clone();
     let place = coordinator_runtime::place_of::<Groups>(shard, &request.group_id)?;
     let heartbeat = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
@@ -83,21 +83,21 @@ async fn send_to_coordinator(
         shard.long_work.pieces().spend(topics).await;
         let image = shard.image();
         let mut patterns = BTreeSet::new();
-        let heard = groups.write(&shard, |groups, now| {
+        let result = groups.write(&shard, |groups, now| {
             let mut decision = groups.consumer_heartbeat(&request, version, &sender, (now, &image));
-            if let Ok(heard) = &mut decision.response {
-                patterns = std::mem::take(&mut heard.resolve);
+            if let Ok(result) = &mut decision.response {
+                patterns = std::mem::take(&mut result.resolve);
             }
             decision
         });
-        let heard = heard.await;
+        let result = result.await;
         // Do this after a timeout too: the group has recorded that the resolution is pending, and does not request
         // it again.
         if !patterns.is_empty() {
             let resolution = resolve_patterns(shard, groups, request.group_id, patterns, caller);
             runtime::tasks::spawn(resolution).detach();
         }
-        Ok(heard?.map(|Heard { response, .. }| response))
+        Ok(result?.map(|Heard { response, .. }| response))
     };
     shard.ask(place.owner, heartbeat).await
 }
@@ -110,7 +110,7 @@ async fn resolve_patterns(
     patterns: BTreeSet<String>,
     caller: Caller,
 ) {
-    let rights = Rights {
+    let authorizer = RequestAuthorizer {
         shard: &shard,
         caller: &caller,
         key: ApiKey::ConsumerGroupHeartbeat,
@@ -123,10 +123,10 @@ async fn resolve_patterns(
         let Ok(pattern) = Pattern::compile(&text) else {
             continue;
         };
-        let matched = matching(rights, &pattern, &image, &mut pieces).await;
+        let matched = matching_topics(authorizer, &pattern, &image, &mut pieces).await;
         matches += matched.len();
         topics.insert(text, matched);
-        if matches >= MATCHES_AT_ONCE {
+        if matches >= MATCHES_PER_BATCH {
             apply_resolution(
                 &shard,
                 &groups,
@@ -160,8 +160,8 @@ async fn apply_resolution(
 }
 
 /// The sorted names of the topics that match the pattern and that the member may describe.
-async fn matching(
-    rights: Rights<'_>,
+async fn matching_topics(
+    authorizer: RequestAuthorizer<'_>,
     pattern: &Pattern,
     image: &ClusterImage,
     pieces: &mut Pieces<'_>,
@@ -169,7 +169,7 @@ async fn matching(
     let mut found = Vec::new();
     for topic in image.topics.iter() {
         pieces.spend(1).await;
-        if pattern.matches(&topic.name) && rights.may_describe_topic(&topic.name) {
+        if pattern.matches(&topic.name) && authorizer.may_describe_topic(&topic.name) {
             found.push(topic.name.as_ref().to_owned());
         }
     }

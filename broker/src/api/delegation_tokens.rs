@@ -19,14 +19,14 @@ use protocol::messages::expire_delegation_token_response::ExpireDelegationTokenR
 use protocol::messages::metadata::delegation_token_record::DelegationTokenRecord;
 use protocol::messages::renew_delegation_token_request::RenewDelegationTokenRequest;
 use protocol::messages::renew_delegation_token_response::RenewDelegationTokenResponse;
-use security::delegation_token::{self, is_keeper, keepers};
+use security::delegation_token::{self, is_owner_or_renewer, owner_and_renewers};
 use security::principal::{USER, kind_and_name};
 
-use crate::api::admin::ask;
+use crate::api::common::forwarding::send_to_controller;
 use crate::api::{Call, CloseReason, Outcome};
 
 const NOT_ALLOWED: ErrorCode = ErrorCode::DelegationTokenRequestNotAllowed;
-const NEVER: i64 = -1;
+const NO_TIMESTAMP: i64 = -1;
 
 /// Token requests require an authenticated principal that did not authenticate with a token.
 fn allows_token_requests(call: &Call) -> bool {
@@ -42,8 +42,8 @@ pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
         NOT_ALLOWED
     } else if owner != *requester
         && let Err(denied) = call
-            .rights()
-            .need(CreateTokens, Resource::User, owner.text())
+            .authorizer()
+            .authorize(CreateTokens, Resource::User, owner.text())
     {
         denied
     } else if request
@@ -53,55 +53,61 @@ pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
     {
         ErrorCode::InvalidPrincipalType
     } else {
-        return Ok(call.respond(&ask(&call, request, call.header.api_version).await?));
+        return Ok(
+            call.respond(&send_to_controller(&call, request, call.header.api_version).await?)
+        );
     };
     Ok(call.respond(&CreateDelegationTokenResponse {
-        issue_timestamp_ms: NEVER,
-        expiry_timestamp_ms: NEVER,
-        max_timestamp_ms: NEVER,
+        issue_timestamp_ms: NO_TIMESTAMP,
+        expiry_timestamp_ms: NO_TIMESTAMP,
+        max_timestamp_ms: NO_TIMESTAMP,
         ..naming(&owner, requester, error)
     }))
 }
 
 pub(crate) async fn renew(call: Call) -> Result<Outcome, CloseReason> {
     let request: RenewDelegationTokenRequest = call.request()?;
-    Ok(call.respond(&match allows_token_requests(&call) {
-        true => ask(&call, request, call.header.api_version).await?,
-        false => RenewDelegationTokenResponse {
+    let response = if allows_token_requests(&call) {
+        send_to_controller(&call, request, call.header.api_version).await?
+    } else {
+        RenewDelegationTokenResponse {
             error_code: NOT_ALLOWED.code(),
-            expiry_timestamp_ms: NEVER,
+            expiry_timestamp_ms: NO_TIMESTAMP,
             ..Default::default()
-        },
-    }))
+        }
+    };
+    Ok(call.respond(&response))
 }
 
 pub(crate) async fn expire(call: Call) -> Result<Outcome, CloseReason> {
     let request: ExpireDelegationTokenRequest = call.request()?;
-    Ok(call.respond(&match allows_token_requests(&call) {
-        true => ask(&call, request, call.header.api_version).await?,
-        false => ExpireDelegationTokenResponse {
+    let response = if allows_token_requests(&call) {
+        send_to_controller(&call, request, call.header.api_version).await?
+    } else {
+        ExpireDelegationTokenResponse {
             error_code: NOT_ALLOWED.code(),
-            expiry_timestamp_ms: NEVER,
+            expiry_timestamp_ms: NO_TIMESTAMP,
             ..Default::default()
-        },
-    }))
+        }
+    };
+    Ok(call.respond(&response))
 }
 
 pub(crate) fn describe(call: &Call) -> Result<Outcome, CloseReason> {
     let request: DescribeDelegationTokenRequest = call.request()?;
-    let (shard, rights) = (&call.connection.shard, call.rights());
+    let (shard, authorizer) = (&call.connection.shard, call.authorizer());
     let owners: Option<HashSet<_>> = request.owners.as_ref().map(|owners| {
         owners
             .iter()
             .map(|owner| (&*owner.principal_type, &*owner.principal_name))
             .collect()
     });
-    let is_shown = |token: &&DelegationTokenRecord| {
+    let is_visible = |token: &&DelegationTokenRecord| {
         owners.as_ref().is_none_or(|owners| {
-            keepers(token).any(|keeper| owners.contains(&kind_and_name(keeper)))
-        }) && (is_keeper(token, &call.caller.principal)
-            || rights.has(Describe, Resource::DelegationToken, &token.token_id)
-            || rights.has(DescribeTokens, Resource::User, &token.owner))
+            owner_and_renewers(token).any(|principal| owners.contains(&kind_and_name(principal)))
+        }) && (is_owner_or_renewer(token, &call.caller.principal)
+            || authorizer.is_allowed(Describe, Resource::DelegationToken, &token.token_id)
+            || authorizer.is_allowed(DescribeTokens, Resource::User, &token.owner))
     };
     let mut response = DescribeDelegationTokenResponse::default();
     match &shard.settings.access.tokens {
@@ -109,22 +115,22 @@ pub(crate) fn describe(call: &Call) -> Result<Outcome, CloseReason> {
         None => response.error_code = ErrorCode::DelegationTokenAuthDisabled.code(),
         Some(settings) => {
             let image = shard.image();
-            let shown = image.delegation_tokens.values().filter(is_shown);
-            response.tokens = shown.map(|token| described(token, settings)).collect();
+            let visible = image.delegation_tokens.values().filter(is_visible);
+            response.tokens = visible.map(|token| described(token, settings)).collect();
         }
     }
     Ok(call.respond(&response))
 }
 
 fn described(token: &DelegationTokenRecord, settings: &TokenSettings) -> DescribedDelegationToken {
-    let named = |principal: &String| {
+    let to_renewer = |principal: &String| {
         let (kind, name) = kind_and_name(principal);
         DescribedDelegationTokenRenewer {
             principal_type: kind.to_owned(),
             principal_name: name.to_owned(),
         }
     };
-    let (owner, requester) = (named(&token.owner), named(&token.requester));
+    let (owner, requester) = (to_renewer(&token.owner), to_renewer(&token.requester));
     DescribedDelegationToken {
         principal_type: owner.principal_type,
         principal_name: owner.principal_name,
@@ -135,6 +141,6 @@ fn described(token: &DelegationTokenRecord, settings: &TokenSettings) -> Describ
         max_timestamp: token.max_timestamp,
         token_id: token.token_id.clone(),
         hmac: delegation_token::hmac(settings, &token.token_id),
-        renewers: token.renewers.iter().map(named).collect(),
+        renewers: token.renewers.iter().map(to_renewer).collect(),
     }
 }

@@ -12,7 +12,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::delete_groups_request::DeleteGroupsRequest;
 use protocol::messages::delete_groups_response::{DeletableGroupResult, DeleteGroupsResponse};
 
-use crate::api::admin::take_denied;
+use crate::api::common::forwarding::take_denied;
 use crate::api::share_group_offsets::delete_states;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;
@@ -20,20 +20,20 @@ use crate::coordinator_runtime::long_request::{LongRequest, PART};
 use crate::shard::Shard;
 
 /// The number of groups of one request that are deleted concurrently.
-const AT_ONCE: usize = 50;
+const CONCURRENT_DELETIONS_MAX: usize = 50;
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: DeleteGroupsRequest = call.request()?;
     let denied = take_denied(&mut request.groups_names, |id| {
         Some(DeletableGroupResult {
-            error_code: call.rights().group(Delete, id).err()?.code(),
+            error_code: call.authorizer().authorize_group(Delete, id).err()?.code(),
             group_id: id.clone(),
         })
     });
     let shard = &call.connection.shard;
     let names = request.groups_names.into_iter().enumerate();
     let deleting = Rc::clone(shard);
-    let delete = move |(place, group_id): (usize, String)| {
+    let delete = move |(position, group_id): (usize, String)| {
         let shard = Rc::clone(&deleting);
         async move {
             let (Ok(error) | Err(error)) = delete(&shard, group_id.clone()).await;
@@ -41,11 +41,11 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
                 group_id,
                 error_code: error.into(),
             };
-            (place, result)
+            (position, result)
         }
     };
-    let mut results = runtime::tasks::for_each(names, AT_ONCE, delete).await;
-    results.sort_unstable_by_key(|(place, _)| *place);
+    let mut results = runtime::tasks::for_each(names, CONCURRENT_DELETIONS_MAX, delete).await;
+    results.sort_unstable_by_key(|(position, _)| *position);
     let response = DeleteGroupsResponse {
         results: results
             .into_iter()
@@ -61,7 +61,7 @@ async fn delete(shard: &Rc<Shard>, group_id: String) -> Result<ErrorCode, ErrorC
     let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let delete = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
-        let (group_id, more) = (&group_id, &Cell::new(true));
+        let (group_id, has_more) = (&group_id, &Cell::new(true));
         let has_states = &|groups: &Groups| {
             groups
                 .find::<ShareGroup>(group_id)
@@ -73,14 +73,14 @@ async fn delete(shard: &Rc<Shard>, group_id: String) -> Result<ErrorCode, ErrorC
                 .map_err(|refusal| refusal.error)?;
         }
         let mut request = LongRequest::new(&groups, &shard);
-        while more.take() {
+        while has_more.take() {
             let entries = groups.look(|groups| groups.offset_count(group_id, PART));
             let delete = move |groups: &mut Groups, _| {
                 if has_states(groups) {
                     return GroupDecision::only(ErrorCode::CoordinatorNotAvailable);
                 }
-                let (decision, is_whole) = groups.delete_group(group_id, PART);
-                more.set(!is_whole);
+                let (decision, is_complete) = groups.delete_group(group_id, PART);
+                has_more.set(!is_complete);
                 decision
             };
             request.part(entries, delete).await;

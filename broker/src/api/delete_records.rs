@@ -21,31 +21,31 @@ use crate::shard::Shard;
 use crate::shard::owners::{by_owner, in_order, on_owners};
 
 /// Stands for the high watermark.
-const ALL: i64 = -1;
+const HIGH_WATERMARK: i64 = -1;
 /// The number of partitions whose new log start offsets are written concurrently. Each waits for the disk.
-const DELETED_AT_ONCE: usize = 64;
+const CONCURRENT_DELETIONS_MAX: usize = 64;
 /// The low watermark of a partition that has an error.
-const NONE: i64 = -1;
+const NO_LOW_WATERMARK: i64 = -1;
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: DeleteRecordsRequest = call.request()?;
     let shard = &call.connection.shard;
     // If a partition is listed more than once, its last offset applies.
-    let mut wanted: BTreeMap<String, BTreeMap<i32, i64>> = BTreeMap::new();
+    let mut requested_offsets: BTreeMap<String, BTreeMap<i32, i64>> = BTreeMap::new();
     let with_partitions = request
         .topics
         .into_iter()
-        .filter(|t| !t.partitions.is_empty());
+        .filter(|topic| !topic.partitions.is_empty());
     for topic in with_partitions {
-        let of_topic = wanted.entry(topic.name).or_default();
+        let of_topic = requested_offsets.entry(topic.name).or_default();
         let partitions = topic.partitions.into_iter();
         of_topic.extend(partitions.map(|requested| (requested.partition_index, requested.offset)));
     }
     let mut response = DeleteRecordsResponse::default();
     let (mut positions, mut deletions) = (Vec::new(), Vec::new());
-    for (name, of_topic) in wanted {
+    for (name, of_topic) in requested_offsets {
         let mut partitions = Vec::with_capacity(of_topic.len());
-        let authorized = call.rights().topic(Delete, &name);
+        let authorized = call.authorizer().authorize_topic(Delete, &name);
         for (index, offset) in of_topic {
             match authorized.and_then(|()| check(shard, &name, index)) {
                 Ok(id) => {
@@ -62,12 +62,12 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             .push(DeleteRecordsTopicResult { name, partitions });
     }
     let deletions = by_owner(shard, deletions.into_iter().enumerate(), |(_, (id, _))| *id);
-    let time = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let delete_all = move |shard, deletions| delete_all(shard, deletions, time);
+    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let delete_all = move |shard, deletions| delete_all(shard, deletions, timeout);
     let deleted = in_order(on_owners(shard, deletions, delete_all).await);
     for ((topic, partition), deleted) in positions.into_iter().zip(deleted) {
-        let answer = &mut response.topics[topic].partitions[partition];
-        *answer = partition_result(answer.partition_index, deleted);
+        let result = &mut response.topics[topic].partitions[partition];
+        *result = partition_result(result.partition_index, deleted);
     }
     Ok(call.respond(&response))
 }
@@ -94,14 +94,14 @@ fn check(shard: &Shard, name: &str, index: i32) -> Result<PartitionId, ErrorCode
 async fn delete_all(
     shard: Rc<Shard>,
     deletions: Vec<(usize, (PartitionId, i64))>,
-    time: Duration,
+    timeout: Duration,
 ) -> Vec<(usize, Result<i64, ErrorCode>)> {
-    let deadline = clock::monotonic() + time;
+    let deadline = clock::monotonic() + timeout;
     let delete = move |(position, (id, offset))| {
         let deleted = delete(Rc::clone(&shard), id, offset, deadline);
         async move { (position, deleted.await) }
     };
-    for_each(deletions, DELETED_AT_ONCE, delete).await
+    for_each(deletions, CONCURRENT_DELETIONS_MAX, delete).await
 }
 
 /// Deletes the records and returns the low watermark. Waits until the other live replicas have advanced their log
@@ -114,7 +114,7 @@ async fn delete(
 ) -> Result<i64, ErrorCode> {
     let partition = shard.partition(id).await?;
     let before = match offset {
-        ALL => partition.high_watermark().get(),
+        HIGH_WATERMARK => partition.high_watermark().get(),
         offset => offset,
     };
     let start_offset = partition.delete_records(before).await?;
@@ -122,15 +122,17 @@ async fn delete(
         let image = shard.image();
         image.brokers.get(&id).is_some_and(|broker| !broker.fenced)
     };
-    let left = deadline.saturating_sub(clock::monotonic());
-    partition.deleted_by_all(before, left, is_alive).await?;
+    let time_left = deadline.saturating_sub(clock::monotonic());
+    partition
+        .deleted_by_all(before, time_left, is_alive)
+        .await?;
     Ok(start_offset)
 }
 
 fn partition_result(index: i32, deleted: Result<i64, ErrorCode>) -> DeleteRecordsPartitionResult {
     DeleteRecordsPartitionResult {
         partition_index: index,
-        low_watermark: deleted.unwrap_or(NONE),
+        low_watermark: deleted.unwrap_or(NO_LOW_WATERMARK),
         error_code: deleted.err().unwrap_or(ErrorCode::None).code(),
     }
 }

@@ -26,8 +26,8 @@ use protocol::messages::describe_topic_partitions_response::DescribeTopicPartiti
 use protocol::messages::describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest;
 use quorum::ControlHandle;
 
-use crate::api::admin::take_denied;
-use crate::api::list_in_pieces::ListInPieces;
+use crate::api::common::chunked_response::ChunkedListResponse;
+use crate::api::common::forwarding::take_denied;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::shard::{LOGGERS_OWNER, Shard};
 
@@ -40,8 +40,8 @@ pub(crate) async fn configs(call: Call) -> Result<Outcome, CloseReason> {
     let count = request.resources.len();
     let results = take_denied(&mut request.resources, |resource| {
         let error = call
-            .rights()
-            .configs(
+            .authorizer()
+            .authorize_configs(
                 DescribeConfigs,
                 resource.resource_type,
                 &resource.resource_name,
@@ -57,7 +57,10 @@ pub(crate) async fn configs(call: Call) -> Result<Outcome, CloseReason> {
     });
     let shard = &call.connection.shard;
     let logger = ResourceType::BrokerLogger.code();
-    let mut kinds = request.resources.iter().map(|one| one.resource_type);
+    let mut kinds = request
+        .resources
+        .iter()
+        .map(|resource| resource.resource_type);
     let loggers = if kinds.any(|kind| kind == logger) {
         let loggers = |owner: Rc<Shard>| async move { owner.loggers.borrow().clone() };
         shard.ask(LOGGERS_OWNER, loggers).await
@@ -66,21 +69,22 @@ pub(crate) async fn configs(call: Call) -> Result<Outcome, CloseReason> {
     };
     let image = shard.image();
     let described = Described::new(&image, call.describe_context(), &loggers);
-    let mut answer = ListInPieces::begin(call.key, &call.header, count, call.throttle_time_ms());
+    let mut response =
+        ChunkedListResponse::begin(call.key, &call.header, count, call.throttle_time_ms());
     for resources in request.resources.chunks(RESOURCES_IN_A_PIECE) {
         if resources.len() == RESOURCES_IN_A_PIECE {
             shard.long_work.next_piece().await;
         }
-        answer.add(&described.answer(&request, resources), resources.len());
+        response.add(&described.answer(&request, resources), resources.len());
     }
     if !results.is_empty() {
         let denied = DescribeConfigsResponse {
             results,
             ..Default::default()
         };
-        answer.add(&denied, denied.results.len());
+        response.add(&denied, denied.results.len());
     }
-    Ok(Outcome::Respond(answer.finish()))
+    Ok(Outcome::Respond(response.finish()))
 }
 
 pub(crate) fn cluster(call: &Call) -> Result<Outcome, CloseReason> {
@@ -96,7 +100,7 @@ fn with_operations(
     mut described: DescribeClusterResponse,
 ) -> Outcome {
     if request.include_cluster_authorized_operations && described.error_code == 0 {
-        described.cluster_authorized_operations = call.rights().cluster_operations();
+        described.cluster_authorized_operations = call.authorizer().cluster_operations();
     }
     call.respond(&described)
 }
@@ -139,10 +143,15 @@ pub(crate) fn topic_partitions(call: &Call) -> Result<Outcome, CloseReason> {
     let partitions_max = shard.settings.limits.describe_partitions_max;
     let partitions_max = i32::try_from(partitions_max).unwrap_or(i32::MAX);
     let context = call.describe_context();
-    let rights = call.rights();
-    let is_seen = |name: &str| rights.may_describe_topic(name);
-    let mut response =
-        describe_topic_partitions(&shard.image(), &request, partitions_max, context, is_seen);
+    let authorizer = call.authorizer();
+    let is_visible = |name: &str| authorizer.may_describe_topic(name);
+    let mut response = describe_topic_partitions(
+        &shard.image(),
+        &request,
+        partitions_max,
+        context,
+        is_visible,
+    );
     if response
         .topics
         .iter()
@@ -152,7 +161,7 @@ pub(crate) fn topic_partitions(call: &Call) -> Result<Outcome, CloseReason> {
     }
     for topic in &mut response.topics {
         topic.topic_authorized_operations =
-            rights.topic_operations(topic.name.as_deref().unwrap_or_default());
+            authorizer.topic_operations(topic.name.as_deref().unwrap_or_default());
     }
     let first = request
         .cursor
@@ -163,7 +172,7 @@ pub(crate) fn topic_partitions(call: &Call) -> Result<Outcome, CloseReason> {
         .topics
         .extend(named.range(first..).filter_map(|name| {
             Some(DescribeTopicPartitionsResponseTopic {
-                error_code: rights.topic(Describe, name).err()?.code(),
+                error_code: authorizer.authorize_topic(Describe, name).err()?.code(),
                 name: Some(name.clone()),
                 ..Default::default()
             })

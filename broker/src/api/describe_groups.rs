@@ -29,7 +29,8 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             ..DescribedGroup::default()
         });
         if request.include_authorized_operations && described.error_code == 0 {
-            described.authorized_operations = call.rights().group_operations(&described.group_id);
+            described.authorized_operations =
+                call.authorizer().group_operations(&described.group_id);
         }
         response.groups.push(described);
     }
@@ -37,7 +38,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
 }
 
 async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, ErrorCode> {
-    call.rights().group(Describe, &group_id)?;
+    call.authorizer().authorize_group(Describe, &group_id)?;
     let (shard, version) = (&call.connection.shard, call.header.api_version);
     let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let describe = move |shard: Rc<Shard>| async move {

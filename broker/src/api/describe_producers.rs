@@ -31,7 +31,10 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let mut response = DescribeProducersResponse::default();
     let (mut positions, mut queries) = (Vec::new(), Vec::new());
     for requested in request.topics {
-        let denial = call.rights().topic(Read, &requested.name).err();
+        let denial = call
+            .authorizer()
+            .authorize_topic(Read, &requested.name)
+            .err();
         let topic = image.topic(&requested.name).filter(|_| denial.is_none());
         let missing = topic_names::validate(&requested.name)
             .err()

@@ -31,23 +31,23 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
 }
 
 async fn describe(call: &Call, transactional_id: &str) -> Result<TransactionState, ErrorCode> {
-    let (shard, rights) = (&call.connection.shard, call.rights());
-    rights.transaction(Describe, transactional_id)?;
+    let (shard, authorizer) = (&call.connection.shard, call.authorizer());
+    authorizer.authorize_transactional_id(Describe, transactional_id)?;
     if transactional_id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
     let place = place_of::<Transactions>(shard, transactional_id)?;
     let transactional_id = transactional_id.to_owned();
-    let look = move |owner: Rc<Shard>| async move {
+    let describe_on_owner = move |owner: Rc<Shard>| async move {
         let running = active::<Transactions>(&owner, place.index).await?;
         let described = running.read(&owner, |transactions| {
             transactions.describe(&transactional_id)
         });
         described.await
     };
-    let mut described = shard.ask(place.owner, look).await?;
+    let mut described = shard.ask(place.owner, describe_on_owner).await?;
     described
         .topics
-        .retain(|topic_data| rights.may_describe_topic(&topic_data.topic));
+        .retain(|topic_data| authorizer.may_describe_topic(&topic_data.topic));
     Ok(described)
 }

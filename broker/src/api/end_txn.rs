@@ -9,7 +9,8 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::end_txn_request::EndTxnRequest;
 use protocol::messages::end_txn_response::EndTxnResponse;
 
-use crate::api::{Call, CloseReason, Outcome, transactional};
+use crate::api::common::producer_fencing;
+use crate::api::{Call, CloseReason, Outcome};
 use crate::txn::requests;
 
 const BUMPS_EPOCH_FROM_VERSION: i16 = 5;
@@ -42,7 +43,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             ..Default::default()
         },
         Err(error) => EndTxnResponse {
-            error_code: transactional::fencing_error(error, version).into(),
+            error_code: producer_fencing::fencing_error(error, version).into(),
             producer_id: -1,
             producer_epoch: -1,
             ..Default::default()

@@ -45,9 +45,9 @@ async fn find(call: &Call, key_type: i8, key: &str) -> Coordinator {
     let shard = &call.connection.shard;
     let settings = &shard.settings;
     let authorized = match key_type {
-        KEY_TYPE_GROUP => call.rights().group(Describe, key),
-        KEY_TYPE_TRANSACTION => call.rights().transaction(Describe, key),
-        KEY_TYPE_SHARE => call.rights().cluster(ClusterAction),
+        KEY_TYPE_GROUP => call.authorizer().authorize_group(Describe, key),
+        KEY_TYPE_TRANSACTION => call.authorizer().authorize_transactional_id(Describe, key),
+        KEY_TYPE_SHARE => call.authorizer().authorize_cluster(ClusterAction),
         _ => Ok(()),
     };
     if let Err(error) = authorized {

@@ -18,7 +18,7 @@ use protocol::messages::incremental_alter_configs_request::{
 use protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use protocol::messages::incremental_alter_configs_response::IncrementalAlterConfigsResponse;
 
-use crate::api::admin::{ask, take_denied};
+use crate::api::common::forwarding::{send_to_controller, take_denied};
 use crate::api::{Call, CloseReason, Outcome};
 use crate::shard::{LOGGERS_OWNER, Shard};
 
@@ -26,8 +26,8 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: IncrementalAlterConfigsRequest = call.request()?;
     let denied = take_denied(&mut request.resources, |resource| {
         let error = call
-            .rights()
-            .configs(
+            .authorizer()
+            .authorize_configs(
                 AlterConfigs,
                 resource.resource_type,
                 &resource.resource_name,
@@ -38,9 +38,10 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             ApiError::new(error, error.message()),
         ))
     });
-    let mut response = match call.connection.is_controller_listener() {
-        true => ask(&call, request, call.header.api_version).await?,
-        false => handle_on_broker(&call, request).await?,
+    let mut response = if call.connection.is_controller_listener() {
+        send_to_controller(&call, request, call.header.api_version).await?
+    } else {
+        handle_on_broker(&call, request).await?
     };
     response.responses.extend(denied);
     Ok(call.respond(&response))
@@ -61,13 +62,11 @@ async fn handle_on_broker(
     for resource in others {
         match check_listeners(shard, &resource).await {
             Ok(()) => request.resources.push(resource),
-            Err(refusal) => response
-                .responses
-                .push(resource_response(&resource, refusal)),
+            Err(error) => response.responses.push(resource_response(&resource, error)),
         }
     }
     if !request.resources.is_empty() {
-        let altered = ask(call, request, call.header.api_version).await?;
+        let altered = send_to_controller(call, request, call.header.api_version).await?;
         response.responses.extend(altered.responses);
     }
     if !loggers.is_empty() {
@@ -93,20 +92,20 @@ fn alter(
             let text = "Each resource must appear at most once.";
             Err(ApiError::new(ErrorCode::InvalidRequest, text))
         };
-        let refusal = altered.err();
-        let refusal = refusal.unwrap_or_else(|| ApiError::silent(ErrorCode::None));
-        responses.push(resource_response(&resource, refusal));
+        let error = altered.err();
+        let error = error.unwrap_or_else(|| ApiError::silent(ErrorCode::None));
+        responses.push(resource_response(&resource, error));
     }
     responses
 }
 
 fn resource_response(
     resource: &AlterConfigsResource,
-    refusal: ApiError,
+    error: ApiError,
 ) -> AlterConfigsResourceResponse {
     AlterConfigsResourceResponse {
-        error_code: refusal.code.code(),
-        error_message: refusal.message,
+        error_code: error.code.code(),
+        error_message: error.message,
         resource_type: resource.resource_type,
         resource_name: resource.resource_name.clone(),
     }
@@ -138,17 +137,17 @@ async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Resu
             _ => own.remove(&change.name),
         };
     }
-    let refused = |text| ApiError::new(ErrorCode::InvalidRequest, text);
+    let invalid_request = |text| ApiError::new(ErrorCode::InvalidRequest, text);
     let settings = shard.settings.with_dynamic(&cluster, &own);
     let settings = settings.map_err(|problems| {
         let reasons: Vec<_> = problems.iter().map(ToString::to_string).collect();
-        refused(reasons.join("; "))
+        invalid_request(reasons.join("; "))
     })?;
     let before = shard.clients.security.load_full();
-    let fixed = Arc::clone(&shard.settings);
+    let static_settings = Arc::clone(&shard.settings);
     let changed: Vec<_> = changes.iter().map(|change| change.name.clone()).collect();
     let load = move || {
-        let mut listeners = fixed.listeners.iter().zip(&before.listeners);
+        let mut listeners = static_settings.listeners.iter().zip(&before.listeners);
         listeners.try_for_each(|(listener, before)| {
             let prefix = OfListener::new(settings.layers(), &listener.endpoint.name).own_name("");
             let applies =
@@ -157,12 +156,12 @@ async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Resu
                 return Ok(());
             }
             let layers = config::load::with_current_stores(settings.layers());
-            security::load_one(listener, &layers, Some(before)).map(drop)
+            security::load_listener(listener, &layers, Some(before)).map(drop)
         })
     };
     let loaded = shard.computing.run(load).await;
     let loaded = loaded.map_err(anyhow::Error::from).flatten();
-    loaded.map_err(|error| refused(format!("{error:#}")))
+    loaded.map_err(|error| invalid_request(format!("{error:#}")))
 }
 
 /// Applies all changes of the resource, or none.

@@ -14,8 +14,8 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::join_group_request::JoinGroupRequest;
 use protocol::messages::join_group_response::JoinGroupResponse;
 
-use crate::api::member::{java_address, random_uuid};
-use crate::api::{self, Call, CloseReason};
+use crate::api::common::member_identity::{java_address, random_uuid};
+use crate::api::{Call, CloseReason, HandlerResult};
 use crate::coordinator_runtime;
 use crate::coordinator_runtime::parked::Parked;
 use crate::coordinator_runtime::running::TIMED_OUT;
@@ -25,7 +25,7 @@ const REBALANCE_TIMEOUT_FROM_VERSION: i16 = 1;
 const KNOWN_ID_FROM_VERSION: i16 = 4;
 const SKIP_ASSIGNMENT_FROM_VERSION: i16 = 9;
 
-pub(crate) async fn handle(mut call: Call) -> Result<api::Answer, CloseReason> {
+pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
     let request: JoinGroupRequest = call.request()?;
     let shard = Rc::clone(&call.connection.shard);
     let checked = check_join(
@@ -53,7 +53,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<api::Answer, CloseReason> {
         };
         call.respond::<JoinGroupResponse>(&joined)
     };
-    Ok(api::Answer::Pending {
+    Ok(HandlerResult::Pending {
         outcome: Box::pin(outcome),
         held_bytes: 0,
     })
@@ -114,6 +114,6 @@ fn joining(call: &Call, shard: &Shard, request: JoinGroupRequest, parked: &Parke
     }
 }
 
-fn error_response(call: &Call, member_id: &str, error: ErrorCode) -> api::Answer {
-    api::Answer::Ready(call.respond(&join_error_response(member_id, error)))
+fn error_response(call: &Call, member_id: &str, error: ErrorCode) -> HandlerResult {
+    HandlerResult::Ready(call.respond(&join_error_response(member_id, error)))
 }

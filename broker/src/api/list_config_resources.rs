@@ -20,18 +20,18 @@ const ALL: [ResourceType; 5] = [
 
 pub(crate) fn handle(call: &Call) -> Result<Outcome, CloseReason> {
     let request: ListConfigResourcesRequest = call.request()?;
-    let wanted = if call.header.api_version == 0 {
+    let requested = if call.header.api_version == 0 {
         &[ResourceType::ClientMetrics.code()]
     } else {
         request.resource_types.as_slice()
     };
     let image = call.connection.shard.image();
-    Ok(call.respond(&list(&image, wanted)))
+    Ok(call.respond(&list(&image, requested)))
 }
 
 /// An empty list asks for every type.
-fn list(image: &ClusterImage, wanted: &[i8]) -> ListConfigResourcesResponse {
-    if wanted
+fn list(image: &ClusterImage, requested: &[i8]) -> ListConfigResourcesResponse {
+    if requested
         .iter()
         .any(|code| ResourceType::from_code(*code).is_none())
     {
@@ -40,9 +40,9 @@ fn list(image: &ClusterImage, wanted: &[i8]) -> ListConfigResourcesResponse {
             ..Default::default()
         };
     }
-    let asked = ALL
+    let kinds = ALL
         .into_iter()
-        .filter(|kind| wanted.is_empty() || wanted.contains(&kind.code()));
+        .filter(|kind| requested.is_empty() || requested.contains(&kind.code()));
     let of_kind = |kind: ResourceType| {
         let code = kind.code();
         names(image, kind)
@@ -53,7 +53,7 @@ fn list(image: &ClusterImage, wanted: &[i8]) -> ListConfigResourcesResponse {
             })
     };
     ListConfigResourcesResponse {
-        config_resources: asked.flat_map(of_kind).collect(),
+        config_resources: kinds.flat_map(of_kind).collect(),
         ..Default::default()
     }
 }

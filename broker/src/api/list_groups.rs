@@ -30,11 +30,11 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             Err(error) => response.error_code = error.into(),
         }
     }
-    let rights = call.rights();
-    if !rights.has_on_cluster(Describe) {
+    let authorizer = call.authorizer();
+    if !authorizer.is_allowed_on_cluster(Describe) {
         response
             .groups
-            .retain(|group| rights.has(Describe, Resource::Group, &group.group_id));
+            .retain(|group| authorizer.is_allowed(Describe, Resource::Group, &group.group_id));
     }
     Ok(call.respond(&response))
 }

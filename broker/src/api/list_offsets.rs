@@ -35,14 +35,14 @@ const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
-const NONE: TimestampOffset = TimestampOffset {
+const NOT_FOUND: TimestampOffset = TimestampOffset {
     offset: -1,
     timestamp: -1,
     leader_epoch: -1,
 };
 /// Marks a lookup for the second pass. It is never sent to a client.
-const NEEDS_TIER: ErrorCode = ErrorCode::OffsetMovedToTieredStorage;
-const REMOTE_LOOKUPS_AT_ONCE: usize = 8;
+const NEEDS_REMOTE_LOOKUP: ErrorCode = ErrorCode::OffsetMovedToTieredStorage;
+const CONCURRENT_REMOTE_LOOKUPS_MAX: usize = 8;
 /// The first version that supports each special timestamp. Earlier versions get `UNSUPPORTED_VERSION`.
 const SPECIAL_FROM_VERSION: [(i64, i16); 4] = [
     (MAX_TIMESTAMP, 7),
@@ -61,7 +61,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     };
     let isolation = match isolation {
         Ok(isolation) => isolation,
-        Err(error) => return Ok(call.respond(&refused(request, error))),
+        Err(error) => return Ok(call.respond(&error_response(request, error))),
     };
     let mut response = ListOffsetsResponse::default();
     let (mut positions, mut queries) = (Vec::new(), Vec::new());
@@ -69,14 +69,14 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         if topic.partitions.is_empty() {
             continue;
         }
-        let authorized = call.rights().topic(Describe, &topic.name);
+        let authorized = call.authorizer().authorize_topic(Describe, &topic.name);
         let id = shard.image().topic(&topic.name).map(|topic| topic.id);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
-        let (repeated, mut refused) = (repeated(&topic.partitions), HashSet::new());
+        let (repeated, mut reported) = (repeated(&topic.partitions), HashSet::new());
         for requested in topic.partitions {
             let index = requested.partition_index;
             let is_repeated = repeated.contains(&index);
-            if is_repeated && !refused.insert(index) {
+            if is_repeated && !reported.insert(index) {
                 continue; // report a duplicate only once
             }
             match authorized.and_then(|()| check(id, &requested, is_repeated, version)) {
@@ -104,7 +104,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
 }
 
 /// The response to a request with an unknown isolation level.
-fn refused(request: ListOffsetsRequest, error: ErrorCode) -> ListOffsetsResponse {
+fn error_response(request: ListOffsetsRequest, error: ErrorCode) -> ListOffsetsResponse {
     let topics = request
         .topics
         .into_iter()
@@ -162,7 +162,7 @@ pub(crate) async fn high_watermarks(
     shard: &Rc<Shard>,
     ids: impl Iterator<Item = PartitionId>,
 ) -> BTreeMap<PartitionId, i64> {
-    let (image, mut ends) = (shard.image(), BTreeMap::new());
+    let (image, mut watermarks) = (shard.image(), BTreeMap::new());
     let mut by_leader: BTreeMap<i32, Vec<PartitionId>> = BTreeMap::new();
     for id in ids {
         if let Some(partition) = image
@@ -188,7 +188,7 @@ pub(crate) async fn high_watermarks(
         lookup_local,
     )
     .await;
-    ends.extend(
+    watermarks.extend(
         own.into_iter()
             .zip(found)
             .filter_map(|(id, found)| Some((id, found.ok()?.offset))),
@@ -214,7 +214,7 @@ pub(crate) async fn high_watermarks(
                 .partitions
                 .iter()
                 .filter(|partition| partition.error_code == 0);
-            ends.extend(succeeded.filter_map(|partition| {
+            watermarks.extend(succeeded.filter_map(|partition| {
                 Some((
                     (image.topic(&topic.name)?.id, partition.partition_index),
                     partition.offset,
@@ -222,7 +222,7 @@ pub(crate) async fn high_watermarks(
             }));
         }
     }
-    ends
+    watermarks
 }
 
 async fn lookup_all(
@@ -231,30 +231,35 @@ async fn lookup_all(
     timeout_ms: i32,
 ) -> Vec<Result<TimestampOffset, ErrorCode>> {
     let mut all = query_owners(shard, queries.clone(), lookup_local).await;
-    let deadline = clock::monotonic()
-        + match timeout_ms {
-            1.. => Duration::from_millis(timeout_ms.unsigned_abs().into()),
-            _ => shard.settings_now.borrow().tiering.search_timeout,
-        };
-    let again = queries
+    let timeout = match timeout_ms {
+        1.. => Duration::from_millis(timeout_ms.unsigned_abs().into()),
+        _ => shard.settings_now.borrow().tiering.search_timeout,
+    };
+    let deadline = clock::monotonic() + timeout;
+    let remote_queries = queries
         .into_iter()
         .enumerate()
-        .filter(|(position, _)| all[*position] == Err(NEEDS_TIER));
+        .filter(|(position, _)| all[*position] == Err(NEEDS_REMOTE_LOOKUP));
     let shard = Rc::clone(shard);
-    let ask = move |(position, (id, (requested, isolation))): (
+    let lookup_on_owner = move |(position, (id, (requested, isolation))): (
         usize,
         (PartitionId, (ListOffsetsPartition, Isolation)),
     )| {
-        let (shard, there) = (Rc::clone(&shard), move |owner| {
-            tasks::until(
-                deadline,
-                Box::pin(lookup_remote(owner, id, requested.timestamp, isolation)),
-            )
-        });
-        async move { (position, shard.ask(shard.owner_of(id), there).await.ok()) }
+        let shard = Rc::clone(&shard);
+        let on_owner = move |owner| {
+            let lookup = lookup_remote(owner, id, requested.timestamp, isolation);
+            tasks::until(deadline, Box::pin(lookup))
+        };
+        async move { (position, shard.ask(shard.owner_of(id), on_owner).await.ok()) }
     };
-    if all.contains(&Err(NEEDS_TIER)) {
-        for (position, found) in tasks::for_each(again, REMOTE_LOOKUPS_AT_ONCE, ask).await {
+    if all.contains(&Err(NEEDS_REMOTE_LOOKUP)) {
+        for (position, found) in tasks::for_each(
+            remote_queries,
+            CONCURRENT_REMOTE_LOOKUPS_MAX,
+            lookup_on_owner,
+        )
+        .await
+        {
             all[position] = found.unwrap_or(Err(ErrorCode::RequestTimedOut));
         }
     }
@@ -273,7 +278,7 @@ async fn lookup_remote(
         return Ok(
             read::offset_for_timestamp(&shard, &partition, timestamp, isolation)
                 .await?
-                .unwrap_or(NONE),
+                .unwrap_or(NOT_FOUND),
         );
     }
     let log = partition.log();
@@ -288,12 +293,12 @@ async fn lookup_remote(
     let is_readable =
         (log.earliest_offset()..partition.readable_end(isolation).get()).contains(&offset);
     Ok(if !is_readable && timestamp != EARLIEST_LOCAL {
-        NONE
+        NOT_FOUND
     } else {
         TimestampOffset {
             offset,
             leader_epoch,
-            ..NONE
+            ..NOT_FOUND
         }
     })
 }
@@ -317,7 +322,7 @@ async fn lookup_local(
         return Err(ErrorCode::OffsetNotAvailable);
     }
     if !matches!(requested.timestamp, LATEST | EARLIEST | MAX_TIMESTAMP) && is_tiered() {
-        return Err(NEEDS_TIER);
+        return Err(NEEDS_REMOTE_LOOKUP);
     }
     find(&partition, requested.timestamp, isolation).await
 }
@@ -336,15 +341,15 @@ async fn find(
     let found = match timestamp {
         LATEST => at(partition.readable_end(isolation).get()),
         EARLIEST | EARLIEST_LOCAL => at(bounds.log_start_offset),
-        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => NONE,
+        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => NOT_FOUND,
         MAX_TIMESTAMP => partition
             .offset_of_max_timestamp(isolation)
             .await?
-            .unwrap_or(NONE),
+            .unwrap_or(NOT_FOUND),
         _ => partition
             .offset_for_timestamp(timestamp, isolation)
             .await?
-            .unwrap_or(NONE),
+            .unwrap_or(NOT_FOUND),
     };
     Ok(found)
 }

@@ -44,8 +44,8 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         Err(error) => response.error_code = error.into(),
     }
     response.transaction_states.retain(|state| {
-        call.rights()
-            .has(Describe, Resource::TransactionalId, &state.transactional_id)
+        call.authorizer()
+            .is_allowed(Describe, Resource::TransactionalId, &state.transactional_id)
     });
     Ok(call.respond(&response))
 }
@@ -54,8 +54,8 @@ async fn list(shard: &Rc<Shard>, filter: &Filter) -> Result<Vec<TransactionState
     let mut listed = Vec::new();
     for (owner, indexes) in partitions_by_owner::<Transactions>(shard) {
         let filter = filter.clone();
-        let look = move |owner: Rc<Shard>| list_here(owner, indexes, filter);
-        listed.append(&mut shard.ask(owner, look).await?);
+        let list_on_owner = move |owner: Rc<Shard>| list_here(owner, indexes, filter);
+        listed.append(&mut shard.ask(owner, list_on_owner).await?);
     }
     Ok(listed)
 }

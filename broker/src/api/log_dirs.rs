@@ -32,11 +32,11 @@ pub(crate) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     let image = shard.image();
     let requested = requested(&image, &request);
     let queries = requested.iter().map(|(_, _, id)| (*id, ())).collect();
-    let sizes = query_owners(shard, queries, size).await;
+    let sizes = query_owners(shard, queries, describe_replica).await;
     let mut by_dir = vec![BTreeMap::<&str, Vec<_>>::new(); shard.disks.all.len()];
     for ((topic, ..), logs) in requested.into_iter().zip(sizes) {
-        for (at, log) in logs {
-            by_dir[at].entry(topic).or_default().push(log);
+        for (dir_index, log) in logs {
+            by_dir[dir_index].entry(topic).or_default().push(log);
         }
     }
     let results = shard
@@ -87,7 +87,11 @@ fn requested<'a>(
 
 /// Describes the replica and, during a move, its future replica, each with the index of its directory. A replica
 /// that cannot be opened is omitted. Runs on the owning shard.
-async fn size(shard: Rc<Shard>, id: PartitionId, (): ()) -> Vec<(usize, DescribeLogDirsPartition)> {
+async fn describe_replica(
+    shard: Rc<Shard>,
+    id: PartitionId,
+    (): (),
+) -> Vec<(usize, DescribeLogDirsPartition)> {
     let Ok(partition) = shard.replica(id).await else {
         return Vec::new();
     };

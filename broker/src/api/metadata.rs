@@ -14,7 +14,7 @@ use protocol::messages::metadata_response::{
 };
 use protocol::types::Uuid;
 
-use crate::api::admin::ask;
+use crate::api::common::forwarding::send_to_controller;
 use crate::api::topics::may_create;
 use crate::api::{Call, CloseReason, Outcome};
 
@@ -62,19 +62,20 @@ fn this_broker(call: &Call) -> MetadataResponseBroker {
 /// Applies the ACLs to the response. For a topic that the client may not describe, it gets back only the name or id
 /// that it sent.
 fn apply_acls(call: &Call, request: &MetadataRequest, response: &mut MetadataResponse) {
-    let rights = call.rights();
+    let authorizer = call.authorizer();
     let requested = request.topics.as_deref().unwrap_or_default();
     let by_id = requested.iter().any(|topic| !topic.topic_id.is_zero());
-    let creates = request.allow_auto_topic_creation && rights.shard.settings.topics.auto_create;
+    let auto_creates =
+        request.allow_auto_topic_creation && authorizer.shard.settings.topics.auto_create;
     response.topics.retain_mut(|topic| {
         let Some(name) = &topic.name else { return true };
         let authorized = match requested {
-            [] if rights.may_describe_topic(name) => Ok(()),
+            [] if authorizer.may_describe_topic(name) => Ok(()),
             [] => return false,
-            _ if creates && topic.topic_id.is_zero() => rights
-                .topic(Describe, name)
-                .and_then(|()| may_create(rights, name)),
-            _ => rights.topic(Describe, name),
+            _ if auto_creates && topic.topic_id.is_zero() => authorizer
+                .authorize_topic(Describe, name)
+                .and_then(|()| may_create(authorizer, name)),
+            _ => authorizer.authorize_topic(Describe, name),
         };
         if let Err(error) = authorized {
             let (name, topic_id) = if by_id {
@@ -89,22 +90,22 @@ fn apply_acls(call: &Call, request: &MetadataRequest, response: &mut MetadataRes
                 ..Default::default()
             };
         } else if request.include_topic_authorized_operations {
-            topic.topic_authorized_operations = rights.topic_operations(name);
+            topic.topic_authorized_operations = authorizer.topic_operations(name);
         }
         true
     });
     if request.include_cluster_authorized_operations {
-        response.cluster_authorized_operations = rights.cluster_operations();
+        response.cluster_authorized_operations = authorizer.cluster_operations();
     }
 }
 
 async fn create_missing(call: &Call, request: &MetadataRequest) {
-    let (image, rights) = (call.connection.shard.image(), call.rights());
+    let (image, authorizer) = (call.connection.shard.image(), call.authorizer());
     let mut missing = missing_topics(&image, request);
     missing.retain(|name| {
-        rights.may_describe_topic(name)
-            && (rights.has_on_cluster(Operation::Create)
-                || rights.has(Operation::Create, Resource::Topic, name))
+        authorizer.may_describe_topic(name)
+            && (authorizer.is_allowed_on_cluster(Operation::Create)
+                || authorizer.is_allowed(Operation::Create, Resource::Topic, name))
     });
     missing.truncate(TOPICS_CREATED_MAX);
     if missing.is_empty() {
@@ -132,7 +133,8 @@ async fn create_missing(call: &Call, request: &MetadataRequest) {
     };
     // Use an older version, so that the topics count against the controller mutation quota but are never rejected
     // by it.
-    let Ok(response) = ask(call, create, CREATION_REFUSED_FROM_VERSION - 1).await else {
+    let Ok(response) = send_to_controller(call, create, CREATION_REFUSED_FROM_VERSION - 1).await
+    else {
         return;
     };
     for topic in &response.topics {

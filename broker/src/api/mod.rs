@@ -1,31 +1,29 @@
 //! Request dispatch: decodes the header of a frame and calls the handler of its API. Shell.
 //!
 //! This is the second step of the produce and fetch paths. Most APIs have a file of their own; admin requests that
-//! only go to the controller share `admin::forward`. As in Kafka, a malformed header or body closes the connection,
+//! only go to the controller share `forwarding::forward`. As in Kafka, a malformed header or body closes the connection,
 //! but an unsupported `ApiVersions` version gets a response.
 
 pub(crate) mod acls;
 pub(crate) mod add_offsets_to_txn;
 pub(crate) mod add_partitions_to_txn;
-pub(crate) mod admin;
 mod alter_configs;
 pub(crate) mod api_versions;
+pub(crate) mod common;
 pub(crate) mod consumer_group_describe;
 pub(crate) mod consumer_group_heartbeat;
 pub(crate) mod controller;
 pub(crate) mod delegation_tokens;
 pub(crate) mod delete_groups;
 pub(crate) mod delete_records;
-mod denials;
 pub(crate) mod describe;
 pub(crate) mod describe_groups;
 pub(crate) mod describe_producers;
+pub(crate) mod describe_share_group_offsets;
 pub(crate) mod describe_transactions;
 pub(crate) mod end_txn;
 pub(crate) mod fetch;
 pub(crate) mod find_coordinator;
-mod gate;
-mod group_turns;
 pub(crate) mod heartbeat;
 pub(crate) mod incremental_alter_configs;
 pub(crate) mod init_producer_id;
@@ -33,32 +31,25 @@ pub(crate) mod join_group;
 pub(crate) mod leave_group;
 pub(crate) mod list_config_resources;
 pub(crate) mod list_groups;
-mod list_in_pieces;
 pub(crate) mod list_offsets;
 pub(crate) mod list_transactions;
 pub(crate) mod log_dirs;
-mod member;
 pub(crate) mod metadata;
 pub(crate) mod offset_commit;
 pub(crate) mod offset_delete;
 pub(crate) mod offset_fetch;
 pub(crate) mod offset_for_leader_epoch;
 pub(crate) mod produce;
-pub(crate) mod rights;
 pub(crate) mod sasl;
 mod share_fetch;
 mod share_group;
-pub(crate) mod share_group_lag;
 mod share_group_offsets;
 mod share_group_state;
-mod stored_batch;
 mod streams_group;
 pub(crate) mod sync_group;
 mod table;
 pub(crate) mod telemetry;
-mod throttling;
 mod topics;
-mod transactional;
 pub(crate) mod txn_offset_commit;
 pub(crate) mod write_txn_markers;
 
@@ -76,7 +67,7 @@ use protocol::codec::{DecodeError, Reader, Request};
 use protocol::frame::RequestHeader;
 use security::principal::Caller;
 
-use self::rights::Rights;
+use crate::api::common::authorization::RequestAuthorizer;
 use crate::net::client_quotas::Rates;
 use crate::net::connection::Connection;
 use crate::net::frames::Frame;
@@ -91,7 +82,7 @@ const FETCH_BYTES_MAX: usize = 16 << 20;
 const ENTRY_BYTES: usize = 32;
 
 /// The result of a handler: either ready, or completed later while the connection reads further requests.
-pub(crate) enum Answer {
+pub(crate) enum HandlerResult {
     Ready(Outcome),
     /// A `Produce` whose records are appended. They become durable while later requests are appended.
     Appended(Pin<Box<dyn Future<Output = Outcome>>>),
@@ -102,7 +93,7 @@ pub(crate) enum Answer {
     },
 }
 
-impl Answer {
+impl HandlerResult {
     /// The memory that it holds until it is sent.
     pub(crate) fn held_bytes(&self) -> usize {
         match self {
@@ -179,7 +170,7 @@ pub(crate) struct Call {
 
 impl Call {
     /// Builds the call for a request that is embedded in this one (an `Envelope`).
-    fn within(&self, caller: Caller, key: ApiKey, header: RequestHeader, body: Bytes) -> Self {
+    fn embedded(&self, caller: Caller, key: ApiKey, header: RequestHeader, body: Bytes) -> Self {
         Self {
             connection: Rc::clone(&self.connection),
             key,
@@ -198,8 +189,8 @@ impl Call {
         served_to(&self.connection)
     }
 
-    pub(crate) fn rights(&self) -> Rights<'_> {
-        Rights {
+    pub(crate) fn authorizer(&self) -> RequestAuthorizer<'_> {
+        RequestAuthorizer {
             shard: &self.connection.shard,
             caller: &self.caller,
             key: self.key,
@@ -279,12 +270,12 @@ pub(crate) fn overlaps_produces(frame: &Frame) -> bool {
 pub(crate) async fn handle(
     connection: &Rc<Connection>,
     frame: Frame,
-) -> Result<Answer, CloseReason> {
+) -> Result<HandlerResult, CloseReason> {
     let frame_bytes = frame.bytes.len();
     let mut reader = Reader::new(frame.bytes);
     let header = RequestHeader::decode(&mut reader).map_err(malformed_header)?;
     let key = served(&header, connection)?;
-    connection.takes(key, &header);
+    connection.set_current_request(key, &header);
     let body = reader.rest();
     if key == ApiKey::Fetch && body.len() > FETCH_BYTES_MAX {
         return Err(CloseReason::FetchTooLarge(body.len()));
@@ -314,14 +305,15 @@ pub(crate) async fn handle(
     if connection.is_controller_listener() {
         return controller::handle(call).await;
     }
-    call.count_request(frame_bytes);
+    call.record_request(frame_bytes);
     table::handle(call).await
 }
 
 fn served_to(connection: &Connection) -> &'static [ApiKey] {
-    match connection.is_controller_listener() {
-        true => controller::SERVED,
-        false => table::SERVED,
+    if connection.is_controller_listener() {
+        controller::SERVED
+    } else {
+        table::SERVED
     }
 }
 

@@ -17,7 +17,8 @@ use protocol::messages::offset_commit_response::{
     OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
 
-use crate::api::rights::Rights;
+use crate::api::common::authorization::RequestAuthorizer;
+use crate::api::common::committed_offsets::{RequestedCommit, collect_offsets, fill_in_results};
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;
 use crate::coordinator_runtime::long_request::{LongRequest, PART};
@@ -39,8 +40,8 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let mut response = OffsetCommitResponse::default();
     let image = shard.image();
     for topic in request.topics {
-        response.topics.extend(collect_offsets(
-            call.rights(),
+        response.topics.extend(collect_topic(
+            call.authorizer(),
             &image,
             topic,
             version,
@@ -49,20 +50,26 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     }
     if !offsets.is_empty() {
         let count = offsets.len();
-        let known_since = image.applied.offset;
+        let image_offset = image.applied.offset;
         let retention_ms = request.retention_time_ms;
-        let committed = commit(shard, committer, retention_ms, (offsets, known_since)).await;
+        let committed = commit(shard, committer, retention_ms, (offsets, image_offset)).await;
         let outcomes = committed.unwrap_or_else(|error| vec![error; count]);
         shard.long_work.pieces().spend(count).await;
-        fill_in(&mut response, &outcomes);
+        let partitions = response
+            .topics
+            .iter_mut()
+            .flat_map(|topic| &mut topic.partitions);
+        fill_in_results(
+            partitions.map(|partition| &mut partition.error_code),
+            &outcomes,
+        );
     }
     Ok(call.respond(&response))
 }
 
-/// Collects the offsets of existing partitions, whose error codes in the response are filled in later. An existing
-/// topic without partitions in the request is left out of the response.
-fn collect_offsets(
-    rights: Rights<'_>,
+/// Adds the topic's offsets to `offsets`, and returns its part of the response.
+fn collect_topic(
+    authorizer: RequestAuthorizer<'_>,
     image: &ClusterImage,
     topic: OffsetCommitRequestTopic,
     version: i16,
@@ -72,38 +79,24 @@ fn collect_offsets(
         let known = image
             .topic_by_id(topic.topic_id)
             .ok_or(ErrorCode::UnknownTopicId);
-        known.and_then(|known| rights.readable(image, &known.name))
+        known.and_then(|known| authorizer.readable_topic(image, &known.name))
     } else {
-        rights.readable(image, &topic.name)
+        authorizer.readable_topic(image, &topic.name)
     };
-    if known.is_ok() && topic.partitions.is_empty() {
-        return None;
-    }
-    let mut partitions = Vec::with_capacity(topic.partitions.len());
-    for partition in topic.partitions {
-        let partition_index = partition.partition_index;
-        let error = match known {
-            Err(error) => error,
-            Ok(known) if known.partition(partition_index).is_none() => {
-                ErrorCode::UnknownTopicOrPartition
-            }
-            Ok(known) => {
-                offsets.push(OffsetToCommit {
-                    topic: known.name.clone(),
-                    topic_id: known.id,
-                    partition: partition_index,
-                    offset: partition.committed_offset,
-                    leader_epoch: partition.committed_leader_epoch,
-                    metadata: partition.committed_metadata,
-                });
-                ErrorCode::None
-            }
-        };
-        partitions.push(OffsetCommitResponsePartition {
-            partition_index,
-            error_code: error.into(),
+    let requested = topic
+        .partitions
+        .into_iter()
+        .map(|partition| RequestedCommit {
+            partition: partition.partition_index,
+            offset: partition.committed_offset,
+            leader_epoch: partition.committed_leader_epoch,
+            metadata: partition.committed_metadata,
         });
-    }
+    let partition_response = |partition_index, error: ErrorCode| OffsetCommitResponsePartition {
+        partition_index,
+        error_code: error.into(),
+    };
+    let partitions = collect_offsets(known, requested, offsets, partition_response)?;
     Some(OffsetCommitResponseTopic {
         name: topic.name,
         topic_id: topic.topic_id,
@@ -115,12 +108,12 @@ async fn commit(
     shard: &Rc<Shard>,
     committer: Committer,
     retention_ms: i64,
-    (offsets, known_since): (Vec<OffsetToCommit>, i64),
+    (offsets, image_offset): (Vec<OffsetToCommit>, i64),
 ) -> Result<Vec<ErrorCode>, ErrorCode> {
     let place = coordinator_runtime::place_of::<Groups>(shard, &committer.group_id)?;
     let commit = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
-        let image = coordinator_runtime::image_since(&shard, known_since).await;
+        let image = coordinator_runtime::image_since(&shard, image_offset).await;
         let commit = |groups: &mut Groups, now, offsets| {
             groups.commit(&committer, retention_ms, offsets, (now, &image))
         };
@@ -149,15 +142,4 @@ pub(crate) async fn commit_in_parts(
         outcomes.extend(committed.unwrap_or_else(|error| vec![error; size]));
     }
     Ok(outcomes)
-}
-
-/// Fills the coordinator's results into the partitions that have no error yet.
-fn fill_in(response: &mut OffsetCommitResponse, outcomes: &[ErrorCode]) {
-    let partitions = response.topics.iter_mut();
-    let open = partitions
-        .flat_map(|topic| &mut topic.partitions)
-        .filter(|partition| partition.error_code == 0);
-    for (partition, outcome) in open.zip(outcomes) {
-        partition.error_code = (*outcome).into();
-    }
 }

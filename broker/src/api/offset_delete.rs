@@ -13,7 +13,8 @@ use protocol::messages::offset_delete_response::{
     OffsetDeleteResponse, OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
 };
 
-use crate::api::rights::Rights;
+use crate::api::common::authorization::RequestAuthorizer;
+use crate::api::common::committed_offsets::fill_in_results;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;
 use crate::coordinator_runtime::long_request::{LongRequest, parts};
@@ -23,23 +24,25 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: OffsetDeleteRequest = call.request()?;
     let shard = &call.connection.shard;
     let mut response = OffsetDeleteResponse::default();
-    let mut wanted = OffsetsToDelete::new();
+    let mut to_delete = OffsetsToDelete::new();
     let image = shard.image();
     for topic in request.topics {
         if !topic.partitions.is_empty() {
-            let answered = collect_partitions(call.rights(), &image, topic, &mut wanted);
-            response.topics.push(answered);
+            let topic_response =
+                collect_partitions(call.authorizer(), &image, topic, &mut to_delete);
+            response.topics.push(topic_response);
         }
     }
-    match delete(shard, request.group_id, wanted).await {
+    match delete(shard, request.group_id, to_delete).await {
         Ok(outcomes) => {
-            let partitions = response.topics.iter_mut();
-            let open = partitions
-                .flat_map(|topic| &mut topic.partitions)
-                .filter(|partition| partition.error_code == 0);
-            for (partition, outcome) in open.zip(outcomes) {
-                partition.error_code = outcome.into();
-            }
+            let partitions = response
+                .topics
+                .iter_mut()
+                .flat_map(|topic| &mut topic.partitions);
+            fill_in_results(
+                partitions.map(|partition| &mut partition.error_code),
+                &outcomes,
+            );
         }
         Err(error) => {
             response.error_code = error.into();
@@ -51,18 +54,18 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
 
 /// Collects the partitions that exist.
 fn collect_partitions(
-    rights: Rights<'_>,
+    authorizer: RequestAuthorizer<'_>,
     image: &ClusterImage,
     topic: OffsetDeleteRequestTopic,
-    wanted: &mut OffsetsToDelete,
+    to_delete: &mut OffsetsToDelete,
 ) -> OffsetDeleteResponseTopic {
-    let known = rights.readable(image, &topic.name);
-    let mut exist = Vec::new();
+    let known = authorizer.readable_topic(image, &topic.name);
+    let mut existing = Vec::new();
     let partitions = topic.partitions.iter().map(|partition| {
         let partition_index = partition.partition_index;
         let exists = known.is_ok_and(|known| known.partition(partition_index).is_some());
         let error = if exists {
-            exist.push(partition_index);
+            existing.push(partition_index);
             ErrorCode::None
         } else {
             known.err().unwrap_or(ErrorCode::UnknownTopicOrPartition)
@@ -73,7 +76,7 @@ fn collect_partitions(
         }
     });
     let partitions = partitions.collect();
-    wanted.push((topic.name.clone(), exist));
+    to_delete.push((topic.name.clone(), existing));
     OffsetDeleteResponseTopic {
         name: topic.name,
         partitions,
@@ -83,7 +86,7 @@ fn collect_partitions(
 async fn delete(
     shard: &Rc<Shard>,
     group_id: String,
-    wanted: OffsetsToDelete,
+    to_delete: OffsetsToDelete,
 ) -> Result<Vec<ErrorCode>, ErrorCode> {
     if group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
@@ -94,7 +97,7 @@ async fn delete(
         let group_id = &group_id;
         let mut request = LongRequest::new(&groups, &shard);
         // There is always at least one part, because the group is validated with it.
-        for part in parts(wanted, |(_, partitions)| 1 + partitions.len()) {
+        for part in parts(to_delete, |(_, partitions)| 1 + partitions.len()) {
             let entries = part.iter().map(|(_, partitions)| partitions.len()).sum();
             let delete = move |groups: &mut Groups, _| groups.delete_offsets(group_id, &part);
             request.part(entries, delete).await;

@@ -20,7 +20,7 @@ use protocol::messages::offset_fetch_response::{
 };
 use protocol::types::Uuid;
 
-use crate::api::rights::Rights;
+use crate::api::common::authorization::RequestAuthorizer;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;
 use crate::coordinator_runtime::long_request::parts;
@@ -60,13 +60,17 @@ async fn fetch_single_group(
         group_id: request.group_id,
         topics: request
             .topics
-            .map(|topics| topics.into_iter().map(batched).collect()),
+            .map(|topics| topics.into_iter().map(to_batched_topic).collect()),
         ..Default::default()
     };
     let group_response = fetch_group(call, group, request.require_stable, version).await;
     let error_code = group_response.error_code;
     let mut response = OffsetFetchResponse {
-        topics: group_response.topics.into_iter().map(single).collect(),
+        topics: group_response
+            .topics
+            .into_iter()
+            .map(to_single_group_topic)
+            .collect(),
         error_code,
         ..Default::default()
     };
@@ -85,12 +89,13 @@ async fn fetch_group(
     require_stable: bool,
     version: i16,
 ) -> OffsetFetchResponseGroup {
-    let (shard, rights) = (&call.connection.shard, call.rights());
+    let (shard, authorizer) = (&call.connection.shard, call.authorizer());
     let image = shard.image();
     let mut unknown = Vec::new();
     let wanted = group.topics.as_ref().map(|topics| {
         let topics = topics.iter();
-        let named = topics.filter_map(|topic| named(rights, &image, topic, version, &mut unknown));
+        let named = topics
+            .filter_map(|topic| resolve_topic(authorizer, &image, topic, version, &mut unknown));
         named.collect()
     });
     let fetcher = Fetcher {
@@ -104,18 +109,20 @@ async fn fetch_group(
         group_id: group.group_id,
         ..Default::default()
     };
-    let found = match rights.group(Describe, &fetcher.group_id) {
+    let found = match authorizer.authorize_group(Describe, &fetcher.group_id) {
         Ok(()) => fetch(shard, fetcher, wanted, image.applied.offset).await,
         Err(error) => Err(error),
     };
     match found {
         Ok(mut found) => {
             if requested.is_none() {
-                found.retain(|topic| rights.may_describe_topic(&topic.name));
+                found.retain(|topic| authorizer.may_describe_topic(&topic.name));
             }
             let count = found.iter().map(|topic| topic.offsets.len()).sum();
             shard.long_work.pieces().spend(count).await;
-            let found = found.into_iter().map(|found| topic_found(found, version));
+            let found = found
+                .into_iter()
+                .map(|found| topic_response(found, version));
             group_response.topics = found.chain(unknown).collect();
         }
         Err(error) => {
@@ -137,12 +144,12 @@ async fn fetch(
     shard: &Rc<Shard>,
     fetcher: Fetcher,
     wanted: Option<Vec<RequestedOffsets>>,
-    known_since: i64,
+    image_offset: i64,
 ) -> Result<Vec<TopicOffsetsResult>, ErrorCode> {
     let place = coordinator_runtime::place_of::<Groups>(shard, &fetcher.group_id)?;
     let fetch = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
-        let image = coordinator_runtime::image_since(&shard, known_since).await;
+        let image = coordinator_runtime::image_since(&shard, image_offset).await;
         let is_all = wanted.is_none();
         let wanted = match wanted {
             Some(wanted) => wanted,
@@ -178,8 +185,8 @@ fn entries(topic: &RequestedOffsets) -> usize {
 
 /// Resolves and authorizes a topic for the coordinator. An unknown id or a denied topic is added to `unknown` with
 /// its error.
-fn named(
-    rights: Rights<'_>,
+fn resolve_topic(
+    authorizer: RequestAuthorizer<'_>,
     image: &ClusterImage,
     topic: &OffsetFetchRequestTopics,
     version: i16,
@@ -194,7 +201,7 @@ fn named(
         known.map(|known| (Arc::clone(&known.name), Some(known.id)))
     };
     let wanted = known.and_then(|(name, id)| {
-        rights.topic(Describe, &name)?;
+        authorizer.authorize_topic(Describe, &name)?;
         Ok(RequestedOffsets {
             name,
             id,
@@ -206,7 +213,7 @@ fn named(
         .ok()
 }
 
-fn topic_found(found: TopicOffsetsResult, version: i16) -> OffsetFetchResponseTopics {
+fn topic_response(found: TopicOffsetsResult, version: i16) -> OffsetFetchResponseTopics {
     let offsets = found.offsets.into_iter();
     let partitions = offsets.map(|found| OffsetFetchResponsePartitions {
         partition_index: found.partition,
@@ -247,7 +254,7 @@ fn without_offsets(
     }
 }
 
-fn batched(topic: OffsetFetchRequestTopic) -> OffsetFetchRequestTopics {
+fn to_batched_topic(topic: OffsetFetchRequestTopic) -> OffsetFetchRequestTopics {
     OffsetFetchRequestTopics {
         name: topic.name,
         topic_id: Uuid::ZERO,
@@ -255,7 +262,7 @@ fn batched(topic: OffsetFetchRequestTopic) -> OffsetFetchRequestTopics {
     }
 }
 
-fn single(topic: OffsetFetchResponseTopics) -> OffsetFetchResponseTopic {
+fn to_single_group_topic(topic: OffsetFetchResponseTopics) -> OffsetFetchResponseTopic {
     let partitions = topic.partitions.into_iter();
     let partitions = partitions.map(|partition| OffsetFetchResponsePartition {
         partition_index: partition.partition_index,

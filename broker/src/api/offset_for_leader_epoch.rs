@@ -26,12 +26,12 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let shard = &call.connection.shard;
     let mut response = OffsetForLeaderEpochResponse::default();
     let (mut positions, mut queries) = (Vec::new(), Vec::new());
-    let is_node = call.rights().has_on_cluster(ClusterAction);
+    let is_node = call.authorizer().is_allowed_on_cluster(ClusterAction);
     for topic in request.topics {
         let authorized = if is_node {
             Ok(())
         } else {
-            call.rights().topic(Describe, &topic.topic)
+            call.authorizer().authorize_topic(Describe, &topic.topic)
         };
         let id = shard.image().topic(&topic.topic).map(|topic| topic.id);
         let mut partitions = Vec::with_capacity(topic.partitions.len());

@@ -25,9 +25,10 @@ use smallvec::SmallVec;
 use storage::journal::space::append_bytes;
 use storage::log::Appended;
 
-use crate::api::{Answer, Call, CloseReason, Outcome, stored_batch};
+use crate::api::common::batch_validation;
+use crate::api::{Call, CloseReason, HandlerResult, Outcome};
 use crate::disks;
-use crate::metrics::meters::OfTopic;
+use crate::metrics::meters::TopicCounter;
 use crate::net::response::Response;
 use crate::partition::config::produce_rules;
 use crate::partition::{Admission, InLog, IndexedResults, Until, wait_for_all};
@@ -45,12 +46,12 @@ const ADMIN_CLIENT_ID: &str = "__admin_client";
 const RECORD_ERRORS_MAX: usize = 2048;
 
 /// The number of batches of one request that are appended without yielding.
-const APPENDED_AT_ONCE: usize = 256;
+const APPENDS_PER_YIELD: usize = 256;
 
 /// A validated batch to be appended by the shard that owns its partition.
 struct Append {
     /// The index of the partition in the request.
-    place: usize,
+    position: usize,
     id: PartitionId,
     records: Bytes,
     batch: ValidBatch,
@@ -61,35 +62,35 @@ struct Append {
 type Appends = Pin<Box<dyn Future<Output = IndexedResults<Appended>>>>;
 
 /// Appends the batches of the request. The returned future yields the acknowledgement.
-pub(crate) async fn handle(mut call: Call) -> Result<Answer, CloseReason> {
+pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
     let version = call.header.api_version;
     let request = ProduceRequest::parse(std::mem::take(&mut call.body), version);
     let mut request = request.map_err(|error| call.malformed(error))?;
     if let Err(error) = authorize_transaction(&call, &request) {
         let denied = vec![ProduceOutcome::failed(error, None); request.partitions.len()];
-        return Ok(Answer::Ready(finish(&call, &request, &denied)));
+        return Ok(HandlerResult::Ready(finish(&call, &request, &denied)));
     }
     let shard = Rc::clone(&call.connection.shard);
     let mut outcomes: SmallVec<[_; 1]> = SmallVec::with_capacity(request.partitions.len());
     let mut record_errors_left = RECORD_ERRORS_MAX;
     let mut appends = Vec::with_capacity(request.partitions.len());
     let mut pieces = shard.long_work.pieces();
-    for (place, partition) in request.partitions.iter().enumerate() {
+    for (position, partition) in request.partitions.iter().enumerate() {
         pieces.spend(1).await;
         // A placeholder until the owning shard returns the result.
         outcomes.push(ProduceOutcome::failed(ErrorCode::UnknownServerError, None));
-        match check(&call, &request, partition, place).await {
+        match validate_partition(&call, &request, partition, position).await {
             Ok(append) => match shard.ensure_open(append.id).await {
                 Ok(()) => appends.push(append),
-                Err(code) => outcomes[place] = ProduceOutcome::failed(code, None),
+                Err(code) => outcomes[position] = ProduceOutcome::failed(code, None),
             },
-            Err(refused) => {
-                let mut outcome = refused.outcome();
+            Err(rejection) => {
+                let mut outcome = rejection.outcome();
                 if outcome.record_errors.len() > record_errors_left {
                     outcome.record_errors = Vec::new();
                 }
                 record_errors_left -= outcome.record_errors.len();
-                outcomes[place] = outcome;
+                outcomes[position] = outcome;
             }
         }
     }
@@ -102,7 +103,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<Answer, CloseReason> {
     while let Some(first) = appends.peek() {
         let owner = shard.owner_of(first.id);
         let of_owner = || appends.next_if(|append| shard.owner_of(append.id) == owner);
-        let piece: Vec<_> = iter::from_fn(of_owner).take(APPENDED_AT_ONCE).collect();
+        let piece: Vec<_> = iter::from_fn(of_owner).take(APPENDS_PER_YIELD).collect();
         pieces.spend(piece.len()).await;
         if owner == shard.index {
             pending.push(append_all(&shard, piece, until));
@@ -116,13 +117,13 @@ pub(crate) async fn handle(mut call: Call) -> Result<Answer, CloseReason> {
     request.release_records();
     let acknowledged = async move {
         for appends in pending {
-            for (place, appended) in appends.await {
-                outcomes[place] = outcome(appended);
+            for (position, appended) in appends.await {
+                outcomes[position] = outcome(appended);
             }
         }
         finish(&call, &request, &outcomes)
     };
-    Ok(Answer::Appended(Box::pin(acknowledged)))
+    Ok(HandlerResult::Appended(Box::pin(acknowledged)))
 }
 
 /// Authorizes the transactional id. The batch headers, not the request's field, decide whether the produce is
@@ -134,29 +135,29 @@ fn authorize_transaction(call: &Call, request: &ProduceRequest) -> Result<(), Er
         .filter_map(|partition| request.records_slice(partition));
     let is_transactional =
         |batch| BatchHeader::parse(batch).is_ok_and(|header| header.is_transactional());
-    if !call.rights().is_enforced() || !batches.any(is_transactional) {
+    if !call.authorizer().is_enforced() || !batches.any(is_transactional) {
         return Ok(());
     }
     let id = request.transactional_id.as_deref();
-    call.rights().transaction(
+    call.authorizer().authorize_transactional_id(
         Write,
         id.ok_or(ErrorCode::TransactionalIdAuthorizationFailed)?,
     )
 }
 
 /// Resolves and authorizes one partition of the request, and validates its batch.
-async fn check(
+async fn validate_partition(
     call: &Call,
     request: &ProduceRequest,
     partition: &ProducePartition,
-    place: usize,
-) -> Result<Append, BatchRefused> {
+    position: usize,
+) -> Result<Append, BatchRejection> {
     let shard = &call.connection.shard;
     let records = request.records(partition).unwrap_or_default();
 
     let image = shard.image();
-    let topic = call.rights().resolve(
-        &call.connection.granted,
+    let topic = call.authorizer().resolve_topic(
+        &call.connection.authorized_topics,
         &image,
         request.topic_of(partition),
         Write,
@@ -184,12 +185,12 @@ async fn check(
         ..produce_rules(&config, &shard.settings)
     };
     let id = (topic.id, partition.index);
-    let (records, batch) = stored_batch::of(shard, records, rules, &config).await?;
+    let (records, batch) = batch_validation::validate(shard, records, rules, &config).await?;
     if records.len() > config.segment_bytes as usize {
         return Err(ErrorCode::RecordListTooLarge.into());
     }
     Ok(Append {
-        place,
+        position,
         id,
         records,
         batch,
@@ -211,7 +212,7 @@ async fn admit_transactions(
     }
     let (transactional, mut admitted): (Vec<_>, Vec<_>) =
         appends.into_iter().partition(is_transactional);
-    let entrances = transactional.iter().map(|append| Entrance {
+    let partitions = transactional.iter().map(|append| Entrance {
         id: append.id,
         topic: topic_name(call, append.id),
         producer: producer_of(append),
@@ -220,7 +221,7 @@ async fn admit_transactions(
         Some(id) => {
             let client = Client::of_produce(call.header.api_version);
             let shard = &call.connection.shard;
-            admission::admit(shard, id, entrances.collect(), client).await
+            admission::admit(shard, id, partitions.collect(), client).await
         }
         None => vec![Err(ErrorCode::TransactionalIdAuthorizationFailed); transactional.len()],
     };
@@ -230,7 +231,7 @@ async fn admit_transactions(
                 admission,
                 ..append
             }),
-            Err(error) => outcomes[append.place] = ProduceOutcome::failed(error, None),
+            Err(error) => outcomes[append.position] = ProduceOutcome::failed(error, None),
         }
     }
     admitted
@@ -253,8 +254,8 @@ fn topic_name(call: &Call, (topic_id, _): PartitionId) -> Rc<str> {
 fn until(request: &ProduceRequest) -> Until {
     match request.acks {
         ACKS_ALL => {
-            let time = u64::try_from(request.timeout_ms).unwrap_or(0);
-            Until::Committed(Duration::from_millis(time))
+            let timeout = u64::try_from(request.timeout_ms).unwrap_or(0);
+            Until::Committed(Duration::from_millis(timeout))
         }
         _ => Until::Durable,
     }
@@ -263,14 +264,18 @@ fn until(request: &ProduceRequest) -> Until {
 /// Runs on the owning shard. Appends in call order, immediately unless the journal is full. The future completes
 /// when all appended batches have reached `until`.
 fn append_all(shard: &Rc<Shard>, appends: Vec<Append>, until: Until) -> Appends {
-    let room_of = |append: &Append| append_bytes(append.records.len() as u64);
-    append_order::enter(shard, appends.iter().map(room_of).sum(), move |shard| {
-        let now_ms = clock::now_ms();
-        let appended = appends
-            .into_iter()
-            .map(|append| (append.place, append.run(shard, now_ms)));
-        wait_for_all(appended.collect(), until)
-    })
+    let journal_bytes = |append: &Append| append_bytes(append.records.len() as u64);
+    append_order::enter(
+        shard,
+        appends.iter().map(journal_bytes).sum(),
+        move |shard| {
+            let now_ms = clock::now_ms();
+            let appended = appends
+                .into_iter()
+                .map(|append| (append.position, append.run(shard, now_ms)));
+            wait_for_all(appended.collect(), until)
+        },
+    )
 }
 
 impl Append {
@@ -289,16 +294,14 @@ impl Append {
             return Err(ErrorCode::OutOfOrderSequenceNumber);
         }
         let appended = partition.append(&self.records, &self.batch, now_ms)?;
-        let (records, bytes) = (
-            self.batch.header.records_count.unsigned_abs().into(),
-            self.records.len() as u64,
-        );
+        let records = self.batch.header.records_count.unsigned_abs().into();
+        let bytes = self.records.len() as u64;
         shard.meters.borrow_mut().count(
             self.id.0,
             &[
-                (OfTopic::Produces, 1),
-                (OfTopic::MessagesIn, records),
-                (OfTopic::BytesIn, bytes),
+                (TopicCounter::Produces, 1),
+                (TopicCounter::MessagesIn, records),
+                (TopicCounter::BytesIn, bytes),
             ],
         );
         Ok(InLog::new(partition, appended))
@@ -307,24 +310,24 @@ impl Append {
 
 /// Why a batch was rejected before it was sent to the owning shard.
 #[derive(Debug)]
-pub(super) enum BatchRefused {
+pub(crate) enum BatchRejection {
     Code(ErrorCode),
     Batch(BatchError),
 }
 
-impl From<ErrorCode> for BatchRefused {
+impl From<ErrorCode> for BatchRejection {
     fn from(code: ErrorCode) -> Self {
         Self::Code(code)
     }
 }
 
-impl From<BatchError> for BatchRefused {
+impl From<BatchError> for BatchRejection {
     fn from(error: BatchError) -> Self {
         Self::Batch(error)
     }
 }
 
-impl BatchRefused {
+impl BatchRejection {
     fn outcome(&self) -> ProduceOutcome {
         match self {
             Self::Code(code) => ProduceOutcome::failed(*code, None),

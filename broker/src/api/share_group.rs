@@ -9,11 +9,11 @@ use protocol::messages::share_group_describe_request::ShareGroupDescribeRequest;
 use protocol::messages::share_group_describe_response::{
     DescribedGroup, ShareGroupDescribeResponse,
 };
-use protocol::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest as Heartbeat;
-use protocol::messages::share_group_heartbeat_response::ShareGroupHeartbeatResponse as Heard;
+use protocol::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest as HeartbeatRequest;
+use protocol::messages::share_group_heartbeat_response::ShareGroupHeartbeatResponse as HeartbeatResponse;
 
-use crate::api::describe_groups::ENTRIES_PER_GROUP;
-use crate::api::group_turns::{self};
+use crate::api::common::group_coordinator;
+use crate::api::common::group_descriptions::describe_all;
 use crate::api::{Call, CloseReason, Outcome};
 
 /// The length of a UUID as text.
@@ -27,16 +27,21 @@ pub(super) fn check_offered(call: &Call) -> Result<(), ErrorCode> {
 
 pub(super) async fn heartbeat(call: Call) -> Result<Outcome, CloseReason> {
     let result = process_heartbeat(&call, call.request()?).await;
-    Ok(call.respond(&result.unwrap_or_else(|refusal| Heard {
-        error_code: refusal.error.code(),
-        error_message: refusal.detail(),
-        ..Default::default()
-    })))
+    Ok(
+        call.respond(&result.unwrap_or_else(|refusal| HeartbeatResponse {
+            error_code: refusal.error.code(),
+            error_message: refusal.detail(),
+            ..Default::default()
+        })),
+    )
 }
 
-async fn process_heartbeat(call: &Call, request: Heartbeat) -> Result<Heard, Refusal> {
+async fn process_heartbeat(
+    call: &Call,
+    request: HeartbeatRequest,
+) -> Result<HeartbeatResponse, Refusal> {
     check_offered(call)?;
-    call.rights().group(Read, &request.group_id)?;
+    call.authorizer().authorize_group(Read, &request.group_id)?;
     if !(1..=MEMBER_ID_MAX).contains(&request.member_id.len()) {
         return Err(ErrorCode::InvalidRequest.into());
     }
@@ -44,58 +49,47 @@ async fn process_heartbeat(call: &Call, request: Heartbeat) -> Result<Heard, Ref
         .subscribed_topic_names
         .iter()
         .flatten()
-        .try_for_each(|name| call.rights().topic(Describe, name))?;
+        .try_for_each(|name| call.authorizer().authorize_topic(Describe, name))?;
     heartbeat::validate(&request)?;
-    let (group_id, sender) = (request.group_id.clone(), group_turns::sender(call));
-    group_turns::ask(&call.connection.shard, &group_id, move |at| async move {
-        at.change_states(IfMissing::for_epoch(request.member_epoch), |group, turn| {
-            group.hear(turn, &request, &sender)
-        })
-        .await?;
-        at.turn(IfMissing::Refuse, |group: &mut ShareGroup, turn| {
-            group.answer(turn, &request)
-        })
-        .await
-    })
+    let (group_id, sender) = (request.group_id.clone(), group_coordinator::sender(call));
+    group_coordinator::run(
+        &call.connection.shard,
+        &group_id,
+        move |coordinator| async move {
+            coordinator
+                .change_states(IfMissing::for_epoch(request.member_epoch), |group, turn| {
+                    group.hear(turn, &request, &sender)
+                })
+                .await?;
+            coordinator
+                .turn(IfMissing::Refuse, |group: &mut ShareGroup, turn| {
+                    group.answer(turn, &request)
+                })
+                .await
+        },
+    )
     .await
 }
 
 pub(super) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     let request: ShareGroupDescribeRequest = call.request()?;
-    let (mut response, mut pieces) = (
-        ShareGroupDescribeResponse::default(),
-        call.connection.shard.long_work.pieces(),
-    );
-    for group_id in request.group_ids {
-        pieces.spend(ENTRIES_PER_GROUP).await;
-        response
-            .groups
-            .push(match describe_one(&call, &group_id).await {
-                Ok(group) if request.include_authorized_operations => DescribedGroup {
-                    authorized_operations: call.rights().group_operations(&group_id),
-                    group_id,
-                    ..group
-                },
-                Ok(group) => DescribedGroup { group_id, ..group },
-                Err(refusal) => DescribedGroup {
-                    group_id,
-                    error_code: refusal.error.code(),
-                    error_message: refusal.detail(),
-                    ..Default::default()
-                },
-            });
-    }
-    Ok(call.respond(&response))
+    let with_operations = request.include_authorized_operations;
+    let groups = describe_all(&call, request.group_ids, with_operations, describe_one).await;
+    Ok(call.respond(&ShareGroupDescribeResponse {
+        groups,
+        ..Default::default()
+    }))
 }
 
 async fn describe_one(call: &Call, group_id: &str) -> Result<DescribedGroup, Refusal> {
     check_offered(call)?;
-    call.rights().group(Describe, group_id)?;
-    let group = group_turns::read(&call.connection.shard, group_id, ShareGroup::describe).await?;
+    call.authorizer().authorize_group(Describe, group_id)?;
+    let group =
+        group_coordinator::read(&call.connection.shard, group_id, ShareGroup::describe).await?;
     group
         .members
         .iter()
         .flat_map(|member| &member.assignment.topic_partitions)
-        .try_for_each(|topic| group_turns::authorize_group_topic(call, &topic.topic_name))?;
+        .try_for_each(|topic| group_coordinator::authorize_group_topic(call, &topic.topic_name))?;
     Ok(group)
 }

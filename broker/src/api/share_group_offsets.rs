@@ -19,8 +19,8 @@ use protocol::messages::delete_share_group_offsets_response::{
 };
 use protocol::types::Uuid;
 
-use crate::api::group_turns::Changed;
-use crate::api::group_turns::{self};
+use crate::api::common::group_coordinator;
+use crate::api::common::group_coordinator::StateChangeResults;
 use crate::api::share_group::check_offered;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::shard::Shard;
@@ -45,15 +45,16 @@ async fn reset(
     request: AlterShareGroupOffsetsRequest,
 ) -> Result<Vec<AlteredTopic>, Refusal> {
     check_offered(call)?;
-    call.rights().group(Read, &request.group_id)?;
-    let (shard, mut starts) = (&call.connection.shard, BTreeMap::new());
+    call.authorizer().authorize_group(Read, &request.group_id)?;
+    let (shard, mut start_offsets) = (&call.connection.shard, BTreeMap::new());
     let image = shard.image();
     let topics: Vec<_> = request
         .topics
         .into_iter()
         .map(|requested| {
             (
-                call.rights().readable(&image, &requested.topic_name),
+                call.authorizer()
+                    .readable_topic(&image, &requested.topic_name),
                 requested,
             )
         })
@@ -66,18 +67,19 @@ async fn reset(
             .partitions
             .iter()
             .filter(|partition| topic.partition(partition.partition_index).is_some());
-        starts.extend(known.map(|partition| {
+        start_offsets.extend(known.map(|partition| {
             (
                 (topic.id, partition.partition_index),
                 partition.start_offset.max(NO_OFFSET),
             )
         }));
     }
-    let changed = group_turns::ask(shard, &request.group_id, move |at| async move {
-        at.change_states(IfMissing::Create, |group, turn| {
-            group.begin_reset(turn, starts.into_iter().collect())
-        })
-        .await
+    let changed = group_coordinator::run(shard, &request.group_id, move |coordinator| async move {
+        coordinator
+            .change_states(IfMissing::Create, |group, turn| {
+                group.begin_reset(turn, start_offsets.into_iter().collect())
+            })
+            .await
     })
     .await?;
     let results = topics.into_iter().map(|(topic, requested)| {
@@ -124,15 +126,16 @@ async fn delete_topics(
     request: DeleteShareGroupOffsetsRequest,
 ) -> Result<Vec<DeletedTopic>, Refusal> {
     check_offered(call)?;
-    call.rights().group(Delete, &request.group_id)?;
+    call.authorizer()
+        .authorize_group(Delete, &request.group_id)?;
     let image = call.connection.shard.image();
     let topics: Vec<_> = request
         .topics
         .into_iter()
         .map(|requested| {
             (
-                call.rights()
-                    .readable(&image, &requested.topic_name)
+                call.authorizer()
+                    .readable_topic(&image, &requested.topic_name)
                     .map(|topic| topic.id),
                 requested.topic_name,
             )
@@ -180,12 +183,13 @@ pub(super) async fn delete_states(
     shard: &Rc<Shard>,
     group_id: &str,
     is_selected: impl Fn(&Uuid) -> bool + Send + 'static,
-) -> Result<Changed, Refusal> {
-    group_turns::ask(shard, group_id, move |at| async move {
-        at.change_states(IfMissing::Refuse, |group, turn| {
-            group.begin_deletion(turn, is_selected)
-        })
-        .await
+) -> Result<StateChangeResults, Refusal> {
+    group_coordinator::run(shard, group_id, move |coordinator| async move {
+        coordinator
+            .change_states(IfMissing::Refuse, |group, turn| {
+                group.begin_deletion(turn, is_selected)
+            })
+            .await
     })
     .await
 }

@@ -25,7 +25,7 @@ use super::{Call, CloseReason, Outcome};
 use crate::shard::owners::in_order;
 use crate::share::persister::{Answer, ask_here};
 
-const AT_ONCE: usize = 64;
+const CONCURRENT_OPERATIONS_MAX: usize = 64;
 
 /// Generates a handler. The five APIs differ only in the operation for each partition and in the state fields that
 /// they return.
@@ -42,12 +42,12 @@ macro_rules! serve {
                 partitions.map(|entry @ $requested| ((topic.topic_id, entry.partition), $operation)).collect()
             });
             let mut response = $api::$response::default();
-            if let Some(mut answers) = execute(&mut call, &request.group_id, of_topics.collect()).await {
+            if let Some(mut results) = execute(&mut call, &request.group_id, of_topics.collect()).await {
                 for topic in &request.topics {
-                    let partitions = topic.partitions.iter().zip(&mut answers).map(|(entry, answer)| {
+                    let partitions = topic.partitions.iter().zip(&mut results).map(|(entry, outcome)| {
                         let mut result = $api::PartitionResult::default();
                         result.partition = entry.partition;
-                        match answer {
+                        match outcome {
                             Ok($state) => { $(result.$field = $value;)* }
                             Err(error) => {
                                 result.error_code = error.code();
@@ -117,18 +117,22 @@ async fn execute(
     group: &str,
     of_topics: Vec<Vec<(PartitionId, Operation)>>,
 ) -> Option<std::vec::IntoIter<Answer>> {
-    if let Err(error) = call.rights().cluster(ClusterAction) {
+    if let Err(error) = call.authorizer().authorize_cluster(ClusterAction) {
         return Some(vec![Err(error); of_topics.iter().map(Vec::len).sum()].into_iter());
     } else if group.is_empty() || of_topics.iter().any(Vec::is_empty) {
         return None;
     }
     call.exempt();
     let (shard, group): (_, Arc<str>) = (Rc::clone(&call.connection.shard), group.into());
-    let ask = move |(place, (id, operation))| {
+    let execute_one = move |(position, (id, operation))| {
         let (shard, key) = (Rc::clone(&shard), ShareKey::new(&group, id));
-        async move { (place, ask_here(&shard, key, operation).await) }
+        async move { (position, ask_here(&shard, key, operation).await) }
     };
-    let answers =
-        runtime::tasks::for_each(of_topics.into_iter().flatten().enumerate(), AT_ONCE, ask).await;
-    Some(in_order(answers).into_iter())
+    let results = runtime::tasks::for_each(
+        of_topics.into_iter().flatten().enumerate(),
+        CONCURRENT_OPERATIONS_MAX,
+        execute_one,
+    )
+    .await;
+    Some(in_order(results).into_iter())
 }

@@ -12,13 +12,14 @@ use protocol::messages::streams_group_describe_request::StreamsGroupDescribeRequ
 use protocol::messages::streams_group_describe_response::{
     DescribedGroup, StreamsGroupDescribeResponse,
 };
-use protocol::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest as Heartbeat;
-use protocol::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse as Heard;
+use protocol::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest as HeartbeatRequest;
+use protocol::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse as HeartbeatResponse;
 
-use crate::api::describe_groups::ENTRIES_PER_GROUP;
-use crate::api::group_turns::{self};
+use crate::api::common::forwarding;
+use crate::api::common::group_coordinator;
+use crate::api::common::group_descriptions::describe_all;
+use crate::api::topics;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::api::{admin, topics};
 
 const CREATE_TOPICS_VERSION: i16 = 7;
 /// How long a heartbeat waits for the controller to create topics. The next heartbeat retries.
@@ -32,50 +33,61 @@ fn check_offered(call: &Call) -> Result<(), ErrorCode> {
 }
 
 pub(super) async fn heartbeat(call: Call) -> Result<Outcome, CloseReason> {
-    let heard = process_heartbeat(&call, call.request()?).await;
-    Ok(call.respond(&heard.unwrap_or_else(|refusal| Heard {
-        error_code: refusal.error.code(),
-        error_message: refusal.detail(),
-        ..Default::default()
-    })))
+    let response = process_heartbeat(&call, call.request()?).await;
+    Ok(
+        call.respond(&response.unwrap_or_else(|refusal| HeartbeatResponse {
+            error_code: refusal.error.code(),
+            error_message: refusal.detail(),
+            ..Default::default()
+        })),
+    )
 }
 
-async fn process_heartbeat(call: &Call, request: Heartbeat) -> Result<Heard, Refusal> {
+async fn process_heartbeat(
+    call: &Call,
+    request: HeartbeatRequest,
+) -> Result<HeartbeatResponse, Refusal> {
     check_offered(call)?;
-    call.rights().group(Read, &request.group_id)?;
+    call.authorizer().authorize_group(Read, &request.group_id)?;
     request::validate(&request)?;
-    request::topics(&request).try_for_each(|name| call.rights().topic(Describe, name))?;
-    let (group_id, sender) = (request.group_id.clone(), group_turns::sender(call));
-    let (mut heard, missing) =
-        group_turns::ask(&call.connection.shard, &group_id, move |at| async move {
-            at.turn(
-                IfMissing::for_epoch(request.member_epoch),
-                |group: &mut StreamsGroup, turn| group.heartbeat(turn, &request, &sender),
-            )
-            .await
-        })
-        .await?;
-    if let Some(status) = heard
+    request::topics(&request)
+        .try_for_each(|name| call.authorizer().authorize_topic(Describe, name))?;
+    let (group_id, sender) = (request.group_id.clone(), group_coordinator::sender(call));
+    let (mut response, missing) = group_coordinator::send_to_controller(
+        &call.connection.shard,
+        &group_id,
+        move |coordinator| async move {
+            coordinator
+                .turn(
+                    IfMissing::for_epoch(request.member_epoch),
+                    |group: &mut StreamsGroup, turn| group.heartbeat(turn, &request, &sender),
+                )
+                .await
+        },
+    )
+    .await?;
+    if let Some(status) = response
         .status
         .iter_mut()
         .flatten()
         .find(|status| status.status_code == MISSING_INTERNAL_TOPICS)
     {
-        match create(call, missing).await {
+        match create_internal_topics(call, missing).await {
             Ok(()) => {
-                heard.heartbeat_interval_ms = heard.heartbeat_interval_ms.min(WAITING_INTERVAL_MS)
+                response.heartbeat_interval_ms =
+                    response.heartbeat_interval_ms.min(WAITING_INTERVAL_MS)
             }
             Err(cause) => status.status_detail = format!("{}; {cause}", status.status_detail),
         }
     }
-    Ok(heard)
+    Ok(response)
 }
 
 /// Creates the internal topics as the member's principal, subject to its ACLs.
-async fn create(call: &Call, topics: Vec<CreatableTopic>) -> Result<(), String> {
+async fn create_internal_topics(call: &Call, topics: Vec<CreatableTopic>) -> Result<(), String> {
     if let Some(topic) = topics
         .iter()
-        .find(|topic| topics::may_create(call.rights(), &topic.name).is_err())
+        .find(|topic| topics::may_create(call.authorizer(), &topic.name).is_err())
     {
         return Err(format!("Unauthorized to CREATE on topics {}.", topic.name));
     }
@@ -84,16 +96,16 @@ async fn create(call: &Call, topics: Vec<CreatableTopic>) -> Result<(), String> 
         timeout_ms: CREATION_TIMEOUT_MS,
         validate_only: false,
     };
-    let asked = runtime::tasks::timeout(
+    let sent = runtime::tasks::timeout(
         millis(CREATION_TIMEOUT_MS),
-        admin::ask(call, request, CREATE_TOPICS_VERSION),
+        forwarding::send_to_controller(call, request, CREATE_TOPICS_VERSION),
     )
     .await;
-    let created = asked
+    let created = sent
         .into_iter()
         .flatten()
         .next()
-        .ok_or("The controller has not answered yet.")?;
+        .ok_or("The controller has not responded yet.")?;
     match created
         .topics
         .into_iter()
@@ -110,36 +122,19 @@ async fn create(call: &Call, topics: Vec<CreatableTopic>) -> Result<(), String> 
 
 pub(super) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     let request: StreamsGroupDescribeRequest = call.request()?;
-    let (mut response, mut pieces) = (
-        StreamsGroupDescribeResponse::default(),
-        call.connection.shard.long_work.pieces(),
-    );
-    for group_id in request.group_ids {
-        pieces.spend(ENTRIES_PER_GROUP).await;
-        response
-            .groups
-            .push(match describe_one(&call, &group_id).await {
-                Ok(group) if request.include_authorized_operations => DescribedGroup {
-                    authorized_operations: call.rights().group_operations(&group_id),
-                    group_id,
-                    ..group
-                },
-                Ok(group) => DescribedGroup { group_id, ..group },
-                Err(refusal) => DescribedGroup {
-                    group_id,
-                    error_code: refusal.error.code(),
-                    error_message: refusal.detail(),
-                    ..Default::default()
-                },
-            });
-    }
-    Ok(call.respond(&response))
+    let with_operations = request.include_authorized_operations;
+    let groups = describe_all(&call, request.group_ids, with_operations, describe_one).await;
+    Ok(call.respond(&StreamsGroupDescribeResponse {
+        groups,
+        ..Default::default()
+    }))
 }
 
 async fn describe_one(call: &Call, group_id: &str) -> Result<DescribedGroup, Refusal> {
     check_offered(call)?;
-    call.rights().group(Describe, group_id)?;
-    let group = group_turns::read(&call.connection.shard, group_id, StreamsGroup::describe).await?;
+    call.authorizer().authorize_group(Describe, group_id)?;
+    let group =
+        group_coordinator::read(&call.connection.shard, group_id, StreamsGroup::describe).await?;
     for subtopology in group
         .topology
         .iter()
@@ -156,7 +151,7 @@ async fn describe_one(call: &Call, group_id: &str) -> Result<DescribedGroup, Ref
             .iter()
             .chain(&subtopology.repartition_sink_topics)
             .chain(internal)
-            .try_for_each(|name| group_turns::authorize_group_topic(call, name))?;
+            .try_for_each(|name| group_coordinator::authorize_group_topic(call, name))?;
     }
     Ok(group)
 }

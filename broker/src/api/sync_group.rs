@@ -12,7 +12,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::sync_group_request::SyncGroupRequest;
 use protocol::messages::sync_group_response::SyncGroupResponse;
 
-use crate::api::{self, Call, CloseReason};
+use crate::api::{Call, CloseReason, HandlerResult};
 use crate::coordinator_runtime;
 use crate::coordinator_runtime::parked::Parked;
 use crate::shard::Shard;
@@ -20,7 +20,7 @@ use crate::shard::Shard;
 /// From this version on, the request must have the protocol type and name.
 const PROTOCOL_FROM_VERSION: i16 = 5;
 
-pub(crate) async fn handle(mut call: Call) -> Result<api::Answer, CloseReason> {
+pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
     let request: SyncGroupRequest = call.request()?;
     let names_protocol = request.protocol_type.is_some() && request.protocol_name.is_some();
     if call.header.api_version >= PROTOCOL_FROM_VERSION && !names_protocol {
@@ -43,7 +43,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<api::Answer, CloseReason> {
         };
         call.respond::<SyncGroupResponse>(&synced)
     };
-    Ok(api::Answer::Pending {
+    Ok(HandlerResult::Pending {
         outcome: Box::pin(outcome),
         held_bytes: 0,
     })
@@ -79,6 +79,6 @@ async fn send_to_coordinator(
     shard.ask(place.owner, sync).await
 }
 
-fn error_response(call: &Call, error: ErrorCode) -> api::Answer {
-    api::Answer::Ready(call.respond(&sync_error_response(error)))
+fn error_response(call: &Call, error: ErrorCode) -> HandlerResult {
+    HandlerResult::Ready(call.respond(&sync_error_response(error)))
 }

@@ -15,25 +15,26 @@ use protocol::messages::update_features_request::UpdateFeaturesRequest;
 use super::{
     acls, add_offsets_to_txn, add_partitions_to_txn, alter_configs, api_versions,
     consumer_group_describe, consumer_group_heartbeat, delegation_tokens, delete_groups,
-    delete_records, describe, describe_groups, describe_producers, describe_transactions, end_txn,
-    fetch, find_coordinator, heartbeat, incremental_alter_configs, init_producer_id, join_group,
-    leave_group, list_config_resources, list_groups, list_offsets, list_transactions, log_dirs,
-    metadata, offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch, produce, sasl,
-    share_fetch, share_group, share_group_lag, share_group_offsets, share_group_state,
-    streams_group, sync_group, telemetry, topics, txn_offset_commit, write_txn_markers,
+    delete_records, describe, describe_groups, describe_producers, describe_share_group_offsets,
+    describe_transactions, end_txn, fetch, find_coordinator, heartbeat, incremental_alter_configs,
+    init_producer_id, join_group, leave_group, list_config_resources, list_groups, list_offsets,
+    list_transactions, log_dirs, metadata, offset_commit, offset_delete, offset_fetch,
+    offset_for_leader_epoch, produce, sasl, share_fetch, share_group, share_group_offsets,
+    share_group_state, streams_group, sync_group, telemetry, topics, txn_offset_commit,
+    write_txn_markers,
 };
-use crate::api::admin::forward;
-use crate::api::{Answer, Call, CloseReason};
+use crate::api::common::forwarding::forward;
+use crate::api::{Call, CloseReason, HandlerResult};
 
 /// How a handler is called. `immediate`: it is synchronous. `sequential`: it completes before the connection's next
 /// request is processed. `overlapping`: its response may complete while later requests are read.
 macro_rules! call_handler {
     (immediate, $call:ident, $handler:expr) => {
-        $handler(&$call).map(Answer::Ready)
+        $handler(&$call).map(HandlerResult::Ready)
     };
     (sequential, $call:ident, $handler:expr) => {
         // Boxed, so that Produce and Fetch do not pay for the size of the largest handler's future.
-        Box::pin($handler($call)).await.map(Answer::Ready)
+        Box::pin($handler($call)).await.map(HandlerResult::Ready)
     };
     (overlapping, $call:ident, $handler:expr) => {
         $handler($call).await
@@ -45,9 +46,9 @@ macro_rules! apis {
         /// The supported APIs in key order, as `ApiVersions` advertises them.
         pub(crate) const SERVED: &[ApiKey] = &[$(ApiKey::$key),*];
 
-        pub(super) async fn handle(call: Call) -> Result<Answer, CloseReason> {
-            if let Some(denial) = $crate::api::gate::denial(&call)? {
-                return Ok(Answer::Ready(denial));
+        pub(super) async fn handle(call: Call) -> Result<HandlerResult, CloseReason> {
+            if let Some(denial) = $crate::api::common::request_acls::authorize_request(&call)? {
+                return Ok(HandlerResult::Ready(denial));
             }
             match call.key {
                 $(ApiKey::$key => call_handler!($how, call, $handler),)*
@@ -96,7 +97,7 @@ apis! {
     AlterReplicaLogDirs => sequential log_dirs::alter;
     DescribeLogDirs => sequential log_dirs::describe;
     SaslAuthenticate => immediate sasl::authenticate;
-    CreatePartitions => sequential topics::grow;
+    CreatePartitions => sequential topics::create_partitions;
     CreateDelegationToken => sequential delegation_tokens::create;
     RenewDelegationToken => sequential delegation_tokens::renew;
     ExpireDelegationToken => sequential delegation_tokens::expire;
@@ -137,7 +138,7 @@ apis! {
     ReadShareGroupStateSummary => sequential share_group_state::summarize;
     StreamsGroupHeartbeat => sequential streams_group::heartbeat;
     StreamsGroupDescribe => sequential streams_group::describe;
-    DescribeShareGroupOffsets => sequential share_group_lag::handle;
+    DescribeShareGroupOffsets => sequential describe_share_group_offsets::handle;
     AlterShareGroupOffsets => sequential share_group_offsets::alter;
     DeleteShareGroupOffsets => sequential share_group_offsets::delete;
 }

@@ -33,8 +33,8 @@ pub(crate) fn subscriptions(call: &Call) -> Result<Outcome, CloseReason> {
         Uuid::ZERO => instances.new_id(),
         given => given,
     };
-    let wanted = subscription_for(call, id);
-    if let Err(code) = instances.ask(id, wanted.interval_ms, clock::now_ms()) {
+    let subscription = subscription_for(call, id);
+    if let Err(code) = instances.ask(id, subscription.interval_ms, clock::now_ms()) {
         return Ok(call.respond(&GetTelemetrySubscriptionsResponse {
             error_code: code.code(),
             ..Default::default()
@@ -43,12 +43,12 @@ pub(crate) fn subscriptions(call: &Call) -> Result<Outcome, CloseReason> {
     let bytes_max = shard.settings.limits.telemetry_bytes_max;
     Ok(call.respond(&GetTelemetrySubscriptionsResponse {
         client_instance_id: id,
-        subscription_id: wanted.subscription_id,
+        subscription_id: subscription.subscription_id,
         accepted_compression_types: codec_ids(),
-        push_interval_ms: wanted.interval_ms,
+        push_interval_ms: subscription.interval_ms,
         telemetry_max_bytes: i32::try_from(bytes_max).unwrap_or(i32::MAX),
         delta_temporality: true,
-        requested_metrics: wanted.metrics,
+        requested_metrics: subscription.metrics,
         ..Default::default()
     }))
 }
@@ -63,11 +63,11 @@ pub(crate) fn push(call: &Call) -> Result<Outcome, CloseReason> {
         compression_type: request.compression_type,
         bytes: request.metrics.len(),
     };
-    let wanted = subscription_for(call, push.id);
+    let subscription = subscription_for(call, push.id);
     let bytes_max = shard.settings.limits.telemetry_bytes_max as usize;
     let mut instances = shard.telemetry.instances.borrow_mut();
     let sent = instances
-        .send(push, &wanted, bytes_max, clock::now_ms())
+        .send(push, &subscription, bytes_max, clock::now_ms())
         .and_then(|()| export(call, &request, bytes_max));
     Ok(call.respond(&PushTelemetryResponse {
         error_code: sent.err().unwrap_or(ErrorCode::None).code(),

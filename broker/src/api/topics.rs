@@ -12,65 +12,72 @@ use protocol::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRe
 use protocol::messages::delete_topics_response::DeletableTopicResult;
 use protocol::types::Uuid;
 
-use super::admin::{ask, take_denied};
-use super::rights::Rights;
 use super::{Call, CloseReason, Outcome};
+use crate::api::common::authorization::RequestAuthorizer;
+use crate::api::common::forwarding::{send_to_controller, take_denied};
 
-pub(super) fn may_create(rights: Rights<'_>, name: &str) -> Result<(), ErrorCode> {
-    match rights.has_on_cluster(Create) {
-        true => Ok(()),
-        false => rights.topic(Create, name),
+pub(super) fn may_create(authorizer: RequestAuthorizer<'_>, name: &str) -> Result<(), ErrorCode> {
+    if authorizer.is_allowed_on_cluster(Create) {
+        Ok(())
+    } else {
+        authorizer.authorize_topic(Create, name)
     }
 }
 
 pub(super) async fn create(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: CreateTopicsRequest = call.request()?;
-    let rights = call.rights();
+    let authorizer = call.authorizer();
     let denied = take_denied(&mut request.topics, |topic| {
         Some(CreatableTopicResult {
-            error_code: may_create(rights, &topic.name).err()?.code(),
+            error_code: may_create(authorizer, &topic.name).err()?.code(),
             error_message: Some(String::from("Authorization failed.")),
             name: topic.name.clone(),
             ..Default::default()
         })
     });
-    let mut response = ask(&call, request, call.header.api_version).await?;
+    let mut response = send_to_controller(&call, request, call.header.api_version).await?;
     for topic in &mut response.topics {
-        if topic.error_code == 0 && !rights.has(DescribeConfigs, Resource::Topic, &topic.name) {
+        if topic.error_code == 0
+            && !authorizer.is_allowed(DescribeConfigs, Resource::Topic, &topic.name)
+        {
             topic.topic_config_error_code = ErrorCode::TopicAuthorizationFailed.code();
-            (
-                topic.num_partitions,
-                topic.replication_factor,
-                topic.configs,
-            ) = (-1, -1, Some(Vec::new()));
+            topic.num_partitions = -1;
+            topic.replication_factor = -1;
+            topic.configs = Some(Vec::new());
         }
     }
     response.topics.extend(denied);
     Ok(call.respond(&response))
 }
 
-pub(super) async fn grow(call: Call) -> Result<Outcome, CloseReason> {
+pub(super) async fn create_partitions(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: CreatePartitionsRequest = call.request()?;
     let denied = take_denied(&mut request.topics, |topic| {
         Some(CreatePartitionsTopicResult {
-            error_code: call.rights().topic(Alter, &topic.name).err()?.code(),
+            error_code: call
+                .authorizer()
+                .authorize_topic(Alter, &topic.name)
+                .err()?
+                .code(),
             error_message: None,
             name: topic.name.clone(),
         })
     });
-    let mut response = ask(&call, request, call.header.api_version).await?;
+    let mut response = send_to_controller(&call, request, call.header.api_version).await?;
     response.results.extend(denied);
     Ok(call.respond(&response))
 }
 
 pub(super) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: DeleteTopicsRequest = call.request()?;
-    let (rights, mut denied) = (call.rights(), Vec::new());
-    if !rights.has_on_cluster(Delete) {
-        denied = take_denied(&mut request.topics, |topic| deletion_denied(rights, topic));
+    let (authorizer, mut denied) = (call.authorizer(), Vec::new());
+    if !authorizer.is_allowed_on_cluster(Delete) {
+        denied = take_denied(&mut request.topics, |topic| {
+            deletion_denied(authorizer, topic)
+        });
         denied.extend(take_denied(&mut request.topic_names, |name| {
             deletion_denied(
-                rights,
+                authorizer,
                 &DeleteTopicState {
                     name: Some(name.clone()),
                     topic_id: Uuid::ZERO,
@@ -78,7 +85,7 @@ pub(super) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
             )
         }));
     }
-    let mut response = ask(&call, request, call.header.api_version).await?;
+    let mut response = send_to_controller(&call, request, call.header.api_version).await?;
     response.responses.extend(denied);
     Ok(call.respond(&response))
 }
@@ -86,7 +93,7 @@ pub(super) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
 /// A client that may not describe a topic learns neither whether the name exists nor the name for an id. An id that
 /// is unknown here is not forwarded, because the controller may already know it and it cannot be authorized.
 fn deletion_denied(
-    rights: Rights<'_>,
+    authorizer: RequestAuthorizer<'_>,
     requested: &DeleteTopicState,
 ) -> Option<DeletableTopicResult> {
     let denied = |name: Option<&str>, error: ErrorCode| {
@@ -97,7 +104,7 @@ fn deletion_denied(
             error_message: Some(error.message().to_owned()),
         })
     };
-    let image = rights.shard.image();
+    let image = authorizer.shard.image();
     let name = match (
         requested.name.as_deref(),
         image.topic_by_id(requested.topic_id),
@@ -107,10 +114,10 @@ fn deletion_denied(
         (None, None) if requested.topic_id.is_zero() => return None, // the controller rejects it as invalid
         (None, None) => return denied(None, ErrorCode::UnknownTopicId),
     };
-    if let Err(error) = rights.topic(Describe, name) {
+    if let Err(error) = authorizer.authorize_topic(Describe, name) {
         return denied(requested.name.as_deref(), error);
     }
-    let error = rights.topic(Delete, name).err()?;
+    let error = authorizer.authorize_topic(Delete, name).err()?;
     denied(
         Some(name),
         image

@@ -21,8 +21,9 @@ use protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponse, TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
 
+use crate::api::common::authorization::RequestAuthorizer;
+use crate::api::common::committed_offsets::{RequestedCommit, collect_offsets, fill_in_results};
 use crate::api::offset_commit::commit_in_parts;
-use crate::api::rights::Rights;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime::{Place, active, image_since, place_of};
 use crate::partition::Admission;
@@ -59,58 +60,53 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let mut response = TxnOffsetCommitResponse::default();
     let image = shard.image();
     for topic in request.topics {
-        response
-            .topics
-            .extend(collect_offsets(call.rights(), &image, topic, &mut offsets));
+        response.topics.extend(collect_topic(
+            call.authorizer(),
+            &image,
+            topic,
+            &mut offsets,
+        ));
     }
     if !offsets.is_empty() {
         let count = offsets.len();
-        let known_since = image.applied.offset;
-        let committed = commit(shard, committer, txn_context, (offsets, known_since)).await;
+        let image_offset = image.applied.offset;
+        let committed = commit(shard, committer, txn_context, (offsets, image_offset)).await;
         let outcomes = committed.unwrap_or_else(|error| vec![error; count]);
         shard.long_work.pieces().spend(count).await;
-        fill_in(&mut response, &outcomes);
+        let partitions = response
+            .topics
+            .iter_mut()
+            .flat_map(|topic| &mut topic.partitions);
+        fill_in_results(
+            partitions.map(|partition| &mut partition.error_code),
+            &outcomes,
+        );
     }
     Ok(call.respond(&response))
 }
 
-/// Collects the offsets of existing partitions, whose error codes in the response are filled in later. An existing
-/// topic without partitions in the request is left out of the response.
-fn collect_offsets(
-    rights: Rights<'_>,
+/// Adds the topic's offsets to `offsets`, and returns its part of the response.
+fn collect_topic(
+    authorizer: RequestAuthorizer<'_>,
     image: &ClusterImage,
     topic: TxnOffsetCommitRequestTopic,
     offsets: &mut Vec<OffsetToCommit>,
 ) -> Option<TxnOffsetCommitResponseTopic> {
-    let known = rights.readable(image, &topic.name);
-    if known.is_ok() && topic.partitions.is_empty() {
-        return None;
-    }
-    let mut partitions = Vec::with_capacity(topic.partitions.len());
-    for partition in topic.partitions {
-        let partition_index = partition.partition_index;
-        let error = match known {
-            Err(error) => error,
-            Ok(known) if known.partition(partition_index).is_none() => {
-                ErrorCode::UnknownTopicOrPartition
-            }
-            Ok(known) => {
-                offsets.push(OffsetToCommit {
-                    topic: known.name.clone(),
-                    topic_id: known.id,
-                    partition: partition_index,
-                    offset: partition.committed_offset,
-                    leader_epoch: partition.committed_leader_epoch,
-                    metadata: partition.committed_metadata,
-                });
-                ErrorCode::None
-            }
-        };
-        partitions.push(TxnOffsetCommitResponsePartition {
-            partition_index,
-            error_code: error.into(),
+    let known = authorizer.readable_topic(image, &topic.name);
+    let requested = topic
+        .partitions
+        .into_iter()
+        .map(|partition| RequestedCommit {
+            partition: partition.partition_index,
+            offset: partition.committed_offset,
+            leader_epoch: partition.committed_leader_epoch,
+            metadata: partition.committed_metadata,
         });
-    }
+    let partition_response = |partition_index, error: ErrorCode| TxnOffsetCommitResponsePartition {
+        partition_index,
+        error_code: error.into(),
+    };
+    let partitions = collect_offsets(known, requested, offsets, partition_response)?;
     Some(TxnOffsetCommitResponseTopic {
         name: topic.name,
         partitions,
@@ -121,7 +117,7 @@ async fn commit(
     shard: &Rc<Shard>,
     committer: Committer,
     txn_context: TransactionContext,
-    (offsets, known_since): (Vec<OffsetToCommit>, i64),
+    (offsets, image_offset): (Vec<OffsetToCommit>, i64),
 ) -> Result<Vec<ErrorCode>, ErrorCode> {
     if committer.group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
@@ -141,7 +137,7 @@ async fn commit(
     let commit = move |owner: Rc<Shard>| async move {
         let groups = active::<Groups>(&owner, place.index).await?;
         let partition = owner.partition(id).await?;
-        let image = image_since(&owner, known_since).await;
+        let image = image_since(&owner, image_offset).await;
         let commit = |groups: &mut Groups, now, offsets| {
             let (id, epoch) = (transaction.producer_id, transaction.producer_epoch);
             match partition.check_admission(id, epoch, admission) {
@@ -167,13 +163,13 @@ async fn admit_offsets(
     let topic = image
         .topic(GROUP_OFFSETS_TOPIC)
         .ok_or(ErrorCode::NotCoordinator)?;
-    let entrance = Entrance {
+    let partition = Entrance {
         id: (topic.id, place.index),
         topic: GROUP_OFFSETS_TOPIC.into(),
         producer: txn_context.producer,
     };
     let (id, client) = (&txn_context.transactional_id, txn_context.client);
-    let admitted = admit(shard, id, vec![entrance], client).await;
+    let admitted = admit(shard, id, vec![partition], client).await;
     admitted
         .into_iter()
         .next()
@@ -186,16 +182,5 @@ fn to_commit_error(error: ErrorCode) -> ErrorCode {
         ErrorCode::CoordinatorNotAvailable
     } else {
         error
-    }
-}
-
-/// Fills the coordinator's results into the partitions that have no error yet.
-fn fill_in(response: &mut TxnOffsetCommitResponse, outcomes: &[ErrorCode]) {
-    let partitions = response.topics.iter_mut();
-    let open = partitions
-        .flat_map(|topic| &mut topic.partitions)
-        .filter(|partition| partition.error_code == 0);
-    for (partition, outcome) in open.zip(outcomes) {
-        partition.error_code = (*outcome).into();
     }
 }

@@ -32,7 +32,7 @@ pub(super) struct TlsClients(ArcSwap<Vec<(Weak<TlsServer>, Arc<ClientConfig>)>>)
 impl TlsClients {
     fn get(
         &self,
-        now: &Settings,
+        current_settings: &Settings,
         listener: &Listener,
         server: &Arc<TlsServer>,
     ) -> anyhow::Result<Arc<ClientConfig>> {
@@ -40,7 +40,7 @@ impl TlsClients {
         if let Some((_, config)) = known.iter().find(|(of, _)| of.ptr_eq(&server)) {
             return Ok(Arc::clone(config));
         }
-        let layers = with_current_stores(now.layers());
+        let layers = with_current_stores(current_settings.layers());
         let config = Arc::new(console_config(&OfListener::new(
             &layers,
             &listener.endpoint.name,
@@ -70,17 +70,17 @@ pub(super) fn candidates<'a>(
 }
 
 /// Orders listeners: those with SASL first, then those with TLS.
-pub(super) fn weakness(security: &ListenerSecurity) -> (bool, bool) {
+pub(super) fn security_rank(security: &ListenerSecurity) -> (bool, bool) {
     (security.logins.is_none(), security.tls.is_none())
 }
 
-/// `settings` are those of the startup; `now` includes the dynamic ones.
+/// `settings` are those of the startup; `current_settings` includes the dynamic ones.
 ///
 /// # Errors
 /// The error says why the caller is denied the console, and which setting changes that.
-pub(super) fn entrance(
+pub(super) fn route_for(
     settings: &Settings,
-    now: &Settings,
+    current_settings: &Settings,
     security: &Security,
     tls_clients: &TlsClients,
     peer: Peer,
@@ -90,7 +90,8 @@ pub(super) fn entrance(
         monitoring.console != ConsoleMode::Off,
         "the console is off: see millrace.console"
     );
-    let (listener, ListenerSecurity { tls, logins }) = choose(settings, now, security, peer)?;
+    let (listener, ListenerSecurity { tls, logins: sasl }) =
+        choose(settings, current_settings, security, peer)?;
     ensure!(
         tls.is_none() || monitoring.has_tls || monitoring.allows_plaintext || peer.is_local(),
         "the console's listener uses TLS, so other hosts need HTTPS: set millrace.http.tls=true, \
@@ -98,7 +99,7 @@ pub(super) fn entrance(
     );
     let tls = tls
         .as_ref()
-        .map(|server| tls_clients.get(now, listener, server))
+        .map(|server| tls_clients.get(current_settings, listener, server))
         .transpose()?;
     let route = Route {
         servers: vec![(listener.advertised_host.clone(), listener.advertised_port)],
@@ -111,8 +112,8 @@ pub(super) fn entrance(
     };
     Ok(Entrance {
         route,
-        mechanisms: match logins {
-            Some(logins) => logins.console_mechanisms()?,
+        mechanisms: match sasl {
+            Some(sasl) => sasl.console_mechanisms()?,
             None => Vec::new(),
         },
         may_write: monitoring.console == ConsoleMode::Write,
@@ -121,14 +122,15 @@ pub(super) fn entrance(
 
 fn choose<'a>(
     settings: &'a Settings,
-    now: &Settings,
+    current_settings: &Settings,
     security: &'a Security,
     peer: Peer,
 ) -> anyhow::Result<Candidate<'a>> {
-    let authentication = |(listener, _): Candidate<'_>| Authentication::of(now, listener);
+    let authentication =
+        |(listener, _): Candidate<'_>| Authentication::of(current_settings, listener);
     let chosen = candidates(settings, security)
         .filter(|(listener, _)| !listener.controller)
-        .min_by_key(|(listener, secured)| (weakness(secured), !can_reach(peer, listener)))
+        .min_by_key(|(listener, secured)| (security_rank(secured), !can_reach(peer, listener)))
         .context("the console has no listener for clients: see millrace.console.listener")?;
     let (listener, secured) = chosen;
     ensure!(

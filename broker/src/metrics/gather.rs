@@ -15,10 +15,10 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::tasks;
 
+use crate::api::describe_share_group_offsets;
 use crate::api::list_offsets::high_watermarks;
-use crate::api::share_group_lag;
-use crate::metrics::meters::{CLIENTS_MAX, short};
-use crate::metrics::totals::Counted;
+use crate::metrics::meters::{CLIENTS_MAX, TopicCounts, truncate_name};
+use crate::metrics::totals::ShardCounters;
 use crate::partition::Bounds;
 use crate::shard::Shard;
 use crate::shard::stalls::Activity;
@@ -28,16 +28,23 @@ const OFFSETS_MAX: usize = 100_000;
 /// Timeout for data from other brokers. If it expires, the scrape omits some lags.
 const REMOTE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// The offsets and the size of a log.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct LogStats {
+    pub(super) bounds: Bounds,
+    pub(super) size_bytes: u64,
+}
+
+/// The current values of one shard, for a scrape.
 #[derive(Debug, Default)]
-pub(super) struct Listed {
-    pub(super) topics: HashMap<Uuid, [u64; 7]>,
+pub(super) struct ShardSnapshot {
+    pub(super) topics: HashMap<Uuid, TopicCounts>,
     pub(super) errors: HashMap<(ApiKey, i16), u64>,
-    /// The offsets and the size in bytes of each log.
-    pub(super) logs: Vec<(PartitionId, (Bounds, u64))>,
+    pub(super) logs: Vec<(PartitionId, LogStats)>,
     /// Group ids are truncated and protocol types dropped, because clients choose both.
     pub(super) groups: Vec<GroupSummary>,
     /// High watermarks of partitions that this shard's groups consume and other brokers lead.
-    pub(super) other_ends: BTreeMap<PartitionId, i64>,
+    pub(super) remote_high_watermarks: BTreeMap<PartitionId, i64>,
     pub(super) share_lags: Vec<(String, Vec<(PartitionId, i64)>)>,
     pub(super) software: HashMap<[String; 2], u64>,
     pub(super) replica_lag: i64,
@@ -46,19 +53,20 @@ pub(super) struct Listed {
     pub(super) copy_lag_bytes: u64,
     pub(super) failed_logs: usize,
     pub(super) transactional_ids: usize,
-    /// Number of cached and of evicted fetch sessions.
-    pub(super) fetch_sessions: (usize, u64),
-    pub(super) queued: (usize, usize),
+    pub(super) fetch_sessions: usize,
+    pub(super) evicted_fetch_sessions: u64,
+    pub(super) queued_tasks: usize,
+    pub(super) queued_senders: usize,
 }
 
-pub(super) fn counted(shard: &Shard) -> Counted {
+pub(super) fn counters(shard: &Shard) -> ShardCounters {
     let mut meters = shard.meters.borrow_mut();
     if meters.clients.len() >= CLIENTS_MAX {
         meters
             .clients
             .retain(|_, usage| Rc::strong_count(usage) > 1);
     }
-    Counted {
+    ShardCounters {
         busy: thread_time(),
         requests: meters.requests.clone(),
         all_topics: meters.all_topics,
@@ -72,38 +80,33 @@ pub(super) fn counted(shard: &Shard) -> Counted {
     }
 }
 
-pub(super) async fn listed(shard: Rc<Shard>) -> Listed {
-    let mut listed = snapshot_counters(&shard);
+pub(super) async fn snapshot(shard: Rc<Shard>) -> ShardSnapshot {
+    let mut snapshot = snapshot_counters(&shard);
     let mut pieces = shard.long_work.pieces();
     for (id, partition) in shard.partitions.all_open() {
         pieces.spend(1).await;
-        listed.failed_logs += usize::from(partition.log().has_failed());
-        listed
-            .logs
-            .push((id, (partition.bounds(), partition.log().size_bytes())));
+        snapshot.failed_logs += usize::from(partition.log().has_failed());
+        let stats = LogStats {
+            bounds: partition.bounds(),
+            size_bytes: partition.log().size_bytes(),
+        };
+        snapshot.logs.push((id, stats));
     }
     let slots = shard.clients.connections.borrow().capacity();
     for slot in 0..slots {
         pieces.spend(1).await;
         if let Some(connection) = shard.clients.connections.borrow().get(slot)
-            && listed.software.len() < CLIENTS_MAX
+            && snapshot.software.len() < CLIENTS_MAX
         {
             let (name, version) = &*connection.client_software.borrow();
-            *listed
-                .software
-                .entry([name, version].map(|text| {
-                    if text.is_empty() {
-                        "unknown"
-                    } else {
-                        short(text)
-                    }
-                    .to_owned()
-                }))
-                .or_default() += 1;
+            let software = [name, version].map(|text| software_label(text));
+            *snapshot.software.entry(software).or_default() += 1;
         }
     }
-    let (image, mut room, mut elsewhere) = (shard.image(), OFFSETS_MAX, BTreeSet::new());
-    let is_elsewhere = |id: &PartitionId| {
+    let image = shard.image();
+    let mut offsets_left = OFFSETS_MAX;
+    let mut remotely_led = BTreeSet::new();
+    let is_remotely_led = |id: &PartitionId| {
         image
             .topic_by_id(id.0)
             .and_then(|topic| topic.partition(id.1))
@@ -113,34 +116,45 @@ pub(super) async fn listed(shard: Rc<Shard>) -> Listed {
     for coordinator in shard.groups.coordinators.all_active() {
         let mut last = None;
         while let Some(mut group) =
-            coordinator.look(|groups: &Groups| groups.summary_after(last.as_deref(), room))
+            coordinator.look(|groups: &Groups| groups.summary_after(last.as_deref(), offsets_left))
         {
-            room -= group.offsets.len();
+            offsets_left -= group.offsets.len();
             let consumed = group.offsets.iter().map(|offset| offset.0);
-            elsewhere.extend(consumed.filter(is_elsewhere));
+            remotely_led.extend(consumed.filter(is_remotely_led));
             pieces.spend(2 + group.offsets.len()).await;
             let id = mem::take(&mut group.listed.group_id);
-            group.listed.group_id = short(&id).to_owned();
+            group.listed.group_id = truncate_name(&id).to_owned();
             group.listed.protocol_type = String::new();
             if group.listed.group_type == "share" {
                 share_groups.push(id.clone());
             }
             last = Some(id);
-            listed.groups.push(group);
+            snapshot.groups.push(group);
         }
     }
-    let from_others = async {
-        listed.other_ends = high_watermarks(&shard, elsewhere.into_iter()).await;
+    let remote_queries = async {
+        snapshot.remote_high_watermarks = high_watermarks(&shard, remotely_led.into_iter()).await;
         for id in share_groups {
-            let lags = share_group_lag::lags(&shard, &id).await;
-            listed.share_lags.push((short(&id).to_owned(), lags));
+            let lags = describe_share_group_offsets::lags(&shard, &id).await;
+            snapshot
+                .share_lags
+                .push((truncate_name(&id).to_owned(), lags));
         }
     };
-    let (Ok(()) | Err(_)) = tasks::timeout(REMOTE_TIMEOUT, Box::pin(from_others)).await;
-    listed
+    let (Ok(()) | Err(_)) = tasks::timeout(REMOTE_TIMEOUT, Box::pin(remote_queries)).await;
+    snapshot
 }
 
-fn snapshot_counters(shard: &Shard) -> Listed {
+fn software_label(text: &str) -> String {
+    let label = if text.is_empty() {
+        "unknown"
+    } else {
+        truncate_name(text)
+    };
+    label.to_owned()
+}
+
+fn snapshot_counters(shard: &Shard) -> ShardSnapshot {
     let mut meters = shard.meters.borrow_mut();
     meters.replica_lags.retain(|id, lag| {
         *lag > 0
@@ -149,7 +163,9 @@ fn snapshot_counters(shard: &Shard) -> Listed {
                 .get(*id)
                 .is_some_and(|partition| !partition.is_led_here())
     });
-    Listed {
+    let (fetch_sessions, evicted_fetch_sessions) = shard.fetches.sessions.borrow().counts();
+    let (queued_tasks, queued_senders) = tasks::queued();
+    ShardSnapshot {
         topics: meters.topics.clone(),
         errors: meters.errors.clone(),
         replica_lag: meters.replica_lags.values().copied().max().unwrap_or(0),
@@ -163,8 +179,10 @@ fn snapshot_counters(shard: &Shard) -> Listed {
             .iter()
             .map(|coordinator| coordinator.look(|state| state.id_count()))
             .sum(),
-        fetch_sessions: shard.fetches.sessions.borrow().counts(),
-        queued: tasks::queued(),
-        ..Listed::default()
+        fetch_sessions,
+        evicted_fetch_sessions,
+        queued_tasks,
+        queued_senders,
+        ..ShardSnapshot::default()
     }
 }

@@ -12,7 +12,7 @@ use security::Security;
 use security::tls::https::Https;
 use socket2::SockRef;
 
-use crate::metrics::console_access::{candidates, weakness};
+use crate::metrics::console_access::{candidates, security_rank};
 use crate::metrics::monitor::Monitor;
 use crate::net::listener;
 
@@ -78,7 +78,7 @@ pub(crate) fn start(
 
 pub(super) fn tls(settings: &Settings, security: &Security) -> Option<Https> {
     let (_, secured) = candidates(settings, security)
-        .min_by_key(|(_, secured)| weakness(secured))
+        .min_by_key(|(_, secured)| security_rank(secured))
         .filter(|_| settings.monitoring.has_tls)?;
     Some(secured.tls.as_ref()?.https.clone())
 }

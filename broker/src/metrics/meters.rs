@@ -14,7 +14,7 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use security::audit::one_line;
 
-use crate::metrics::timing::{RequestTimes, Taken, Timing};
+use crate::metrics::timing::{RequestInfo, RequestTimes, Timing};
 use crate::net::connection::Connection;
 
 /// Limits the number of tracked clients, because clients choose their own names.
@@ -25,7 +25,7 @@ static SLOW_LINES: LineLimit = LineLimit::new(2);
 
 /// The per-topic counters. Each variant is an index into a topic's array.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum OfTopic {
+pub(crate) enum TopicCounter {
     MessagesIn,
     BytesIn,
     BytesOut,
@@ -35,9 +35,12 @@ pub(crate) enum OfTopic {
     FailedFetches,
 }
 
+/// Indexed by `TopicCounter`.
+pub(super) type TopicCounts = [u64; 7];
+
 /// The quota types. Each tracks a client's usage and throttle time.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum OfClient {
+pub(crate) enum QuotaType {
     Produce,
     Fetch,
     Request,
@@ -47,12 +50,12 @@ pub(crate) enum OfClient {
 pub(crate) struct Meters {
     /// Keyed by API and by whether a follower sent the request.
     pub(super) requests: HashMap<(ApiKey, bool), Box<RequestTimes>>,
-    pub(super) topics: HashMap<Uuid, [u64; 7]>,
+    pub(super) topics: HashMap<Uuid, TopicCounts>,
     /// Totals over all topics, including deleted ones.
-    pub(super) all_topics: [u64; 7],
+    pub(super) all_topics: TopicCounts,
     pub(super) errors: HashMap<(ApiKey, i16), u64>,
     /// Connections opened and closed, per listener.
-    pub(crate) connections: HashMap<usize, [u64; 2]>,
+    pub(super) connections: HashMap<usize, ConnectionCounters>,
     /// By user and client id.
     pub(super) clients: HashMap<[String; 2], Rc<Usage>>,
     /// Number of fetches sent as a follower. `replica_lags` has each replica's lag in records after
@@ -61,46 +64,74 @@ pub(crate) struct Meters {
     pub(crate) replica_lags: HashMap<PartitionId, i64>,
 }
 
-/// For each quota type: request count, amount used, and throttle time in milliseconds.
-#[derive(Debug, Default)]
-pub(crate) struct Usage(pub(super) RefCell<[[f64; 3]; 3]>);
+/// The numbers of connections that a listener has opened and closed.
+#[derive(Debug, Default, Clone, Copy)]
+pub(crate) struct ConnectionCounters {
+    pub(crate) opened: u64,
+    pub(crate) closed: u64,
+}
 
-impl Usage {
-    pub(crate) fn add(&self, kind: OfClient, amount: f64, throttle: Duration) {
-        for (sum, more) in self.0.borrow_mut()[kind as usize].iter_mut().zip([
-            1.0,
-            amount,
-            throttle.as_secs_f64() * 1e3,
-        ]) {
-            *sum += more;
-        }
+/// What a client has used of one quota.
+#[derive(Debug, Default, Clone, Copy)]
+pub(super) struct QuotaUsage {
+    pub(super) requests: f64,
+    pub(super) amount: f64,
+    pub(super) throttle_ms: f64,
+}
+
+impl QuotaUsage {
+    pub(super) fn add(&mut self, other: &Self) {
+        self.requests += other.requests;
+        self.amount += other.amount;
+        self.throttle_ms += other.throttle_ms;
     }
 }
 
-pub(crate) fn short(name: &str) -> &str {
+/// Indexed by `QuotaType`.
+pub(super) type UsageByQuota = [QuotaUsage; 3];
+
+/// A client's usage of its quotas, shared by its connections on this shard.
+#[derive(Debug, Default)]
+pub(crate) struct Usage(pub(super) RefCell<UsageByQuota>);
+
+impl Usage {
+    pub(crate) fn add(&self, kind: QuotaType, amount: f64, throttle: Duration) {
+        self.0.borrow_mut()[kind as usize].add(&QuotaUsage {
+            requests: 1.0,
+            amount,
+            throttle_ms: throttle.as_secs_f64() * 1e3,
+        });
+    }
+}
+
+pub(crate) fn truncate_name(name: &str) -> &str {
     &name[..name.floor_char_boundary(NAME_BYTES_MAX)]
 }
 
 impl Meters {
-    pub(crate) fn count(&mut self, topic: Uuid, amounts: &[(OfTopic, u64)]) {
+    pub(crate) fn count(&mut self, topic: Uuid, amounts: &[(TopicCounter, u64)]) {
         let numbers = self.topics.entry(topic).or_default();
-        for (what, amount) in amounts {
-            numbers[*what as usize] += amount;
-            self.all_topics[*what as usize] += amount;
+        for (counter, amount) in amounts {
+            numbers[*counter as usize] += amount;
+            self.all_topics[*counter as usize] += amount;
         }
     }
 
     /// Counts a partition error in a `Produce` or `Fetch` response.
     pub(crate) fn failed(&mut self, key: ApiKey, topic: Option<Uuid>, error: ErrorCode) {
         *self.errors.entry((key, error.code())).or_default() += 1;
-        let what = if key == ApiKey::Produce {
-            OfTopic::FailedProduces
+        let counter = if key == ApiKey::Produce {
+            TopicCounter::FailedProduces
         } else {
-            OfTopic::FailedFetches
+            TopicCounter::FailedFetches
         };
         if let Some(topic) = topic {
-            self.count(topic, &[(what, 1)]);
+            self.count(topic, &[(counter, 1)]);
         }
+    }
+
+    pub(crate) fn connections_of(&mut self, listener: usize) -> &mut ConnectionCounters {
+        self.connections.entry(listener).or_default()
     }
 
     pub(crate) fn forget_topic(&mut self, topic: Uuid) {
@@ -115,32 +146,30 @@ impl Meters {
         }
         Rc::clone(
             self.clients
-                .entry([user, client_id].map(|name| short(name).to_owned()))
+                .entry([user, client_id].map(|name| truncate_name(name).to_owned()))
                 .or_default(),
         )
     }
 }
 
 /// Records the timing of a request whose response has been sent, and logs it if it was slow.
-pub(crate) fn answered(connection: &Connection, timing: &Timing, sending: &Range<Duration>) {
-    let (
-        shard,
-        phases,
-        Taken {
-            key,
-            is_of_follower,
-            correlation_id,
-            ..
-        },
-    ) = (&connection.shard, timing.phases(sending), timing.taken);
+pub(crate) fn record_response(connection: &Connection, timing: &Timing, sending: &Range<Duration>) {
+    let shard = &connection.shard;
+    let phases = timing.phases(sending);
+    let RequestInfo {
+        key,
+        is_from_follower,
+        correlation_id,
+        ..
+    } = timing.request;
     shard
         .meters
         .borrow_mut()
         .requests
-        .entry((key, is_of_follower))
+        .entry((key, is_from_follower))
         .or_default()
         .record(&phases);
-    if timing.unwanted(&phases) < shard.settings.monitoring.slow_request {
+    if timing.excluding_requested_wait(&phases) < shard.settings.monitoring.slow_request {
         return;
     }
     Tally::SlowRequests.add(1);

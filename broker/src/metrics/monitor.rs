@@ -5,6 +5,7 @@
 use std::collections::VecDeque;
 use std::future::ready;
 use std::mem;
+use std::path::Path;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
@@ -26,10 +27,10 @@ use serde_json::{Value, json};
 
 use crate::metrics::console_access::TlsClients;
 use crate::metrics::exposition::Exposition;
-use crate::metrics::meters::OfTopic;
+use crate::metrics::meters::TopicCounter;
 use crate::metrics::pushed::Pushed;
 use crate::metrics::series::Scrape;
-use crate::metrics::timing::WHOLE;
+use crate::metrics::timing::TOTAL;
 use crate::metrics::totals::{Totals, Window};
 use crate::metrics::{console_access, gather, http};
 use crate::net::close_log;
@@ -39,12 +40,12 @@ use crate::shard::mailbox::Lanes;
 const SHARD_TIMEOUT: Duration = Duration::from_secs(5);
 const WINDOW: Duration = Duration::from_secs(30);
 const HISTORY_SAMPLES: usize = 720;
-const HANGS: &str = "a shard does not answer";
+const SHARD_UNRESPONSIVE: &str = "a shard does not answer";
 const NOT_SERVING: &str = "this node does not serve now";
 
 /// The broker state, numbered like Kafka's `BrokerState`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Stage {
+pub(crate) enum BrokerState {
     Starting = 2,
     Running = 3,
     Stopping = 6,
@@ -56,16 +57,16 @@ pub(crate) struct Monitor {
     lanes: Arc<Lanes<Shard>>,
     io: String,
     dirs: LogDirs,
-    stage: ArcSwap<Stage>,
-    past: Mutex<Past>,
+    state: ArcSwap<BrokerState>,
+    samples: Mutex<Samples>,
     tls_clients: TlsClients,
 }
 
 #[derive(Default)]
-struct Past {
+struct Samples {
     last: Totals,
     /// Totals at the start of the current rate window and of the next one.
-    marks: [Totals; 2],
+    window_starts: [Totals; 2],
     history: VecDeque<Value>,
     pushed: Pushed,
 }
@@ -84,31 +85,31 @@ impl Monitor {
             lanes,
             io,
             dirs,
-            stage: ArcSwap::from_pointee(Stage::Starting),
-            past: Mutex::default(),
+            state: ArcSwap::from_pointee(BrokerState::Starting),
+            samples: Mutex::default(),
             tls_clients: TlsClients::default(),
         }
     }
 
     /// Sets the broker state, and notifies systemd if it is listening.
-    pub(crate) fn enter(&self, stage: Stage) {
-        self.stage.store(Arc::new(stage));
-        let state = if stage == Stage::Running {
+    pub(crate) fn set_state(&self, state: BrokerState) {
+        self.state.store(Arc::new(state));
+        let notification = if state == BrokerState::Running {
             systemd::READY
         } else {
             systemd::STOPPING
         };
-        if let Err(error) = systemd::notify(state) {
+        if let Err(error) = systemd::notify(notification) {
             tracing::warn!("failed to notify the service manager: {error}");
         }
     }
 
-    fn stage(&self) -> Stage {
-        **self.stage.load()
+    fn state(&self) -> BrokerState {
+        **self.state.load()
     }
 
-    fn past(&self) -> MutexGuard<'_, Past> {
-        self.past.lock().unwrap_or_else(PoisonError::into_inner)
+    fn samples(&self) -> MutexGuard<'_, Samples> {
+        self.samples.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Runs `query` on every shard. Returns `None` during startup or if a shard times out.
@@ -116,7 +117,7 @@ impl Monitor {
         &self,
         query: fn(Rc<Shard>) -> F,
     ) -> Option<Vec<T>> {
-        if self.stage() == Stage::Starting {
+        if self.state() == BrokerState::Starting {
             return None;
         }
         let mut receivers = Vec::new();
@@ -135,14 +136,24 @@ impl Monitor {
     }
 
     fn totals(&self) -> Option<Totals> {
-        let shards = self.query_shards(|shard| ready(gather::counted(&shard)))?;
+        let shards = self.query_shards(|shard| ready(gather::counters(&shard)))?;
         let mut totals = Totals {
             at: clock::monotonic(),
             tallies: Tally::all(),
             ..Totals::default()
         };
-        shards.into_iter().for_each(|counted| totals.add(counted));
+        shards.into_iter().for_each(|counters| totals.add(counters));
         Some(totals)
+    }
+
+    /// The file system of each log directory, or `None` if the directory is offline.
+    fn volumes(&self) -> Vec<(&Path, Option<host::directory::Volume>)> {
+        let volumes = self.dirs.iter().map(|dir| {
+            let is_online = !dir.has_failed() && dir.path.is_dir();
+            let volume = is_online.then(|| volume(&dir.path).unwrap_or_default());
+            (dir.path.as_path(), volume)
+        });
+        volumes.collect()
     }
 
     fn image_and_settings(&self) -> Option<(Arc<ClusterImage>, Arc<Settings>)> {
@@ -153,11 +164,9 @@ impl Monitor {
 
 impl Node for Monitor {
     fn metrics(&self) -> Option<String> {
-        let ((image, settings), shards, mut past) = (
-            self.image_and_settings()?,
-            self.query_shards(gather::listed)?,
-            self.past(),
-        );
+        let (image, settings) = self.image_and_settings()?;
+        let shards = self.query_shards(gather::snapshot)?;
+        let mut samples = self.samples();
         let mut out = Exposition {
             text: String::new(),
             series_max: settings.monitoring.series_max,
@@ -167,7 +176,7 @@ impl Node for Monitor {
             settings: &settings,
             image: &image,
             window: Window {
-                before: &past.marks[0],
+                before: &samples.window_starts[0],
                 now: &self.totals()?,
             },
             shards: &shards,
@@ -176,76 +185,71 @@ impl Node for Monitor {
                 .flat_map(|shard| shard.logs.iter().copied())
                 .collect(),
             process: ProcessUsage::read(),
-            volumes: self
-                .dirs
-                .iter()
-                .map(|dir| {
-                    (
-                        dir.path.as_path(),
-                        (!dir.has_failed() && dir.path.is_dir())
-                            .then(|| volume(&dir.path).unwrap_or_default()),
-                    )
-                })
-                .collect(),
-            stage: self.stage(),
+            volumes: self.volumes(),
+            state: self.state(),
             io: &self.io,
         };
         scrape.write(&mut out);
-        past.pushed.take_queued(out.series_max);
-        past.pushed.write(&mut out);
+        samples.pushed.take_queued(out.series_max);
+        samples.pushed.write(&mut out);
         Some(out.text)
     }
 
     fn liveness_failure(&self) -> Option<&'static str> {
-        (self.stage() == Stage::Running && self.image_and_settings().is_none()).then_some(HANGS)
+        (self.state() == BrokerState::Running && self.image_and_settings().is_none())
+            .then_some(SHARD_UNRESPONSIVE)
     }
 
     fn readiness_failure(&self) -> Option<&'static str> {
-        match self.stage() {
-            Stage::Starting => Some("it is starting"),
-            Stage::Stopping => Some("it is stopping"),
-            Stage::Running if self.dirs.iter().all(|dir| dir.has_failed()) => {
+        match self.state() {
+            BrokerState::Starting => Some("it is starting"),
+            BrokerState::Stopping => Some("it is stopping"),
+            BrokerState::Running if self.dirs.iter().all(|dir| dir.has_failed()) => {
                 Some("its log directories have failed")
             }
-            Stage::Running => self
-                .image_and_settings()
-                .map_or(Some(HANGS), |(image, settings)| {
-                    (settings.cluster.has_broker && !image.is_active(settings.node_id))
-                        .then_some("it is fenced")
-                }),
+            BrokerState::Running => {
+                self.image_and_settings()
+                    .map_or(Some(SHARD_UNRESPONSIVE), |(image, settings)| {
+                        (settings.cluster.has_broker && !image.is_active(settings.node_id))
+                            .then_some("it is fenced")
+                    })
+            }
         }
     }
 
     fn sample(&self) {
-        let past = &mut *self.past();
+        let samples = &mut *self.samples();
         let Some(now) = self.totals() else { return };
         let window = Window {
-            before: &past.last,
+            before: &samples.last,
             now: &now,
         };
-        let [records, bytes_in, bytes_out] =
-            [OfTopic::MessagesIn, OfTopic::BytesIn, OfTopic::BytesOut]
-                .map(|what| window.rate(|totals| totals.all_topics[what as usize] as f64));
-        let ([p50, p99], busy) = (
-            window.quantiles_ms("Produce", WHOLE, [0.5, 0.99]),
-            window.busy().fold(0.0, f64::max),
-        );
-        if past.history.len() == HISTORY_SAMPLES {
-            past.history.pop_front();
+        let [records, bytes_in, bytes_out] = [
+            TopicCounter::MessagesIn,
+            TopicCounter::BytesIn,
+            TopicCounter::BytesOut,
+        ]
+        .map(|what| window.rate(|totals| totals.all_topics[what as usize] as f64));
+        let [p50, p99] = window.quantiles_ms("Produce", TOTAL, [0.5, 0.99]);
+        let busy = window.busy().fold(0.0, f64::max);
+        if samples.history.len() == HISTORY_SAMPLES {
+            samples.history.pop_front();
         }
-        past.history.push_back(json!({
+        samples.history.push_back(json!({
             "time": clock::now_ms(), "records": records, "bytesIn": bytes_in, "bytesOut": bytes_out,
             "p50": p50, "p99": p99, "busy": busy,
         }));
-        if now.at >= past.marks[1].at + WINDOW {
-            past.marks[0] = mem::replace(&mut past.marks[1], now.clone());
+        if now.at >= samples.window_starts[1].at + WINDOW {
+            samples.window_starts[0] = mem::replace(&mut samples.window_starts[1], now.clone());
         }
-        past.last = now;
-        past.pushed.take_queued(self.settings.monitoring.series_max);
+        samples.last = now;
+        samples
+            .pushed
+            .take_queued(self.settings.monitoring.series_max);
     }
 
     fn history(&self) -> Value {
-        self.past().history.iter().cloned().collect()
+        self.samples().history.iter().cloned().collect()
     }
 
     fn tls(&self) -> Option<Https> {
@@ -270,7 +274,7 @@ impl Node for Monitor {
             !limits.context(NOT_SERVING)?.blocks(peer.address.ip()),
             "the listeners accept no connection from this address: see max.connections.per.ip.overrides"
         );
-        console_access::entrance(&self.settings, &now, &security, &self.tls_clients, peer)
+        console_access::route_for(&self.settings, &now, &security, &self.tls_clients, peer)
     }
 
     fn check_host_acls(&self, peer: Peer, user: &User) -> anyhow::Result<()> {

@@ -11,13 +11,13 @@ use protocol::types::Uuid;
 use runtime::clock;
 
 use crate::metrics::exposition::{Exposition, label_text};
-use crate::metrics::meters::short;
+use crate::metrics::meters::truncate_name;
 
 /// Larger pushes are not exported, because decoding multiplies their size.
 const PUSH_BYTES_MAX: usize = 128 << 10;
 const LABELS_MAX: usize = 8;
 /// Covers two default push intervals.
-const KEPT_FOR: Duration = Duration::from_secs(660);
+const RETENTION: Duration = Duration::from_secs(660);
 const DELTA: i32 = 1;
 
 /// Pushed payloads, each with its client id and client instance id.
@@ -88,7 +88,7 @@ struct AnyValue {
 pub(crate) fn offer(client_id: &str, instance: Uuid, payload: &[u8]) {
     if payload.len() <= PUSH_BYTES_MAX {
         QUEUE.force_push((
-            [short(client_id).to_owned(), instance.to_string()],
+            [truncate_name(client_id).to_owned(), instance.to_string()],
             payload.to_vec(),
         ));
     }
@@ -101,7 +101,7 @@ pub(super) struct Pushed(BTreeMap<(String, String), (f64, Duration)>);
 impl Pushed {
     pub(super) fn take_queued(&mut self, series_max: usize) {
         let now = clock::monotonic();
-        self.0.retain(|_, (_, arrived)| now < *arrived + KEPT_FOR);
+        self.0.retain(|_, (_, arrived)| now < *arrived + RETENTION);
         for (client, payload) in iter::from_fn(|| QUEUE.pop()).take(QUEUE.capacity()) {
             let resources = MetricsData::decode(&*payload).unwrap_or_default().resources;
             for metric in resources
@@ -119,19 +119,12 @@ impl Pushed {
                     temporality,
                 } = metric.gauge.or(metric.sum).unwrap_or_default();
                 for point in points {
-                    let (key, value) = (
-                        (name.clone(), labels(&client, point.attributes)),
-                        point.as_double + point.as_int as f64,
-                    );
-                    let before = self.0.get(&key).map(|series| series.0);
-                    if value.is_finite() && (before.is_some() || self.0.len() < series_max) {
-                        self.0.insert(
-                            key,
-                            (
-                                value + before.filter(|_| temporality == DELTA).unwrap_or(0.0),
-                                now,
-                            ),
-                        );
+                    let key = (name.clone(), labels(&client, point.attributes));
+                    let mut value = point.as_double + point.as_int as f64;
+                    let previous = self.0.get(&key).map(|(value, _)| *value);
+                    if value.is_finite() && (previous.is_some() || self.0.len() < series_max) {
+                        value += previous.filter(|_| temporality == DELTA).unwrap_or(0.0);
+                        self.0.insert(key, (value, now));
                     }
                 }
             }
@@ -167,12 +160,12 @@ fn labels(client: &[String; 2], attributes: Vec<Attribute>) -> String {
     );
     label_text(
         all.iter()
-            .map(|(name, value)| (name.as_str(), short(value))),
+            .map(|(name, value)| (name.as_str(), truncate_name(value))),
     )
 }
 
 fn identifier(text: &str) -> String {
-    short(text)
+    truncate_name(text)
         .to_ascii_lowercase()
         .replace(|character: char| !character.is_ascii_alphanumeric(), "_")
 }

@@ -8,15 +8,15 @@ use protocol::api_key::ApiKey;
 
 /// The properties of a request that its timing metrics need.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Taken {
+pub(crate) struct RequestInfo {
     pub(crate) key: ApiKey,
-    pub(crate) is_of_follower: bool,
+    pub(crate) is_from_follower: bool,
     pub(crate) correlation_id: i32,
     /// How long the request itself asked to wait.
     pub(crate) wait_ms: u32,
 }
 
-impl Taken {
+impl RequestInfo {
     pub(crate) fn new(key: ApiKey, correlation_id: i32) -> Self {
         let waits = matches!(
             key,
@@ -24,7 +24,7 @@ impl Taken {
         );
         Self {
             key,
-            is_of_follower: false,
+            is_from_follower: false,
             correlation_id,
             wait_ms: if waits { u32::MAX } else { 0 },
         }
@@ -34,7 +34,7 @@ impl Taken {
 /// Timestamps of a request, on the monotonic clock.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Timing {
-    pub(crate) taken: Taken,
+    pub(crate) request: RequestInfo,
     pub(crate) received: Duration,
     pub(crate) begun: Duration,
     /// When the handler returned and the next request could be read.
@@ -45,7 +45,7 @@ pub(crate) struct Timing {
 
 /// Request queue, local, remote, response queue, response send and total time.
 pub(crate) type Phases<T> = [T; 6];
-pub(super) const WHOLE: usize = 5;
+pub(super) const TOTAL: usize = 5;
 
 impl Timing {
     pub(crate) fn phases(&self, sending: &Range<Duration>) -> Phases<Duration> {
@@ -62,8 +62,11 @@ impl Timing {
     }
 
     /// Returns the total time minus the wait that the request asked for.
-    pub(crate) fn unwanted(&self, [_, _, remote, .., whole]: &Phases<Duration>) -> Duration {
-        whole.saturating_sub(Duration::from_millis(self.taken.wait_ms.into()).min(*remote))
+    pub(crate) fn excluding_requested_wait(
+        &self,
+        [_, _, remote, .., whole]: &Phases<Duration>,
+    ) -> Duration {
+        whole.saturating_sub(Duration::from_millis(self.request.wait_ms.into()).min(*remote))
     }
 }
 
@@ -89,7 +92,7 @@ impl Default for RequestTimes {
 
 impl RequestTimes {
     pub(super) fn record(&mut self, phases: &Phases<Duration>) {
-        self.sum += phases[WHOLE];
+        self.sum += phases[TOTAL];
         for (histogram, time) in self.phases.iter_mut().zip(phases) {
             histogram
                 .saturating_record(time.as_secs() * 1_000_000 + u64::from(time.subsec_micros()));

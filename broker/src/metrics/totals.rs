@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::iter;
-use std::ops::AddAssign;
 use std::time::Duration;
 
 use foldhash::HashMap;
 use host::tally::Tally;
 use protocol::api_key::ApiKey;
 
+use crate::metrics::meters::{ConnectionCounters, TopicCounts, UsageByQuota};
 use crate::metrics::timing::RequestTimes;
 
 #[derive(Debug, Clone, Default)]
@@ -18,38 +18,34 @@ pub(super) struct Totals {
     pub(super) busy: Vec<Duration>,
     pub(super) tallies: Vec<i64>,
     pub(super) requests: BTreeMap<&'static str, RequestTimes>,
-    pub(super) all_topics: [u64; 7],
-    pub(super) connections: BTreeMap<usize, [u64; 2]>,
-    pub(super) clients: BTreeMap<[String; 2], [[f64; 3]; 3]>,
+    pub(super) all_topics: TopicCounts,
+    pub(super) connections: BTreeMap<usize, ConnectionCounters>,
+    pub(super) clients: BTreeMap<[String; 2], UsageByQuota>,
     pub(super) replica_fetches: u64,
 }
 
 /// A copy of one shard's meters.
 #[derive(Debug)]
-pub(super) struct Counted {
+pub(super) struct ShardCounters {
     pub(super) busy: Duration,
     pub(super) requests: HashMap<(ApiKey, bool), Box<RequestTimes>>,
-    pub(super) all_topics: [u64; 7],
-    pub(super) connections: HashMap<usize, [u64; 2]>,
-    pub(super) clients: Vec<([String; 2], [[f64; 3]; 3])>,
+    pub(super) all_topics: TopicCounts,
+    pub(super) connections: HashMap<usize, ConnectionCounters>,
+    pub(super) clients: Vec<([String; 2], UsageByQuota)>,
     pub(super) replica_fetches: u64,
 }
 
-pub(super) fn add_each<T: AddAssign + Copy>(sums: &mut [T], more: &[T]) {
-    sums.iter_mut()
-        .zip(more)
-        .for_each(|(sum, more)| *sum += *more);
-}
-
 impl Totals {
-    pub(super) fn add(&mut self, shard: Counted) {
+    pub(super) fn add(&mut self, shard: ShardCounters) {
         self.busy.push(shard.busy);
         self.replica_fetches += shard.replica_fetches;
-        add_each(&mut self.all_topics, &shard.all_topics);
-        for ((key, is_of_follower), times) in shard.requests {
+        for (total, count) in self.all_topics.iter_mut().zip(shard.all_topics) {
+            *total += count;
+        }
+        for ((key, is_from_follower), times) in shard.requests {
             // Kafka counts a fetch under `Fetch` and again under `FetchFollower` or
             // `FetchConsumer`.
-            let part = (key == ApiKey::Fetch).then_some(if is_of_follower {
+            let part = (key == ApiKey::Fetch).then_some(if is_from_follower {
                 "FetchFollower"
             } else {
                 "FetchConsumer"
@@ -59,13 +55,15 @@ impl Totals {
             }
         }
         for (listener, counts) in shard.connections {
-            add_each(self.connections.entry(listener).or_default(), &counts);
+            let total = self.connections.entry(listener).or_default();
+            total.opened += counts.opened;
+            total.closed += counts.closed;
         }
         for (client, usage) in shard.clients {
-            add_each(
-                self.clients.entry(client).or_default().as_flattened_mut(),
-                usage.as_flattened(),
-            );
+            let totals = self.clients.entry(client).or_default();
+            for (total, usage) in totals.iter_mut().zip(&usage) {
+                total.add(usage);
+            }
         }
     }
 
@@ -119,13 +117,13 @@ impl Window<'_> {
         else {
             return [0.0; N];
         };
-        let is_sound = self
+        let is_valid = self
             .before
             .requests
             .get(request)
             .is_none_or(|earlier| times.subtract(&earlier.phases[phase]).is_ok());
         quantiles.map(|quantile| {
-            if is_sound {
+            if is_valid {
                 times.value_at_quantile(quantile) as f64 / 1e3
             } else {
                 0.0

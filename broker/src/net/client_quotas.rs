@@ -16,12 +16,12 @@ use security::principal::Principal;
 use security::quota::limits::{self, FETCHED_BYTES, PRODUCED_BYTES, REQUEST_PERCENTAGE};
 use security::quota::rate::Rate;
 
-use crate::metrics::meters::{Meters, OfClient, Usage};
+use crate::metrics::meters::{Meters, QuotaType, Usage};
 
 /// The quotas that apply to one user and client id.
 #[derive(Debug)]
 pub(crate) struct Rates {
-    found_in: ClientQuotasImage,
+    resolved_from: ClientQuotasImage,
     principal: Principal,
     client_id: String,
     pub(crate) window: Duration,
@@ -35,7 +35,7 @@ pub(crate) struct Rates {
 impl Rates {
     /// The throttle time of the request time quota. It is capped at one window, so that the client's heartbeats
     /// still arrive.
-    pub(crate) fn time_debt(&self) -> Duration {
+    pub(crate) fn request_throttle_time(&self) -> Duration {
         let Some(time) = &self.time else {
             return Duration::ZERO;
         };
@@ -68,7 +68,7 @@ impl Quotas {
     ) -> Option<Rc<Rates>> {
         let mut rates = self.rates.borrow_mut();
         rates.take_if(|cached| {
-            !cached.found_in.is(quotas)
+            !cached.resolved_from.is(quotas)
                 || cached.client_id != client_id
                 || cached.principal != *principal
         });
@@ -78,7 +78,7 @@ impl Quotas {
                 Some(security::quota::shared().rate(limit, windows.whole(), clock::monotonic()))
             };
             *rates = Some(Rc::new(Rates {
-                found_in: quotas.clone(),
+                resolved_from: quotas.clone(),
                 principal: principal.clone(),
                 client_id: client_id.to_owned(),
                 window: windows.one,
@@ -115,7 +115,7 @@ impl Quotas {
             {
                 let amount = 100.0 * thread_time().saturating_sub(began).as_secs_f64();
                 usage.add(
-                    OfClient::Request,
+                    QuotaType::Request,
                     amount,
                     time.take(amount, clock::monotonic()),
                 );

@@ -10,9 +10,9 @@ use slab::Slab;
 
 use crate::net::connection::Connection;
 use crate::net::connection_rates::ConnectionRates;
-use crate::net::outlet::SealedBuffers;
 use crate::net::partial_authentications::PartialAuthentications;
 use crate::net::request_class::RequestClass;
+use crate::net::write_half::TlsSendBuffers;
 use crate::shard::budget::Budget;
 use crate::shard::connection_counts::{ConnectionCounts, ConnectionLimits};
 use crate::shard::request_memory::RequestMemory;
@@ -34,7 +34,7 @@ pub(crate) struct Clients {
     pub(crate) authentication_memory: RequestMemory,
     pub(super) partial_authentications: PartialAuthentications,
     pub(crate) rates: ConnectionRates,
-    pub(crate) sealed_buffers: SealedBuffers,
+    pub(crate) tls_send_buffers: TlsSendBuffers,
 
     pub(crate) security: SharedSecurity,
     /// Signalled when listener configs may have changed.
@@ -60,7 +60,7 @@ impl Clients {
             authentication_memory: RequestMemory::new(AUTHENTICATION_MEMORY_BYTES),
             partial_authentications: PartialAuthentications::new(PARTIAL_AUTHENTICATIONS_BYTES),
             rates: ConnectionRates::new(settings),
-            sealed_buffers: SealedBuffers::default(),
+            tls_send_buffers: TlsSendBuffers::default(),
             security,
             security_changed: Event::default(),
             handshake_turn: Budget::new(1),

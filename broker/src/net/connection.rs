@@ -24,22 +24,22 @@ use security::authentication::Failure;
 use security::principal::{Caller, Principal};
 use tls::RecordError;
 
-use crate::api::controller::look_for;
-use crate::api::rights::AuthorizedTopics;
+use crate::api::common::authorization::AuthorizedTopics;
+use crate::api::controller::check_if_dead;
 use crate::api::{self, Outcome};
 use crate::metrics::meters;
-use crate::metrics::timing::{Taken, Timing};
+use crate::metrics::timing::{RequestInfo, Timing};
 use crate::net::client_quotas::Quotas;
 use crate::net::close_log;
 use crate::net::frames::{FrameError, FrameReader};
-use crate::net::handshake::{self, HandshakeFailure, Secured};
-use crate::net::inlet::{Inlet, ReceiveError};
-use crate::net::login::Login;
-use crate::net::outbox::Outbox;
-use crate::net::outlet::Outlet;
+use crate::net::handshake::{self, HandshakeFailure, TlsConnection};
+use crate::net::idle_time::idle_time;
+use crate::net::read_half::{ReadHalf, ReceiveError};
 use crate::net::request_class::{Classifier, ListenerRole};
 use crate::net::response::Response;
-use crate::net::silence::silence;
+use crate::net::response_queue::ResponseQueue;
+use crate::net::sasl_authenticator::SaslAuthenticator;
+use crate::net::write_half::WriteHalf;
 use crate::shard::Shard;
 use crate::share::leader;
 use crate::share::session::Sessions;
@@ -65,20 +65,20 @@ pub(crate) struct Connection {
     /// The name and version of the client's software, once the client has sent them.
     pub(crate) client_software: RefCell<(String, String)>,
     /// The latest request, and a prefix of its client id.
-    pub(crate) taken: Cell<Taken>,
+    pub(crate) current_request: Cell<RequestInfo>,
     pub(crate) client_id: RefCell<String>,
     /// The broker that sends its heartbeats on this connection.
-    pub(crate) heard_broker: Cell<Option<BrokerIdAndEpoch>>,
+    pub(crate) heartbeating_broker: Cell<Option<BrokerIdAndEpoch>>,
     /// Anonymous until a client certificate or SASL authenticates the connection.
     caller: RefCell<Rc<Caller>>,
     /// The deadline of the authentication in progress.
     authentication_deadline: Cell<Option<Duration>>,
     pub(crate) classifier: Classifier,
-    pub(crate) granted: AuthorizedTopics,
+    pub(crate) authorized_topics: AuthorizedTopics,
     pub(crate) quotas: Quotas,
     pub(crate) share_sessions: RefCell<Sessions>,
     /// The error in the TLS records that the client has sent, if any.
-    fault: Cell<Option<RecordError>>,
+    tls_error: Cell<Option<RecordError>>,
     socket: Socket,
     /// The last known activity. It is refreshed from the kernel when it is older than the idle timeout.
     active_at: Cell<Duration>,
@@ -87,7 +87,7 @@ pub(crate) struct Connection {
     /// Set when no further request will be read. Delayed requests then complete with what they have.
     has_ended: Cell<bool>,
     /// Wakes the writer if it waits for a response that completes when the connection ends.
-    awaits_end: RefCell<Option<Waker>>,
+    end_waker: RefCell<Option<Waker>>,
 }
 
 impl Connection {
@@ -96,9 +96,10 @@ impl Connection {
         self.shard.settings.listeners[self.listener].controller
     }
 
-    pub(crate) fn takes(&self, key: ApiKey, header: &RequestHeader) {
-        self.taken.set(Taken::new(key, header.correlation_id));
-        meters::short(header.client_id.as_deref().unwrap_or_default())
+    pub(crate) fn set_current_request(&self, key: ApiKey, header: &RequestHeader) {
+        self.current_request
+            .set(RequestInfo::new(key, header.correlation_id));
+        meters::truncate_name(header.client_id.as_deref().unwrap_or_default())
             .clone_into(&mut self.client_id.borrow_mut());
     }
 
@@ -141,7 +142,7 @@ impl Connection {
 
     fn end(&self) {
         self.has_ended.set(true);
-        if let Some(waker) = self.awaits_end.take() {
+        if let Some(waker) = self.end_waker.take() {
             waker.wake();
         }
     }
@@ -156,7 +157,7 @@ impl Connection {
             if self.has_ended.get() {
                 return Poll::Ready(());
             }
-            *self.awaits_end.borrow_mut() = Some(context.waker().clone());
+            *self.end_waker.borrow_mut() = Some(context.waker().clone());
             Poll::Pending
         })
         .await;
@@ -164,7 +165,7 @@ impl Connection {
 
     /// Sets the deadline for the peer to send `bytes` more bytes. Zero clears it, while the broker is the one to
     /// act.
-    fn awaits(&self, bytes: usize) {
+    fn set_receive_deadline(&self, bytes: usize) {
         let seconds = bytes as u64 / REQUEST_BYTES_PER_SECOND_MIN;
         let allowed = RECEIVE_TIMEOUT + Duration::from_secs(seconds);
         let due = (bytes > 0).then(|| clock::monotonic() + allowed);
@@ -204,10 +205,13 @@ impl Connection {
         }
         // If the kernel query fails, count the connection as active: keeping an idle one is better than closing a
         // busy one.
-        let silence = self.socket.stream().and_then(|stream| silence(stream).ok());
-        let silence = silence.unwrap_or_default();
-        self.active_at.set(now.saturating_sub(silence));
-        silence > time
+        let idle_time = self
+            .socket
+            .stream()
+            .and_then(|stream| idle_time(stream).ok());
+        let idle_time = idle_time.unwrap_or_default();
+        self.active_at.set(now.saturating_sub(idle_time));
+        idle_time > time
     }
 }
 
@@ -221,9 +225,9 @@ enum ConnectionError {
     #[error(transparent)]
     Handshake(#[from] HandshakeFailure),
     #[error("ssl.principal.mapping.rules has no rule for the name in the client certificate")]
-    NoUser,
+    NoPrincipal,
     #[error(transparent)]
-    Login(#[from] Failure),
+    Authentication(#[from] Failure),
 }
 
 /// Serves a socket that another shard has accepted.
@@ -244,21 +248,21 @@ pub(crate) fn open(shard: &Rc<Shard>, socket: Socket, peer: SocketAddr, listener
         peer,
         listener,
         client_software: RefCell::default(),
-        taken: Cell::new(Taken::new(ApiKey::ApiVersions, 0)),
+        current_request: Cell::new(RequestInfo::new(ApiKey::ApiVersions, 0)),
         client_id: RefCell::default(),
-        heard_broker: Cell::new(None),
+        heartbeating_broker: Cell::new(None),
         caller: RefCell::new(Rc::new(Caller::new(Principal::anonymous(), peer.ip()))),
         authentication_deadline: Cell::new(None),
         classifier: Classifier::new(role_of(shard, listener)),
-        granted: AuthorizedTopics::default(),
+        authorized_topics: AuthorizedTopics::default(),
         quotas: Quotas::default(),
         share_sessions: RefCell::default(),
-        fault: Cell::new(None),
+        tls_error: Cell::new(None),
         socket,
         active_at: Cell::new(clock::monotonic()),
         request_deadline: Cell::new(None),
         has_ended: Cell::new(false),
-        awaits_end: RefCell::default(),
+        end_waker: RefCell::default(),
     });
     tasks::spawn(serve(connection)).detach();
 }
@@ -281,15 +285,11 @@ async fn serve(connection: Rc<Connection>) {
         .connections
         .borrow_mut()
         .insert(Rc::clone(&connection));
-    let count = |which: usize| {
-        shard
-            .meters
-            .borrow_mut()
-            .connections
-            .entry(connection.listener)
-            .or_default()[which] += 1
-    };
-    count(0);
+    shard
+        .meters
+        .borrow_mut()
+        .connections_of(connection.listener)
+        .opened += 1;
     if shard.stop.is_requested() {
         connection.stop_reading(); // accepted before the shutdown, handed over after it
     }
@@ -297,74 +297,91 @@ async fn serve(connection: Rc<Connection>) {
     if security.logins.is_some() {
         connection.start_authentication_timer();
     }
-    if let Some((inlet, outlet)) = secure(&connection, &security).await {
-        serve_requests(&connection, inlet, outlet, security.logins.map(Login::new)).await;
+    if let Some((read_half, write_half)) = open_transport(&connection, &security).await {
+        serve_requests(
+            &connection,
+            read_half,
+            write_half,
+            security.logins.map(SaslAuthenticator::new),
+        )
+        .await;
     }
     connection.shut_down();
     for session in connection.share_sessions.take().into_all() {
         Box::pin(leader::leave(&shard, &session, false)).await;
     }
-    if let Some(broker) = connection.heard_broker.take() {
-        look_for(&shard, broker);
+    if let Some(broker) = connection.heartbeating_broker.take() {
+        check_if_dead(&shard, broker);
     }
     shard.clients.connections.borrow_mut().remove(registered);
-    count(1);
+    shard
+        .meters
+        .borrow_mut()
+        .connections_of(connection.listener)
+        .closed += 1;
     shard.release_connection(connection.peer.ip(), connection.listener);
 }
 
 /// Performs the TLS handshake if the listener has TLS, and returns the receiving and sending halves.
-async fn secure(
+async fn open_transport(
     connection: &Rc<Connection>,
     security: &ListenerSecurity,
-) -> Option<(Inlet, Outlet)> {
+) -> Option<(ReadHalf, WriteHalf)> {
     let (shard, socket) = (&connection.shard, &connection.socket);
     let Some(server) = &security.tls else {
-        let inlet = Inlet::clear(&shard.ring, socket);
-        return Some((inlet, Outlet::Clear(socket.clone())));
+        let read_half = ReadHalf::plaintext(&shard.ring, socket);
+        return Some((read_half, WriteHalf::Plaintext(socket.clone())));
     };
     // Boxed to keep the futures of plaintext connections small.
-    let secured = match Box::pin(handshake::secure(shard, socket, server)).await {
-        Ok(secured) => secured,
+    let tls_connection = match Box::pin(handshake::secure(shard, socket, server)).await {
+        Ok(tls_connection) => tls_connection,
         Err(error) => {
             log_end(connection, &error.into());
             return None;
         }
     };
-    let Secured {
-        inlet,
-        outlet,
+    let TlsConnection {
+        read_half,
+        write_half,
         certificate,
-    } = secured;
+    } = tls_connection;
     // On a SASL listener the principal comes from SASL, not from the certificate.
     if security.logins.is_none() {
-        let Some(user) = server.user_of(certificate.as_deref()) else {
-            log_end(connection, &ConnectionError::NoUser);
+        let Some(principal) = server.principal_of(certificate.as_deref()) else {
+            log_end(connection, &ConnectionError::NoPrincipal);
             return None;
         };
-        connection.set_principal(user);
+        connection.set_principal(principal);
     }
-    Some((inlet, outlet))
+    Some((read_half, write_half))
 }
 
 async fn serve_requests(
     connection: &Rc<Connection>,
-    inlet: Inlet,
-    outlet: Outlet,
-    login: Option<Box<Login>>,
+    read_half: ReadHalf,
+    write_half: WriteHalf,
+    authenticator: Option<Box<SaslAuthenticator>>,
 ) {
     let responses_max = connection.shard.settings.limits.connection_requests_max as usize;
-    let (reader_end, writer_end) = Outbox::pair(responses_max);
-    let of_writer = Rc::clone(connection);
+    let (reader_end, writer_end) = ResponseQueue::pair(responses_max);
+    let writer_connection = Rc::clone(connection);
     let writer = tasks::spawn_finisher(async move {
-        let writing = pin!(write_responses(&of_writer, writer_end, outlet));
-        of_writer.quotas.timed(writing).await;
+        let writing = pin!(write_responses(&writer_connection, writer_end, write_half));
+        writer_connection.quotas.timed(writing).await;
     });
     let ended = connection
         .quotas
-        .timed(pin!(read_requests(connection, inlet, login, &reader_end)))
+        .timed(pin!(read_requests(
+            connection,
+            read_half,
+            authenticator,
+            &reader_end
+        )))
         .await;
-    if let Err(ConnectionError::Frame(FrameError::Receive(ReceiveError::Record(fault)))) = &ended {
-        connection.fault.set(Some(*fault));
+    if let Err(ConnectionError::Frame(FrameError::Receive(ReceiveError::Record(tls_error)))) =
+        &ended
+    {
+        connection.tls_error.set(Some(*tls_error));
     }
     reader_end.close();
     connection.end();
@@ -377,34 +394,38 @@ async fn serve_requests(
 
 async fn read_requests(
     connection: &Rc<Connection>,
-    inlet: Inlet,
-    mut login: Option<Box<Login>>,
-    outbox: &Outbox,
+    read_half: ReadHalf,
+    mut authenticator: Option<Box<SaslAuthenticator>>,
+    response_queue: &ResponseQueue,
 ) -> Result<(), ConnectionError> {
     let shard = &connection.shard;
     let bytes_max = shard.settings.limits.request_bytes_max as usize;
-    let mut frames = FrameReader::new(shard, inlet, bytes_max);
+    let mut frames = FrameReader::new(shard, read_half, bytes_max);
     let is_muted = || connection.quotas.muted_for().is_some();
-    while outbox.has_room().await && (!is_muted() || connection.wait_while_muted().await) {
-        frames.login_bytes_max = login.as_ref().and_then(|login| login.bytes_max());
-        let awaits = |bytes| connection.awaits(bytes);
-        let frame = match (
-            frames.next(&connection.classifier, awaits).await,
-            &mut login,
-        ) {
+    while response_queue.has_room().await && (!is_muted() || connection.wait_while_muted().await) {
+        frames.sasl_bytes_max = authenticator
+            .as_ref()
+            .and_then(|authenticator| authenticator.bytes_max());
+        let set_deadline = |bytes| connection.set_receive_deadline(bytes);
+        let next = frames.next(&connection.classifier, set_deadline).await;
+        let frame = match (next, &mut authenticator) {
             (Ok(None), _) => break,
-            (Ok(Some(frame)), Some(login)) if !login.passes(&frame) => {
-                match Box::pin(login.take(connection, frame, outbox)).await? {
+            (Ok(Some(frame)), Some(authenticator))
+                if !authenticator.is_authenticated_for(&frame) =>
+            {
+                match Box::pin(authenticator.authenticate(connection, frame, response_queue))
+                    .await?
+                {
                     Some(request) => request,
                     None => continue,
                 }
             }
             (Ok(Some(frame)), _) => frame,
-            (Err(FrameError::Length(error)), Some(login)) if login.bytes_max().is_some() => {
-                return Err(login
-                    .refuse(Failure::delayed(&error.to_string(), None), outbox)
-                    .await
-                    .into());
+            (Err(FrameError::Length(error)), Some(authenticator))
+                if authenticator.bytes_max().is_some() =>
+            {
+                let failure = Failure::delayed(&error.to_string(), None);
+                return Err(authenticator.reject(failure, response_queue).await.into());
             }
             (Err(error), _) => return Err(error.into()),
         };
@@ -412,47 +433,52 @@ async fn read_requests(
         if is_muted() && !connection.wait_while_muted().await {
             break;
         }
-        let [received, mut begun] = [clock::monotonic(); 2];
+        let received = clock::monotonic();
+        let mut begun = received;
         if !api::overlaps_produces(&frame) {
-            if !outbox.produces_are_done().await {
+            if !response_queue.produces_are_done().await {
                 return Ok(());
             }
             begun = clock::monotonic();
         }
         // Boxed: the next request of any connection reuses the allocation while it is still in the CPU cache.
-        let answer = Box::pin(api::handle(connection, frame)).await?;
+        let result = Box::pin(api::handle(connection, frame)).await?;
         let handled = clock::monotonic();
-        let ready = matches!(answer, api::Answer::Ready(_)).then_some(handled);
-        outbox.push(
+        let ready = matches!(result, api::HandlerResult::Ready(_)).then_some(handled);
+        response_queue.push(
             Some(Timing {
-                taken: connection.taken.get(),
+                request: connection.current_request.get(),
                 received,
                 begun,
                 handled,
                 ready,
             }),
-            answer,
+            result,
         );
     }
     Ok(())
 }
 
-async fn write_responses(connection: &Connection, outbox: Outbox, mut outlet: Outlet) {
-    let mut next = outbox.next().await;
+async fn write_responses(
+    connection: &Connection,
+    response_queue: ResponseQueue,
+    mut write_half: WriteHalf,
+) {
+    let mut next = response_queue.next().await;
     while let Some(outcome) = next {
         let mut sending = None;
         next = match outcome {
             Outcome::Respond(mut response) => {
-                let behind = append_ready_responses(&mut response, &outbox).await;
+                let unsent = append_ready_responses(&mut response, &response_queue).await;
                 sending = Some(clock::monotonic());
                 let sent = future::or(
-                    response.send(&connection.shard, &mut outlet),
-                    outbox.keep_polling(),
+                    response.send(&connection.shard, &mut write_half),
+                    response_queue.keep_polling(),
                 );
                 if sent.await.is_err() {
                     break;
                 }
-                behind
+                unsent
             }
             Outcome::NoResponse => None,
             Outcome::Close(reason) => {
@@ -461,13 +487,17 @@ async fn write_responses(connection: &Connection, outbox: Outbox, mut outlet: Ou
             }
         };
         let now = clock::monotonic();
-        outbox.sent(|timing| meters::answered(connection, &timing, &(sending.unwrap_or(now)..now)));
+        response_queue.sent(|timing| {
+            meters::record_response(connection, &timing, &(sending.unwrap_or(now)..now))
+        });
         if next.is_none() {
-            next = outbox.next().await;
+            next = response_queue.next().await;
         }
     }
-    outbox.close();
-    outlet.end(&connection.shard, connection.fault.take()).await;
+    response_queue.close();
+    write_half
+        .end(&connection.shard, connection.tls_error.take())
+        .await;
     if connection.authentication_deadline.get().is_some() && connection.has_ended() {
         Box::pin(handshake::linger(&connection.shard, &connection.socket)).await;
     }
@@ -476,9 +506,12 @@ async fn write_responses(connection: &Connection, outbox: Outbox, mut outlet: Ou
 
 /// Appends the responses that are ready to `first`. Separate sends would cost a turn of the event loop each for a
 /// client with several requests in flight. Returns an outcome that cannot be sent with them.
-async fn append_ready_responses(first: &mut Response, outbox: &Outbox) -> Option<Outcome> {
+async fn append_ready_responses(
+    first: &mut Response,
+    response_queue: &ResponseQueue,
+) -> Option<Outcome> {
     while first.has_room() {
-        match outbox.try_next().await? {
+        match response_queue.try_next().await? {
             Outcome::Respond(response) => first.parts.extend(response.parts),
             Outcome::NoResponse => {}
             close @ Outcome::Close(_) => return Some(close),
@@ -491,16 +524,18 @@ async fn append_ready_responses(first: &mut Response, outbox: &Outbox) -> Option
 fn log_end(connection: &Connection, error: &ConnectionError) {
     let peer = connection.peer;
     match error {
-        ConnectionError::Frame(FrameError::Torn | FrameError::Receive(ReceiveError::Io(_)))
-        | ConnectionError::Handshake(HandshakeFailure::Ended | HandshakeFailure::Io(_)) => {
+        ConnectionError::Frame(
+            FrameError::Truncated | FrameError::Receive(ReceiveError::Io(_)),
+        )
+        | ConnectionError::Handshake(HandshakeFailure::Disconnected | HandshakeFailure::Io(_)) => {
             tracing::debug!(%peer, %error, "connection ended");
         }
         ConnectionError::Frame(
             FrameError::Length(_) | FrameError::Receive(_) | FrameError::Evicted,
         )
         | ConnectionError::Handshake(_)
-        | ConnectionError::NoUser
-        | ConnectionError::Login(_)
+        | ConnectionError::NoPrincipal
+        | ConnectionError::Authentication(_)
         | ConnectionError::Close(_) => close_log::closed(peer, error),
     }
 }

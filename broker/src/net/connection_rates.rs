@@ -44,7 +44,7 @@ impl ConnectionRates {
     }
 
     /// Records a new connection. Returns how long it, and the connections queued behind it, must wait.
-    pub(super) fn pause_of(&self, listener: usize, now: Duration) -> Duration {
+    pub(super) fn accept_delay(&self, listener: usize, now: Duration) -> Duration {
         let mut pause = Duration::ZERO;
         for limit in &self.by_listener.borrow()[listener] {
             let rate = self

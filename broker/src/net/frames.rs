@@ -11,7 +11,7 @@ use futures_lite::future;
 use protocol::frame::request_length;
 use runtime::extent::{ExtentPool, ExtentWriter, PAGE_BYTES};
 
-use crate::net::inlet::{Inlet, ReceiveError};
+use crate::net::read_half::{ReadHalf, ReceiveError};
 use crate::net::request_class::{Classifier, HEAD_BYTES, RequestClass};
 use crate::shard::Shard;
 use crate::shard::request_memory::{Charge, RequestMemory};
@@ -23,7 +23,7 @@ const ALLOCATION_FACTOR: usize = 4;
 /// The initial buffer size for a large body, if the connection has sent one before.
 const FIRST_EXTENT_BYTES: usize = 2 << 20;
 /// Each part of this size of a large body has its own timeout, so that a stalled client is detected early.
-const AWAITED_BYTES_MAX: usize = 2 * 1024 * 1024;
+const BYTES_PER_DEADLINE_MAX: usize = 2 * 1024 * 1024;
 /// After this many consecutive small requests a connection returns to the provided buffers.
 const SMALL_IN_A_ROW: u32 = 8;
 
@@ -62,7 +62,7 @@ pub(crate) enum FrameError {
     #[error(transparent)]
     Length(#[from] protocol::frame::FrameError),
     #[error("the peer disconnected in the middle of a request")]
-    Torn,
+    Truncated,
     #[error("its authentication request is incomplete, and newer ones need the memory")]
     Evicted,
     #[error(transparent)]
@@ -72,47 +72,47 @@ pub(crate) enum FrameError {
 /// Reads the requests of one connection.
 pub(crate) struct FrameReader {
     shard: Rc<Shard>,
-    inlet: Inlet,
+    read_half: ReadHalf,
     small_in_a_row: u32,
     /// Whether a large request has been received completely.
     has_sent_large: bool,
     bytes_max: usize,
     /// Set until the client has authenticated. Its frames then have this size limit and use a separate memory pool.
-    pub(super) login_bytes_max: Option<usize>,
+    pub(super) sasl_bytes_max: Option<usize>,
 }
 
 impl FrameReader {
-    pub(crate) fn new(shard: &Rc<Shard>, inlet: Inlet, bytes_max: usize) -> Self {
+    pub(crate) fn new(shard: &Rc<Shard>, read_half: ReadHalf, bytes_max: usize) -> Self {
         Self {
             shard: Rc::clone(shard),
-            inlet,
+            read_half,
             small_in_a_row: 0,
             has_sent_large: false,
             bytes_max,
-            login_bytes_max: None,
+            sasl_bytes_max: None,
         }
     }
 
-    /// Reads the next request, or returns `None` if the peer closed between requests. Calls `awaits` with the
+    /// Reads the next request, or returns `None` if the peer closed between requests. Calls `set_deadline` with the
     /// number of bytes expected from the peer, and with 0 when none are expected.
     pub(crate) async fn next(
         &mut self,
         classifier: &Classifier,
-        awaits: impl Fn(usize),
+        set_deadline: impl Fn(usize),
     ) -> Result<Option<Frame>, FrameError> {
         let mut prefix = [0; 4];
         match self.fill(&mut prefix[..], HEAD_BYTES).await? {
             4 => {}
             0 => return Ok(None),
-            _ => return Err(FrameError::Torn),
+            _ => return Err(FrameError::Truncated),
         }
-        if prefix == [0; 4] && self.login_bytes_max.is_some() {
+        if prefix == [0; 4] && self.sasl_bytes_max.is_some() {
             return Ok(Some(self.empty_message().await));
         }
-        let length = request_length(prefix, self.login_bytes_max.unwrap_or(self.bytes_max))?;
+        let length = request_length(prefix, self.sasl_bytes_max.unwrap_or(self.bytes_max))?;
         let mut bytes = [0; HEAD_BYTES];
         if self.fill(&mut bytes[..], 0).await? < HEAD_BYTES {
-            return Err(FrameError::Torn);
+            return Err(FrameError::Truncated);
         }
         let head = Head {
             bytes,
@@ -122,22 +122,22 @@ impl FrameReader {
         let missing = length - HEAD_BYTES;
         // Hold no memory for a body of which only the head has arrived.
         let is_expected = length >= LARGE_BYTES && self.has_sent_large;
-        if self.available() == 0 && !is_expected && !self.inlet.more(missing).await? {
-            return Err(FrameError::Torn);
+        if self.available() == 0 && !is_expected && !self.read_half.receive_more(missing).await? {
+            return Err(FrameError::Truncated);
         }
         let frame = if length < LARGE_BYTES && self.available() >= missing {
             self.whole_body(head).await
-        } else if self.login_bytes_max.is_some() {
-            Box::pin(self.authentication_body(head, &awaits)).await?
+        } else if self.sasl_bytes_max.is_some() {
+            Box::pin(self.authentication_body(head, &set_deadline)).await?
         } else {
-            self.partial_body(head, &awaits).await?
+            self.partial_body(head, &set_deadline).await?
         };
-        awaits(0);
+        set_deadline(0);
         Ok(Some(frame))
     }
 
     fn memory<'a>(&self, shard: &'a Shard, head: Head) -> &'a RequestMemory {
-        match self.login_bytes_max {
+        match self.sasl_bytes_max {
             Some(_) => &shard.clients.authentication_memory,
             None => shard.clients.request_memory(head.class),
         }
@@ -168,7 +168,7 @@ impl FrameReader {
     async fn authentication_body(
         &mut self,
         head: Head,
-        awaits: &impl Fn(usize),
+        set_deadline: &impl Fn(usize),
     ) -> Result<Frame, FrameError> {
         let shard = Rc::clone(&self.shard);
         let reservation = shard.clients.partial_authentications.reserve(head.length);
@@ -176,18 +176,18 @@ impl FrameReader {
             reservation.evicted().await;
             Err(FrameError::Evicted)
         };
-        future::or(self.partial_body(head, awaits), evicted).await
+        future::or(self.partial_body(head, set_deadline), evicted).await
     }
 
     async fn partial_body(
         &mut self,
         head: Head,
-        awaits: &impl Fn(usize),
+        set_deadline: &impl Fn(usize),
     ) -> Result<Frame, FrameError> {
         if head.length >= LARGE_BYTES {
-            self.large_body(head, awaits).await
+            self.large_body(head, set_deadline).await
         } else {
-            self.small_body(head, awaits).await
+            self.small_body(head, set_deadline).await
         }
     }
 
@@ -195,7 +195,7 @@ impl FrameReader {
     async fn small_body(
         &mut self,
         head: Head,
-        awaits: &impl Fn(usize),
+        set_deadline: &impl Fn(usize),
     ) -> Result<Frame, FrameError> {
         let shard = Rc::clone(&self.shard);
         let length = head.length;
@@ -206,11 +206,11 @@ impl FrameReader {
         self.take(length - HEAD_BYTES, |bytes| body.extend_from_slice(bytes));
         while body.len() < length {
             let missing = length - body.len();
-            awaits(missing);
-            if !self.inlet.more(missing).await? {
-                return Err(FrameError::Torn);
+            set_deadline(missing);
+            if !self.read_half.receive_more(missing).await? {
+                return Err(FrameError::Truncated);
             }
-            awaits(0);
+            set_deadline(0);
             let received = body.len() + self.available().min(missing);
             if received > held {
                 let more = length.min(ALLOCATION_FACTOR * received) - held;
@@ -227,14 +227,14 @@ impl FrameReader {
     fn note_small(&mut self) {
         self.small_in_a_row = self.small_in_a_row.saturating_add(1);
         if self.small_in_a_row == SMALL_IN_A_ROW {
-            self.inlet.receive_as_it_comes();
+            self.read_half.use_multishot_receives();
         }
     }
 
     async fn large_body(
         &mut self,
         head: Head,
-        awaits: &impl Fn(usize),
+        set_deadline: &impl Fn(usize),
     ) -> Result<Frame, FrameError> {
         let shard = Rc::clone(&self.shard);
         let length = head.length;
@@ -247,29 +247,29 @@ impl FrameReader {
         let mut memory = self.memory(&shard, head).part(first_bytes).await;
         let mut body = pool.allocate(first_bytes);
         body.append(&head.bytes);
-        self.inlet.receive_by_size().await;
+        self.read_half.use_sized_receives().await;
         self.small_in_a_row = 0;
         while body.len() < length {
             if body.remaining() == 0 {
-                awaits(0);
+                set_deadline(0);
                 let grown = (body.capacity() * 2).min(length);
                 self.memory(&shard, head)
                     .grow(&mut memory, grown - body.capacity())
                     .await;
                 body = copied(pool, &body, grown);
             }
-            let wanted = body
+            let needed = body
                 .remaining()
                 .min(length - body.len())
-                .min(AWAITED_BYTES_MAX);
-            if self.inlet.take_received(&mut body, wanted)? {
+                .min(BYTES_PER_DEADLINE_MAX);
+            if self.read_half.take_received(&mut body, needed)? {
                 continue;
             }
-            awaits(wanted);
+            set_deadline(needed);
             let have = body.len();
-            body = self.inlet.fill(body, wanted).await?;
+            body = self.read_half.fill(body, needed).await?;
             if body.len() == have {
-                return Err(FrameError::Torn);
+                return Err(FrameError::Truncated);
             }
         }
         self.has_sent_large = true;
@@ -283,28 +283,28 @@ impl FrameReader {
         mut into: impl BufMut,
         read_ahead: usize,
     ) -> Result<usize, FrameError> {
-        let wanted = into.remaining_mut();
+        let needed = into.remaining_mut();
         while into.remaining_mut() > 0 {
             let missing = into.remaining_mut();
-            if self.available() == 0 && !self.inlet.more(missing + read_ahead).await? {
+            if self.available() == 0 && !self.read_half.receive_more(missing + read_ahead).await? {
                 break;
             }
             self.take(missing, |bytes| into.put_slice(bytes));
         }
-        Ok(wanted - into.remaining_mut())
+        Ok(needed - into.remaining_mut())
     }
 
     /// The number of received bytes that have not been consumed.
     fn available(&self) -> usize {
-        self.inlet.available().len()
+        self.read_half.available().len()
     }
 
-    /// Passes at most `wanted` available bytes to `put`, and consumes them.
-    fn take(&mut self, wanted: usize, put: impl FnOnce(&[u8])) {
-        let available = self.inlet.available();
-        let count = wanted.min(available.len());
+    /// Passes at most `needed` available bytes to `put`, and consumes them.
+    fn take(&mut self, needed: usize, put: impl FnOnce(&[u8])) {
+        let available = self.read_half.available();
+        let count = needed.min(available.len());
         put(&available[..count]);
-        self.inlet.consume(count);
+        self.read_half.consume(count);
     }
 }
 

@@ -12,9 +12,9 @@ use runtime::tasks::{self, Elapsed};
 use security::tls::TlsServer;
 use tls::{Established, Handshake, HandshakeError};
 
-use crate::net::inlet::Inlet;
-use crate::net::outlet::Outlet;
-use crate::net::tls_inlet::TlsInlet;
+use crate::net::read_half::ReadHalf;
+use crate::net::tls_read_half::TlsReadHalf;
+use crate::net::write_half::WriteHalf;
 use crate::shard::Shard;
 
 /// The connection is closed if the handshake takes longer.
@@ -25,19 +25,19 @@ const LINGER: Duration = Duration::from_secs(1);
 #[derive(Debug, thiserror::Error)]
 pub(super) enum HandshakeFailure {
     #[error("TLS handshake failed: {0}")]
-    Refused(#[from] HandshakeError),
+    Rejected(#[from] HandshakeError),
     #[error("TLS handshake took more than {} s", HANDSHAKE_TIMEOUT.as_secs())]
-    Late(#[from] Elapsed),
+    TimedOut(#[from] Elapsed),
     #[error("the peer disconnected during the TLS handshake")]
-    Ended,
+    Disconnected,
     #[error(transparent)]
     Io(#[from] io::Error),
 }
 
 /// A connection that has completed its handshake, with the client's certificates.
-pub(super) struct Secured {
-    pub(super) inlet: Inlet,
-    pub(super) outlet: Outlet,
+pub(super) struct TlsConnection {
+    pub(super) read_half: ReadHalf,
+    pub(super) write_half: WriteHalf,
     pub(super) certificate: Option<tls::PeerCertificates>,
 }
 
@@ -46,25 +46,28 @@ pub(super) async fn secure(
     shard: &Rc<Shard>,
     socket: &Socket,
     server: &Arc<TlsServer>,
-) -> Result<Secured, HandshakeFailure> {
-    let made = tasks::timeout(HANDSHAKE_TIMEOUT, run_handshake(shard, socket, server)).await?;
-    if let Err(HandshakeFailure::Refused(_)) = &made {
+) -> Result<TlsConnection, HandshakeFailure> {
+    let result = tasks::timeout(HANDSHAKE_TIMEOUT, run_handshake(shard, socket, server)).await?;
+    if let Err(HandshakeFailure::Rejected(_)) = &result {
         linger(shard, socket).await;
     }
-    made
+    result
 }
 
 async fn run_handshake(
     shard: &Rc<Shard>,
     socket: &Socket,
     server: &Arc<TlsServer>,
-) -> Result<Secured, HandshakeFailure> {
+) -> Result<TlsConnection, HandshakeFailure> {
     let config = Arc::clone(&server.config);
     let mut handshake = Box::new(Handshake::server(config).map_err(HandshakeError::from)?);
     let mut receiver = shard.ring.receiver(socket);
-    let (mut received, mut is_over) = (Vec::new(), false);
-    while !is_over {
-        let chunk = receiver.chunk().await?.ok_or(HandshakeFailure::Ended)?;
+    let (mut received, mut is_complete) = (Vec::new(), false);
+    while !is_complete {
+        let chunk = receiver
+            .chunk()
+            .await?
+            .ok_or(HandshakeFailure::Disconnected)?;
         received.extend_from_slice(&chunk);
         drop(chunk);
         let mut to_send = Vec::new();
@@ -76,7 +79,7 @@ async fn run_handshake(
             let part = Bytes::from(to_send).into();
             shard.ring.send(socket, [part], false).await?;
         }
-        is_over = advanced?;
+        is_complete = advanced?;
     }
     receiver.pause().await;
     while let Some(chunk) = receiver.buffered()? {
@@ -87,10 +90,10 @@ async fn run_handshake(
         opener,
         certificates,
     } = handshake.finish()?;
-    let inlet = TlsInlet::new(&shard.ring, &shard.pool, socket, opener, &received);
-    Ok(Secured {
-        inlet: Inlet::Tls(Box::new(inlet)),
-        outlet: Outlet::tls(socket, sealer),
+    let read_half = TlsReadHalf::new(&shard.ring, &shard.pool, socket, opener, &received);
+    Ok(TlsConnection {
+        read_half: ReadHalf::Tls(Box::new(read_half)),
+        write_half: WriteHalf::tls(socket, sealer),
         certificate: certificates,
     })
 }
@@ -102,5 +105,5 @@ pub(super) async fn linger(shard: &Shard, socket: &Socket) {
     let mut receiver = shard.ring.receiver(socket);
     let reading = async { while let Ok(Some(_)) = receiver.chunk().await {} };
     // The socket is closed next, whether or not this times out.
-    let _late = tasks::timeout(LINGER, reading).await.is_err();
+    let _timed_out = tasks::timeout(LINGER, reading).await.is_err();
 }

@@ -173,11 +173,11 @@ impl Throttling {
     }
 
     /// Logs that connections have to wait, at most once in each `WARNING_INTERVAL`.
-    fn warn_rate_limited(&mut self, trouble: &str) {
+    fn warn_rate_limited(&mut self, message: &str) {
         let now = clock::monotonic();
         if self.warned_at.is_none_or(|at| now > at + WARNING_INTERVAL) {
             self.warned_at = Some(now);
-            tracing::warn!("{trouble}");
+            tracing::warn!("{message}");
         }
     }
 }
@@ -204,7 +204,7 @@ async fn assign(
         );
         return throttling.hold(socket, time);
     }
-    let pause = rates.pause_of(listener, now);
+    let pause = rates.accept_delay(listener, now);
     if !pause.is_zero() {
         throttling
             .warn_rate_limited("max.connection.creation.rate is reached: new connections wait");

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_lite::future;
 use runtime::tasks;
-use security::Ingredients;
+use security::SecurityInputs;
 
 use crate::shard::Shard;
 
@@ -19,7 +19,10 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 /// may be accepted before this returns: the configuration file may name a user who has been removed since.
 pub(crate) async fn start(shard: &Rc<Shard>) {
     let layers = shard.settings.layers();
-    if layers.iter().any(|(name, _)| Ingredients::has(name)) {
+    if layers
+        .iter()
+        .any(|(name, _)| SecurityInputs::includes(name))
+    {
         apply_changes(shard).await;
         tasks::spawn(watch(Rc::clone(shard))).detach();
     }
@@ -53,9 +56,9 @@ async fn apply_changes(shard: &Shard) {
 /// Fails if no thread can be spawned.
 async fn reload_if_changed(shard: &Shard) -> io::Result<()> {
     let before = shard.clients.security.load_full();
-    let fixed = Arc::clone(&shard.settings);
-    let now = Arc::clone(&shard.settings_now.borrow());
-    let reload = move || before.reloaded(&fixed.listeners, now.layers());
+    let static_settings = Arc::clone(&shard.settings);
+    let current_settings = Arc::clone(&shard.settings_now.borrow());
+    let reload = move || before.reloaded(&static_settings.listeners, current_settings.layers());
     if let Some(security) = shard.computing.run(reload).await? {
         shard.clients.security.store(Arc::new(security));
         tracing::info!("new connections get the keys and certificates as they are now");

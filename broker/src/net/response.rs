@@ -15,7 +15,7 @@ use runtime::extent::ExtentSlice;
 use runtime::ring::{SendPart, Socket};
 use storage::log::FileRange;
 
-use crate::net::outlet::Outlet;
+use crate::net::write_half::WriteHalf;
 use crate::shard::Shard;
 
 /// The number of bytes sent, or read from a file, before yielding to the shard's other tasks.
@@ -130,17 +130,17 @@ impl Response {
     ///
     /// # Errors
     /// The peer has disconnected, or a segment cannot be read. The connection must then be closed.
-    pub(crate) async fn send(self, shard: &Shard, outlet: &mut Outlet) -> io::Result<()> {
+    pub(crate) async fn send(self, shard: &Shard, write_half: &mut WriteHalf) -> io::Result<()> {
         let mut parts = self.parts.into_iter();
         while parts.len() > 0 {
             let step = step_of(parts.as_slice());
             let more = step < parts.len();
             if step > 0 {
                 let memory = parts.by_ref().take(step).filter_map(Part::into_memory);
-                outlet.send(shard, memory, more).await?;
+                write_half.send(shard, memory, more).await?;
             } else if let Some(Part::File(range)) = parts.next() {
                 // Boxed to keep the futures small for connections that send no files.
-                Box::pin(send_file(shard, outlet, range)).await?;
+                Box::pin(send_file(shard, write_half, range)).await?;
             }
         }
         Ok(())
@@ -163,26 +163,31 @@ fn step_of(parts: &[Part]) -> usize {
 }
 
 /// Sends a range step by step, so that it holds little memory however slow the peer is.
-async fn send_file(shard: &Shard, outlet: &mut Outlet, mut range: FileRange) -> io::Result<()> {
-    let again = range.is_sent_again();
+async fn send_file(
+    shard: &Shard,
+    write_half: &mut WriteHalf,
+    mut range: FileRange,
+) -> io::Result<()> {
+    let is_repeated_read = range.is_sent_again();
     while range.bytes > 0 {
         let bytes = range.bytes.min(STEP_BYTES_MAX);
         let step = FileRange {
             bytes,
             ..range.clone()
         };
-        match outlet.clear_socket() {
-            Some(socket) if again => {
+        match write_half.plaintext_socket() {
+            Some(socket) if is_repeated_read => {
                 step.load_cache(&shard.ring, &shard.pool).await?;
                 send_resident(shard, socket, step).await?;
             }
             _ => {
-                let slices = match again {
-                    true => step.load_cached(&shard.ring, &shard.pool).await?,
-                    false => step.load(&shard.ring, &shard.pool).await?,
+                let slices = if is_repeated_read {
+                    step.load_cached(&shard.ring, &shard.pool).await?
+                } else {
+                    step.load(&shard.ring, &shard.pool).await?
                 };
                 let parts = slices.into_iter().map(SendPart::Extent);
-                outlet.send(shard, parts, range.bytes > bytes).await?;
+                write_half.send(shard, parts, range.bytes > bytes).await?;
             }
         }
         range.position += u64::from(bytes);

@@ -11,7 +11,7 @@ use sasl::scram::{self, Challenge, Credential, Greeting, Scram};
 use sasl::{Denied, Mechanism, Secret, bearer};
 
 use super::jwks::UNKNOWN_KEY;
-use super::offered::Check;
+use super::server_config::Verifier;
 use crate::delegation_token::is_expired;
 use crate::kerberos::KerberosServer;
 use crate::principal::{Principal, kind_and_name};
@@ -35,7 +35,7 @@ pub(super) struct Identity {
 
 /// The message that the server expects next.
 #[derive(Debug)]
-pub(super) enum Exchange {
+pub(super) enum SaslExchange {
     First,
     /// The SCRAM proof of the claimed identity.
     Proof(Box<Challenge>, Identity),
@@ -47,17 +47,17 @@ pub(super) enum Exchange {
 
 #[derive(Debug)]
 pub(super) enum Progress {
-    Continue(Exchange),
+    Continue(SaslExchange),
     Authenticated(Identity),
 }
 
-impl Exchange {
+impl SaslExchange {
     /// Processes a client message. Returns the response and the new state.
-    pub(super) fn take(
+    pub(super) fn evaluate(
         self,
-        check: &Check,
+        verifier: &Verifier,
         message: &[u8],
-        known: Known<'_>,
+        context: Known<'_>,
     ) -> Result<(Vec<u8>, Progress), Denied> {
         let authenticated = |user: &str, expires_ms| {
             Ok((
@@ -68,11 +68,11 @@ impl Exchange {
                 }),
             ))
         };
-        match (self, check) {
-            (Self::First, Check::Plain(users)) => authenticated(users.check(message)?, None),
-            (Self::First, Check::Scram(scram)) => {
+        match (self, verifier) {
+            (Self::First, Verifier::Plain(users)) => authenticated(users.check(message)?, None),
+            (Self::First, Verifier::Scram(scram)) => {
                 let greeting = Greeting::read(*scram, message)?;
-                let (credential, claimed) = credential(*scram, &greeting, known);
+                let (credential, claimed) = credential(*scram, &greeting, context);
                 let (challenge, response) = greeting.challenge(credential, &scram::nonce());
                 Ok((
                     response.into_bytes(),
@@ -83,10 +83,10 @@ impl Exchange {
                 challenge.check(message)?.into_bytes(),
                 Progress::Authenticated(claimed),
             )),
-            (Self::First, Check::Bearer(source, expected)) => {
+            (Self::First, Verifier::Bearer(source, expected)) => {
                 let (identity, token) = bearer::read(message)?;
                 let keys = source.as_ref().map(|source| source.get());
-                match expected.check(token, keys.as_deref(), known.wall_ms) {
+                match expected.check(token, keys.as_deref(), context.wall_ms) {
                     Ok((subject, ends)) if identity.is_empty() || identity == subject => {
                         authenticated(&subject, Some(ends))
                     }
@@ -108,11 +108,11 @@ impl Exchange {
                 }
             }
             (Self::Acknowledgement(cause), _) => Err(Denied::new(bearer::INVALID_TOKEN, cause)),
-            (Self::Kerberos(exchange), Check::Kerberos(server)) => {
+            (Self::Kerberos(exchange), Verifier::Kerberos(server)) => {
                 kerberos_progress(server, exchange.step(message))
             }
             // the session has the ticket verified off the shard, and continues with `kerberos_progress`
-            (Self::First, Check::Kerberos(_)) | (Self::Kerberos(_), _) => {
+            (Self::First, Verifier::Kerberos(_)) | (Self::Kerberos(_), _) => {
                 Err(Mechanism::Gssapi.denied("the message is out of order"))
             }
         }
@@ -126,9 +126,10 @@ pub(super) fn kerberos_progress(
 ) -> Result<(Vec<u8>, Progress), Denied> {
     let denied = |cause: String| Mechanism::Gssapi.denied(cause);
     match step.map_err(|error| denied(error.to_string()))? {
-        ServerStep::Challenge(challenge, exchange) => {
-            Ok((challenge, Progress::Continue(Exchange::Kerberos(exchange))))
-        }
+        ServerStep::Challenge(challenge, exchange) => Ok((
+            challenge,
+            Progress::Continue(SaslExchange::Kerberos(exchange)),
+        )),
         ServerStep::Authenticated(principal) => {
             // as in Kafka, the session outlives the ticket
             let identity = Identity {
@@ -153,12 +154,12 @@ fn decoy_secret(image: &ClusterImage) -> Secret {
 
 /// Returns the SCRAM credential to verify against, and the resulting identity. An unknown user gets
 /// a decoy credential and fails like a wrong password.
-fn credential(scram: Scram, greeting: &Greeting<'_>, known: Known<'_>) -> (Credential, Identity) {
+fn credential(scram: Scram, greeting: &Greeting<'_>, context: Known<'_>) -> (Credential, Identity) {
     let name = greeting.user.as_str();
     // with one decoy for both, only existing users would have a second salt when they are named as a token
     let kind = if greeting.is_token { "token" } else { "user" };
     let decoy = scram.decoy(
-        decoy_secret(known.image).expose(),
+        decoy_secret(context.image).expose(),
         &format!("{kind}:{name}"),
     );
     let user = Identity {
@@ -166,17 +167,17 @@ fn credential(scram: Scram, greeting: &Greeting<'_>, known: Known<'_>) -> (Crede
         expires_ms: None,
     };
     if !greeting.is_token {
-        let stored = known.image.scram_credentials.get(name, scram.code());
+        let stored = context.image.scram_credentials.get(name, scram.code());
         let stored =
             stored.filter(|credential| credential.iterations >= *scram::ITERATIONS.start());
         return (stored.cloned().unwrap_or(decoy), user);
     }
-    let token = known
+    let token = context
         .image
         .delegation_tokens
         .get(name)
-        .filter(|token| !is_expired(token, known.wall_ms));
-    let Some((token, tokens)) = token.zip(known.tokens) else {
+        .filter(|token| !is_expired(token, context.wall_ms));
+    let Some((token, tokens)) = token.zip(context.tokens) else {
         return (decoy, user);
     };
     let salted = scram.salted_password(

@@ -209,9 +209,10 @@ impl Material {
             (Some("RSA"), _) => {
                 let (n, e) = (number("n")?, number("e")?);
                 let unused = n.first().map_or(0, |byte| byte.leading_zeros() as usize);
-                match RSA_BITS.contains(&(n.len() * 8 - unused)) {
-                    true => Ok(Self::Rsa { n, e }),
-                    false => Ok(Self::Unsupported("an RSA key must have 2048 to 8192 bits")),
+                if RSA_BITS.contains(&(n.len() * 8 - unused)) {
+                    Ok(Self::Rsa { n, e })
+                } else {
+                    Ok(Self::Unsupported("an RSA key must have 2048 to 8192 bits"))
                 }
             }
             (Some("EC"), Some("P-256")) => point(32),

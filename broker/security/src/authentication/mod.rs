@@ -6,14 +6,14 @@ mod jaas_file;
 mod jwks;
 mod jwt;
 mod modules;
-mod offered;
 mod provider;
 mod refreshed;
+mod server_config;
 mod session;
 #[cfg(test)]
 mod tests;
 mod token_validation;
 
 pub use self::exchange::Known;
-pub use self::offered::Logins;
+pub use self::server_config::SaslServerConfig;
 pub use self::session::{Failure, Session, Step, framed};

@@ -103,14 +103,14 @@ pub(super) fn own_token(
                 FILE_POLL_INTERVAL,
             )),
             Endpoint::Web(agent, url) => {
-                let answer = agent
+                let response = agent
                     .post(url)
                     .header("Authorization", authorization.expose())
                     .send_form(form.clone())
                     .with_context(|| route(agent, url))?;
-                let answer: Value =
-                    serde_json::from_str(&text_of(answer.into_body().into_reader())?)?;
-                let token = answer["access_token"]
+                let response: Value =
+                    serde_json::from_str(&text_of(response.into_body().into_reader())?)?;
+                let token = response["access_token"]
                     .as_str()
                     .context("its response has no access_token")?;
                 let left_ms = jwt::expires_ms(token)
@@ -178,6 +178,6 @@ fn text_of(source: impl Read) -> io::Result<String> {
 fn backoff(settings: &OfListener<'_>, prefix: &str) -> Backoff {
     Backoff {
         first: settings.millis(&format!("{prefix}.retry.backoff.ms")),
-        most: settings.millis(&format!("{prefix}.retry.backoff.max.ms")),
+        max: settings.millis(&format!("{prefix}.retry.backoff.max.ms")),
     }
 }

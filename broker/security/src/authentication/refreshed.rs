@@ -11,13 +11,13 @@ use runtime::clock;
 
 /// Minimum interval between early refreshes, because clients can trigger them.
 const EARLY_INTERVAL: Duration = Duration::from_secs(60);
-const PAUSE_MIN: Duration = Duration::from_millis(100);
+const DELAY_MIN: Duration = Duration::from_millis(100);
 
 /// Exponential backoff: each delay is twice the previous one.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Backoff {
     pub(super) first: Duration,
-    pub(super) most: Duration,
+    pub(super) max: Duration,
 }
 
 /// A value that is refreshed in the background. The thread ends when this is dropped.
@@ -35,22 +35,22 @@ impl<T: Send + Sync + 'static> Refreshed<T> {
         backoff: Backoff,
         fetch: impl Fn() -> anyhow::Result<(T, Duration)> + Send + 'static,
     ) -> anyhow::Result<Self> {
-        let (first, mut pause) = with_retries(backoff, &fetch).with_context(|| name.clone())?;
+        let (first, mut delay) = with_retries(backoff, &fetch).with_context(|| name.clone())?;
         let value = Arc::new(ArcSwap::from_pointee(first));
         let (shared, (early, requests)) = (Arc::clone(&value), mpsc::sync_channel(1));
         thread::Builder::new()
             .name(String::from("refresh"))
             .spawn(move || {
                 let mut early_from = Duration::ZERO;
-                while wait(&requests, pause.max(PAUSE_MIN), &mut early_from) {
+                while wait(&requests, delay.max(DELAY_MIN), &mut early_from) {
                     match with_retries(backoff, &fetch) {
                         Ok((fresh, next)) => {
                             shared.store(Arc::new(fresh));
-                            pause = next;
+                            delay = next;
                         }
                         Err(error) => {
                             tracing::warn!("failed to refresh {name}: {error:#}; the previous value stays in use");
-                            pause = backoff.most;
+                            delay = backoff.max;
                         }
                     }
                 }
@@ -68,8 +68,8 @@ impl<T: Send + Sync + 'static> Refreshed<T> {
 }
 
 /// Waits until the next refresh is due. Returns false if the owner was dropped.
-fn wait(requests: &Receiver<()>, pause: Duration, early_from: &mut Duration) -> bool {
-    let (mut due, mut is_early) = (clock::monotonic() + pause, false);
+fn wait(requests: &Receiver<()>, delay: Duration, early_from: &mut Duration) -> bool {
+    let (mut due, mut is_early) = (clock::monotonic() + delay, false);
     while let Some(left) = due.checked_sub(clock::monotonic()) {
         match requests.recv_timeout(left) {
             Ok(()) => (due, is_early) = (due.min(*early_from), true),
@@ -85,16 +85,16 @@ fn wait(requests: &Receiver<()>, pause: Duration, early_from: &mut Duration) -> 
 
 /// Retries until `backoff.most` has passed.
 fn with_retries<T>(backoff: Backoff, fetch: impl Fn() -> anyhow::Result<T>) -> anyhow::Result<T> {
-    let (deadline, mut pause) = (
-        clock::monotonic() + backoff.most,
-        backoff.first.max(PAUSE_MIN),
+    let (deadline, mut delay) = (
+        clock::monotonic() + backoff.max,
+        backoff.first.max(DELAY_MIN),
     );
     loop {
         match fetch() {
             #[expect(clippy::disallowed_methods, reason = "never on a shard")]
-            Err(_) if clock::monotonic() + pause < deadline => thread::sleep(pause),
+            Err(_) if clock::monotonic() + delay < deadline => thread::sleep(delay),
             fetched => return fetched,
         }
-        pause *= 2;
+        delay *= 2;
     }
 }

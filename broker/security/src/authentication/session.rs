@@ -23,8 +23,8 @@ use protocol::messages::sasl_handshake_request::SaslHandshakeRequest;
 use protocol::messages::sasl_handshake_response::SaslHandshakeResponse;
 use sasl::{Denied, Mechanism};
 
-use super::exchange::{Exchange, Identity, Known, Progress, kerberos_progress};
-use super::offered::{Check, Logins, Offered};
+use super::exchange::{Identity, Known, Progress, SaslExchange, kerberos_progress};
+use super::server_config::{EnabledMechanism, SaslServerConfig, Verifier};
 use crate::principal::Principal;
 
 /// A handshake within this time of the last re-authentication does not start another one.
@@ -56,7 +56,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    pub fn at_once(reason: &str) -> Self {
+    pub fn immediate(reason: &str) -> Self {
         Self {
             reason: reason.to_owned(),
             reply: None,
@@ -76,17 +76,17 @@ impl Failure {
 #[derive(Debug)]
 enum State {
     New {
-        knows_versions: bool,
+        has_sent_api_versions: bool,
     },
     /// `is_raw` is set after a version 0 handshake, when SASL tokens are not wrapped in requests.
     Authenticating {
-        offered: Arc<Offered>,
-        exchange: Exchange,
+        enabled: Arc<EnabledMechanism>,
+        exchange: SaslExchange,
         is_raw: bool,
     },
     /// `header` is that of the request with the ticket, or `None` for a raw token.
     VerifyingTicket {
-        offered: Arc<Offered>,
+        enabled: Arc<EnabledMechanism>,
         header: Option<RequestHeader>,
     },
     Open,
@@ -100,19 +100,19 @@ pub struct Session {
     /// The mechanism and principal of the first authentication. A re-authentication must match
     /// them.
     first: Option<(Mechanism, Principal)>,
-    ends_at: Option<Duration>,
-    renewable_from: Duration,
+    expires_at: Option<Duration>,
+    reauth_allowed_from: Duration,
 }
 
 impl Session {
     pub fn new() -> Self {
         Self {
             state: State::New {
-                knows_versions: false,
+                has_sent_api_versions: false,
             },
             first: None,
-            ends_at: None,
-            renewable_from: Duration::ZERO,
+            expires_at: None,
+            reauth_allowed_from: Duration::ZERO,
         }
     }
 
@@ -123,7 +123,10 @@ impl Session {
     /// The fast path: whether a frame can be served without a change of state.
     pub fn passes(&self, frame: &[u8], now: impl FnOnce() -> Duration) -> bool {
         let is_handshake = frame.starts_with(&ApiKey::SaslHandshake.code().to_be_bytes());
-        self.is_open() && self.ends_at.is_none_or(|end| !is_handshake && now() < end)
+        self.is_open()
+            && self
+                .expires_at
+                .is_none_or(|end| !is_handshake && now() < end)
     }
 
     /// # Errors
@@ -131,10 +134,10 @@ impl Session {
     pub fn take(
         &mut self,
         frame: &Bytes,
-        logins: &Logins,
-        known: Known<'_>,
+        config: &SaslServerConfig,
+        context: Known<'_>,
     ) -> Result<Step, Failure> {
-        if self.passes(frame, || known.now) {
+        if self.passes(frame, || context.now) {
             return Ok(Step::Serve);
         }
         match (
@@ -143,40 +146,42 @@ impl Session {
         ) {
             (
                 State::Authenticating {
-                    offered,
+                    enabled,
                     exchange,
                     is_raw,
                 },
                 _,
-            ) => self.authenticate(offered, exchange, is_raw, frame, known),
-            (State::New { .. }, Some(handshake)) => self.handle_handshake(logins, &handshake),
+            ) => self.authenticate(enabled, exchange, is_raw, frame, context),
+            (State::New { .. }, Some(handshake)) => self.handle_handshake(config, &handshake),
             (
                 State::New {
-                    knows_versions: false,
+                    has_sent_api_versions: false,
                 },
                 None,
             ) if frame.starts_with(&ApiKey::ApiVersions.code().to_be_bytes()) => {
-                let asked = read::<ApiVersionsRequest>(frame);
-                let knows_versions = asked.is_some_and(|(header, request)| {
+                let decoded = read::<ApiVersionsRequest>(frame);
+                let has_sent_api_versions = decoded.is_some_and(|(header, request)| {
                     has_valid_software(&request, header.api_version)
                 });
-                self.state = State::New { knows_versions };
+                self.state = State::New {
+                    has_sent_api_versions,
+                };
                 Ok(Step::Serve)
             }
             (State::New { .. } | State::VerifyingTicket { .. } | State::Failed, _) => {
-                Err(Failure::at_once(
+                Err(Failure::immediate(
                     "a request came before its login: is its security.protocol one with SASL?",
                 ))
             }
-            (State::Open, Some(handshake)) if known.now >= self.renewable_from => {
-                self.renewable_from = known.now + REAUTH_INTERVAL_MIN;
-                self.handle_handshake(logins, &handshake)
+            (State::Open, Some(handshake)) if context.now >= self.reauth_allowed_from => {
+                self.reauth_allowed_from = context.now + REAUTH_INTERVAL_MIN;
+                self.handle_handshake(config, &handshake)
             }
-            (State::Open, _) if self.ends_at > Some(known.now) => {
+            (State::Open, _) if self.expires_at > Some(context.now) => {
                 self.state = State::Open;
                 Ok(Step::Serve)
             }
-            (State::Open, _) => Err(Failure::at_once(
+            (State::Open, _) => Err(Failure::immediate(
                 "the SASL session expired without re-authentication",
             )),
         }
@@ -184,14 +189,14 @@ impl Session {
 
     fn handle_handshake(
         &mut self,
-        logins: &Logins,
+        config: &SaslServerConfig,
         (header, request): &(RequestHeader, SaslHandshakeRequest),
     ) -> Result<Step, Failure> {
         let reply = |error: ErrorCode| {
-            let mechanisms = logins
-                .offered
+            let mechanisms = config
+                .mechanisms
                 .iter()
-                .map(|offered| offered.mechanism.name().to_owned())
+                .map(|enabled| enabled.mechanism.name().to_owned())
                 .collect();
             framed::<SaslHandshakeRequest>(
                 header,
@@ -201,7 +206,7 @@ impl Session {
                 },
             )
         };
-        let Some(offered) = logins.find(&request.mechanism).cloned() else {
+        let Some(enabled) = config.find(&request.mechanism).cloned() else {
             let reply = reply(ErrorCode::UnsupportedSaslMechanism);
             return Err(Failure::delayed(
                 "its mechanism is not in sasl.enabled.mechanisms",
@@ -209,8 +214,8 @@ impl Session {
             ));
         };
         self.state = State::Authenticating {
-            offered,
-            exchange: Exchange::First,
+            enabled,
+            exchange: SaslExchange::First,
             is_raw: header.api_version == 0,
         };
         Ok(Step::Reply(reply(ErrorCode::None)))
@@ -218,16 +223,16 @@ impl Session {
 
     fn authenticate(
         &mut self,
-        offered: Arc<Offered>,
-        exchange: Exchange,
+        enabled: Arc<EnabledMechanism>,
+        exchange: SaslExchange,
         is_raw: bool,
         frame: &Bytes,
-        known: Known<'_>,
+        context: Known<'_>,
     ) -> Result<Step, Failure> {
         if self
             .first
             .as_ref()
-            .is_some_and(|(first, _)| *first != offered.mechanism)
+            .is_some_and(|(first, _)| *first != enabled.mechanism)
         {
             return Err(Failure::delayed(
                 "the mechanism changed during re-authentication",
@@ -244,13 +249,13 @@ impl Session {
                 ));
             }
         };
-        if let (Exchange::First, Check::Kerberos(server)) = (&exchange, &offered.check) {
+        if let (SaslExchange::First, Verifier::Kerberos(server)) = (&exchange, &enabled.verifier) {
             let acceptor = Arc::clone(&server.acceptor);
-            self.state = State::VerifyingTicket { offered, header };
+            self.state = State::VerifyingTicket { enabled, header };
             return Ok(Step::VerifyTicket(acceptor, message));
         }
-        let outcome = exchange.take(&offered.check, &message, known);
-        self.respond(offered, header.as_ref(), outcome, known)
+        let outcome = exchange.evaluate(&enabled.verifier, &message, context);
+        self.respond(enabled, header.as_ref(), outcome, context)
     }
 
     /// Continues after [`Step::VerifyTicket`].
@@ -260,30 +265,30 @@ impl Session {
     pub fn ticket_verified(
         &mut self,
         result: Result<ServerStep, gssapi::Error>,
-        known: Known<'_>,
+        context: Known<'_>,
     ) -> Result<Step, Failure> {
-        let State::VerifyingTicket { offered, header } =
+        let State::VerifyingTicket { enabled, header } =
             mem::replace(&mut self.state, State::Failed)
         else {
-            unreachable!("only a session that has asked gets a result");
+            unreachable!("only a session that awaits ticket verification gets a result");
         };
-        let Check::Kerberos(server) = &offered.check else {
+        let Verifier::Kerberos(server) = &enabled.verifier else {
             unreachable!("only GSSAPI has tickets");
         };
         let outcome = kerberos_progress(server, result);
-        self.respond(offered, header.as_ref(), outcome, known)
+        self.respond(enabled, header.as_ref(), outcome, context)
     }
 
     /// `header` is that of the request, or `None` for a raw token.
     fn respond(
         &mut self,
-        offered: Arc<Offered>,
+        enabled: Arc<EnabledMechanism>,
         header: Option<&RequestHeader>,
         outcome: Result<(Vec<u8>, Progress), Denied>,
-        known: Known<'_>,
+        context: Known<'_>,
     ) -> Result<Step, Failure> {
         let is_reauthentication = self.first.is_some();
-        let refused = |mut denied: Denied| {
+        let failure_of = |mut denied: Denied| {
             if is_reauthentication {
                 denied = denied.during_reauthentication();
             }
@@ -295,20 +300,22 @@ impl Session {
             let reply = header.map(|header| framed::<SaslAuthenticateRequest>(header, &response));
             Failure::delayed(&denied.to_string(), reply)
         };
-        let (token, progress) = outcome.map_err(refused)?;
+        let (token, progress) = outcome.map_err(failure_of)?;
         match progress {
             Progress::Continue(exchange) => {
                 self.state = State::Authenticating {
-                    offered,
+                    enabled,
                     exchange,
                     is_raw: header.is_none(),
                 };
                 Ok(Step::Reply(reply(header, token, None)))
             }
             Progress::Authenticated(identity) => {
-                let lifetime = self.open(&offered, &identity, known).map_err(refused)?;
+                let lifetime = self
+                    .open(&enabled, &identity, context)
+                    .map_err(failure_of)?;
                 // a raw GSSAPI exchange ends with the client's message
-                let has_reply = header.is_some() || offered.mechanism != Mechanism::Gssapi;
+                let has_reply = header.is_some() || enabled.mechanism != Mechanism::Gssapi;
                 let reply = has_reply.then(|| reply(header, token, lifetime));
                 Ok(Step::Welcome(reply, identity.principal))
             }
@@ -318,13 +325,13 @@ impl Session {
     /// Opens the session and returns its lifetime, if that is limited.
     fn open(
         &mut self,
-        offered: &Offered,
+        enabled: &EnabledMechanism,
         identity: &Identity,
-        known: Known<'_>,
+        context: Known<'_>,
     ) -> Result<Option<Duration>, Denied> {
         let (_, first) = self
             .first
-            .get_or_insert_with(|| (offered.mechanism, identity.principal.clone()));
+            .get_or_insert_with(|| (enabled.mechanism, identity.principal.clone()));
         if *first != identity.principal {
             let (before, now) = (first.parts().1, identity.principal.parts().1);
             let told = format!(
@@ -333,15 +340,15 @@ impl Session {
             return Err(Denied::new(told, "a connection has one user"));
         }
         let left = |ends: i64| {
-            Duration::from_millis(ends.saturating_sub(known.wall_ms).max(0).unsigned_abs())
+            Duration::from_millis(ends.saturating_sub(context.wall_ms).max(0).unsigned_abs())
         };
         let lifetime = identity
             .expires_ms
             .map(left)
             .into_iter()
-            .chain(offered.lifetime)
+            .chain(enabled.lifetime)
             .min();
-        self.ends_at = lifetime.map(|lifetime| known.now + lifetime);
+        self.expires_at = lifetime.map(|lifetime| context.now + lifetime);
         self.state = State::Open;
         Ok(lifetime)
     }

@@ -1,4 +1,4 @@
-//! Whole logins, frame by frame, and tokens that are not what they claim.
+//! Complete SASL exchanges, frame by frame, and forged or invalid bearer tokens.
 
 use std::time::Duration;
 
@@ -20,8 +20,8 @@ use sasl::Mechanism;
 use serde_json::{Value, json};
 
 use super::jwks::KeySet;
-use super::jwt::{self, Expected};
-use super::{Known, Logins, Session, Step};
+use super::jwt::{self, ClaimRules};
+use super::{Known, SaslServerConfig, Session, Step};
 
 fn frame<R: Request>(request: &R, api_version: i16) -> Bytes {
     let mut writer = Writer::new();
@@ -36,7 +36,7 @@ fn frame<R: Request>(request: &R, api_version: i16) -> Bytes {
     writer.freeze()
 }
 
-/// What becomes of each word of a script; a number is the second from which on the next ones come.
+/// Sends a frame for each word of the script, and returns the results. A number sets the clock, in seconds.
 fn run(script: &str) -> String {
     let jaas = format!(
         "{} required user_a=x user_b=y;",
@@ -47,13 +47,13 @@ fn run(script: &str) -> String {
         ("connections.max.reauth.ms", "5000"),
         ("listener.name.l.plain.sasl.jaas.config", &jaas),
     ];
-    let logins = Logins::load(
+    let config = SaslServerConfig::load(
         &OfListener::new(&Layers::of(settings.into_iter()), "L"),
         None,
     )
     .unwrap();
     let image = ClusterImage::empty("c".into());
-    let mut known = Known {
+    let mut context = Known {
         image: &image,
         tokens: None,
         wall_ms: 0,
@@ -82,16 +82,16 @@ fn run(script: &str) -> String {
                 1,
             ),
             second => {
-                known.now = Duration::from_secs(second.parse().unwrap());
+                context.now = Duration::from_secs(second.parse().unwrap());
                 continue;
             }
         };
-        seen.push(match session.take(&frame, &logins, known) {
+        seen.push(match session.take(&frame, &config, context) {
             Ok(Step::Serve) => String::from("served"),
             Ok(Step::Reply(_)) => String::from("ok"),
             Ok(Step::Welcome(_, user)) => user.to_string(),
             Ok(Step::VerifyTicket(..)) => String::from("ticket"),
-            Err(failure) if failure.reply.is_some() => String::from("told"),
+            Err(failure) if failure.reply.is_some() => String::from("rejected"),
             Err(_) => String::from("closed"),
         });
     }
@@ -99,17 +99,17 @@ fn run(script: &str) -> String {
 }
 
 #[test]
-fn nothing_is_served_outside_of_a_session() {
+fn requests_are_served_only_in_an_authenticated_session() {
     for (script, expected) in [
         ("versions PLAIN :a:x request", "served ok User:a served"),
         ("old raw request", "ok User:a served"),
         ("request PLAIN", "closed closed"),
         ("versions versions", "served closed"),
         (":a:x", "closed"),
-        ("GSSAPI PLAIN", "told closed"),
+        ("GSSAPI PLAIN", "rejected closed"),
         ("PLAIN request", "ok closed"),
-        ("PLAIN PLAIN", "ok told"),
-        ("PLAIN :a:y :a:x request", "ok told closed closed"),
+        ("PLAIN PLAIN", "ok rejected"),
+        ("PLAIN :a:y :a:x request", "ok rejected closed closed"),
         ("PLAIN :a:x 5 request", "ok User:a closed"),
         (
             "PLAIN :a:x 9 PLAIN :a:x PLAIN 13 request",
@@ -117,7 +117,7 @@ fn nothing_is_served_outside_of_a_session() {
         ),
         (
             "PLAIN :a:x 2 PLAIN :b:y request",
-            "ok User:a ok told closed",
+            "ok User:a ok rejected closed",
         ),
         ("PLAIN :a:x 2 PLAIN request", "ok User:a ok closed"),
     ] {
@@ -132,7 +132,7 @@ fn a_token_needs_the_providers_signature_and_the_right_claims() {
     let own = json!({"kty": "EC", "crv": "P-256", "kid": "k", "x": BASE64.encode(x), "y": BASE64.encode(y)});
     let shared = json!({"kty": "oct", "kid": "k", "k": BASE64.encode(x)});
     let keys = KeySet::read(&json!({"keys": [{"kty": "new"}, shared, own]}).to_string()).unwrap();
-    let expected = Expected {
+    let expected = ClaimRules {
         subject_claim: "sub".into(),
         scope_claim: "scope".into(),
         scopes: Vec::new(),

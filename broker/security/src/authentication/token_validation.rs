@@ -4,16 +4,16 @@ use anyhow::ensure;
 use config::of_listener::OfListener;
 use sasl::jaas::Module;
 
-use super::jwt::Expected;
+use super::jwt::ClaimRules;
 use super::modules::class;
-use super::offered::{Check, HANDLER};
 use super::provider;
+use super::server_config::{HANDLER, Verifier};
 
 const VALIDATING_HANDLER: &str = "OAuthBearerValidatorCallbackHandler";
 const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
 const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
 
-pub(super) fn load(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Check> {
+pub(super) fn load(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Verifier> {
     let handlers = [
         VALIDATING_HANDLER,
         "OAuthBearerUnsecuredValidatorCallbackHandler",
@@ -24,13 +24,13 @@ pub(super) fn load(settings: &OfListener<'_>, module: &Module) -> anyhow::Result
     }
 }
 
-fn signed_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Check> {
+fn signed_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Verifier> {
     class(
         settings,
         "sasl.oauthbearer.jwt.validator.class",
         &["DefaultJwtValidator", "BrokerJwtValidator"],
     )?;
-    let expected = Expected {
+    let expected = ClaimRules {
         subject_claim: settings.text("sasl.oauthbearer.sub.claim.name").to_owned(),
         scope_claim: settings
             .text("sasl.oauthbearer.scope.claim.name")
@@ -52,7 +52,7 @@ fn signed_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<C
             "{ISSUER} is not set: tokens of every issuer that uses the provider's keys are accepted"
         );
     }
-    Ok(Check::Bearer(
+    Ok(Verifier::Bearer(
         Some(provider::key_set(settings, module)?),
         expected,
     ))
@@ -60,17 +60,17 @@ fn signed_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<C
 
 /// Kafka's default accepts unsigned tokens, so a client can claim any principal. It is enabled only
 /// if an option explicitly asks for it.
-fn unsigned_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Check> {
+fn unsigned_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Verifier> {
     ensure!(
         module.options_after("unsecured").next().is_some()
             && settings.own(provider::JWKS_URL).is_none(),
-        "OAUTHBEARER would take tokens that nobody has signed: set {} to \
+        "OAUTHBEARER would accept unsigned tokens: set {} to \
          org.apache.kafka.common.security.oauthbearer.{VALIDATING_HANDLER}, and {}",
         settings.own_name(HANDLER),
         provider::JWKS_URL,
     );
     tracing::warn!(
-        "listener {} takes unsigned OAUTHBEARER tokens: anybody may be anybody",
+        "listener {} accepts unsigned OAUTHBEARER tokens: a client can claim any principal",
         settings.listener()
     );
     let option = |name: &str, default| {
@@ -78,7 +78,7 @@ fn unsigned_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result
             .option(&format!("unsecuredValidator{name}"))
             .unwrap_or(default)
     };
-    let expected = Expected {
+    let expected = ClaimRules {
         subject_claim: option("PrincipalClaimName", "sub").to_owned(),
         scope_claim: option("ScopeClaimName", "scope").to_owned(),
         scopes: option("RequiredScope", "")
@@ -89,5 +89,5 @@ fn unsigned_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result
         issuer: None,
         skew_ms: option("AllowableClockSkewMs", "0").parse().unwrap_or(0),
     };
-    Ok(Check::Bearer(None, expected))
+    Ok(Verifier::Bearer(None, expected))
 }

@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_rules_are_refused() {
+    fn invalid_rules_are_rejected() {
         for rule in [
             "default",
             "DEFAULT/L",

@@ -14,7 +14,7 @@ use crate::quota::rate::{Bucket, Rate};
 
 /// Clients choose their own ids, so the number of buckets needs a bound. Beyond it, buckets that no connection uses
 /// are dropped with their debts.
-const KEPT_MAX: usize = 100_000;
+const BUCKETS_MAX: usize = 100_000;
 
 static SHARED: LazyLock<Mutex<Buckets>> = LazyLock::new(Mutex::default);
 
@@ -26,27 +26,27 @@ pub fn shared() -> MutexGuard<'static, Buckets> {
 #[derive(Debug, Default)]
 pub struct Buckets {
     /// Keyed by a hash with a random key, so a long name takes no more memory than a short one.
-    by_sharers: HashMap<u64, Arc<Bucket>>,
+    by_entity: HashMap<u64, Arc<Bucket>>,
     /// Above this number of buckets, the unused ones that are full again are dropped.
-    swept_at: usize,
+    sweep_threshold: usize,
 }
 
 impl Buckets {
     pub fn rate(
         &mut self,
-        (limit, sharers): (f64, impl Hash),
+        (limit, entity): (f64, impl Hash),
         burst: Duration,
         now: Duration,
     ) -> Rate {
-        let buckets = &mut self.by_sharers;
-        if buckets.len() > self.swept_at {
-            let has_room = buckets.len() < KEPT_MAX;
+        let buckets = &mut self.by_entity;
+        if buckets.len() > self.sweep_threshold {
+            let has_room = buckets.len() < BUCKETS_MAX;
             buckets.retain(|_, bucket| {
                 Arc::strong_count(bucket) > 1 || (has_room && !bucket.is_full(burst, now))
             });
-            self.swept_at = 2 * buckets.len();
+            self.sweep_threshold = 2 * buckets.len();
         }
-        let key = buckets.hasher().hash_one(sharers);
+        let key = buckets.hasher().hash_one(entity);
         Rate::new(
             Arc::clone(buckets.entry(key).or_default()),
             limit,

@@ -23,23 +23,23 @@ pub fn of_client<'a>(
     client_id: &'a str,
 ) -> Option<(f64, BucketKey<'a>)> {
     // In order of precedence: the exact name, the default entity, no such component.
-    let ways = |kind: &str, name: &str| {
+    let candidates = |kind: &str, name: &str| {
         [
             Some((kind.to_owned(), Some(name.to_owned()))),
             Some((kind.to_owned(), None)),
             None,
         ]
     };
-    for of_user in ways(USER, user) {
-        for of_id in ways(CLIENT_ID, client_id) {
-            let sharers = (
+    for of_user in candidates(USER, user) {
+        for of_id in candidates(CLIENT_ID, client_id) {
+            let bucket_key = (
                 key,
                 of_user.as_ref().and(Some(user)),
                 of_id.as_ref().and(Some(client_id)),
             );
             let entity: QuotaEntity = of_user.clone().into_iter().chain(of_id).collect();
             if let Some(limit) = quotas.value(&entity, key) {
-                return Some((limit, sharers));
+                return Some((limit, bucket_key));
             }
         }
     }
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_limit_goes_before_the_weaker_ones() {
+    fn a_more_specific_quota_takes_precedence() {
         let weakest_first = [
             ("", "*"),
             ("", "c"),
@@ -81,14 +81,14 @@ mod tests {
                 .map(|(kind, name)| (kind.to_owned(), (name != "*").then(|| name.to_owned())))
                 .collect();
             image = after(&image, &[quota_record(&entity, MUTATIONS, Some(limit))]).unwrap();
-            let sharers = (
+            let bucket_key = (
                 MUTATIONS,
                 (!user.is_empty()).then_some("u"),
                 (!id.is_empty()).then_some("c"),
             );
             assert_eq!(
                 of_client(&image.client_quotas, MUTATIONS, "u", "c"),
-                Some((limit, sharers))
+                Some((limit, bucket_key))
             );
             assert_eq!(
                 of_client(&image.client_quotas, FETCHED_BYTES, "u", "c"),

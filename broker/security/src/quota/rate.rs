@@ -101,7 +101,7 @@ mod tests {
     const BURST: Duration = Duration::from_secs(10);
 
     #[test]
-    fn ten_seconds_pass_at_once_and_the_rest_is_waited_for() {
+    fn a_burst_is_free_and_the_excess_is_throttled() {
         let at = Duration::from_secs;
         let rate = Rate::new(Arc::default(), 100_000.0, BURST, at(0));
         assert_eq!(rate.take(1_500_000.0, at(0)), at(5));

@@ -10,7 +10,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::sign::SingleCertAndKey;
 use rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 
-use super::materials::{Materials, trusted_or_system};
+use super::materials::{KeyMaterial, trusted_or_system};
 use super::pkix::{self, Role, TrustStore};
 use super::server::{provider, trust_store, versions};
 use super::warnings::Warnings;
@@ -31,7 +31,10 @@ pub fn console_config(settings: &OfListener<'_>) -> anyhow::Result<ClientConfig>
 
 fn config(settings: &OfListener<'_>, is_console: bool) -> anyhow::Result<ClientConfig> {
     let provider = Arc::new(provider(settings)?);
-    let mut own = Materials::load(settings, &provider)?.own.into_iter().next();
+    let mut own = KeyMaterial::load(settings, &provider)?
+        .own
+        .into_iter()
+        .next();
     let mut trusted = trusted_or_system(settings)?;
     if let Some(own) = own.take_if(|_| is_console) {
         trusted.extend_from_slice(&own.cert);

@@ -39,13 +39,13 @@ const TRUST_STORE: StoreSettings = StoreSettings {
 
 /// A listener's own keys and its trusted certificates.
 #[derive(Debug)]
-pub(crate) struct Materials {
+pub(crate) struct KeyMaterial {
     /// The first key that the peer supports is presented.
     pub own: Vec<Arc<CertifiedKey>>,
     pub(crate) trusted: Vec<CertificateDer<'static>>,
 }
 
-impl Materials {
+impl KeyMaterial {
     /// # Errors
     /// Names the setting and what is wrong with its file.
     pub(crate) fn load(
@@ -70,15 +70,15 @@ impl Materials {
 
     /// Whether clients are asked for the certificate that `ssl.client.auth` requests or requires. Without a trust store Java
     /// trusts every public CA; here an optional certificate is not requested then.
-    pub(crate) fn asks_for_certificates(&self, are_required: bool, listener: &str) -> bool {
-        let asks = are_required || !self.trusted.is_empty();
-        if !asks {
+    pub(crate) fn requests_certificates(&self, are_required: bool, listener: &str) -> bool {
+        let is_requested = are_required || !self.trusted.is_empty();
+        if !is_requested {
             tracing::warn!(
                 listener,
                 "ssl.client.auth=requested has no effect without a trust store; set ssl.truststore.location"
             );
         }
-        asks
+        is_requested
     }
 }
 
@@ -106,7 +106,7 @@ fn own_keys(settings: &OfListener<'_>) -> anyhow::Result<Vec<KeyEntry>> {
             let name = settings.name_of(key);
             let store = stores::pem_key_store(key_text, chain_text, key_password);
             let store = store.map_err(|error| match error {
-                StoreError::Damaged(_) => anyhow!("{name} or {chain}: {error}"),
+                StoreError::Corrupt(_) => anyhow!("{name} or {chain}: {error}"),
                 StoreError::UnknownFormat
                 | StoreError::Password
                 | StoreError::NoPassword
@@ -132,9 +132,10 @@ pub(crate) fn trusted_or_system(
     settings: &OfListener<'_>,
 ) -> anyhow::Result<Vec<CertificateDer<'static>>> {
     let trusted = trusted(settings, true)?;
-    Ok(match trusted.is_empty() {
-        true => rustls_native_certs::load_native_certs().certs,
-        false => trusted,
+    Ok(if trusted.is_empty() {
+        rustls_native_certs::load_native_certs().certs
+    } else {
+        trusted
     })
 }
 
@@ -210,7 +211,7 @@ fn read_store<Entry>(
             }
             StoreError::NoPassword => format!("; give {password}"),
             StoreError::UnknownFormat
-            | StoreError::Damaged(_)
+            | StoreError::Corrupt(_)
             | StoreError::Unreadable(_)
             | StoreError::SeveralKeys(_) => String::new(),
         };
@@ -252,8 +253,8 @@ fn read_file(path: &Path) -> anyhow::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     let file = fs::File::open(path)?;
     file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
-    let is_sound = bytes.len() as u64 <= FILE_BYTES_MAX;
-    ensure!(is_sound, "is longer than {FILE_BYTES_MAX} bytes");
+    let is_within_limit = bytes.len() as u64 <= FILE_BYTES_MAX;
+    ensure!(is_within_limit, "is longer than {FILE_BYTES_MAX} bytes");
     Ok(bytes)
 }
 

@@ -32,7 +32,7 @@ impl PrincipalRules {
         while !rest.is_empty() {
             let (rule, behind) = match rest.strip_prefix("DEFAULT") {
                 Some(behind) => (Rule::Default, behind),
-                None => replacing(rest)?,
+                None => parse_rule(rest)?,
             };
             rules.push(rule);
             let behind = behind.trim_start();
@@ -66,11 +66,11 @@ impl PrincipalRules {
 }
 
 /// Parses one `RULE:` and returns it with the remaining text.
-fn replacing(text: &str) -> Result<(Rule, &str), String> {
+fn parse_rule(text: &str) -> Result<(Rule, &str), String> {
     let wrong = || format!("{text:?} is neither DEFAULT nor RULE:pattern/replacement/ with L or U");
     let rest = text.strip_prefix("RULE:").ok_or_else(wrong)?;
-    let (pattern, rest) = upto_slash(rest).ok_or_else(wrong)?;
-    let (replacement, rest) = upto_slash(rest).ok_or_else(wrong)?;
+    let (pattern, rest) = split_at_slash(rest).ok_or_else(wrong)?;
+    let (replacement, rest) = split_at_slash(rest).ok_or_else(wrong)?;
     let (case, rest) = Case::parse(rest);
     let pattern = java_regex::matching_whole(pattern)?;
     let rule = Rule::Replace {
@@ -82,7 +82,7 @@ fn replacing(text: &str) -> Result<(Rule, &str), String> {
 }
 
 /// Splits the text at the next unescaped slash.
-fn upto_slash(text: &str) -> Option<(&str, &str)> {
+fn split_at_slash(text: &str) -> Option<(&str, &str)> {
     let mut is_escaped = false;
     let end = text.bytes().position(|byte| {
         let is_end = byte == b'/' && !is_escaped;
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_make_what_kafka_makes_of_a_name() {
+    fn names_are_mapped_as_in_kafka() {
         for (rules, result) in [
             (r"RULE:^CN=(.*?),OU=(.*?),.*$/$1@$2/L", Some("alice@dev")),
             (r"RULE:CN=(\w+).*/$1/U,DEFAULT", Some("ALICE")),
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_rule_is_refused() {
+    fn invalid_rules_are_rejected() {
         for rules in [
             "RULE:a/b",
             "RULE:a/b/l",

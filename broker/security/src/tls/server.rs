@@ -15,7 +15,7 @@ use rustls::{ServerConfig, SupportedProtocolVersion};
 
 use super::cipher_suites;
 use super::client_certificates::ClientCertificates;
-use super::materials::Materials;
+use super::materials::KeyMaterial;
 use super::pkix::TrustStore;
 use super::principal_rules::PrincipalRules;
 use super::subject::{alternative_names, subject_name};
@@ -41,14 +41,14 @@ impl TlsServer {
     /// The error names the invalid setting.
     pub fn load(settings: &OfListener<'_>, has_sasl: bool) -> anyhow::Result<Self> {
         let provider = Arc::new(provider(settings)?);
-        let materials = Materials::load(settings, &provider)?;
-        let is_served = !materials.own.is_empty();
-        ensure!(is_served, "a listener with TLS needs ssl.keystore.location");
-        let shown = materials.own[0]
+        let materials = KeyMaterial::load(settings, &provider)?;
+        let has_key = !materials.own.is_empty();
+        ensure!(has_key, "a listener with TLS needs ssl.keystore.location");
+        let presented = materials.own[0]
             .cert
             .first()
             .map(|certificate| certificate.to_vec());
-        let shown = shown.unwrap_or_default();
+        let presented = presented.unwrap_or_default();
         let versions = versions(settings)?;
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&versions)
@@ -56,9 +56,9 @@ impl TlsServer {
                 let suites = settings.name_of("ssl.cipher.suites");
                 anyhow!("{suites}: has no suite for the versions in ssl.enabled.protocols")
             })?;
-        let asks =
-            |required: &bool| materials.asks_for_certificates(*required, settings.listener());
-        let client_auth = client_auth(settings, has_sasl).filter(asks);
+        let is_requested =
+            |required: &bool| materials.requests_certificates(*required, settings.listener());
+        let client_auth = client_auth(settings, has_sasl).filter(is_requested);
         let verifier: Arc<dyn ClientCertVerifier> = match client_auth {
             None => {
                 let algorithms = provider.signature_verification_algorithms;
@@ -92,8 +92,8 @@ impl TlsServer {
             config: Arc::new(config),
             principals: principals
                 .map_err(|reason| anyhow!("{}: {reason}", settings.name_of(rules)))?,
-            subject: subject_name(&shown).unwrap_or_default(),
-            alternative_names: alternative_names(&shown),
+            subject: subject_name(&presented).unwrap_or_default(),
+            alternative_names: alternative_names(&presented),
         })
     }
 
@@ -124,8 +124,8 @@ impl TlsServer {
 
     /// Returns the principal of a client with these certificates, which is anonymous without any.
     /// Returns `None` if no mapping rule matches.
-    pub fn user_of(&self, shown: Option<&[CertificateDer<'_>]>) -> Option<Principal> {
-        let Some([certificate, ..]) = shown else {
+    pub fn principal_of(&self, presented: Option<&[CertificateDer<'_>]>) -> Option<Principal> {
+        let Some([certificate, ..]) = presented else {
             return Some(Principal::anonymous());
         };
         Some(Principal::named(

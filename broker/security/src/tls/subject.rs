@@ -106,9 +106,10 @@ fn escaped(text: &str) -> String {
 fn hexadecimal(value: &Any<'_>) -> String {
     const CONSTRUCTED: u8 = 0x20;
     let tag = u8::try_from(value.tag().0).unwrap_or(0);
-    let tag = match value.header.is_constructed() {
-        true => tag | CONSTRUCTED,
-        false => tag,
+    let tag = if value.header.is_constructed() {
+        tag | CONSTRUCTED
+    } else {
+        tag
     };
     let encoded = element(tag, &[value.data]);
     encoded.iter().map(|byte| format!("{byte:02x}")).collect()

@@ -16,7 +16,7 @@ use protocol::messages::envelope_request::EnvelopeRequest;
 use protocol::messages::envelope_response::EnvelopeResponse;
 use security::principal::{Caller, Principal};
 
-use crate::api::{Answer, Call, CloseReason, Outcome};
+use crate::api::{Call, CloseReason, HandlerResult, Outcome};
 
 pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: EnvelopeRequest = call.request()?;
@@ -47,9 +47,9 @@ async fn handle_embedded(call: &Call, request: EnvelopeRequest) -> Result<Bytes,
     if !key.versions().contains(header.api_version) {
         return Err(ErrorCode::UnsupportedVersion);
     }
-    let inner = call.within(caller, key, header, reader.rest());
+    let inner = call.embedded(caller, key, header, reader.rest());
     match Box::pin(super::handle(inner)).await {
-        Ok(Answer::Ready(Outcome::Respond(response))) => Ok(response.unframed()),
+        Ok(HandlerResult::Ready(Outcome::Respond(response))) => Ok(response.unframed()),
         Err(CloseReason::NoController) => Err(ErrorCode::NotController),
         Ok(_) | Err(_) => Err(ErrorCode::InvalidRequest),
     }

@@ -10,21 +10,21 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use quorum::link::dead_broker::{self, BrokerIdAndEpoch};
 
-use crate::api::admin::ask;
+use crate::api::common::forwarding::send_to_controller;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::shard::Shard;
 
 /// Whether this broker has an open connection on which it sends heartbeats.
-pub(super) async fn is_connected(shard: &Rc<Shard>, heard: BrokerIdAndEpoch) -> bool {
+pub(super) async fn is_connected(shard: &Rc<Shard>, broker_id: BrokerIdAndEpoch) -> bool {
     for index in 0..shard.mailbox.lanes().shards() {
-        let is_here = move |shard: Rc<Shard>| async move {
+        let is_connected_here = move |shard: Rc<Shard>| async move {
             let connections = shard.clients.connections.borrow();
-            let mut heard_on = connections
+            let mut broker_ids = connections
                 .iter()
-                .map(|(_, connection)| connection.heard_broker.get());
-            heard_on.any(|broker| broker == Some(heard))
+                .map(|(_, connection)| connection.heartbeating_broker.get());
+            broker_ids.any(|broker| broker == Some(broker_id))
         };
-        if shard.ask(index, is_here).await {
+        if shard.ask(index, is_connected_here).await {
             return true;
         }
     }
@@ -37,18 +37,19 @@ pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         id: request.broker_id,
         epoch: request.broker_epoch,
     };
-    let response = ask(&call, request, call.header.api_version).await?;
+    let response = send_to_controller(&call, request, call.header.api_version).await?;
     let is_known = response.error_code == ErrorCode::None.code();
-    let heard = (is_known && !response.should_shut_down).then_some(broker);
-    call.connection.heard_broker.set(heard);
+    let broker_id = (is_known && !response.should_shut_down).then_some(broker);
+    call.connection.heartbeating_broker.set(broker_id);
     Ok(call.respond(&response))
 }
 
 /// Starts the check for a dead broker after its heartbeat connection has closed.
-pub(crate) fn look_for(shard: &Shard, heard: BrokerIdAndEpoch) {
+pub(crate) fn check_if_dead(shard: &Shard, broker_id: BrokerIdAndEpoch) {
     let image = shard.image();
-    let broker = image.brokers.get(&heard.id);
-    let Some(broker) = broker.filter(|broker| broker.epoch == heard.epoch && !broker.fenced) else {
+    let broker = image.brokers.get(&broker_id.id);
+    let Some(broker) = broker.filter(|broker| broker.epoch == broker_id.epoch && !broker.fenced)
+    else {
         return;
     };
     if !shard.stop.is_requested()

@@ -27,14 +27,14 @@ use protocol::messages::update_features_request::UpdateFeaturesRequest;
 use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
 use protocol::messages::vote_request::VoteRequest;
 
-pub(crate) use self::heartbeat::look_for;
+pub(crate) use self::heartbeat::check_if_dead;
 use super::{
     acls, alter_configs, api_versions, delegation_tokens, describe, incremental_alter_configs,
     sasl, topics,
 };
-use crate::api::admin::forward;
+use crate::api::common::forwarding::forward;
 use crate::api::table::{apis, call_handler};
-use crate::api::{Answer, Call, CloseReason};
+use crate::api::{Call, CloseReason, HandlerResult};
 
 apis! {
     Fetch => sequential forward::<FetchRequest>;
@@ -48,7 +48,7 @@ apis! {
     DescribeConfigs => sequential describe::configs;
     AlterConfigs => sequential alter_configs::handle;
     SaslAuthenticate => immediate sasl::authenticate;
-    CreatePartitions => sequential topics::grow;
+    CreatePartitions => sequential topics::create_partitions;
     CreateDelegationToken => sequential delegation_tokens::create;
     RenewDelegationToken => sequential delegation_tokens::renew;
     ExpireDelegationToken => sequential delegation_tokens::expire;

@@ -9,7 +9,7 @@ use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
 use quorum::link::dead_broker::{BrokerIdAndEpoch, last_heartbeat};
 
 use super::heartbeat::is_connected;
-use crate::api::admin::{ask, forward};
+use crate::api::common::forwarding::{forward, send_to_controller};
 use crate::api::{Call, CloseReason, Outcome};
 
 pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
@@ -18,13 +18,13 @@ pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let image = shard.image();
     let previous = image.brokers.get(&request.broker_id);
     if let Some(previous) = previous.filter(|previous| has_same_directories(&request, previous)) {
-        let heard = BrokerIdAndEpoch {
+        let previous_broker = BrokerIdAndEpoch {
             id: previous.id,
             epoch: previous.epoch,
         };
-        if !is_connected(shard, heard).await {
-            let last = last_heartbeat(heard);
-            ask(&call, last, 0).await?;
+        if !is_connected(shard, previous_broker).await {
+            let last = last_heartbeat(previous_broker);
+            send_to_controller(&call, last, 0).await?;
         }
     }
     forward::<BrokerRegistrationRequest>(call).await

@@ -20,10 +20,10 @@ use runtime::clock;
 use storage::log::aborted::AbortedTransaction;
 use storage::log::{LogPart, LogSlice};
 
-use self::read::{Found, Read, Reader, Records, read_here};
-use crate::api::{Answer, Call, CloseReason, Outcome};
-use crate::metrics::meters::OfTopic;
-use crate::metrics::timing::Taken;
+use self::read::{FetchParams, PartitionRead, ReadResult, Records, read_here};
+use crate::api::{Call, CloseReason, HandlerResult, Outcome};
+use crate::metrics::meters::TopicCounter;
+use crate::metrics::timing::RequestInfo;
 use crate::net::connection::Connection;
 use crate::net::response::{Part, Response};
 use crate::partition::watches::{self, Awaited};
@@ -49,37 +49,42 @@ const WAIT_FOR_MANY_MAX: Duration = Duration::from_millis(500);
 
 /// A fetch in progress.
 struct Fetch {
-    reader: Reader,
+    params: FetchParams,
     bytes_min: usize,
     bytes_max: usize,
     deadline: Duration,
     session: SessionFetch,
     /// The readable partitions, grouped by owning shard. The others are in `unreadable`.
-    reads: Vec<(usize, Arc<[Read]>)>,
+    reads: Vec<(usize, Arc<[PartitionRead]>)>,
     unreadable: Vec<(usize, ErrorCode)>,
 }
 
 /// Starts the fetch. The response completes when `min_bytes` are available or `max_wait_ms` has passed.
-pub(crate) async fn handle(mut call: Call) -> Result<Answer, CloseReason> {
+pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
     let version = call.header.api_version;
     let request = FetchRequest::parse(call.body.clone(), version);
     let request = request.map_err(|error| call.malformed(error))?;
     let shard = Rc::clone(&call.connection.shard);
-    let is_follower =
-        request.replica_id >= 0 && call.rights().cluster(Operation::ClusterAction).is_ok();
+    let is_follower = request.replica_id >= 0
+        && call
+            .authorizer()
+            .authorize_cluster(Operation::ClusterAction)
+            .is_ok();
     if is_follower {
         call.exempt();
     } else {
         call.connection.classifier.note_client();
     }
-    call.connection.taken.update(|taken| Taken {
-        is_of_follower: is_follower,
-        wait_ms: request.max_wait_ms.unsigned_abs(),
-        ..taken
-    });
+    call.connection
+        .current_request
+        .update(|request_info| RequestInfo {
+            is_from_follower: is_follower,
+            wait_ms: request.max_wait_ms.unsigned_abs(),
+            ..request_info
+        });
     let allowance = call.fetch_allowance();
     if allowance.is_none() && request.session_epoch <= 0 {
-        return Ok(Answer::Ready(error_response(&call, ErrorCode::None))); // the client creates its session after the throttle
+        return Ok(HandlerResult::Ready(error_response(&call, ErrorCode::None))); // the client creates its session after the throttle
     }
     let begun = shard.fetches.sessions.borrow_mut().begin(
         session_request(&call, &request, is_follower),
@@ -87,20 +92,22 @@ pub(crate) async fn handle(mut call: Call) -> Result<Answer, CloseReason> {
     );
     let session = match begun {
         Ok(session) => session,
-        Err(error) => return Ok(Answer::Ready(error_response(&call, error))),
+        Err(error) => return Ok(HandlerResult::Ready(error_response(&call, error))),
     };
     let Some(allowance) = allowance else {
         let empty = FetchResponse::new(ErrorCode::None, session.session_id);
-        return Ok(Answer::Ready(send(&call, empty, Vec::new())));
+        return Ok(HandlerResult::Ready(send(&call, empty, Vec::new())));
     };
-    let (reader, refusal) = reader_of(&shard, &request, version);
-    let mut fetch = Fetch::new(&call, &request, reader, session, is_follower);
+    let (params, isolation_error) = fetch_params(&shard, &request, version);
+    let mut fetch = Fetch::new(&call, &request, params, session, is_follower);
     fetch.bytes_max = fetch.bytes_max.min(allowance);
     fetch.bytes_min = fetch.bytes_min.min(allowance);
-    if let Some(error) = refusal
+    if let Some(error) = isolation_error
         && !fetch.reads.is_empty()
     {
-        return Ok(Answer::Ready(fail_all_partitions(&call, &request, error)));
+        return Ok(HandlerResult::Ready(fail_all_partitions(
+            &call, &request, error,
+        )));
     }
     let partitions = fetch.session.partitions.len();
     if partitions > PARTITIONS_MANY {
@@ -112,14 +119,18 @@ pub(crate) async fn handle(mut call: Call) -> Result<Answer, CloseReason> {
         let found = fetch.read_enough(&shard, &call.connection).await;
         fetch.respond(&shard, &call, found)
     };
-    Ok(Answer::Pending {
+    Ok(HandlerResult::Pending {
         outcome: Box::pin(outcome),
         held_bytes: partitions * PARTITION_BYTES,
     })
 }
 
 /// Classifies the fetch as a consumer's or a follower's. Also returns an error for an unknown isolation level.
-fn reader_of(shard: &Shard, request: &FetchRequest, version: i16) -> (Reader, Option<ErrorCode>) {
+fn fetch_params(
+    shard: &Shard,
+    request: &FetchRequest,
+    version: i16,
+) -> (FetchParams, Option<ErrorCode>) {
     let follower = (request.replica_id >= 0).then_some(Follower {
         id: request.replica_id,
         epoch: request.replica_epoch,
@@ -128,14 +139,14 @@ fn reader_of(shard: &Shard, request: &FetchRequest, version: i16) -> (Reader, Op
         Some(_) => Ok(Isolation::LogEnd),
         None => Isolation::from_level(request.isolation_level),
     };
-    let reader = Reader {
+    let params = FetchParams {
         isolation: isolation.unwrap_or(Isolation::ReadUncommitted),
         follower,
-        reads_followers: follower.is_none() && version >= FOLLOWERS_FROM_VERSION,
-        beside: broker_in_rack(shard, &request.rack_id),
+        may_fetch_from_follower: follower.is_none() && version >= FOLLOWERS_FROM_VERSION,
+        broker_in_client_rack: broker_in_rack(shard, &request.rack_id),
         is_first_read: true,
     };
-    (reader, isolation.err())
+    (params, isolation.err())
 }
 
 /// Returns a broker in the consumer's rack, if rack-aware replica selection is enabled.
@@ -145,8 +156,8 @@ fn broker_in_rack(shard: &Shard, rack: &str) -> Option<i32> {
     }
     let image = shard.image();
     let mut brokers = image.brokers.values();
-    let beside = brokers.find(|broker| broker.rack.as_deref() == Some(rack));
-    beside.map(|broker| broker.id)
+    let in_rack = brokers.find(|broker| broker.rack.as_deref() == Some(rack));
+    in_rack.map(|broker| broker.id)
 }
 
 fn error_response(call: &Call, error: ErrorCode) -> Outcome {
@@ -219,7 +230,7 @@ impl Fetch {
     fn new(
         call: &Call,
         request: &FetchRequest,
-        reader: Reader,
+        params: FetchParams,
         session: SessionFetch,
         is_follower: bool,
     ) -> Self {
@@ -227,7 +238,7 @@ impl Fetch {
         let bytes = |bytes: i32| usize::try_from(bytes).unwrap_or(0);
         let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
         let mut fetch = Self {
-            reader,
+            params,
             bytes_min: bytes(request.min_bytes),
             bytes_max: bytes(request.max_bytes).min(shard.settings.limits.fetch_bytes_max as usize),
             deadline: clock::monotonic() + wait,
@@ -238,26 +249,28 @@ impl Fetch {
         let image = shard.image();
         let partitions = &fetch.session.partitions;
         let mut reads = Vec::with_capacity(partitions.len());
-        let mut places = 0..;
+        let mut positions = 0..;
         for of_topic in partitions.chunk_by(|one, next| one.key.topic == next.key.topic) {
             let named = &of_topic[0].key.topic;
-            let topic = match reader.follower {
+            let topic = match params.follower {
                 Some(_) if is_follower => image.resolve(named).map(Arc::as_ref),
                 Some(_) => Err(ErrorCode::TopicAuthorizationFailed),
-                None => {
-                    call.rights()
-                        .resolve(&call.connection.granted, &image, named, Operation::Read)
-                }
+                None => call.authorizer().resolve_topic(
+                    &call.connection.authorized_topics,
+                    &image,
+                    named,
+                    Operation::Read,
+                ),
             };
-            for (requested, place) in of_topic.iter().zip(&mut places) {
+            for (requested, position) in of_topic.iter().zip(&mut positions) {
                 match topic.and_then(|topic| id_in(topic, requested.key.partition)) {
-                    Ok(id) => reads.push(Read {
-                        place,
+                    Ok(id) => reads.push(PartitionRead {
+                        position,
                         id,
                         wanted: requested.wanted,
-                        told: requested.told,
+                        last_sent: requested.told,
                     }),
-                    Err(error) => fetch.unreadable.push((place, error)),
+                    Err(error) => fetch.unreadable.push((position, error)),
                 }
             }
         }
@@ -268,53 +281,61 @@ impl Fetch {
 
     /// Reads until there is enough data, a partition fails, the deadline passes, or the connection or the broker
     /// stops.
-    async fn read_enough(&self, shard: &Rc<Shard>, connection: &Connection) -> Vec<Found> {
-        let mut reader = self.reader;
+    async fn read_enough(&self, shard: &Rc<Shard>, connection: &Connection) -> Vec<ReadResult> {
+        let mut params = self.params;
         loop {
-            let found = self.limited(self.read_all(shard, reader).await);
-            reader.is_first_read = false;
+            let found = self.apply_size_limits(self.read_all(shard, params).await);
+            params.is_first_read = false;
             let now = clock::monotonic();
-            let over = connection.has_ended() || shard.stop.is_requested();
-            if over || self.is_enough(&found) || now >= self.deadline {
+            let is_closing = connection.has_ended() || shard.stop.is_requested();
+            if is_closing || self.is_enough(&found) || now >= self.deadline {
                 return found;
             }
             let time = self.deadline.saturating_sub(now);
-            watches::any_passes(shard, self.awaited(&found), time, connection.ended()).await;
+            watches::any_passes(
+                shard,
+                self.watched_offsets(&found),
+                time,
+                connection.ended(),
+            )
+            .await;
         }
     }
 
     /// Reads every partition on its owning shard. A partition that the client has read to its end is omitted unless
     /// it has changed. For a consumer that keeps up, that is most of them.
-    async fn read_all(&self, shard: &Rc<Shard>, reader: Reader) -> Vec<Found> {
+    async fn read_all(&self, shard: &Rc<Shard>, params: FetchParams) -> Vec<ReadResult> {
         let bytes_max = self.bytes_max;
-        let read_here = move |owner, reads| read_here(owner, reads, bytes_max, reader);
+        let read_here = move |owner, reads| read_here(owner, reads, bytes_max, params);
         on_owners(shard, self.reads.iter().cloned(), read_here).await
     }
 
     /// The offsets to watch for new data, grouped by owning shard.
-    fn awaited(&self, found: &[Found]) -> Vec<(usize, Vec<Awaited>)> {
-        let awaited = |read: &Read| {
-            let place = found.binary_search_by_key(&read.place, |found| found.read.place);
+    fn watched_offsets(&self, found: &[ReadResult]) -> Vec<(usize, Vec<Awaited>)> {
+        let watched_offsets = |read: &PartitionRead| {
+            let position = found.binary_search_by_key(&read.position, |found| found.read.position);
             Awaited {
                 id: read.id,
-                offset: match place {
-                    Ok(place) if matches!(found[place].result, Ok(Records::RemotePending)) => {
+                offset: match position {
+                    Ok(position)
+                        if matches!(found[position].result, Ok(Records::RemotePending)) =>
+                    {
                         read.wanted.fetch_offset
                     }
-                    Ok(place) => found[place].bounds.readable_end(self.reader.isolation),
+                    Ok(position) => found[position].bounds.readable_end(self.params.isolation),
                     Err(_) => read.wanted.fetch_offset, // the client is already at the end
                 },
-                isolation: self.reader.isolation,
+                isolation: self.params.isolation,
             }
         };
         let reads = self.reads.iter();
         reads
-            .map(|(owner, reads)| (*owner, reads.iter().map(awaited).collect()))
+            .map(|(owner, reads)| (*owner, reads.iter().map(watched_offsets).collect()))
             .collect()
     }
 
     /// Whether to respond now. An error or a diverging epoch is returned immediately, as in Kafka.
-    fn is_enough(&self, found: &[Found]) -> bool {
+    fn is_enough(&self, found: &[ReadResult]) -> bool {
         let mut bytes = 0;
         for found in found {
             match &found.result {
@@ -328,60 +349,66 @@ impl Fetch {
 
     /// Applies `max_bytes` across the partitions in order. The first records are returned even if they exceed it
     /// (KIP-74).
-    fn limited(&self, mut all: Vec<Found>) -> Vec<Found> {
-        all.sort_unstable_by_key(|found| found.read.place);
-        let mut taken = 0;
+    fn apply_size_limits(&self, mut all: Vec<ReadResult>) -> Vec<ReadResult> {
+        all.sort_unstable_by_key(|found| found.read.position);
+        let mut total_bytes = 0;
         for found in &mut all {
             let Ok(Records::Slice(slice) | Records::Committed(slice, _)) = &mut found.result else {
                 continue;
             };
             let partition_max = usize::try_from(found.read.wanted.bytes_max).unwrap_or(0);
-            let room = self.bytes_max.saturating_sub(taken).min(partition_max);
-            if taken > 0 && slice.bytes > room {
+            let room = self
+                .bytes_max
+                .saturating_sub(total_bytes)
+                .min(partition_max);
+            if total_bytes > 0 && slice.bytes > room {
                 *slice = LogSlice::default();
             }
-            taken += slice.bytes;
+            total_bytes += slice.bytes;
         }
         all
     }
 
-    fn respond(&self, shard: &Shard, call: &Call, found: Vec<Found>) -> Outcome {
+    fn respond(&self, shard: &Shard, call: &Call, found: Vec<ReadResult>) -> Outcome {
         let mut outcomes: Vec<(usize, FetchOutcome, LogSlice)> = Vec::new();
         // Filter again: the size limits may have removed the only change of a partition.
-        for mut found in found.into_iter().filter(Found::has_changed) {
-            let place = found.read.place;
-            self.tell(shard, place, found.answered());
-            if let Some(follower) = self.reader.follower
+        for mut found in found.into_iter().filter(ReadResult::has_changed) {
+            let position = found.read.position;
+            self.record_sent(shard, position, found.reported_state());
+            if let Some(follower) = self.params.follower
                 && found.reservation.take().is_some()
             {
                 leader::sent(shard, found.read.id, follower, found.bytes());
             }
             let (topic, mut meters) = (found.read.id.0, shard.meters.borrow_mut());
-            let bytes = if self.reader.follower.is_none() {
+            let bytes = if self.params.follower.is_none() {
                 found.bytes() as u64
             } else {
                 0
             };
-            meters.count(topic, &[(OfTopic::Fetches, 1), (OfTopic::BytesOut, bytes)]);
+            meters.count(
+                topic,
+                &[(TopicCounter::Fetches, 1), (TopicCounter::BytesOut, bytes)],
+            );
             if let Err(error) = found.result {
                 meters.failed(call.key, Some(topic), error);
             }
-            let (outcome, slice) = self.outcome(place, found.bounds, found.result);
-            outcomes.push((place, outcome, slice));
+            let (outcome, slice) = self.outcome(position, found.bounds, found.result);
+            outcomes.push((position, outcome, slice));
         }
-        for &(place, error) in &self.unreadable {
-            self.tell(shard, place, ReportedState::FAILED);
+        for &(position, error) in &self.unreadable {
+            self.record_sent(shard, position, ReportedState::FAILED);
             shard.meters.borrow_mut().failed(call.key, None, error);
-            let partition = self.session.partitions[place].key.partition;
+            let partition = self.session.partitions[position].key.partition;
             let outcome = rejected_partition(partition, error);
-            outcomes.push((place, outcome, LogSlice::default()));
+            outcomes.push((position, outcome, LogSlice::default()));
         }
-        outcomes.sort_unstable_by_key(|(place, ..)| *place);
+        outcomes.sort_unstable_by_key(|(position, ..)| *position);
         let mut response = FetchResponse::new(ErrorCode::None, self.session.session_id);
         let mut slices = Vec::with_capacity(outcomes.len());
         let mut topic: Option<&TopicRef> = None;
-        for (place, outcome, slice) in outcomes {
-            let key = &self.session.partitions[place].key;
+        for (position, outcome, slice) in outcomes {
+            let key = &self.session.partitions[position].key;
             if topic != Some(&key.topic) {
                 response.begin_topic(key.topic.clone());
                 topic = Some(&key.topic);
@@ -392,19 +419,26 @@ impl Fetch {
         send(call, response, slices)
     }
 
-    fn tell(&self, shard: &Shard, place: usize, answered: ReportedState) {
-        let (id, key) = (self.session.session_id, &self.session.partitions[place].key);
-        shard.fetches.sessions.borrow_mut().tell(id, key, answered);
+    fn record_sent(&self, shard: &Shard, position: usize, reported_state: ReportedState) {
+        let (id, key) = (
+            self.session.session_id,
+            &self.session.partitions[position].key,
+        );
+        shard
+            .fetches
+            .sessions
+            .borrow_mut()
+            .tell(id, key, reported_state);
     }
 
     fn outcome(
         &self,
-        place: usize,
+        position: usize,
         bounds: Bounds,
         result: Result<Records, ErrorCode>,
     ) -> (FetchOutcome, LogSlice) {
-        let partition = self.session.partitions[place].key.partition;
-        let read_committed = self.reader.isolation == Isolation::ReadCommitted;
+        let partition = self.session.partitions[position].key.partition;
+        let read_committed = self.params.isolation == Isolation::ReadCommitted;
         let mut outcome = FetchOutcome {
             high_watermark: bounds.high_watermark,
             last_stable_offset: bounds.last_stable_offset,
@@ -473,8 +507,8 @@ fn send(call: &Call, mut response: FetchResponse, slices: Vec<LogSlice>) -> Outc
     for piece in frame.pieces {
         match piece {
             FetchPiece::Bytes(bytes) => parts.push(Part::Bytes(bytes)),
-            FetchPiece::Records(place) => {
-                let slice = slices[place].take().unwrap_or_default();
+            FetchPiece::Records(position) => {
+                let slice = slices[position].take().unwrap_or_default();
                 parts.extend(slice.parts.into_iter().map(|part| match part {
                     LogPart::Memory(memory) => Part::Memory(memory),
                     LogPart::Remote(bytes) => Part::Bytes(bytes),

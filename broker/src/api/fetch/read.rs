@@ -20,10 +20,10 @@ use crate::shard::fetch_sessions::{ReportedState, SentBounds, Wanted};
 use crate::tiering::fetches;
 
 /// The number of partitions read before yielding to the shard's other tasks.
-const READS_IN_A_ROW: usize = 128;
+const READS_PER_YIELD: usize = 128;
 /// The number of partitions of a fetch that are read from disk concurrently. With serial reads, a lagging consumer
 /// would never catch up with producers that keep the disk busy.
-const DISK_READS_AT_ONCE: usize = 8;
+const CONCURRENT_DISK_READS_MAX: usize = 8;
 
 /// The offsets that are returned with an error.
 const NO_BOUNDS: Bounds = Bounds {
@@ -35,42 +35,42 @@ const NO_BOUNDS: Bounds = Bounds {
 
 /// The kind of fetcher, which determines how far it may read and from which replica.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Reader {
+pub(super) struct FetchParams {
     pub(super) isolation: Isolation,
     /// `None` for a consumer.
     pub(super) follower: Option<Follower>,
     /// Whether it may fetch from a follower.
-    pub(super) reads_followers: bool,
+    pub(super) may_fetch_from_follower: bool,
     /// A broker in the consumer's rack, if the consumer should read from that rack.
-    pub(super) beside: Option<i32>,
+    pub(super) broker_in_client_rack: Option<i32>,
     /// A delayed fetch reads several times. Only the first read updates the follower's position.
     pub(super) is_first_read: bool,
 }
 
 /// One partition for its owning shard to read.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Read {
+pub(super) struct PartitionRead {
     /// The index of the partition in the fetch.
-    pub(super) place: usize,
+    pub(super) position: usize,
     pub(super) id: PartitionId,
     pub(super) wanted: Wanted,
     /// The offsets that the session last sent to the client.
-    pub(super) told: SentBounds,
+    pub(super) last_sent: SentBounds,
 }
 
 /// The result of reading one partition.
 #[derive(Debug)]
-pub(super) struct Found {
-    pub(super) read: Read,
+pub(super) struct ReadResult {
+    pub(super) read: PartitionRead,
     pub(super) bounds: Bounds,
     pub(super) result: Result<Records, ErrorCode>,
     /// The bytes reserved from the leader's replication throttle.
     pub(super) reservation: Option<Reservation>,
 }
 
-impl Found {
+impl ReadResult {
     /// The state that a response would report for this partition.
-    pub(super) fn answered(&self) -> ReportedState {
+    pub(super) fn reported_state(&self) -> ReportedState {
         match &self.result {
             Ok(Records::Slice(slice) | Records::Committed(slice, _)) => {
                 ReportedState::new(self.bounds, !slice.is_empty())
@@ -84,7 +84,7 @@ impl Found {
     }
 
     pub(super) fn has_changed(&self) -> bool {
-        self.answered().has_changed(self.read.told)
+        self.reported_state().has_changed(self.read.last_sent)
     }
 
     /// Returns `None` if the client has read the partition to its end and nothing has changed.
@@ -118,9 +118,9 @@ pub(super) enum Records {
 /// How much one partition may still add to a fetch.
 #[derive(Debug, Clone, Copy)]
 struct Limit {
-    room: usize,
+    bytes_left: usize,
     /// No records have been read yet, so one batch is returned whatever its size (KIP-74).
-    first: bool,
+    min_one_batch: bool,
 }
 
 impl Limit {
@@ -128,42 +128,42 @@ impl Limit {
     fn bytes(self, wanted: Wanted) -> usize {
         usize::try_from(wanted.bytes_max)
             .unwrap_or(0)
-            .min(self.room)
+            .min(self.bytes_left)
     }
 }
 
 /// Reads the partitions of one shard. Runs on that shard.
 pub(super) async fn read_here(
     shard: Rc<Shard>,
-    reads: Arc<[Read]>,
+    reads: Arc<[PartitionRead]>,
     bytes_max: usize,
-    reader: Reader,
-) -> Vec<Found> {
-    let isolation = reader.isolation;
+    params: FetchParams,
+) -> Vec<ReadResult> {
+    let isolation = params.isolation;
     let mut all = Vec::new();
     let mut from_disk = VecDeque::new();
-    let mut taken = 0;
+    let mut total_bytes = 0;
     for (number, read) in reads.iter().enumerate() {
-        if number % READS_IN_A_ROW == READS_IN_A_ROW - 1 {
+        if number % READS_PER_YIELD == READS_PER_YIELD - 1 {
             tasks::yield_now().await;
         }
         let limit = Limit {
-            room: bytes_max.saturating_sub(taken),
-            first: taken == 0,
+            bytes_left: bytes_max.saturating_sub(total_bytes),
+            min_one_batch: total_bytes == 0,
         };
-        let found = find(Rc::clone(&shard), *read, limit, reader);
-        if taken > 0 && is_on_disk(&shard, read) {
-            taken += limit.bytes(read.wanted); // assume that the read reaches its limit
+        let found = read_one(Rc::clone(&shard), *read, limit, params);
+        if total_bytes > 0 && is_on_disk(&shard, read) {
+            total_bytes += limit.bytes(read.wanted); // assume that the read reaches its limit
             from_disk.push_back(tasks::spawn(found));
-            if from_disk.len() < DISK_READS_AT_ONCE {
+            if from_disk.len() < CONCURRENT_DISK_READS_MAX {
                 continue;
             }
         } else {
             let found = found.await;
-            taken += found.bytes();
+            total_bytes += found.bytes();
             all.extend(found.if_needed_in_response(isolation));
         }
-        if from_disk.len() == DISK_READS_AT_ONCE
+        if from_disk.len() == CONCURRENT_DISK_READS_MAX
             && let Some(oldest) = from_disk.pop_front()
         {
             all.extend(oldest.await.if_needed_in_response(isolation));
@@ -175,20 +175,26 @@ pub(super) async fn read_here(
     all
 }
 
-fn is_on_disk(shard: &Shard, read: &Read) -> bool {
+fn is_on_disk(shard: &Shard, read: &PartitionRead) -> bool {
     let partition = shard.partitions.get(read.id);
     partition.is_some_and(|partition| partition.log().is_on_disk(read.wanted.fetch_offset))
 }
 
-async fn find(shard: Rc<Shard>, read: Read, limit: Limit, reader: Reader) -> Found {
+async fn read_one(
+    shard: Rc<Shard>,
+    read: PartitionRead,
+    limit: Limit,
+    params: FetchParams,
+) -> ReadResult {
     let mut bounds = NO_BOUNDS;
-    let partition = match reader.reads_followers {
-        true => shard.replica(read.id).await,
-        false => shard.partition(read.id).await,
+    let partition = if params.may_fetch_from_follower {
+        shard.replica(read.id).await
+    } else {
+        shard.partition(read.id).await
     };
     let result = match partition {
         Ok(partition) => {
-            let found = read_for(&shard, &partition, &read, limit, reader).await;
+            let found = read_for(&shard, &partition, &read, limit, params).await;
             bounds = partition.bounds();
             found
         }
@@ -201,11 +207,11 @@ async fn find(shard: Rc<Shard>, read: Read, limit: Limit, reader: Reader) -> Fou
     {
         bounds = NO_BOUNDS;
     }
-    let reservation = match (&result, reader.follower) {
+    let reservation = match (&result, params.follower) {
         (Ok(Records::Slice(slice)), Some(_)) => leader::reserve(&shard, read.id, slice.bytes),
         _ => None,
     };
-    Found {
+    ReadResult {
         read,
         bounds,
         result,
@@ -216,31 +222,32 @@ async fn find(shard: Rc<Shard>, read: Read, limit: Limit, reader: Reader) -> Fou
 async fn read_for(
     shard: &Rc<Shard>,
     partition: &Rc<Partition>,
-    read: &Read,
+    read: &PartitionRead,
     limit: Limit,
-    reader: Reader,
+    params: FetchParams,
 ) -> Result<Records, ErrorCode> {
     let offset = read.wanted.fetch_offset;
-    let Some(follower) = reader.follower else {
-        if let Some(beside) = reader.beside
-            && let Some(nearer) = leader::replica_in_rack(shard, partition, beside, offset)
+    let Some(follower) = params.follower else {
+        if let Some(broker_in_client_rack) = params.broker_in_client_rack
+            && let Some(preferred) =
+                leader::replica_in_rack(shard, partition, broker_in_client_rack, offset)
         {
-            return Ok(Records::PreferredReplica(nearer));
+            return Ok(Records::PreferredReplica(preferred));
         }
-        return read_partition(shard, partition, read.wanted, limit, reader.isolation).await;
+        return read_partition(shard, partition, read.wanted, limit, params.isolation).await;
     };
     leader::check(shard, read.id, follower)?;
     // a throttled fetch gets no records, but is validated and counts for the ISR
     let is_throttled = leader::is_throttled(shard, read.id, follower);
     let limit = if is_throttled {
         Limit {
-            room: 0,
-            first: false,
+            bytes_left: 0,
+            min_one_batch: false,
         }
     } else {
         limit
     };
-    let mut found = read_partition(shard, partition, read.wanted, limit, reader.isolation).await?;
+    let mut found = read_partition(shard, partition, read.wanted, limit, params.isolation).await?;
     let Records::Slice(slice) = &mut found else {
         return Ok(found);
     };
@@ -258,7 +265,7 @@ async fn read_for(
     {
         return Ok(Records::Diverging(start));
     }
-    if reader.is_first_read {
+    if params.is_first_read {
         let offsets = (read.wanted.log_start_offset, offset);
         leader::fetched(shard, read.id, partition, follower, offsets);
     }
@@ -298,10 +305,11 @@ async fn read_partition(
         return Ok(Records::RemotePending);
     };
     let (batches, aborted) = piece?;
-    let slice = fetches::slice(&batches, limit.bytes(wanted), limit.first);
-    Ok(match isolation == Isolation::ReadCommitted {
-        true => Records::Committed(slice, aborted),
-        false => Records::Slice(slice),
+    let slice = fetches::slice(&batches, limit.bytes(wanted), limit.min_one_batch);
+    Ok(if isolation == Isolation::ReadCommitted {
+        Records::Committed(slice, aborted)
+    } else {
+        Records::Slice(slice)
     })
 }
 
@@ -314,17 +322,19 @@ async fn read_local(
     let (offset, bytes_max) = (wanted.fetch_offset, limit.bytes(wanted));
     let records = match isolation {
         Isolation::ReadUncommitted => {
-            let slice = partition.read(offset, bytes_max, limit.first).await?;
+            let slice = partition
+                .read(offset, bytes_max, limit.min_one_batch)
+                .await?;
             Records::Slice(slice)
         }
         Isolation::LogEnd => {
             let slice = partition
-                .read_to_end(offset, bytes_max, limit.first)
+                .read_to_end(offset, bytes_max, limit.min_one_batch)
                 .await?;
             Records::Slice(slice)
         }
         Isolation::ReadCommitted => {
-            let read = partition.read_committed(offset, bytes_max, limit.first);
+            let read = partition.read_committed(offset, bytes_max, limit.min_one_batch);
             let (slice, aborted) = read.await?;
             Records::Committed(slice, aborted)
         }

@@ -4,7 +4,7 @@
 //! Acknowledgements take effect before the fetch reads, and are persisted while it does. The response waits for
 //! both.
 
-mod answers;
+mod responses;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,9 +21,9 @@ use protocol::messages::share_fetch_request::ShareFetchRequest;
 use protocol::partition_id::PartitionId;
 use runtime::{clock, tasks};
 
-use super::denials::Deniable as _;
 use super::share_group::{MEMBER_ID_MAX, check_offered};
-use super::{Answer, Call, CloseReason, Outcome};
+use super::{Call, CloseReason, HandlerResult, Outcome};
+use crate::api::common::error_responses::ErrorResponse as _;
 use crate::share::leader::{self, Deliveries, Delivery, Fetch};
 use crate::share::session::{FIRST_EPOCH, LAST_EPOCH, Session, Whose};
 
@@ -68,9 +68,9 @@ struct SessionRequest {
     closed: Option<Whose>,
 }
 
-pub(super) async fn acknowledge(mut call: Call) -> Result<Answer, CloseReason> {
+pub(super) async fn acknowledge(mut call: Call) -> Result<HandlerResult, CloseReason> {
     let request: ShareAcknowledgeRequest = call.request()?;
-    let entered = session_key(
+    let accepted = session_key(
         &call,
         request.group_id.as_deref(),
         request.member_id.as_deref(),
@@ -79,24 +79,28 @@ pub(super) async fn acknowledge(mut call: Call) -> Result<Answer, CloseReason> {
         FIRST_EPOCH => Err(ErrorCode::InvalidShareSessionEpoch),
         epoch => enter(&call, &session_key, epoch, |_| ()),
     });
-    let (entered, acks) = match entered {
-        Ok(entered) => (entered, acks!(request)),
-        Err(error) => return Ok(Answer::Ready(call.respond(&request.denied(error)))),
+    let (accepted, acks) = match accepted {
+        Ok(accepted) => (accepted, acks!(request)),
+        Err(error) => {
+            return Ok(HandlerResult::Ready(
+                call.respond(&request.error_response(error)),
+            ));
+        }
     };
     Ok(pending(
         call.release_body_and_estimate(HELD_FACTOR),
         async move {
-            let (acknowledged, _) = entered.serve(&call, acks, None).await;
-            call.respond(&answers::of_acknowledge(
+            let (acknowledged, _) = accepted.serve(&call, acks, None).await;
+            call.respond(&responses::of_acknowledge(
                 &call,
-                &entered.rules,
+                &accepted.rules,
                 &acknowledged,
             ))
         },
     ))
 }
 
-pub(super) async fn fetch(mut call: Call) -> Result<Answer, CloseReason> {
+pub(super) async fn fetch(mut call: Call) -> Result<HandlerResult, CloseReason> {
     let request: ShareFetchRequest = call.request()?;
     let held_bytes = call.release_body_and_estimate(HELD_FACTOR);
     let deadline = clock::monotonic()
@@ -104,26 +108,26 @@ pub(super) async fn fetch(mut call: Call) -> Result<Answer, CloseReason> {
     let mut acks = acks!(request);
     acks.retain(|_, acks| !acks.as_ref().is_ok_and(Vec::is_empty));
     let (mut partitions, mut reported) = (Vec::new(), Deliveries::new());
-    let entered = check(&call, &request, &acks).and_then(|key| {
+    let accepted = check(&call, &request, &acks).and_then(|key| {
         enter(&call, &key, request.share_session_epoch, |session| {
             (partitions, reported) = update(&call, session, &request)
         })
     });
     Ok(pending(held_bytes, async move {
-        let entered = match entered {
-            Ok(entered)
+        let accepted = match accepted {
+            Ok(accepted)
                 if matches!(request.share_acquire_mode, BATCH_OPTIMIZED | RECORD_LIMIT)
-                    || entered.closed.is_some() =>
+                    || accepted.closed.is_some() =>
             {
-                entered
+                accepted
             }
-            Ok(_) => return call.respond(&request.denied(ErrorCode::UnknownServerError)),
+            Ok(_) => return call.respond(&request.error_response(ErrorCode::UnknownServerError)),
             Err(error) => {
                 if error == ErrorCode::ShareSessionLimitReached {
                     // Delay the response, so that the client does not retry immediately.
                     let (Ok(()) | Err(_)) = tasks::until(deadline, call.connection.ended()).await;
                 }
-                return call.respond(&request.denied(error));
+                return call.respond(&request.error_response(error));
             }
         };
         let bytes_max = request
@@ -135,19 +139,19 @@ pub(super) async fn fetch(mut call: Call) -> Result<Answer, CloseReason> {
         let bytes_max = bytes_max.min(call.fetch_allowance().unwrap_or(0));
         let fetch =
             (bytes_max > 0 && request.max_records > 0 && !partitions.is_empty()).then(|| Fetch {
-                group: Arc::clone(&entered.group),
+                group: Arc::clone(&accepted.group),
                 partitions,
-                rules: entered.rules,
+                rules: accepted.rules,
                 bytes_max,
                 deadline,
                 acquire_limits: AcquireLimits {
-                    holder: entered.holder.clone(),
+                    holder: accepted.holder.clone(),
                     records: request.max_records.into(),
                     is_exact: request.share_acquire_mode == RECORD_LIMIT,
                     batch_size: request.batch_size.into(),
                 },
             });
-        let (acknowledged, deliveries) = entered.serve(&call, acks, fetch).await;
+        let (acknowledged, deliveries) = accepted.serve(&call, acks, fetch).await;
         call.count_fetched(|| {
             deliveries
                 .values()
@@ -157,9 +161,9 @@ pub(super) async fn fetch(mut call: Call) -> Result<Answer, CloseReason> {
                 .sum()
         });
         reported.extend(deliveries);
-        call.respond(&answers::of_fetch(
+        call.respond(&responses::of_fetch(
             &call,
-            &entered.rules,
+            &accepted.rules,
             &acknowledged,
             reported,
         ))
@@ -168,8 +172,8 @@ pub(super) async fn fetch(mut call: Call) -> Result<Answer, CloseReason> {
 
 /// The connection's writer polls pending responses one after another, so the requests of a session are processed in
 /// order.
-fn pending(held_bytes: usize, outcome: impl Future<Output = Outcome> + 'static) -> Answer {
-    Answer::Pending {
+fn pending(held_bytes: usize, outcome: impl Future<Output = Outcome> + 'static) -> HandlerResult {
+    HandlerResult::Pending {
         outcome: Box::pin(outcome),
         held_bytes,
     }
@@ -178,7 +182,7 @@ fn pending(held_bytes: usize, outcome: impl Future<Output = Outcome> + 'static) 
 fn session_key(call: &Call, group: Option<&str>, member: Option<&str>) -> Result<Whose, ErrorCode> {
     check_offered(call)?;
     let group = group.ok_or(ErrorCode::InvalidRequest)?;
-    call.rights().group(Read, group)?;
+    call.authorizer().authorize_group(Read, group)?;
     let member = member.filter(|id| (1..=MEMBER_ID_MAX).contains(&id.chars().count()));
     Ok((
         group.to_owned(),
@@ -202,12 +206,13 @@ fn check(
         request.max_records,
         request.max_wait_ms,
     ] != [0; 4];
-    match (request.is_renew_ack && fetches)
-        || (request.share_session_epoch == FIRST_EPOCH && !acks.is_empty())
-    {
-        true => Err(ErrorCode::InvalidRequest),
-        false => Ok(session_key),
+    let renews_and_fetches = request.is_renew_ack && fetches;
+    let acknowledges_in_new_session =
+        request.share_session_epoch == FIRST_EPOCH && !acks.is_empty();
+    if renews_and_fetches || acknowledges_in_new_session {
+        return Err(ErrorCode::InvalidRequest);
     }
+    Ok(session_key)
 }
 
 fn enter(
@@ -216,10 +221,8 @@ fn enter(
     epoch: i32,
     update: impl FnOnce(&mut Session),
 ) -> Result<SessionRequest, ErrorCode> {
-    let (shard, mut sessions) = (
-        &call.connection.shard,
-        call.connection.share_sessions.borrow_mut(),
-    );
+    let shard = &call.connection.shard;
+    let mut sessions = call.connection.share_sessions.borrow_mut();
     let settings = &shard.settings.groups.share;
     let session = sessions.enter(session_key, epoch, settings.sessions_max)?;
     if epoch != LAST_EPOCH {
@@ -267,16 +270,20 @@ fn update(
         unknown <= UNKNOWN_MAX
     });
     session.visited.extend(&partitions);
-    let turn = (request.share_session_epoch.unsigned_abs() as usize).checked_rem(partitions.len());
-    partitions.rotate_left(turn.unwrap_or(0));
+    let rotation =
+        (request.share_session_epoch.unsigned_abs() as usize).checked_rem(partitions.len());
+    partitions.rotate_left(rotation.unwrap_or(0));
     (partitions, reported)
 }
 
 fn may_read(call: &Call, (topic, index): PartitionId) -> Result<(), ErrorCode> {
     let image = call.connection.shard.image.borrow();
-    let topic =
-        call.rights()
-            .resolve(&call.connection.granted, &image, &TopicRef::Id(topic), Read)?;
+    let topic = call.authorizer().resolve_topic(
+        &call.connection.authorized_topics,
+        &image,
+        &TopicRef::Id(topic),
+        Read,
+    )?;
     topic
         .partition(index)
         .map(drop)
@@ -291,11 +298,11 @@ impl SessionRequest {
         fetch: Option<Fetch>,
     ) -> (BTreeMap<PartitionId, ErrorCode>, Deliveries) {
         let shard = &call.connection.shard;
-        let (mut valid, mut refused) = (Vec::new(), Vec::new());
+        let (mut valid, mut rejected) = (Vec::new(), Vec::new());
         for (id, acks) in acks {
             match may_read(call, id).and(acks) {
                 Ok(acknowledgements) => valid.push((id, acknowledgements)),
-                Err(error) => refused.push((id, error)),
+                Err(error) => rejected.push((id, error)),
             }
         }
         let unwritten =
@@ -314,7 +321,7 @@ impl SessionRequest {
             None => Deliveries::new(),
         };
         let mut acknowledged = unwritten.written().await;
-        acknowledged.extend(refused);
+        acknowledged.extend(rejected);
         (acknowledged, deliveries)
     }
 }

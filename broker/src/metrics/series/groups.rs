@@ -1,5 +1,6 @@
 //! The groups and transactions that this broker coordinates. Pure.
 
+use coordinator::group::describe::GroupSummary;
 use host::tally::Tally;
 use protocol::partition_id::PartitionId;
 
@@ -14,26 +15,7 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         .flat_map(|shard| &shard.groups)
         .collect();
     groups.sort_unstable_by_key(|group| &group.listed.group_id);
-    for state in [
-        "",
-        "stable",
-        "preparingrebalance",
-        "completingrebalance",
-        "empty",
-        "dead",
-    ] {
-        let count = groups
-            .iter()
-            .filter(|group| {
-                state.is_empty() || group.listed.group_state.eq_ignore_ascii_case(state)
-            })
-            .count();
-        out.one(
-            &format!("kafka_coordinator_group_groupmetadatamanager_numgroups{state}"),
-            "Number of groups that this broker coordinates, in the state that the name ends with, if any.",
-            count as f64,
-        );
-    }
+    group_counts(&groups, out);
     out.many(
         "kafka_consumergroup_members",
         "Number of members in the group.",
@@ -49,8 +31,8 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         scrape
             .shards
             .iter()
-            .find_map(|shard| shard.other_ends.get(&id).copied())
-            .or_else(|| Some(scrape.logs.get(&id)?.0.high_watermark))
+            .find_map(|shard| shard.remote_high_watermarks.get(&id).copied())
+            .or_else(|| Some(scrape.logs.get(&id)?.bounds.high_watermark))
     };
     let offsets: Vec<_> = groups
         .iter()
@@ -77,6 +59,41 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     by_partition(scrape, out, ("sharegroup", "lag", help), &share_lags);
 }
 
+fn group_counts(groups: &[&GroupSummary], out: &mut Exposition) {
+    for (state, help) in [
+        ("", "Number of groups that this broker coordinates."),
+        (
+            "stable",
+            "Number of this broker's groups in the Stable state.",
+        ),
+        (
+            "preparingrebalance",
+            "Number of this broker's groups in the PreparingRebalance state.",
+        ),
+        (
+            "completingrebalance",
+            "Number of this broker's groups in the CompletingRebalance state.",
+        ),
+        (
+            "empty",
+            "Number of this broker's groups in the Empty state.",
+        ),
+        ("dead", "Number of this broker's groups in the Dead state."),
+    ] {
+        let count = groups
+            .iter()
+            .filter(|group| {
+                state.is_empty() || group.listed.group_state.eq_ignore_ascii_case(state)
+            })
+            .count();
+        out.one(
+            &format!("kafka_coordinator_group_groupmetadatamanager_numgroups{state}"),
+            help,
+            count as f64,
+        );
+    }
+}
+
 fn by_partition(
     scrape: &Scrape<'_>,
     out: &mut Exposition,
@@ -84,7 +101,12 @@ fn by_partition(
     groups: &[(String, Vec<(PartitionId, i64)>)],
 ) {
     let are_many = groups.iter().map(|group| group.1.len()).sum::<usize>() > out.series_max;
-    for (ending, is_summed, labels) in [("", are_many, 3), ("_sum", true, 2)] {
+    let sum_help = format!("{help} Summed over the partitions of a topic.");
+    // The `_sum` metric has no `partition` label.
+    for (ending, help, is_summed, labels) in [
+        ("", help, are_many, 3),
+        ("_sum", sum_help.as_str(), true, 2),
+    ] {
         out.many(&format!("kafka_{kind}_{name}{ending}"), help, |family| {
             for (group, values) in groups {
                 for run in values.chunk_by(|one, next| is_summed && one.0.0 == next.0.0) {
@@ -105,7 +127,6 @@ fn by_partition(
 }
 
 pub(super) fn transactions(scrape: &Scrape<'_>, out: &mut Exposition) {
-    let loading = "Time to load a partition of the transaction state topic, in milliseconds.";
     for (name, help, value) in [
         (
             "transactional_id_count",
@@ -114,12 +135,12 @@ pub(super) fn transactions(scrape: &Scrape<'_>, out: &mut Exposition) {
         ),
         (
             "partition_load_time_max",
-            loading,
+            "Longest time to load a partition of the transaction state topic, in milliseconds.",
             scrape.tally(Tally::TransactionLoadMicrosMax) / 1e3,
         ),
         (
             "partition_load_time_avg",
-            loading,
+            "Mean time to load a partition of the transaction state topic, in milliseconds.",
             scrape.tally(Tally::TransactionLoadMicros)
                 / 1e3
                 / scrape.tally(Tally::TransactionLoads).max(1.0),

@@ -19,10 +19,9 @@ use metadata::image::ClusterImage;
 use protocol::partition_id::PartitionId;
 
 use crate::metrics::exposition::Exposition;
-use crate::metrics::gather::Listed;
-use crate::metrics::monitor::Stage;
+use crate::metrics::gather::{LogStats, ShardSnapshot};
+use crate::metrics::monitor::BrokerState;
 use crate::metrics::totals::Window;
-use crate::partition::Bounds;
 
 /// The inputs of one scrape.
 pub(super) struct Scrape<'a> {
@@ -30,11 +29,11 @@ pub(super) struct Scrape<'a> {
     pub(super) image: &'a ClusterImage,
     /// Covers at least the last 30 seconds.
     pub(super) window: Window<'a>,
-    pub(super) shards: &'a [Listed],
-    pub(super) logs: HashMap<PartitionId, (Bounds, u64)>,
+    pub(super) shards: &'a [ShardSnapshot],
+    pub(super) logs: HashMap<PartitionId, LogStats>,
     pub(super) process: ProcessUsage,
     pub(super) volumes: Vec<(&'a Path, Option<host::directory::Volume>)>,
-    pub(super) stage: Stage,
+    pub(super) state: BrokerState,
     pub(super) io: &'a str,
 }
 
@@ -51,7 +50,7 @@ impl Scrape<'_> {
         }
     }
 
-    fn sum(&self, of: impl Fn(&Listed) -> f64) -> f64 {
+    fn sum(&self, of: impl Fn(&ShardSnapshot) -> f64) -> f64 {
         self.shards.iter().map(of).sum()
     }
 
@@ -62,6 +61,6 @@ impl Scrape<'_> {
 
 /// Returns the `partition` label, which is `all` if a topic's partitions are summed to stay within
 /// the series limit.
-fn partition_label(index: &i32, are_many: bool) -> &dyn Display {
-    if are_many { &"all" } else { index }
+fn partition_label(index: &i32, is_summed: bool) -> &dyn Display {
+    if is_summed { &"all" } else { index }
 }

@@ -45,7 +45,7 @@ fn process(scrape: &Scrape<'_>, out: &mut Exposition) {
     out.one(
         "kafka_server_kafkaserver_brokerstate",
         "Broker state: 2 recovery, 3 running, 6 shutting down.",
-        f64::from(scrape.stage as u8),
+        f64::from(scrape.state as u8),
     );
     out.one(
         "process_cpu_seconds_total",
@@ -91,7 +91,7 @@ fn process(scrape: &Scrape<'_>, out: &mut Exposition) {
 
 fn disks(scrape: &Scrape<'_>, out: &mut Exposition) {
     let reserve = scrape.settings.limits.disk_reserve_bytes;
-    let figures = [
+    let metrics = [
         (
             "total_bytes",
             "Size of the log directory's file system, in bytes.",
@@ -105,13 +105,13 @@ fn disks(scrape: &Scrape<'_>, out: &mut Exposition) {
             "Disk space alert: 1 below 5 % free, 2 when produce requests are rejected, otherwise 0.",
         ),
     ];
-    for (index, (name, help)) in figures.into_iter().enumerate() {
+    for (index, (name, help)) in metrics.into_iter().enumerate() {
         out.many(&format!("redpanda_storage_disk_{name}"), help, |family| {
             for (path, volume) in scrape
                 .volumes
                 .iter()
-                .filter_map(|entry| Some((entry.0, entry.1.as_ref()?)))
-                .filter(|entry| entry.1.total_bytes > 0)
+                .filter_map(|(path, volume)| Some((*path, volume.as_ref()?)))
+                .filter(|(_, volume)| volume.total_bytes > 0)
             {
                 let alert = if volume.usable_bytes < reserve {
                     2
@@ -131,7 +131,7 @@ fn disks(scrape: &Scrape<'_>, out: &mut Exposition) {
         scrape
             .volumes
             .iter()
-            .filter(|entry| entry.1.is_none())
+            .filter(|(_, volume)| volume.is_none())
             .count() as f64,
     );
     out.one(
@@ -168,12 +168,12 @@ fn shards(scrape: &Scrape<'_>, out: &mut Exposition) {
     out.one(
         "kafka_network_requestchannel_requestqueuesize",
         "Number of tasks waiting to run on their shard.",
-        scrape.sum(|shard| shard.queued.0 as f64),
+        scrape.sum(|shard| shard.queued_tasks as f64),
     );
     out.one(
         "kafka_network_requestchannel_responsequeuesize",
         "Number of connections waiting for their turn to send.",
-        scrape.sum(|shard| shard.queued.1 as f64),
+        scrape.sum(|shard| shard.queued_senders as f64),
     );
 }
 
@@ -267,10 +267,8 @@ fn controller_work(scrape: &Scrape<'_>, out: &mut Exposition) {
 }
 
 fn quorum(scrape: &Scrape<'_>, out: &mut Exposition) {
-    let (tally, rate) = (
-        |which| scrape.tally(which),
-        |which| scrape.window.rate(|totals| totals.tally(which)),
-    );
+    let tally = |which| scrape.tally(which);
+    let rate = |which| scrape.window.rate(|totals| totals.tally(which));
     let names =
         |name: &str| format!("kafka_server_raftmetrics_{name} kafka_server_raft_metrics_{name}");
     out.many(
@@ -335,15 +333,31 @@ fn quorum(scrape: &Scrape<'_>, out: &mut Exposition) {
 }
 
 fn quorum_channel(scrape: &Scrape<'_>, out: &mut Exposition) {
-    for (name, which) in [
-        ("request", Tally::QuorumRequests),
-        ("response", Tally::QuorumResponses),
-        ("outgoing_byte", Tally::QuorumBytesOut),
-        ("incoming_byte", Tally::QuorumBytesIn),
+    for (name, help, which) in [
+        (
+            "request",
+            "Number of requests sent to other controllers.",
+            Tally::QuorumRequests,
+        ),
+        (
+            "response",
+            "Number of responses received from other controllers.",
+            Tally::QuorumResponses,
+        ),
+        (
+            "outgoing_byte",
+            "Bytes sent on the connections to other controllers.",
+            Tally::QuorumBytesOut,
+        ),
+        (
+            "incoming_byte",
+            "Bytes received on the connections to other controllers.",
+            Tally::QuorumBytesIn,
+        ),
     ] {
         out.one(
             &format!("kafka_server_raftchannelmetrics_{name}_total"),
-            "Requests, responses or bytes, as named, on the connections to other controllers.",
+            help,
             scrape.tally(which),
         );
     }

@@ -8,18 +8,30 @@ use metadata::image::{PartitionImage, TopicImage};
 
 use super::partition_label;
 use crate::metrics::exposition::Exposition;
+use crate::metrics::gather::LogStats;
 use crate::metrics::series::Scrape;
-use crate::partition::Bounds;
 
-/// In the order of `OfTopic`.
-const OF_TOPICS: [&str; 7] = [
-    "messagesin",
-    "bytesin",
-    "bytesout",
-    "totalproducerequests",
-    "failedproducerequests",
-    "totalfetchrequests",
-    "failedfetchrequests",
+/// In the order of `TopicCounter`.
+const TOPIC_METRICS: [(&str, &str); 7] = [
+    ("messagesin", "Number of records produced"),
+    ("bytesin", "Bytes of record batches produced"),
+    ("bytesout", "Bytes of record batches sent to consumers"),
+    (
+        "totalproducerequests",
+        "Number of batches that Produce requests have appended",
+    ),
+    (
+        "failedproducerequests",
+        "Number of partitions with an error in Produce requests",
+    ),
+    (
+        "totalfetchrequests",
+        "Number of partitions returned in Fetch responses",
+    ),
+    (
+        "failedfetchrequests",
+        "Number of partitions whose read failed in Fetch requests",
+    ),
 ];
 
 /// A replica on this broker.
@@ -29,39 +41,39 @@ struct Replica<'a> {
     partition: &'a PartitionImage,
     is_led: bool,
     min_isr: usize,
-    log: Option<(Bounds, u64)>,
+    log: Option<LogStats>,
 }
 
 /// A metric's names, its help text, and the function that computes its value.
 type ReplicaMetric = (&'static str, &'static str, fn(&Replica<'_>) -> Option<f64>);
 
-const OF_REPLICAS: [ReplicaMetric; 3] = [
+const REPLICA_METRICS: [ReplicaMetric; 3] = [
     (
         "kafka_log_log_size",
         "Size of the partition's log on this broker, in bytes.",
-        |replica| Some(replica.log?.1 as f64),
+        |replica| Some(replica.log?.size_bytes as f64),
     ),
     (
         "kafka_log_log_logstartoffset",
         "Log start offset of the partition.",
-        |replica| Some(replica.log?.0.log_start_offset as f64),
+        |replica| Some(replica.log?.bounds.log_start_offset as f64),
     ),
     (
         "kafka_log_log_logendoffset",
         "Log end offset of the partition.",
-        |replica| Some(replica.log?.0.log_end_offset as f64),
+        |replica| Some(replica.log?.bounds.log_end_offset as f64),
     ),
 ];
-const OF_LEADERS: [ReplicaMetric; 8] = [
+const LEADER_METRICS: [ReplicaMetric; 8] = [
     (
         "kafka_topic_partition_current_offset",
         "High watermark of the partition.",
-        |replica| Some(replica.log?.0.high_watermark as f64),
+        |replica| Some(replica.log?.bounds.high_watermark as f64),
     ),
     (
         "kafka_topic_partition_oldest_offset",
         "Log start offset of the partition.",
-        |replica| Some(replica.log?.0.log_start_offset as f64),
+        |replica| Some(replica.log?.bounds.log_start_offset as f64),
     ),
     (
         "kafka_topic_partition_replicas kafka_cluster_partition_replicascount",
@@ -108,24 +120,24 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     let topics = scrape.image.topics.sorted();
     let all = replicas(scrape, &topics);
     let led: Vec<_> = all.iter().filter(|replica| replica.is_led).collect();
-    let are_many = all.len() > out.series_max;
-    for (figures, replicas) in [
-        (&OF_REPLICAS[..], &all.iter().collect::<Vec<_>>()),
-        (&OF_LEADERS, &led),
+    let is_summed = all.len() > out.series_max;
+    for (metrics, replicas) in [
+        (&REPLICA_METRICS[..], &all.iter().collect::<Vec<_>>()),
+        (&LEADER_METRICS, &led),
     ] {
-        for (names, help, of) in figures {
+        for (names, help, value_of) in metrics {
             out.many(names, help, |family| {
-                for run in replicas.chunk_by(|one, next| are_many && one.topic.id == next.topic.id)
+                for run in replicas.chunk_by(|one, next| is_summed && one.topic.id == next.topic.id)
                 {
                     if let Some(sum) = run
                         .iter()
-                        .filter_map(|replica| of(replica))
+                        .filter_map(|replica| value_of(replica))
                         .reduce(|sum, value| sum + value)
                     {
                         family.add(
                             &[
                                 ("topic", &run[0].topic.name),
-                                ("partition", partition_label(&run[0].index, are_many)),
+                                ("partition", partition_label(&run[0].index, is_summed)),
                             ],
                             sum,
                         );
@@ -146,30 +158,44 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
             }
         },
     );
-    for (name, count) in [
-        ("partitioncount", all.len()),
-        ("leadercount", led.len()),
+    partition_counts(all.len(), &led, out);
+    traffic(scrape, &topics, out);
+    replication(scrape, out);
+}
+
+fn partition_counts(replica_count: usize, led: &[&Replica<'_>], out: &mut Exposition) {
+    let under_replicated = led.iter().filter(|replica| replica.is_under_replicated());
+    let under_min_isr = led
+        .iter()
+        .filter(|replica| replica.partition.isr.len() < replica.min_isr);
+    for (name, help, count) in [
+        (
+            "partitioncount",
+            "Number of replicas on this broker.",
+            replica_count,
+        ),
+        (
+            "leadercount",
+            "Number of partitions that this broker leads.",
+            led.len(),
+        ),
         (
             "underreplicatedpartitions",
-            led.iter()
-                .filter(|replica| replica.is_under_replicated())
-                .count(),
+            "Number of under-replicated partitions that this broker leads.",
+            under_replicated.count(),
         ),
         (
             "underminisrpartitioncount",
-            led.iter()
-                .filter(|replica| replica.partition.isr.len() < replica.min_isr)
-                .count(),
+            "Number of partitions that this broker leads whose ISR is smaller than min.insync.replicas.",
+            under_min_isr.count(),
         ),
     ] {
         out.one(
             &format!("kafka_server_replicamanager_{name}"),
-            "Number of partitions on this broker: all, led, under-replicated or under min ISR, as named.",
+            help,
             count as f64,
         );
     }
-    traffic(scrape, &topics, out);
-    replication(scrape, out);
 }
 
 fn replicas<'a>(scrape: &Scrape<'_>, topics: &[&'a Arc<TopicImage>]) -> Vec<Replica<'a>> {
@@ -186,7 +212,7 @@ fn replicas<'a>(scrape: &Scrape<'_>, topics: &[&'a Arc<TopicImage>]) -> Vec<Repl
         let min_isr = given.unwrap_or(scrape.settings.topics.defaults.min_insync_replicas as usize);
         let here = (0..)
             .zip(&topic.partitions)
-            .filter(|entry| entry.1.replicas.contains(&own));
+            .filter(|(_, partition)| partition.replicas.contains(&own));
         all.extend(here.map(|(index, partition)| Replica {
             topic,
             index,
@@ -200,15 +226,15 @@ fn replicas<'a>(scrape: &Scrape<'_>, topics: &[&'a Arc<TopicImage>]) -> Vec<Repl
 }
 
 fn traffic(scrape: &Scrape<'_>, topics: &[&Arc<TopicImage>], out: &mut Exposition) {
-    let counter = |name| {
+    let counter = |name: &str| {
         format!(
             "kafka_server_brokertopicmetrics_{name}_total kafka_server_brokertopicmetrics_{name}persec"
         )
     };
-    for (index, name) in OF_TOPICS.into_iter().enumerate() {
+    for (index, (name, help)) in TOPIC_METRICS.into_iter().enumerate() {
         out.many(
             &counter(name),
-            "Records, bytes or requests, as named, per topic; the series without a topic label is the total.",
+            &format!("{help}, per topic; the series without a topic label is the total."),
             |family| {
                 family.add(&[], scrape.window.now.all_topics[index] as f64);
                 for topic in topics {
@@ -223,24 +249,35 @@ fn traffic(scrape: &Scrape<'_>, topics: &[&Arc<TopicImage>], out: &mut Expositio
             },
         );
     }
-    for name in ["producemessageconversions", "fetchmessageconversions"] {
+    for direction in ["produce", "fetch"] {
+        let help = format!(
+            "Always 0: no {direction} converts records, because there is only one record format."
+        );
         out.one(
-            &counter(name),
-            "Always 0: records are never converted, because there is only one record format.",
+            &counter(&format!("{direction}messageconversions")),
+            &help,
             0.0,
         );
     }
 }
 
 fn replication(scrape: &Scrape<'_>, out: &mut Exposition) {
-    for (name, which) in [
-        ("isrshrinks", Tally::IsrShrinks),
-        ("isrexpands", Tally::IsrExpands),
+    for (name, help, which) in [
+        (
+            "isrshrinks",
+            "Number of ISR shrinks of partitions that this broker leads.",
+            Tally::IsrShrinks,
+        ),
+        (
+            "isrexpands",
+            "Number of ISR expansions of partitions that this broker leads.",
+            Tally::IsrExpands,
+        ),
     ] {
         for ending in ["_total", "persec"] {
             out.one(
                 &format!("kafka_server_replicamanager_{name}{ending}"),
-                "Number of ISR shrinks or expansions, as named, of partitions that this broker leads.",
+                help,
                 scrape.tally(which),
             );
         }

@@ -7,17 +7,28 @@ use host::tally::Tally;
 use protocol::error_code::ErrorCode;
 
 use crate::metrics::exposition::{Exposition, label_text};
+use crate::metrics::meters::{QuotaType, QuotaUsage};
 use crate::metrics::series::Scrape;
-use crate::metrics::timing::{Phases, RequestTimes, WHOLE};
+use crate::metrics::timing::{Phases, RequestTimes, TOTAL};
 use crate::metrics::totals::Totals;
 
-const PHASES: Phases<&str> = [
-    "requestqueue",
-    "local",
-    "remote",
-    "responsequeue",
-    "responsesend",
-    "total",
+/// The name of each phase in its metric, and what is measured.
+const PHASES: Phases<(&str, &str)> = [
+    (
+        "requestqueue",
+        "the wait for earlier produces of the connection",
+    ),
+    ("local", "the time in the request handler"),
+    (
+        "remote",
+        "the wait for disks, replicas or new records after the handler",
+    ),
+    (
+        "responsequeue",
+        "the wait of a ready response for its turn to be sent",
+    ),
+    ("responsesend", "the time to send the response"),
+    ("total", "the total request time"),
 ];
 const QUANTILES: [(&str, f64); 6] = [
     ("0.50", 0.5),
@@ -38,17 +49,19 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     histograms(
         out,
         "millrace_request_duration_seconds",
+        "Request latency per API",
         "request",
         all.iter().map(|(name, times)| (*name, times)),
     );
-    let two = [("produce", "Produce"), ("consume", "FetchConsumer")]
+    let produce_and_consume = [("produce", "Produce"), ("consume", "FetchConsumer")]
         .into_iter()
-        .filter_map(|names| Some((names.0, all.get(names.1)?)));
+        .filter_map(|(label, request)| Some((label, all.get(request)?)));
     histograms(
         out,
         "redpanda_kafka_request_latency_seconds",
+        "Latency of produce requests and consumer fetches",
         "redpanda_request",
-        two,
+        produce_and_consume,
     );
 }
 
@@ -64,7 +77,7 @@ fn times(scrape: &Scrape<'_>, out: &mut Exposition) {
         "Number of requests, per API.",
         |family| {
             for (name, times) in all {
-                family.add(&[("request", name)], times.phases[WHOLE].len() as f64);
+                family.add(&[("request", name)], times.phases[TOTAL].len() as f64);
             }
         },
     );
@@ -86,11 +99,11 @@ fn times(scrape: &Scrape<'_>, out: &mut Exposition) {
             }
         },
     );
-    for (index, phase) in PHASES.iter().enumerate() {
+    for (index, (phase, measured)) in PHASES.iter().enumerate() {
         let name = format!("kafka_network_requestmetrics_{phase}timems");
         out.head(
             &name,
-            "Quantiles of the time that recent requests spent in the named phase, in milliseconds.",
+            &format!("Quantiles of {measured}, for recent requests, in milliseconds."),
             "untyped",
         );
         for request in all.keys() {
@@ -115,31 +128,30 @@ fn times(scrape: &Scrape<'_>, out: &mut Exposition) {
     out.one(
         "kafka_server_fetchsessioncache_numincrementalfetchsessions",
         "Number of cached incremental fetch sessions.",
-        scrape.sum(|shard| shard.fetch_sessions.0 as f64),
+        scrape.sum(|shard| shard.fetch_sessions as f64),
     );
     out.one(
         "kafka_server_fetchsessioncache_incrementalfetchsessionevictionspersec",
         "Number of evicted incremental fetch sessions.",
-        scrape.sum(|shard| shard.fetch_sessions.1 as f64),
+        scrape.sum(|shard| shard.evicted_fetch_sessions as f64),
     );
 }
 
 fn histograms<'a>(
     out: &mut Exposition,
     name: &str,
+    help: &str,
     label: &str,
     all: impl Iterator<Item = (&'a str, &'a RequestTimes)>,
 ) {
     out.head(
         name,
-        "Request latency in seconds, from the last byte of the request to the last byte of the response.",
+        &format!("{help}, in seconds, from the last byte of the request to the last byte of the response."),
         "histogram",
     );
     for (request, times) in all {
-        let (whole, own) = (
-            &times.phases[WHOLE],
-            label_text(iter::once((label, request))),
-        );
+        let whole = &times.phases[TOTAL];
+        let own = label_text(iter::once((label, request)));
         let buckets = BUCKETS.map(|exponent| {
             (
                 (f64::from(1 << exponent) / 1e6).to_string(),
@@ -163,34 +175,38 @@ fn connections(scrape: &Scrape<'_>, out: &mut Exposition) {
     let names = |name| {
         format!("kafka_server_socket_server_metrics_{name} kafka_server_socketservermetrics_{name}")
     };
-    for (index, name) in [
-        "connection_count",
-        "connection_creation_rate",
-        "connection_close_rate",
-    ]
-    .into_iter()
-    .enumerate()
-    {
-        out.many(&names(name), "Open connections, or connections created or closed per second, as named, per listener.", |family| {
-            for (position, listener) in scrape.settings.listeners.iter().enumerate() {
-                let [opened, closed] = [0, 1].map(|which| {
-                    move |totals: &Totals| {
-                        totals.connections
-                            .get(&position)
-                            .map_or(0.0, |counts| counts[which] as f64)
-                    }
-                });
-                family.add(
-                    &[("listener", &listener.endpoint.name)],
-                    [
-                        opened(window.now) - closed(window.now),
-                        window.rate(opened),
-                        window.rate(closed),
-                    ][index],
-                );
+    let mut per_listener = |name, help, value_of: &dyn Fn(usize) -> f64| {
+        out.many(&names(name), help, |family| {
+            for (index, listener) in scrape.settings.listeners.iter().enumerate() {
+                family.add(&[("listener", &listener.endpoint.name)], value_of(index));
             }
         });
-    }
+    };
+    let counters = |totals: &Totals, listener: usize| {
+        totals
+            .connections
+            .get(&listener)
+            .copied()
+            .unwrap_or_default()
+    };
+    per_listener(
+        "connection_count",
+        "Number of open connections, per listener.",
+        &|listener| {
+            let now = counters(window.now, listener);
+            now.opened as f64 - now.closed as f64
+        },
+    );
+    per_listener(
+        "connection_creation_rate",
+        "Connections accepted per second, per listener.",
+        &|listener| window.rate(|totals| counters(totals, listener).opened as f64),
+    );
+    per_listener(
+        "connection_close_rate",
+        "Connections closed per second, per listener.",
+        &|listener| window.rate(|totals| counters(totals, listener).closed as f64),
+    );
     out.many(
         &names("connections"),
         "Number of connections per client software name and version.",
@@ -215,42 +231,54 @@ fn connections(scrape: &Scrape<'_>, out: &mut Exposition) {
 
 fn quotas(scrape: &Scrape<'_>, out: &mut Exposition) {
     let window = scrape.window;
-    for (kind, (name, amount)) in [
-        ("produce", "byte_rate"),
-        ("fetch", "byte_rate"),
-        ("request", "request_time"),
-    ]
-    .into_iter()
-    .enumerate()
-    {
-        for (index, (ending, help)) in [
-            (amount, "Rate at which the client uses its quota."),
-            (
-                "throttle_time",
-                "Mean throttle time of the client, in milliseconds.",
-            ),
-        ]
-        .into_iter()
-        .enumerate()
-        {
+    for (kind, name, rate_name, rate_help) in [
+        (
+            QuotaType::Produce,
+            "produce",
+            "byte_rate",
+            "Bytes per second that the client produces.",
+        ),
+        (
+            QuotaType::Fetch,
+            "fetch",
+            "byte_rate",
+            "Bytes per second that the client fetches.",
+        ),
+        (
+            QuotaType::Request,
+            "request",
+            "request_time",
+            "CPU time of the client's requests, in percent of one core.",
+        ),
+    ] {
+        let usage = |totals: &Totals, client: &[String; 2]| -> QuotaUsage {
+            let by_quota = totals.clients.get(client);
+            by_quota
+                .map(|by_quota| by_quota[kind as usize])
+                .unwrap_or_default()
+        };
+        let mut per_client = |ending: &str, help: &str, value_of: &dyn Fn(&[String; 2]) -> f64| {
             out.many(&format!("kafka_server_{name}_{ending}"), help, |family| {
-                for client_key @ [user, client] in window.now.clients.keys() {
-                    let [count, amount, throttle] = [0, 1, 2].map(|which| {
-                        move |totals: &Totals| {
-                            totals
-                                .clients
-                                .get(client_key)
-                                .map_or(0.0, |usage| usage[kind][which])
-                        }
-                    });
-                    if count(window.now) > 0.0 {
+                for client @ [user, client_id] in window.now.clients.keys() {
+                    if usage(window.now, client).requests > 0.0 {
                         family.add(
-                            &[("user", user), ("client_id", client)],
-                            [window.rate(amount), window.ratio(throttle, count)][index],
+                            &[("user", user), ("client_id", client_id)],
+                            value_of(client),
                         );
                     }
                 }
             });
-        }
+        };
+        per_client(rate_name, rate_help, &|client| {
+            window.rate(|totals| usage(totals, client).amount)
+        });
+        let help =
+            format!("Mean throttle time of the client under its {name} quota, in milliseconds.");
+        per_client("throttle_time", &help, &|client| {
+            window.ratio(
+                |totals| usage(totals, client).throttle_ms,
+                |totals| usage(totals, client).requests,
+            )
+        });
     }
 }

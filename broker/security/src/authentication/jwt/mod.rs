@@ -24,7 +24,7 @@ const LIFETIME_MS_MAX: i64 = i64::MAX / 1_000_000;
 
 /// The requirements on the claims of a token.
 #[derive(Debug)]
-pub(super) struct Expected {
+pub(super) struct ClaimRules {
     pub(super) subject_claim: String,
     pub(super) scope_claim: String,
     /// An unsigned token has all of these.
@@ -35,7 +35,7 @@ pub(super) struct Expected {
     pub(super) skew_ms: i64,
 }
 
-impl Expected {
+impl ClaimRules {
     /// The subject of a valid token, and when it expires. Without keys it has to be one without a signature.
     pub(super) fn check(
         &self,
@@ -184,13 +184,13 @@ fn check_scopes(claim: &Value) -> Result<(), &'static str> {
     let are_texts = claim
         .as_array()
         .is_none_or(|all| all.iter().all(Value::is_string));
-    match are_texts
-        && texts(claim)
-            .map(trimmed)
-            .all(|text| !text.is_empty() && seen.insert(text))
-    {
-        true => Ok(()),
-        false => Err("the token has an empty, repeated or malformed scope"),
+    let are_distinct = texts(claim)
+        .map(trimmed)
+        .all(|text| !text.is_empty() && seen.insert(text));
+    if are_texts && are_distinct {
+        Ok(())
+    } else {
+        Err("the token has an empty, repeated or malformed scope")
     }
 }
 

@@ -22,9 +22,10 @@ pub(super) fn is_within<'a>(name: &GeneralName<'a>, base: &GeneralName<'a>) -> O
             (!base.is_empty()).then(|| has_suffix(host, base, Some(b'.')))
         }
         (GeneralName::RFC822Name(address), GeneralName::RFC822Name(base)) => {
-            Some(match base.contains('@') {
-                true => address.eq_ignore_ascii_case(base),
-                false => has_suffix(address, base, Some(b'@')),
+            Some(if base.contains('@') {
+                address.eq_ignore_ascii_case(base)
+            } else {
+                has_suffix(address, base, Some(b'@'))
             })
         }
         (GeneralName::URI(host), GeneralName::URI(base)) => Some(has_suffix(host, base, None)),

@@ -18,7 +18,7 @@ const SALT_BYTES: usize = 8;
 const KEY_BYTES: usize = 24;
 /// Java's limit.
 const ITERATIONS_MAX: u32 = 5_000_000;
-const MALFORMED: StoreError = StoreError::Damaged("a key has invalid encryption parameters");
+const MALFORMED: StoreError = StoreError::Corrupt("a key has invalid encryption parameters");
 
 /// Each half of the salt is hashed with the password; the two hashes together are the key and the initialization vector.
 pub(super) fn decrypted(

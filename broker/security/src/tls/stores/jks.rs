@@ -19,7 +19,7 @@ const SECRET_KEY_ENTRY: u32 = 3;
 const CERTIFICATE_TYPES: [&str; 2] = ["X.509", "X509"];
 /// More entries or certificates than a sound store has.
 const COUNT_MAX: u32 = 100_000;
-const TORN: StoreError = StoreError::Damaged("it ends too early");
+const TRUNCATED: StoreError = StoreError::Corrupt("it ends too early");
 
 /// A key, still encrypted, with its chain; or a trusted certificate alone.
 struct Entry<'a> {
@@ -63,10 +63,10 @@ pub(super) fn trusted(
 
 /// A store also opens without a password, but then its integrity is not checked.
 fn entries<'a>(bytes: &'a [u8], password: Option<&str>) -> Result<Vec<Entry<'a>>, StoreError> {
-    let mut reader = Reader(bytes.get(MAGIC.len()..).ok_or(TORN)?);
+    let mut reader = Reader(bytes.get(MAGIC.len()..).ok_or(TRUNCATED)?);
     let version = reader.u32()?;
     if !(1..=2).contains(&version) {
-        return Err(StoreError::Damaged("its version is unknown"));
+        return Err(StoreError::Corrupt("its version is unknown"));
     }
     let mut entries = Vec::new();
     for _ in 0..reader.count()? {
@@ -90,7 +90,7 @@ fn entries<'a>(bytes: &'a [u8], password: Option<&str>) -> Result<Vec<Entry<'a>>
                 let text = "it has a secret key, which is a serialized Java object; convert it to PKCS12 with `keytool -importkeystore`";
                 return Err(StoreError::Unreadable(text.to_owned()));
             }
-            _ => return Err(StoreError::Damaged("an entry is of unknown kind")),
+            _ => return Err(StoreError::Corrupt("an entry is of unknown kind")),
         }
     }
     let content = &bytes[..bytes.len() - reader.0.len()];
@@ -106,25 +106,25 @@ struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
     fn take(&mut self, bytes: usize) -> Result<&'a [u8], StoreError> {
-        let (taken, rest) = self.0.split_at_checked(bytes).ok_or(TORN)?;
+        let (taken, rest) = self.0.split_at_checked(bytes).ok_or(TRUNCATED)?;
         self.0 = rest;
         Ok(taken)
     }
 
     fn u32(&mut self) -> Result<u32, StoreError> {
-        let (taken, rest) = self.0.split_first_chunk().ok_or(TORN)?;
+        let (taken, rest) = self.0.split_first_chunk().ok_or(TRUNCATED)?;
         self.0 = rest;
         Ok(u32::from_be_bytes(*taken))
     }
 
     fn count(&mut self) -> Result<u32, StoreError> {
         let count = self.u32()?;
-        let is_sound = count <= COUNT_MAX;
-        is_sound.then_some(count).ok_or(TORN)
+        let is_within_limit = count <= COUNT_MAX;
+        is_within_limit.then_some(count).ok_or(TRUNCATED)
     }
 
     fn text(&mut self) -> Result<&'a [u8], StoreError> {
-        let (length, rest) = self.0.split_first_chunk().ok_or(TORN)?;
+        let (length, rest) = self.0.split_first_chunk().ok_or(TRUNCATED)?;
         self.0 = rest;
         self.take(usize::from(u16::from_be_bytes(*length)))
     }
@@ -135,7 +135,7 @@ impl<'a> Reader<'a> {
             known.any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
         };
         if version == 2 && !is_x509(self.text()?) {
-            return Err(StoreError::Damaged("a certificate is not X.509"));
+            return Err(StoreError::Corrupt("a certificate is not X.509"));
         }
         let length = self.u32()? as usize;
         certificate(self.take(length)?)
@@ -145,17 +145,17 @@ impl<'a> Reader<'a> {
 /// Salt, then the key and a stream of hashes in one, then a check.
 fn decrypted(info: &[u8], password: Option<&str>) -> Result<PrivateKeyDer<'static>, StoreError> {
     let password = password.ok_or(StoreError::NoPassword)?;
-    let damaged = |_| StoreError::Damaged("a key is not encrypted as Java does it");
-    let (_, info) = Sequence::from_der(info).map_err(damaged)?;
-    let (rest, algorithm) = Any::from_der(&info.content).map_err(damaged)?;
-    let (_, octets) = OctetString::from_der(rest).map_err(damaged)?;
+    let corrupt = |_| StoreError::Corrupt("a key is not encrypted as Java does it");
+    let (_, info) = Sequence::from_der(info).map_err(corrupt)?;
+    let (rest, algorithm) = Any::from_der(&info.content).map_err(corrupt)?;
+    let (_, octets) = OctetString::from_der(rest).map_err(corrupt)?;
     let octets = octets.as_cow();
     if let Some(parameters) = algorithm.data.strip_prefix(jceks::ALGORITHM) {
         return jceks::decrypted(parameters, octets, password);
     }
     let password = utf16(password);
-    let (salt, rest) = octets.split_first_chunk::<HASH_BYTES>().ok_or(TORN)?;
-    let (sealed, check) = rest.split_last_chunk::<HASH_BYTES>().ok_or(TORN)?;
+    let (salt, rest) = octets.split_first_chunk::<HASH_BYTES>().ok_or(TRUNCATED)?;
+    let (sealed, check) = rest.split_last_chunk::<HASH_BYTES>().ok_or(TRUNCATED)?;
     let mut stream = *salt;
     let mut key = Vec::with_capacity(sealed.len());
     for piece in sealed.chunks(HASH_BYTES) {

@@ -37,14 +37,14 @@ pub(crate) struct KeyEntry {
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StoreError {
-    #[error("is no PEM, PKCS12, JKS or JCEKS file")]
+    #[error("is not a PEM, PKCS12, JKS or JCEKS file")]
     UnknownFormat,
     #[error("does not open with this password")]
     Password,
     #[error("has a password, and none is given")]
     NoPassword,
     #[error("is damaged: {0}")]
-    Damaged(&'static str),
+    Corrupt(&'static str),
     #[error("cannot be read: {0}")]
     Unreadable(String),
     #[error("has {0} private keys where one is expected")]
@@ -134,7 +134,7 @@ fn certificate(bytes: &[u8]) -> Result<CertificateDer<'static>, StoreError> {
     let (encoded, _) = first_element(bytes).unwrap_or_default();
     let signed = children(encoded).first().copied().unwrap_or_default();
     if children(signed).len() < SIGNED_FIELDS_MIN {
-        return Err(StoreError::Damaged("an entry is not an X.509 certificate"));
+        return Err(StoreError::Corrupt("an entry is not an X.509 certificate"));
     }
     Ok(CertificateDer::from(encoded.to_vec()))
 }

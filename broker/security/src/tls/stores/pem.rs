@@ -53,8 +53,8 @@ fn block_pattern(kind: &str) -> Regex {
 }
 
 pub(super) fn is_pem(bytes: &[u8]) -> bool {
-    let mut places = bytes.windows(BEGIN.len());
-    places.any(|place| place == BEGIN.as_bytes())
+    let mut windows = bytes.windows(BEGIN.len());
+    windows.any(|window| window == BEGIN.as_bytes())
 }
 
 /// # Errors
@@ -160,7 +160,7 @@ fn decoded(body: &str) -> Result<Zeroizing<Vec<u8>>, StoreError> {
     let bytes = body.bytes().filter(|byte| *byte > b' ');
     let compact: Zeroizing<Vec<u8>> = Zeroizing::new(bytes.collect());
     let decoded = BASE64.decode(&*compact);
-    let decoded = decoded.map_err(|_| StoreError::Damaged("its text is no Base64"))?;
+    let decoded = decoded.map_err(|_| StoreError::Corrupt("its text is not Base64"))?;
     Ok(Zeroizing::new(decoded))
 }
 
@@ -170,5 +170,5 @@ fn decrypted(key: &[u8], password: &str) -> Result<PrivateKeyDer<'static>, Store
     const SHROUDED_KEY: &[u8] = b"\x06\x0b\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x0a\x01\x02";
     let bag = element(SEQUENCE, &[SHROUDED_KEY, &element(CONTEXT_0, &[key])]);
     let key = pkcs12::keys(&bag, password)?.pop();
-    key.ok_or(StoreError::Damaged("its key is empty"))
+    key.ok_or(StoreError::Corrupt("its key is empty"))
 }

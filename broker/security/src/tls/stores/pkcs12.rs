@@ -28,8 +28,8 @@ pub(super) fn key_store(
 ) -> Result<KeyStore, StoreError> {
     check_length_form(bytes)?;
     let mut warnings = Vec::new();
-    let mut places = bytes.windows(PLAIN_KEY.len());
-    if places.any(|place| place == PLAIN_KEY) {
+    let mut windows = bytes.windows(PLAIN_KEY.len());
+    if windows.any(|window| window == PLAIN_KEY) {
         warnings.push("Apache Kafka finds no key in this store: the key is not encrypted");
     }
     let other_password = key_password.filter(|_| key_password != password);
@@ -75,8 +75,8 @@ pub(super) fn trusted(
     // The local id of an encrypted key is not encrypted.
     let has_locked_key = |id: &[u8]| {
         let id = element(OCTET_STRING, &[id]);
-        let mut places = locked.iter().flat_map(|part| part.windows(id.len()));
-        places.any(|place| place == id)
+        let mut windows = locked.iter().flat_map(|part| part.windows(id.len()));
+        windows.any(|window| window == id)
     };
     let is_trusted = |bag: &&CertificateBag| {
         bag.trusted || bag.local_key_id.as_deref().is_some_and(has_locked_key)

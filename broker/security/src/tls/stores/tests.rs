@@ -84,7 +84,7 @@ fn a_key_in_one_line_is_read_too() {
 }
 
 #[test]
-fn a_wrong_password_is_told_from_damage() {
+fn a_wrong_password_is_distinguished_from_corruption() {
     for bytes in [
         sample!("java.jks"),
         sample!("java-trust.jks"),
@@ -92,17 +92,17 @@ fn a_wrong_password_is_told_from_damage() {
         sample!("openssl-legacy.p12"),
         sample!("java.p12"),
     ] {
-        let refused = key_store(bytes, Some("wrong"), None).unwrap_err();
-        assert!(matches!(refused, StoreError::Password), "{refused}");
+        let error = key_store(bytes, Some("wrong"), None).unwrap_err();
+        assert!(matches!(error, StoreError::Password), "{error}");
     }
-    let refused = key_store(sample!("java.p12"), None, None).unwrap_err();
-    assert!(matches!(refused, StoreError::NoPassword), "{refused}");
-    let refused = key_store(b"#!/bin/sh", None, None).unwrap_err();
-    assert!(matches!(refused, StoreError::UnknownFormat), "{refused}");
+    let error = key_store(sample!("java.p12"), None, None).unwrap_err();
+    assert!(matches!(error, StoreError::NoPassword), "{error}");
+    let error = key_store(b"#!/bin/sh", None, None).unwrap_err();
+    assert!(matches!(error, StoreError::UnknownFormat), "{error}");
 }
 
 #[test]
-fn no_torn_store_is_read_and_none_panics() {
+fn a_truncated_store_is_rejected_without_a_panic() {
     for bytes in [sample!("java.jks"), sample!("openssl.p12")] {
         for end in (0..bytes.len()).step_by(7) {
             key_store(&bytes[..end], None, Some("otherpass")).unwrap_err();

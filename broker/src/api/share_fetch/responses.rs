@@ -88,7 +88,7 @@ pub(super) fn of_acknowledge(
             acknowledge::PartitionData {
                 partition_index: id.1,
                 error_code: error.code(),
-                error_message: text(*error),
+                error_message: error_message(*error),
                 ..Default::default()
             },
         )
@@ -120,9 +120,9 @@ pub(super) fn of_fetch(
         let partition = fetch::PartitionData {
             partition_index: id.1,
             error_code: error.code(),
-            error_message: text(error),
+            error_message: error_message(error),
             acknowledge_error_code: acknowledged.code(),
-            acknowledge_error_message: text(acknowledged),
+            acknowledge_error_message: error_message(acknowledged),
             records,
             acquired_records: acquired,
             ..Default::default()
@@ -132,6 +132,6 @@ pub(super) fn of_fetch(
     build_response!(fetch::{ShareFetchResponse, ShareFetchableTopicResponse}, call, rules, partitions)
 }
 
-fn text(error: ErrorCode) -> Option<String> {
+fn error_message(error: ErrorCode) -> Option<String> {
     (error != ErrorCode::None).then(|| error.message().to_owned())
 }

@@ -18,7 +18,7 @@ use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
 
 use crate::api::Call;
-use crate::api::member::java_address;
+use crate::api::common::member_identity::java_address;
 use crate::coordinator_runtime::{
     self,
     running::{Detached, Running},
@@ -27,19 +27,19 @@ use crate::shard::Shard;
 use crate::share::persister;
 
 /// Access to one group, on its coordinator's shard.
-pub(super) struct Coordinator {
+pub(crate) struct GroupCoordinator {
     shard: Rc<Shard>,
     groups: Rc<Running<Groups>>,
     group_id: Arc<str>,
 }
 
 /// The result of a share state change for each partition.
-pub(super) type Changed = BTreeMap<PartitionId, Result<(), ErrorCode>>;
+pub(crate) type StateChangeResults = BTreeMap<PartitionId, Result<(), ErrorCode>>;
 
-pub(super) async fn ask<R, Fut>(
+pub(crate) async fn run<R, Fut>(
     shard: &Rc<Shard>,
     group_id: &str,
-    act: impl FnOnce(Coordinator) -> Fut + Send + 'static,
+    operation: impl FnOnce(GroupCoordinator) -> Fut + Send + 'static,
 ) -> Result<R, Refusal>
 where
     R: Send + 'static,
@@ -48,14 +48,12 @@ where
     if group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId.into());
     }
-    let (place, group_id) = (
-        coordinator_runtime::place_of::<Groups>(shard, group_id)?,
-        group_id.into(),
-    );
+    let place = coordinator_runtime::place_of::<Groups>(shard, group_id)?;
+    let group_id = group_id.into();
     let on_owner = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
         // Detached, so that a share state change completes even if the client disconnects.
-        Detached::run(act(Coordinator {
+        Detached::run(operation(GroupCoordinator {
             shard,
             groups,
             group_id,
@@ -66,15 +64,19 @@ where
 }
 
 /// Reads the group's durable state.
-pub(super) async fn read<G: TurnBasedGroup + 'static, R: Send + 'static>(
+pub(crate) async fn read<G: TurnBasedGroup + 'static, R: Send + 'static>(
     shard: &Rc<Shard>,
     group_id: &str,
-    look: fn(&G, &ClusterImage) -> R,
+    query: fn(&G, &ClusterImage) -> R,
 ) -> Result<R, Refusal> {
-    ask(shard, group_id, move |at| async move {
-        at.groups
-            .read(&at.shard, |groups| {
-                Ok(look(groups.find(&at.group_id)?, &at.shard.image()))
+    run(shard, group_id, move |coordinator| async move {
+        coordinator
+            .groups
+            .read(&coordinator.shard, |groups| {
+                Ok(query(
+                    groups.find(&coordinator.group_id)?,
+                    &coordinator.shard.image(),
+                ))
             })
             .await?
     })
@@ -82,16 +84,18 @@ pub(super) async fn read<G: TurnBasedGroup + 'static, R: Send + 'static>(
 }
 
 /// A group is not described at all if the client may not describe one of its topics.
-pub(super) fn authorize_group_topic(call: &Call, topic: &str) -> Result<(), Refusal> {
-    call.rights().topic(Describe, topic).map_err(|error| {
-        Refusal::new(
-            error,
-            "The client may not describe all topics of the group.",
-        )
-    })
+pub(crate) fn authorize_group_topic(call: &Call, topic: &str) -> Result<(), Refusal> {
+    call.authorizer()
+        .authorize_topic(Describe, topic)
+        .map_err(|error| {
+            Refusal::new(
+                error,
+                "The client may not describe all topics of the group.",
+            )
+        })
 }
 
-pub(super) fn sender(call: &Call) -> Sender {
+pub(crate) fn sender(call: &Call) -> Sender {
     Sender {
         client_id: call.header.client_id.clone().unwrap_or_default(),
         client_host: java_address(call.connection.peer.ip()),
@@ -99,29 +103,29 @@ pub(super) fn sender(call: &Call) -> Sender {
     }
 }
 
-impl Coordinator {
-    pub(super) async fn turn<G: TurnBasedGroup, R>(
+impl GroupCoordinator {
+    pub(crate) async fn turn<G: TurnBasedGroup, R>(
         &self,
         if_missing: IfMissing,
-        act: impl FnOnce(&mut G, &mut Turn<'_>) -> Result<R, Refusal>,
+        operation: impl FnOnce(&mut G, &mut Turn<'_>) -> Result<R, Refusal>,
     ) -> Result<R, Refusal> {
         self.groups
             .write(&self.shard, |groups, now| {
                 groups.turn(
                     (&self.group_id, if_missing),
                     (now, &self.shard.image()),
-                    act,
+                    operation,
                 )
             })
             .await?
     }
 
     /// Sends the change that `begin` returns to the share coordinators, and records the results in the group.
-    pub(super) async fn change_states(
+    pub(crate) async fn change_states(
         &self,
         if_missing: IfMissing,
         begin: impl FnOnce(&mut ShareGroup, &mut Turn<'_>) -> Result<Change, Refusal>,
-    ) -> Result<Changed, Refusal> {
+    ) -> Result<StateChangeResults, Refusal> {
         let mut has_begun = false;
         let begun = self.turn(if_missing, |group: &mut ShareGroup, turn| {
             let change = begin(group, turn)?;
@@ -139,15 +143,15 @@ impl Coordinator {
         }
         let change = begun?;
         if change.is_empty() {
-            return Ok(Changed::new());
+            return Ok(StateChangeResults::new());
         }
-        let asked = change
+        let requests = change
             .iter()
             .map(|(id, operation)| (ShareKey::new(&self.group_id, *id), operation.clone()));
-        let answers = persister::ask_all(&self.shard, asked.collect()).await;
-        let changed: Changed = answers
+        let results = persister::ask_all(&self.shard, requests.collect()).await;
+        let changed: StateChangeResults = results
             .into_iter()
-            .map(|(key, answer)| (key.id, answer.map(drop)))
+            .map(|(key, result)| (key.id, result.map(drop)))
             .collect();
         self.turn(IfMissing::Refuse, |group: &mut ShareGroup, turn| {
             group.end_change(turn, &change, |id| changed.get(id) != Some(&Ok(())))

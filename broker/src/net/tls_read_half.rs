@@ -6,22 +6,22 @@ use runtime::extent::{ExtentPool, ExtentWriter};
 use runtime::ring::{RECEIVE_BUFFER_BYTES, Receiver, Ring, Socket};
 use tls::{Content, Opener, record_bytes};
 
-use crate::net::inlet::ReceiveError;
+use crate::net::read_half::ReceiveError;
 
 /// The maximum size of one receive while a large request arrives.
-const AT_ONCE_BYTES: usize = 256 * 1024;
+const RECEIVE_BYTES_MAX: usize = 256 * 1024;
 /// The minimum overhead of a TLS record.
-const RECORD_BYTES: usize = 21;
+const RECORD_OVERHEAD_BYTES: usize = 21;
 /// The maximum payload of a TLS record.
 const RECORD_DATA_MAX: usize = 16 * 1024;
 
 /// Receives and decrypts the TLS records of one connection.
-pub(crate) struct TlsInlet {
+pub(crate) struct TlsReadHalf {
     ring: Ring,
     pool: ExtentPool,
     socket: Socket,
     receiver: Receiver,
-    is_by_size: bool,
+    is_sized: bool,
     opener: Opener,
     /// The received records, decrypted up to `next`. `None` when all are consumed.
     records: Option<ExtentWriter>,
@@ -30,7 +30,7 @@ pub(crate) struct TlsInlet {
     next: usize,
 }
 
-impl TlsInlet {
+impl TlsReadHalf {
     /// `received` holds the bytes that arrived after the handshake.
     pub(crate) fn new(
         ring: &Ring,
@@ -39,25 +39,25 @@ impl TlsInlet {
         opener: Opener,
         received: &[u8],
     ) -> Self {
-        let mut inlet = Self {
+        let mut read_half = Self {
             ring: ring.clone(),
             pool: pool.clone(),
             socket: socket.clone(),
             receiver: ring.receiver(socket),
-            is_by_size: false,
+            is_sized: false,
             opener,
             records: None,
             data: 0..0,
             next: 0,
         };
         if !received.is_empty() {
-            inlet.append(received);
+            read_half.append(received);
         }
-        inlet
+        read_half
     }
 
     pub(crate) fn mode(&mut self) -> (&mut Receiver, &mut bool) {
-        (&mut self.receiver, &mut self.is_by_size)
+        (&mut self.receiver, &mut self.is_sized)
     }
 
     pub(crate) fn available(&self) -> &[u8] {
@@ -74,20 +74,20 @@ impl TlsInlet {
                 .as_ref()
                 .is_some_and(|records| records.len() == self.next)
         {
-            self.let_go();
+            self.release_buffer();
         }
     }
 
-    fn let_go(&mut self) {
+    fn release_buffer(&mut self) {
         self.records = None;
         (self.data, self.next) = (0..0, 0);
     }
 
     /// Decrypts records until one has data, receiving more if necessary. `wanted` is the number of plaintext bytes
     /// that the peer is known to send.
-    pub(crate) async fn more(&mut self, wanted: usize) -> Result<bool, ReceiveError> {
+    pub(crate) async fn receive_more(&mut self, wanted: usize) -> Result<bool, ReceiveError> {
         loop {
-            match self.open_next()? {
+            match self.decrypt_next()? {
                 Some(Content::Data(_)) => return Ok(true),
                 Some(Content::Nothing) => {}
                 Some(Content::End) => return Ok(false),
@@ -101,7 +101,7 @@ impl TlsInlet {
     }
 
     /// Decrypts the next record if it is complete.
-    fn open_next(&mut self) -> Result<Option<Content>, ReceiveError> {
+    fn decrypt_next(&mut self) -> Result<Option<Content>, ReceiveError> {
         let Some(records) = &mut self.records else {
             return Ok(None);
         };
@@ -119,7 +119,7 @@ impl TlsInlet {
     }
 
     async fn receive(&mut self, wanted: usize) -> Result<bool, ReceiveError> {
-        if !self.is_by_size {
+        if !self.is_sized {
             let chunk = self.receiver.chunk().await?;
             return Ok(chunk.map(|chunk| self.append(&chunk)).is_some());
         }
@@ -127,12 +127,12 @@ impl TlsInlet {
             self.append(&chunk);
             return Ok(true);
         }
-        let certain = self.certain_bytes(wanted)?;
-        if certain < RECEIVE_BUFFER_BYTES {
+        let to_come = self.min_bytes_to_come(wanted)?;
+        if to_come < RECEIVE_BUFFER_BYTES {
             let chunk = self.receiver.once(RECEIVE_BUFFER_BYTES).await?;
             return Ok(chunk.map(|chunk| self.append(&chunk)).is_some());
         }
-        let bytes = certain.min(AT_ONCE_BYTES);
+        let bytes = to_come.min(RECEIVE_BYTES_MAX);
         let records = self.with_room(bytes);
         let expected = records.len() + bytes;
         let records = self.ring.recv_exact(&self.socket, records, bytes).await?;
@@ -142,15 +142,15 @@ impl TlsInlet {
     }
 
     /// The minimum number of bytes that must still arrive to carry `wanted` bytes of plaintext.
-    fn certain_bytes(&self, wanted: usize) -> Result<usize, ReceiveError> {
-        let all = |data: usize| data + data.div_ceil(RECORD_DATA_MAX) * RECORD_BYTES;
+    fn min_bytes_to_come(&self, wanted: usize) -> Result<usize, ReceiveError> {
+        let all = |data: usize| data + data.div_ceil(RECORD_DATA_MAX) * RECORD_OVERHEAD_BYTES;
         let records = self.records.as_ref().map(ExtentWriter::as_slice);
-        let begun = &records.unwrap_or_default()[self.next..];
-        Ok(match record_bytes(begun)? {
-            None => all(wanted).saturating_sub(begun.len()),
+        let partial_record = &records.unwrap_or_default()[self.next..];
+        Ok(match record_bytes(partial_record)? {
+            None => all(wanted).saturating_sub(partial_record.len()),
             Some(bytes) => {
-                let behind = wanted.saturating_sub(bytes.saturating_sub(RECORD_BYTES));
-                bytes.saturating_sub(begun.len()) + all(behind)
+                let behind = wanted.saturating_sub(bytes.saturating_sub(RECORD_OVERHEAD_BYTES));
+                bytes.saturating_sub(partial_record.len()) + all(behind)
             }
         })
     }
@@ -166,11 +166,14 @@ impl TlsInlet {
         match self.records.take() {
             Some(records) if records.remaining() >= bytes => records,
             Some(records) => {
-                let begun = &records.as_slice()[self.next..];
+                let partial_record = &records.as_slice()[self.next..];
                 // Allocate for the whole record, so that it is not moved again for each chunk.
-                let record = record_bytes(begun).ok().flatten().unwrap_or_default();
-                let mut moved = self.pool.allocate(record.max(begun.len() + bytes));
-                moved.append(begun);
+                let record = record_bytes(partial_record)
+                    .ok()
+                    .flatten()
+                    .unwrap_or_default();
+                let mut moved = self.pool.allocate(record.max(partial_record.len() + bytes));
+                moved.append(partial_record);
                 (self.data, self.next) = (0..0, 0);
                 moved
             }

@@ -44,18 +44,18 @@ use protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
 
-pub(super) trait Deniable: Request {
-    fn denied(self, error: ErrorCode) -> Self::Response;
+pub(crate) trait ErrorResponse: Request {
+    fn error_response(self, error: ErrorCode) -> Self::Response;
 }
 
-/// Implements `Deniable` for responses with a top-level error code. `with` names the field for the error message.
+/// Implements `ErrorResponse` for responses with a top-level error code. `with` names the field for the error message.
 macro_rules! top_level_error {
     ($($module:ident::$request:ident $(with $message:ident)?,)*) => {$(
-        impl Deniable for protocol::messages::$module::$request {
-            fn denied(self, error: ErrorCode) -> Self::Response {
+        impl ErrorResponse for protocol::messages::$module::$request {
+            fn error_response(self, error: ErrorCode) -> Self::Response {
                 Self::Response {
                     error_code: error.code(),
-                    $($message: text(error),)?
+                    $($message: message_of(error),)?
                     ..Default::default()
                 }
             }
@@ -98,16 +98,16 @@ top_level_error! {
     vote_request::VoteRequest,
 }
 
-fn text(error: ErrorCode) -> Option<String> {
+fn message_of(error: ErrorCode) -> Option<String> {
     Some(error.message().to_owned())
 }
 
-fn each<T, U>(requested: impl IntoIterator<Item = T>, answer: impl FnMut(T) -> U) -> Vec<U> {
-    requested.into_iter().map(answer).collect()
+fn map_all<T, U>(requested: impl IntoIterator<Item = T>, result_of: impl FnMut(T) -> U) -> Vec<U> {
+    requested.into_iter().map(result_of).collect()
 }
 
-impl Deniable for JoinGroupRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
+impl ErrorResponse for JoinGroupRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
         Self::Response {
             error_code: error.code(),
             protocol_name: None,
@@ -116,8 +116,8 @@ impl Deniable for JoinGroupRequest {
     }
 }
 
-impl Deniable for InitProducerIdRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
+impl ErrorResponse for InitProducerIdRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
         Self::Response {
             error_code: error.code(),
             producer_epoch: -1,
@@ -126,8 +126,8 @@ impl Deniable for InitProducerIdRequest {
     }
 }
 
-impl Deniable for DescribeClientQuotasRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
+impl ErrorResponse for DescribeClientQuotasRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
         Self::Response {
             error_code: error.code(),
             error_message: None,
@@ -137,24 +137,24 @@ impl Deniable for DescribeClientQuotasRequest {
     }
 }
 
-impl Deniable for CreateAclsRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
+impl ErrorResponse for CreateAclsRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
         creations_refused(&self, ApiError::new(error, error.message()))
     }
 }
 
-impl Deniable for DeleteAclsRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
+impl ErrorResponse for DeleteAclsRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
         deletions_refused(&self, ApiError::new(error, error.message()))
     }
 }
 
-impl Deniable for OffsetCommitRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
-        let topics = each(self.topics, |topic| OffsetCommitResponseTopic {
+impl ErrorResponse for OffsetCommitRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
+        let topics = map_all(self.topics, |topic| OffsetCommitResponseTopic {
             name: topic.name,
             topic_id: topic.topic_id,
-            partitions: each(topic.partitions, |partition| {
+            partitions: map_all(topic.partitions, |partition| {
                 OffsetCommitResponsePartition {
                     partition_index: partition.partition_index,
                     error_code: error.code(),
@@ -168,11 +168,11 @@ impl Deniable for OffsetCommitRequest {
     }
 }
 
-impl Deniable for TxnOffsetCommitRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
-        let topics = each(self.topics, |topic| TxnOffsetCommitResponseTopic {
+impl ErrorResponse for TxnOffsetCommitRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
+        let topics = map_all(self.topics, |topic| TxnOffsetCommitResponseTopic {
             name: topic.name,
-            partitions: each(topic.partitions, |partition| {
+            partitions: map_all(topic.partitions, |partition| {
                 TxnOffsetCommitResponsePartition {
                     partition_index: partition.partition_index,
                     error_code: error.code(),
@@ -186,29 +186,29 @@ impl Deniable for TxnOffsetCommitRequest {
     }
 }
 
-impl Deniable for WriteTxnMarkersRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
+impl ErrorResponse for WriteTxnMarkersRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
         let partition = |partition_index| WritableTxnMarkerPartitionResult {
             partition_index,
             error_code: error.code(),
         };
-        let markers = each(self.markers, |marker| WritableTxnMarkerResult {
+        let markers = map_all(self.markers, |marker| WritableTxnMarkerResult {
             producer_id: marker.producer_id,
-            topics: each(marker.topics, |topic| WritableTxnMarkerTopicResult {
+            topics: map_all(marker.topics, |topic| WritableTxnMarkerTopicResult {
                 name: topic.name,
-                partitions: each(topic.partition_indexes, partition),
+                partitions: map_all(topic.partition_indexes, partition),
             }),
         });
         Self::Response { markers }
     }
 }
 
-impl Deniable for AlterReplicaLogDirsRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
+impl ErrorResponse for AlterReplicaLogDirsRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
         let topics = self.dirs.into_iter().flat_map(|dir| dir.topics);
-        let results = each(topics, |topic| AlterReplicaLogDirTopicResult {
+        let results = map_all(topics, |topic| AlterReplicaLogDirTopicResult {
             topic_name: topic.name,
-            partitions: each(topic.partitions, |partition_index| {
+            partitions: map_all(topic.partitions, |partition_index| {
                 AlterReplicaLogDirPartitionResult {
                     partition_index,
                     error_code: error.code(),
@@ -222,15 +222,15 @@ impl Deniable for AlterReplicaLogDirsRequest {
     }
 }
 
-impl Deniable for ElectLeadersRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
+impl ErrorResponse for ElectLeadersRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
         let topics = self.topic_partitions.unwrap_or_default();
-        let replica_election_results = each(topics, |topic| ReplicaElectionResult {
+        let replica_election_results = map_all(topics, |topic| ReplicaElectionResult {
             topic: topic.topic,
-            partition_result: each(topic.partitions, |partition_id| PartitionResult {
+            partition_result: map_all(topic.partitions, |partition_id| PartitionResult {
                 partition_id,
                 error_code: error.code(),
-                error_message: text(error),
+                error_message: message_of(error),
             }),
         });
         Self::Response {
@@ -241,33 +241,33 @@ impl Deniable for ElectLeadersRequest {
     }
 }
 
-impl Deniable for AlterPartitionReassignmentsRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
-        let responses = each(self.topics, |topic| ReassignableTopicResponse {
+impl ErrorResponse for AlterPartitionReassignmentsRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
+        let responses = map_all(self.topics, |topic| ReassignableTopicResponse {
             name: topic.name,
-            partitions: each(topic.partitions, |partition| {
+            partitions: map_all(topic.partitions, |partition| {
                 ReassignablePartitionResponse {
                     partition_index: partition.partition_index,
                     error_code: error.code(),
-                    error_message: text(error),
+                    error_message: message_of(error),
                 }
             }),
         });
         Self::Response {
             error_code: error.code(),
-            error_message: text(error),
+            error_message: message_of(error),
             responses,
             ..Default::default()
         }
     }
 }
 
-impl Deniable for ListPartitionReassignmentsRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
-        let topics = each(self.topics.unwrap_or_default(), |topic| {
+impl ErrorResponse for ListPartitionReassignmentsRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
+        let topics = map_all(self.topics.unwrap_or_default(), |topic| {
             OngoingTopicReassignment {
                 name: topic.name,
-                partitions: each(topic.partition_indexes, |partition_index| {
+                partitions: map_all(topic.partition_indexes, |partition_index| {
                     OngoingPartitionReassignment {
                         partition_index,
                         ..Default::default()
@@ -277,19 +277,19 @@ impl Deniable for ListPartitionReassignmentsRequest {
         });
         Self::Response {
             error_code: error.code(),
-            error_message: text(error),
+            error_message: message_of(error),
             topics,
             ..Default::default()
         }
     }
 }
 
-impl Deniable for AlterClientQuotasRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
-        let entries = each(self.entries, |entry| EntryData {
+impl ErrorResponse for AlterClientQuotasRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
+        let entries = map_all(self.entries, |entry| EntryData {
             error_code: error.code(),
-            error_message: text(error),
-            entity: each(entry.entity, |component| EntityData {
+            error_message: message_of(error),
+            entity: map_all(entry.entity, |component| EntityData {
                 entity_type: component.entity_type,
                 entity_name: component.entity_name,
             }),
@@ -301,9 +301,9 @@ impl Deniable for AlterClientQuotasRequest {
     }
 }
 
-impl Deniable for DescribeUserScramCredentialsRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
-        let results = each(self.users.unwrap_or_default(), |_| {
+impl ErrorResponse for DescribeUserScramCredentialsRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
+        let results = map_all(self.users.unwrap_or_default(), |_| {
             DescribeUserScramCredentialsResult {
                 error_code: error.code(),
                 error_message: None,
@@ -319,16 +319,16 @@ impl Deniable for DescribeUserScramCredentialsRequest {
     }
 }
 
-impl Deniable for AlterUserScramCredentialsRequest {
-    fn denied(self, error: ErrorCode) -> Self::Response {
+impl ErrorResponse for AlterUserScramCredentialsRequest {
+    fn error_response(self, error: ErrorCode) -> Self::Response {
         let deleted = self.deletions.into_iter().map(|deletion| deletion.name);
         let users: BTreeSet<_> = deleted
             .chain(self.upsertions.into_iter().map(|upsertion| upsertion.name))
             .collect();
-        let results = each(users, |user| AlterUserScramCredentialsResult {
+        let results = map_all(users, |user| AlterUserScramCredentialsResult {
             user,
             error_code: error.code(),
-            error_message: text(error),
+            error_message: message_of(error),
         });
         Self::Response {
             results,

@@ -10,7 +10,7 @@ use coordinator::share::state::{NO_OFFSET, Operation, ShareKey};
 use metadata::acls::Operation::Describe;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_share_group_offsets_request::{
-    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestTopic as AskedTopic,
+    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestTopic as RequestedTopic,
 };
 use protocol::messages::describe_share_group_offsets_response::{
     DescribeShareGroupOffsetsResponse, DescribeShareGroupOffsetsResponseGroup as Group,
@@ -20,8 +20,8 @@ use protocol::messages::describe_share_group_offsets_response::{
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
+use crate::api::common::group_coordinator;
 use crate::api::describe_groups::ENTRIES_PER_GROUP;
-use crate::api::group_turns::{self};
 use crate::api::list_offsets::high_watermarks;
 use crate::api::share_group::check_offered;
 use crate::api::{Call, CloseReason, Outcome};
@@ -30,10 +30,8 @@ use crate::share::persister;
 
 pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeShareGroupOffsetsRequest = call.request()?;
-    let (mut response, mut pieces) = (
-        DescribeShareGroupOffsetsResponse::default(),
-        call.connection.shard.long_work.pieces(),
-    );
+    let mut response = DescribeShareGroupOffsetsResponse::default();
+    let mut pieces = call.connection.shard.long_work.pieces();
     for requested in request.groups {
         pieces.spend(ENTRIES_PER_GROUP).await;
         response.groups.push(
@@ -58,12 +56,13 @@ pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
 async fn describe(
     call: &Call,
     group_id: &str,
-    requested: Option<Vec<AskedTopic>>,
+    requested: Option<Vec<RequestedTopic>>,
 ) -> Result<Vec<Topic>, Refusal> {
     check_offered(call)?;
-    let (shard, rights) = (&call.connection.shard, call.rights());
-    rights.group(Describe, group_id)?;
-    let initialized = match group_turns::read(shard, group_id, ShareGroup::initialized).await {
+    let (shard, authorizer) = (&call.connection.shard, call.authorizer());
+    authorizer.authorize_group(Describe, group_id)?;
+    let initialized = match group_coordinator::read(shard, group_id, ShareGroup::initialized).await
+    {
         Err(refusal)
             if [ErrorCode::GroupIdNotFound, ErrorCode::InvalidGroupId].contains(&refusal.error) =>
         {
@@ -74,22 +73,22 @@ async fn describe(
     let image = shard.image();
     let requested = requested.unwrap_or_else(|| {
         let all = by_key(initialized.iter().copied(), |id, partitions| {
-            Some(AskedTopic {
+            Some(RequestedTopic {
                 topic_name: image.topic_by_id(id)?.name.to_string(),
                 partitions,
             })
         });
         all.into_iter()
             .flatten()
-            .filter(|topic| rights.may_describe_topic(&topic.topic_name))
+            .filter(|topic| authorizer.may_describe_topic(&topic.topic_name))
             .collect()
     });
     let requested: Vec<_> = requested
         .into_iter()
         .map(|topic| {
             (
-                rights
-                    .topic(Describe, &topic.topic_name)
+                authorizer
+                    .authorize_topic(Describe, &topic.topic_name)
                     .map(|()| image.topic(&topic.topic_name)),
                 topic,
             )
@@ -177,7 +176,7 @@ fn without_position(partition_index: i32, error: Option<ErrorCode>) -> Partition
 
 /// The known lags of a group, for the metrics.
 pub(crate) async fn lags(shard: &Rc<Shard>, group_id: &str) -> Vec<(PartitionId, i64)> {
-    let ids = group_turns::read(shard, group_id, ShareGroup::initialized)
+    let ids = group_coordinator::read(shard, group_id, ShareGroup::initialized)
         .await
         .unwrap_or_default();
     positions(shard, group_id, ids)

@@ -14,11 +14,11 @@ use crate::api::{Call, CloseReason, Outcome};
 
 pub(crate) async fn forward<R: ControllerApi>(call: Call) -> Result<Outcome, CloseReason> {
     let request: R = call.request()?;
-    Ok(call.respond(&ask(&call, request, call.header.api_version).await?))
+    Ok(call.respond(&send_to_controller(&call, request, call.header.api_version).await?))
 }
 
 /// Forwards the request as its principal, and mutes the connection for the returned throttle time.
-pub(super) async fn ask<R: ControllerApi>(
+pub(crate) async fn send_to_controller<R: ControllerApi>(
     call: &Call,
     request: R,
     version: i16,
@@ -27,30 +27,34 @@ pub(super) async fn ask<R: ControllerApi>(
         caller: (*call.caller).clone(),
         client_id: call.header.client_id.clone(),
     };
-    let (shard, forwarded) = (
-        &call.connection.shard,
-        call.connection.is_controller_listener(),
-    );
+    let shard = &call.connection.shard;
+    let is_controller_listener = call.connection.is_controller_listener();
     let listener = &shard.settings.listeners[call.connection.listener]
         .endpoint
         .name;
-    let controller_listener = forwarded.then_some(listener.as_str());
-    let answer = shard
+    let controller_listener = is_controller_listener.then_some(listener.as_str());
+    let response = shard
         .send_to_controller_as(requester, controller_listener, request, version)
         .await;
-    let mut response = answer.ok_or(CloseReason::NoController)?;
-    if !forwarded && let Some(throttle @ 1..) = response.throttle_time_ms().copied() {
+    let mut response = response.ok_or(CloseReason::NoController)?;
+    if !is_controller_listener && let Some(throttle @ 1..) = response.throttle_time_ms().copied() {
         call.mute(Duration::from_millis(throttle.unsigned_abs().into()));
     }
     Ok(response)
 }
 
 /// Removes the unauthorized entries from a request, and returns their error results.
-pub(super) fn take_denied<T, U>(
+pub(crate) fn take_denied<T, U>(
     entries: &mut Vec<T>,
     mut denial: impl FnMut(&T) -> Option<U>,
 ) -> Vec<U> {
     let mut denied = Vec::new();
-    entries.retain(|entry| denial(entry).map(|answer| denied.push(answer)).is_none());
+    entries.retain(|entry| match denial(entry) {
+        Some(result) => {
+            denied.push(result);
+            false
+        }
+        None => true,
+    });
     denied
 }

@@ -12,7 +12,7 @@ use sasl::plain::Users;
 use sasl::scram::Scram;
 
 use super::jwks::KeySet;
-use super::jwt::Expected;
+use super::jwt::ClaimRules;
 use super::modules::{class, mechanism, modules};
 use super::refreshed::Refreshed;
 use super::token_validation;
@@ -22,8 +22,8 @@ pub(super) const HANDLER: &str = "sasl.server.callback.handler.class";
 
 /// The SASL configuration of one listener.
 #[derive(Debug)]
-pub struct Logins {
-    pub(super) offered: Vec<Arc<Offered>>,
+pub struct SaslServerConfig {
+    pub(super) mechanisms: Vec<Arc<EnabledMechanism>>,
     /// Maximum message size until the client has authenticated.
     pub message_bytes_max: usize,
     /// Delay before a client is notified of a failed authentication.
@@ -31,51 +31,56 @@ pub struct Logins {
 }
 
 #[derive(Debug)]
-pub(super) struct Offered {
+pub(super) struct EnabledMechanism {
     pub(super) mechanism: Mechanism,
-    pub(super) check: Check,
+    pub(super) verifier: Verifier,
     /// The session lifetime, within which a client must re-authenticate.
     pub(super) lifetime: Option<Duration>,
 }
 
 #[derive(Debug)]
-pub(super) enum Check {
+pub(super) enum Verifier {
     Plain(Users),
     Scram(Scram),
     /// Without a key set, tokens are unsigned.
-    Bearer(Option<Refreshed<KeySet>>, Expected),
+    Bearer(Option<Refreshed<KeySet>>, ClaimRules),
     Kerberos(KerberosServer),
 }
 
-impl Logins {
+impl SaslServerConfig {
     /// On a reload, `before` is the current configuration. Only the users of PLAIN and the rules of
     /// GSSAPI can change then.
     ///
     /// # Errors
     /// The error names the invalid setting.
     pub fn load(settings: &OfListener<'_>, before: Option<&Self>) -> anyhow::Result<Self> {
-        let enabled = "sasl.enabled.mechanisms";
-        let mut offered = Vec::new();
-        for name in settings.list(enabled) {
-            let mechanism = mechanism(&settings.name_of(enabled), name)?;
+        let setting = "sasl.enabled.mechanisms";
+        let mut mechanisms = Vec::new();
+        for name in settings.list(setting) {
+            let mechanism = mechanism(&settings.name_of(setting), name)?;
             let kept = before.and_then(|before| before.find(name));
-            offered.extend(match kept.filter(|_| mechanism != Mechanism::Plain) {
-                Some(kept) => Some(Offered::reloaded(kept, &settings.of_mechanism(name))?),
-                None => Offered::load(&settings.of_mechanism(name), mechanism)?.map(Arc::new),
+            mechanisms.extend(match kept.filter(|_| mechanism != Mechanism::Plain) {
+                Some(kept) => Some(EnabledMechanism::reloaded(
+                    kept,
+                    &settings.of_mechanism(name),
+                )?),
+                None => {
+                    EnabledMechanism::load(&settings.of_mechanism(name), mechanism)?.map(Arc::new)
+                }
             });
         }
         ensure!(
-            !offered.is_empty(),
-            "{enabled}: names no mechanism that has a login module"
+            !mechanisms.is_empty(),
+            "{setting}: names no mechanism that has a login module"
         );
         Ok(Self {
-            offered,
+            mechanisms,
             message_bytes_max: settings.login_bytes_max(),
             failure_delay: settings.millis("connection.failed.authentication.delay.ms"),
         })
     }
 
-    pub fn has(&self, mechanism: &str) -> bool {
+    pub fn is_enabled(&self, mechanism: &str) -> bool {
         self.find(mechanism).is_some()
     }
 
@@ -84,7 +89,7 @@ impl Logins {
     /// # Errors
     /// There is none. An empty list would mean that the listener needs no authentication.
     pub fn console_mechanisms(&self) -> anyhow::Result<Vec<Mechanism>> {
-        let all = self.offered.iter().map(|offered| offered.mechanism);
+        let all = self.mechanisms.iter().map(|enabled| enabled.mechanism);
         let typed = all.filter(|mechanism| match mechanism {
             Mechanism::Plain | Mechanism::Scram(_) | Mechanism::OAuthBearer => true,
             Mechanism::Gssapi => false,
@@ -99,29 +104,29 @@ impl Logins {
     }
 
     pub fn kerberos(&self) -> Option<&KerberosServer> {
-        self.offered
+        self.mechanisms
             .iter()
-            .find_map(|offered| match &offered.check {
-                Check::Kerberos(server) => Some(server),
-                Check::Plain(_) | Check::Scram(_) | Check::Bearer(..) => None,
+            .find_map(|enabled| match &enabled.verifier {
+                Verifier::Kerberos(server) => Some(server),
+                Verifier::Plain(_) | Verifier::Scram(_) | Verifier::Bearer(..) => None,
             })
     }
 
-    pub(super) fn find(&self, mechanism: &str) -> Option<&Arc<Offered>> {
-        self.offered
+    pub(super) fn find(&self, mechanism: &str) -> Option<&Arc<EnabledMechanism>> {
+        self.mechanisms
             .iter()
-            .find(|offered| offered.mechanism.name() == mechanism)
+            .find(|enabled| enabled.mechanism.name() == mechanism)
     }
 }
 
-impl Offered {
+impl EnabledMechanism {
     fn reloaded(before: &Arc<Self>, settings: &OfListener<'_>) -> anyhow::Result<Arc<Self>> {
-        let Check::Kerberos(server) = &before.check else {
+        let Verifier::Kerberos(server) = &before.verifier else {
             return Ok(Arc::clone(before));
         };
         Ok(Arc::new(Self {
             mechanism: before.mechanism,
-            check: Check::Kerberos(server.with_current_rules(settings)?),
+            verifier: Verifier::Kerberos(server.with_current_rules(settings)?),
             lifetime: before.lifetime,
         }))
     }
@@ -147,7 +152,7 @@ impl Offered {
                 "OAuthBearerRefreshingLogin",
             ],
         )?;
-        let check = match mechanism {
+        let verifier = match mechanism {
             Mechanism::Plain => {
                 class(settings, HANDLER, &["PlainServerCallbackHandler"])?;
                 // the first module that names a user has the password
@@ -156,15 +161,15 @@ impl Offered {
                     .rev()
                     .flat_map(|module| module.options_after("user_"));
                 let users: BTreeMap<_, _> = users.collect();
-                Check::Plain(Users::new(users.into_iter()))
+                Verifier::Plain(Users::new(users.into_iter()))
             }
             Mechanism::Scram(scram) => {
                 class(settings, HANDLER, &["ScramServerCallbackHandler"])?;
-                Check::Scram(scram)
+                Verifier::Scram(scram)
             }
             Mechanism::Gssapi => {
                 class(settings, HANDLER, &["SaslServerCallbackHandler"])?;
-                Check::Kerberos(KerberosServer::load(settings, module)?)
+                Verifier::Kerberos(KerberosServer::load(settings, module)?)
             }
             Mechanism::OAuthBearer => token_validation::load(settings, module)?,
         };
@@ -172,7 +177,7 @@ impl Offered {
             .filter(|lifetime| !lifetime.is_zero());
         Ok(Some(Self {
             mechanism,
-            check,
+            verifier,
             lifetime,
         }))
     }

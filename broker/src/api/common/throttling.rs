@@ -6,12 +6,12 @@ use protocol::api_key::ApiKey;
 use runtime::clock;
 use security::quota::rate::{Rate, throttle_time_ms};
 
-use super::Call;
-use crate::metrics::meters::OfClient;
+use crate::api::Call;
+use crate::metrics::meters::QuotaType;
 
 impl Call {
     /// Looks up the quotas of a new request. The bytes of a produce are charged whether or not it succeeds.
-    pub(super) fn count_request(&mut self, bytes: usize) {
+    pub(crate) fn record_request(&mut self, bytes: usize) {
         let (connection, client_id) = (&self.connection, self.header.client_id.as_deref());
         self.rates = connection.quotas.of_request(
             &connection.shard.image.borrow().client_quotas,
@@ -26,12 +26,12 @@ impl Call {
                 .as_ref()
                 .and_then(|rates| rates.produced.as_ref())
         {
-            self.take(OfClient::Produce, rate, bytes);
+            self.record_usage(QuotaType::Produce, rate, bytes);
         }
     }
 
     /// Exempts the request from quotas. Requests between nodes are never throttled.
-    pub(super) fn exempt(&mut self) {
+    pub(crate) fn exempt(&mut self) {
         self.rates = None;
         self.connection.quotas.exempt();
     }
@@ -47,7 +47,7 @@ impl Call {
         clippy::cast_sign_loss,
         reason = "it saturates"
     )]
-    pub(super) fn fetch_allowance(&self) -> Option<usize> {
+    pub(crate) fn fetch_allowance(&self) -> Option<usize> {
         let Some((rate, rates)) = self.fetch_rate().zip(self.rates.as_ref()) else {
             return Some(usize::MAX);
         };
@@ -57,13 +57,13 @@ impl Call {
             .then_some((rate.limit * rates.window.as_secs_f64()) as usize)
     }
 
-    pub(super) fn count_fetched(&self, bytes: impl FnOnce() -> usize) {
+    pub(crate) fn count_fetched(&self, bytes: impl FnOnce() -> usize) {
         if let Some(rate) = self.fetch_rate() {
-            self.take(OfClient::Fetch, rate, bytes());
+            self.record_usage(QuotaType::Fetch, rate, bytes());
         }
     }
 
-    fn take(&self, kind: OfClient, rate: &Rate, bytes: usize) {
+    fn record_usage(&self, kind: QuotaType, rate: &Rate, bytes: usize) {
         let throttle_time = rate.take(bytes as f64, clock::monotonic());
         self.mute(throttle_time);
         if let Some(rates) = &self.rates {
@@ -71,15 +71,15 @@ impl Call {
         }
     }
 
-    pub(super) fn mute(&self, time: Duration) {
+    pub(crate) fn mute(&self, time: Duration) {
         self.throttle.update(|longest| longest.max(time));
         self.connection.quotas.mute(time);
     }
 
     /// The throttle time for the response: the longest that any quota requires, including the request time quota.
-    pub(super) fn throttle_time_ms(&self) -> i32 {
+    pub(crate) fn throttle_time_ms(&self) -> i32 {
         if let Some(rates) = &self.rates {
-            self.mute(rates.time_debt());
+            self.mute(rates.request_throttle_time());
         }
         match self.throttle.get() {
             Duration::ZERO => 0,

@@ -54,13 +54,13 @@ use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
 use protocol::messages::vote_request::VoteRequest;
 use protocol::messages::write_txn_markers_request::WriteTxnMarkersRequest;
 
-use super::add_partitions_to_txn::BATCHED_FROM_VERSION;
-use super::denials::Deniable;
-use super::rights::Rights;
-use super::{Call, CloseReason, Outcome};
+use crate::api::add_partitions_to_txn::BATCHED_FROM_VERSION;
+use crate::api::common::authorization::RequestAuthorizer;
+use crate::api::common::error_responses::ErrorResponse;
+use crate::api::{Call, CloseReason, Outcome};
 
 /// The error response for an unauthorized request, or `None` if it is authorized.
-type Denial = Result<Option<Outcome>, CloseReason>;
+type DeniedResponse = Result<Option<Outcome>, CloseReason>;
 
 /// APIs that need no ACL.
 const UNRESTRICTED: [ApiKey; 6] = [
@@ -121,45 +121,47 @@ const AUTHORIZED_BY_HANDLER: &[ApiKey] = &[
     clippy::wildcard_enum_match_arm,
     reason = "an API that is not listed is denied"
 )]
-pub(super) fn denial(call: &Call) -> Denial {
-    let rights = call.rights();
+pub(crate) fn authorize_request(call: &Call) -> DeniedResponse {
+    let authorizer = call.authorizer();
     match call.key {
-        _ if !rights.is_enforced() => Ok(None),
-        ApiKey::OffsetCommit => need(call, |request: &OffsetCommitRequest| {
-            rights.group(Read, &request.group_id)
+        _ if !authorizer.is_enforced() => Ok(None),
+        ApiKey::OffsetCommit => authorize_with(call, |request: &OffsetCommitRequest| {
+            authorizer.authorize_group(Read, &request.group_id)
         }),
-        ApiKey::JoinGroup => need(call, |request: &JoinGroupRequest| {
-            rights.group(Read, &request.group_id)
+        ApiKey::JoinGroup => authorize_with(call, |request: &JoinGroupRequest| {
+            authorizer.authorize_group(Read, &request.group_id)
         }),
-        ApiKey::Heartbeat => need(call, |request: &HeartbeatRequest| {
-            rights.group(Read, &request.group_id)
+        ApiKey::Heartbeat => authorize_with(call, |request: &HeartbeatRequest| {
+            authorizer.authorize_group(Read, &request.group_id)
         }),
-        ApiKey::LeaveGroup => need(call, |request: &LeaveGroupRequest| {
-            rights.group(Read, &request.group_id)
+        ApiKey::LeaveGroup => authorize_with(call, |request: &LeaveGroupRequest| {
+            authorizer.authorize_group(Read, &request.group_id)
         }),
-        ApiKey::SyncGroup => need(call, |request: &SyncGroupRequest| {
-            rights.group(Read, &request.group_id)
+        ApiKey::SyncGroup => authorize_with(call, |request: &SyncGroupRequest| {
+            authorizer.authorize_group(Read, &request.group_id)
         }),
-        ApiKey::ConsumerGroupHeartbeat => need(call, |request: &ConsumerGroupHeartbeatRequest| {
-            rights.group(Read, &request.group_id)
+        ApiKey::ConsumerGroupHeartbeat => {
+            authorize_with(call, |request: &ConsumerGroupHeartbeatRequest| {
+                authorizer.authorize_group(Read, &request.group_id)
+            })
+        }
+        ApiKey::OffsetDelete => authorize_with(call, |request: &OffsetDeleteRequest| {
+            authorizer.authorize_group(Delete, &request.group_id)
         }),
-        ApiKey::OffsetDelete => need(call, |request: &OffsetDeleteRequest| {
-            rights.group(Delete, &request.group_id)
+        ApiKey::EndTxn => authorize_with(call, |request: &EndTxnRequest| {
+            authorizer.authorize_transactional_id(Write, &request.transactional_id)
         }),
-        ApiKey::EndTxn => need(call, |request: &EndTxnRequest| {
-            rights.transaction(Write, &request.transactional_id)
+        ApiKey::AddOffsetsToTxn => authorize_with(call, |request: &AddOffsetsToTxnRequest| {
+            authorize_txn_offsets(authorizer, &request.transactional_id, &request.group_id)
         }),
-        ApiKey::AddOffsetsToTxn => need(call, |request: &AddOffsetsToTxnRequest| {
-            offsets_in_transaction(rights, &request.transactional_id, &request.group_id)
+        ApiKey::TxnOffsetCommit => authorize_with(call, |request: &TxnOffsetCommitRequest| {
+            authorize_txn_offsets(authorizer, &request.transactional_id, &request.group_id)
         }),
-        ApiKey::TxnOffsetCommit => need(call, |request: &TxnOffsetCommitRequest| {
-            offsets_in_transaction(rights, &request.transactional_id, &request.group_id)
-        }),
-        ApiKey::InitProducerId => need(call, |request: &InitProducerIdRequest| {
-            producer_id(rights, request.transactional_id.as_deref())
+        ApiKey::InitProducerId => authorize_with(call, |request: &InitProducerIdRequest| {
+            authorize_init_producer_id(authorizer, request.transactional_id.as_deref())
         }),
 
-        _ => denial_on_cluster(call),
+        _ => authorize_cluster_request(call),
     }
 }
 
@@ -167,67 +169,85 @@ pub(super) fn denial(call: &Call) -> Denial {
     clippy::wildcard_enum_match_arm,
     reason = "an API that is not listed is denied"
 )]
-fn denial_on_cluster(call: &Call) -> Denial {
-    let (is_controller_listener, version) = (
-        call.connection.is_controller_listener(),
-        call.header.api_version,
-    );
+fn authorize_cluster_request(call: &Call) -> DeniedResponse {
+    let is_controller_listener = call.connection.is_controller_listener();
+    let version = call.header.api_version;
     match call.key {
-        ApiKey::DescribeAcls => cluster::<DescribeAclsRequest>(call, Describe),
-        ApiKey::DescribeLogDirs => cluster::<DescribeLogDirsRequest>(call, Describe),
+        ApiKey::DescribeAcls => require_on_cluster::<DescribeAclsRequest>(call, Describe),
+        ApiKey::DescribeLogDirs => require_on_cluster::<DescribeLogDirsRequest>(call, Describe),
         ApiKey::ListPartitionReassignments => {
-            cluster::<ListPartitionReassignmentsRequest>(call, Describe)
+            require_on_cluster::<ListPartitionReassignmentsRequest>(call, Describe)
         }
         ApiKey::DescribeUserScramCredentials => {
-            cluster::<DescribeUserScramCredentialsRequest>(call, Describe)
+            require_on_cluster::<DescribeUserScramCredentialsRequest>(call, Describe)
         }
-        ApiKey::DescribeQuorum => cluster::<DescribeQuorumRequest>(call, Describe),
+        ApiKey::DescribeQuorum => require_on_cluster::<DescribeQuorumRequest>(call, Describe),
         ApiKey::DescribeClientQuotas => {
-            cluster::<DescribeClientQuotasRequest>(call, DescribeConfigs)
+            require_on_cluster::<DescribeClientQuotasRequest>(call, DescribeConfigs)
         }
-        ApiKey::ListConfigResources => cluster::<ListConfigResourcesRequest>(call, DescribeConfigs),
-        ApiKey::AlterClientQuotas => cluster::<AlterClientQuotasRequest>(call, AlterConfigs),
-        ApiKey::CreateAcls => cluster::<CreateAclsRequest>(call, Alter),
-        ApiKey::DeleteAcls => cluster::<DeleteAclsRequest>(call, Alter),
-        ApiKey::AlterReplicaLogDirs => cluster::<AlterReplicaLogDirsRequest>(call, Alter),
-        ApiKey::ElectLeaders => cluster::<ElectLeadersRequest>(call, Alter),
+        ApiKey::ListConfigResources => {
+            require_on_cluster::<ListConfigResourcesRequest>(call, DescribeConfigs)
+        }
+        ApiKey::AlterClientQuotas => {
+            require_on_cluster::<AlterClientQuotasRequest>(call, AlterConfigs)
+        }
+        ApiKey::CreateAcls => require_on_cluster::<CreateAclsRequest>(call, Alter),
+        ApiKey::DeleteAcls => require_on_cluster::<DeleteAclsRequest>(call, Alter),
+        ApiKey::AlterReplicaLogDirs => {
+            require_on_cluster::<AlterReplicaLogDirsRequest>(call, Alter)
+        }
+        ApiKey::ElectLeaders => require_on_cluster::<ElectLeadersRequest>(call, Alter),
         ApiKey::AlterPartitionReassignments => {
-            cluster::<AlterPartitionReassignmentsRequest>(call, Alter)
+            require_on_cluster::<AlterPartitionReassignmentsRequest>(call, Alter)
         }
         ApiKey::AlterUserScramCredentials => {
-            cluster::<AlterUserScramCredentialsRequest>(call, Alter)
+            require_on_cluster::<AlterUserScramCredentialsRequest>(call, Alter)
         }
-        ApiKey::UpdateFeatures => cluster::<UpdateFeaturesRequest>(call, Alter),
-        ApiKey::UnregisterBroker => cluster::<UnregisterBrokerRequest>(call, Alter),
-        ApiKey::AddRaftVoter => cluster::<AddRaftVoterRequest>(call, Alter),
-        ApiKey::RemoveRaftVoter => cluster::<RemoveRaftVoterRequest>(call, Alter),
-        ApiKey::Vote => cluster::<VoteRequest>(call, ClusterAction),
-        ApiKey::BeginQuorumEpoch => cluster::<BeginQuorumEpochRequest>(call, ClusterAction),
-        ApiKey::EndQuorumEpoch => cluster::<EndQuorumEpochRequest>(call, ClusterAction),
-        ApiKey::AlterPartition => cluster::<AlterPartitionRequest>(call, ClusterAction),
-        ApiKey::Envelope => cluster::<EnvelopeRequest>(call, ClusterAction),
-        ApiKey::FetchSnapshot => cluster::<FetchSnapshotRequest>(call, ClusterAction),
-        ApiKey::BrokerRegistration => cluster::<BrokerRegistrationRequest>(call, ClusterAction),
-        ApiKey::BrokerHeartbeat => cluster::<BrokerHeartbeatRequest>(call, ClusterAction),
-        ApiKey::AllocateProducerIds => cluster::<AllocateProducerIdsRequest>(call, ClusterAction),
+        ApiKey::UpdateFeatures => require_on_cluster::<UpdateFeaturesRequest>(call, Alter),
+        ApiKey::UnregisterBroker => require_on_cluster::<UnregisterBrokerRequest>(call, Alter),
+        ApiKey::AddRaftVoter => require_on_cluster::<AddRaftVoterRequest>(call, Alter),
+        ApiKey::RemoveRaftVoter => require_on_cluster::<RemoveRaftVoterRequest>(call, Alter),
+        ApiKey::Vote => require_on_cluster::<VoteRequest>(call, ClusterAction),
+        ApiKey::BeginQuorumEpoch => {
+            require_on_cluster::<BeginQuorumEpochRequest>(call, ClusterAction)
+        }
+        ApiKey::EndQuorumEpoch => require_on_cluster::<EndQuorumEpochRequest>(call, ClusterAction),
+        ApiKey::AlterPartition => require_on_cluster::<AlterPartitionRequest>(call, ClusterAction),
+        ApiKey::Envelope => require_on_cluster::<EnvelopeRequest>(call, ClusterAction),
+        ApiKey::FetchSnapshot => require_on_cluster::<FetchSnapshotRequest>(call, ClusterAction),
+        ApiKey::BrokerRegistration => {
+            require_on_cluster::<BrokerRegistrationRequest>(call, ClusterAction)
+        }
+        ApiKey::BrokerHeartbeat => {
+            require_on_cluster::<BrokerHeartbeatRequest>(call, ClusterAction)
+        }
+        ApiKey::AllocateProducerIds => {
+            require_on_cluster::<AllocateProducerIdsRequest>(call, ClusterAction)
+        }
         ApiKey::ControllerRegistration => {
-            cluster::<ControllerRegistrationRequest>(call, ClusterAction)
+            require_on_cluster::<ControllerRegistrationRequest>(call, ClusterAction)
         }
-        ApiKey::AssignReplicasToDirs => cluster::<AssignReplicasToDirsRequest>(call, ClusterAction),
-        ApiKey::UpdateRaftVoter => cluster::<UpdateRaftVoterRequest>(call, ClusterAction),
-        ApiKey::Fetch if is_controller_listener => cluster::<FetchRequest>(call, ClusterAction),
+        ApiKey::AssignReplicasToDirs => {
+            require_on_cluster::<AssignReplicasToDirsRequest>(call, ClusterAction)
+        }
+        ApiKey::UpdateRaftVoter => {
+            require_on_cluster::<UpdateRaftVoterRequest>(call, ClusterAction)
+        }
+        ApiKey::Fetch if is_controller_listener => {
+            require_on_cluster::<FetchRequest>(call, ClusterAction)
+        }
         ApiKey::AddPartitionsToTxn if version >= BATCHED_FROM_VERSION => {
-            cluster::<AddPartitionsToTxnRequest>(call, ClusterAction)
+            require_on_cluster::<AddPartitionsToTxnRequest>(call, ClusterAction)
         }
         // Both nodes (`ClusterAction`) and administrators (`Alter`) send these.
         ApiKey::WriteTxnMarkers | ApiKey::DescribeCluster
-            if call.rights().has_on_cluster(ClusterAction) =>
+            if call.authorizer().is_allowed_on_cluster(ClusterAction) =>
         {
             Ok(None)
         }
-        ApiKey::WriteTxnMarkers => cluster::<WriteTxnMarkersRequest>(call, Alter),
+        ApiKey::WriteTxnMarkers => require_on_cluster::<WriteTxnMarkersRequest>(call, Alter),
         ApiKey::DescribeCluster if is_controller_listener => {
-            cluster::<DescribeClusterRequest>(call, Alter)
+            require_on_cluster::<DescribeClusterRequest>(call, Alter)
         }
         key if AUTHORIZED_BY_HANDLER.contains(&key) || UNRESTRICTED.contains(&key) => Ok(None),
         key => Err(CloseReason::NotServed {
@@ -237,32 +257,38 @@ fn denial_on_cluster(call: &Call) -> Denial {
     }
 }
 
-fn need<R: Deniable>(call: &Call, right: impl FnOnce(&R) -> Result<(), ErrorCode>) -> Denial {
+fn authorize_with<R: ErrorResponse>(
+    call: &Call,
+    authorize: impl FnOnce(&R) -> Result<(), ErrorCode>,
+) -> DeniedResponse {
     let request: R = call.request()?;
-    Ok(right(&request)
+    Ok(authorize(&request)
         .err()
-        .map(|error| call.respond(&request.denied(error))))
+        .map(|error| call.respond(&request.error_response(error))))
 }
 
-fn cluster<R: Deniable>(call: &Call, operation: Operation) -> Denial {
-    match call.rights().cluster(operation) {
+fn require_on_cluster<R: ErrorResponse>(call: &Call, operation: Operation) -> DeniedResponse {
+    match call.authorizer().authorize_cluster(operation) {
         Ok(()) => Ok(None),
-        denied => need(call, |_: &R| denied),
+        denied => authorize_with(call, |_: &R| denied),
     }
 }
 
-fn offsets_in_transaction(
-    rights: Rights<'_>,
+fn authorize_txn_offsets(
+    authorizer: RequestAuthorizer<'_>,
     transactional_id: &str,
     group: &str,
 ) -> Result<(), ErrorCode> {
-    rights.transaction(Write, transactional_id)?;
-    rights.group(Read, group)
+    authorizer.authorize_transactional_id(Write, transactional_id)?;
+    authorizer.authorize_group(Read, group)
 }
 
-fn producer_id(rights: Rights<'_>, transactional_id: Option<&str>) -> Result<(), ErrorCode> {
+fn authorize_init_producer_id(
+    authorizer: RequestAuthorizer<'_>,
+    transactional_id: Option<&str>,
+) -> Result<(), ErrorCode> {
     transactional_id.map_or_else(
-        || rights.idempotent_write(),
-        |id| rights.transaction(Write, id),
+        || authorizer.authorize_idempotent_write(),
+        |id| authorizer.authorize_transactional_id(Write, id),
     )
 }

@@ -5,59 +5,62 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use runtime::{clock, tasks};
-use security::authentication::{Failure, Known, Logins, Session, Step};
+use security::authentication::{Failure, Known, SaslServerConfig, Session, Step};
 
-use crate::api::{Answer, Outcome};
+use crate::api::{HandlerResult, Outcome};
 use crate::net::connection::Connection;
 use crate::net::frames::Frame;
-use crate::net::outbox::Outbox;
 use crate::net::response::{Part, Response};
+use crate::net::response_queue::ResponseQueue;
 use crate::shard::Shard;
 
 /// For the verification of a Kerberos ticket, including its wait for the listener's thread.
 const TICKET_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(super) struct Login {
-    logins: Arc<Logins>,
+pub(super) struct SaslAuthenticator {
+    config: Arc<SaslServerConfig>,
     session: Session,
 }
 
-impl Login {
-    pub(super) fn new(logins: Arc<Logins>) -> Box<Self> {
+impl SaslAuthenticator {
+    pub(super) fn new(config: Arc<SaslServerConfig>) -> Box<Self> {
         Box::new(Self {
-            logins,
+            config,
             session: Session::new(),
         })
     }
 
     /// The size limit of the next frame while authentication is in progress.
     pub(super) fn bytes_max(&self) -> Option<usize> {
-        (!self.session.is_open()).then_some(self.logins.message_bytes_max)
+        (!self.session.is_open()).then_some(self.config.message_bytes_max)
     }
 
-    pub(super) fn passes(&self, frame: &Frame) -> bool {
+    pub(super) fn is_authenticated_for(&self, frame: &Frame) -> bool {
         self.session.passes(&frame.bytes, clock::monotonic)
     }
 
     /// Handles a frame of the SASL exchange. Returns the frame if it is an ordinary request to be dispatched.
-    pub(super) async fn take(
+    pub(super) async fn authenticate(
         &mut self,
         connection: &Connection,
         frame: Frame,
-        outbox: &Outbox,
+        response_queue: &ResponseQueue,
     ) -> Result<Option<Frame>, Failure> {
         let shard = &connection.shard;
-        let mut step = in_turn(shard, |known| {
-            self.session.take(&frame.bytes, &self.logins, known)
+        let mut step = run_in_turn(shard, |context| {
+            self.session.take(&frame.bytes, &self.config, context)
         })
         .await;
         if let Ok(Step::VerifyTicket(acceptor, token)) = &step {
             let verified = tasks::timeout(TICKET_TIMEOUT, acceptor.accept(token.clone())).await;
             step = match verified {
                 Ok(result) => {
-                    in_turn(shard, |known| self.session.ticket_verified(result, known)).await
+                    run_in_turn(shard, |context| {
+                        self.session.ticket_verified(result, context)
+                    })
+                    .await
                 }
-                Err(_) => Err(Failure::at_once(
+                Err(_) => Err(Failure::immediate(
                     "GSSAPI authentication timed out: too many clients authenticate at once, or the keytab or the \
                      replay cache is on a slow disk",
                 )),
@@ -67,37 +70,41 @@ impl Login {
             Ok(Step::Serve) => return Ok(Some(frame)),
             Ok(Step::Reply(reply)) => {
                 connection.start_authentication_timer();
-                send(outbox, reply);
+                send(response_queue, reply);
             }
             Ok(Step::Welcome(reply, principal)) => {
                 connection.set_principal(principal);
                 if let Some(reply) = reply {
-                    send(outbox, reply);
+                    send(response_queue, reply);
                 }
             }
             Ok(Step::VerifyTicket(..)) => unreachable!("a frame has one ticket"),
             Err(failure) => {
                 drop(frame);
-                return Err(self.refuse(failure, outbox).await);
+                return Err(self.reject(failure, response_queue).await);
             }
         }
         Ok(None)
     }
 
     /// Fails the authentication: applies the failure delay, then sends the error response, if there is one.
-    pub(super) async fn refuse(&self, mut failure: Failure, outbox: &Outbox) -> Failure {
+    pub(super) async fn reject(
+        &self,
+        mut failure: Failure,
+        response_queue: &ResponseQueue,
+    ) -> Failure {
         if failure.is_delayed {
-            tasks::sleep(self.logins.failure_delay).await;
+            tasks::sleep(self.config.failure_delay).await;
         }
         if let Some(reply) = failure.reply.take() {
-            send(outbox, reply);
+            send(response_queue, reply);
         }
         failure
     }
 }
 
 /// Runs one step of a session in the shard's turn for authentication.
-async fn in_turn<T>(shard: &Shard, step: impl FnOnce(Known<'_>) -> T) -> T {
+async fn run_in_turn<T>(shard: &Shard, step: impl FnOnce(Known<'_>) -> T) -> T {
     let _turn = shard.clients.handshake_turn.acquire(1).await;
     let result = step(Known {
         image: &shard.image(),
@@ -109,10 +116,10 @@ async fn in_turn<T>(shard: &Shard, step: impl FnOnce(Known<'_>) -> T) -> T {
     result
 }
 
-fn send(outbox: &Outbox, reply: Bytes) {
-    outbox.push(
+fn send(response_queue: &ResponseQueue, reply: Bytes) {
+    response_queue.push(
         None,
-        Answer::Ready(Outcome::Respond(Response {
+        HandlerResult::Ready(Outcome::Respond(Response {
             parts: vec![Part::Bytes(reply)],
         })),
     );

@@ -12,7 +12,7 @@ use protocol::records::{
     validate_produced,
 };
 
-use crate::api::produce::BatchRefused;
+use crate::api::produce::BatchRejection;
 use crate::partition::config::stored_codec;
 use crate::shard::Shard;
 
@@ -37,16 +37,16 @@ const THREAD_LIMITS: DecompressionLimits = DecompressionLimits {
 ///
 /// # Errors
 /// The batch is invalid, or no thread can be spawned to process it.
-pub(super) async fn of(
+pub(crate) async fn validate(
     shard: &Shard,
     records: Bytes,
     rules: ProduceRules,
     config: &TopicConfig,
-) -> Result<(Bytes, ValidBatch), BatchRefused> {
+) -> Result<(Bytes, ValidBatch), BatchRejection> {
     match as_stored(&records, &rules, config, INLINE_LIMITS) {
         Err(error) if is_long_work(&error, &rules) => {
             // Boxed to keep the futures of the other requests small.
-            Box::pin(by_thread(shard, records, rules, config.clone())).await
+            Box::pin(validate_on_thread(shard, records, rules, config.clone())).await
         }
         stored => {
             let (recompressed, batch) = stored?;
@@ -94,18 +94,18 @@ fn is_long_work(error: &BatchError, rules: &ProduceRules) -> bool {
     *bytes_max < rules.decompressed_bytes_max
 }
 
-async fn by_thread(
+async fn validate_on_thread(
     shard: &Shard,
     records: Bytes,
     rules: ProduceRules,
     config: TopicConfig,
-) -> Result<(Bytes, ValidBatch), BatchRefused> {
+) -> Result<(Bytes, ValidBatch), BatchRejection> {
     let work = move || {
         let (recompressed, batch) = as_stored(&records, &rules, &config, THREAD_LIMITS)?;
         Ok((recompressed.map_or(records, Bytes::from), batch))
     };
     match shard.computing.run(work).await {
-        Ok(stored) => stored.map_err(BatchRefused::Batch),
+        Ok(stored) => stored.map_err(BatchRejection::Batch),
         Err(error) => {
             tracing::error!("cannot spawn a thread to decompress a large batch: {error}");
             Err(ErrorCode::KafkaStorageError.into()) // retriable
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn what_unpacks_to_much_is_left_to_the_thread() {
+    fn a_batch_with_a_large_decompressed_size_is_validated_on_the_thread() {
         let rules = ProduceRules::default();
         for (value_bytes, compression, is_long) in [
             (1_000, "producer", false),
@@ -147,21 +147,21 @@ mod tests {
             (8 << 20, "producer", true),
         ] {
             let (batch, config) = (batch(value_bytes), config(compression));
-            let at_once = as_stored(&batch, &rules, &config, INLINE_LIMITS);
-            let left = at_once.is_err_and(|error| is_long_work(&error, &rules));
-            assert_eq!(left, is_long, "{value_bytes} bytes, {compression}");
+            let inline = as_stored(&batch, &rules, &config, INLINE_LIMITS);
+            let is_offloaded = inline.is_err_and(|error| is_long_work(&error, &rules));
+            assert_eq!(is_offloaded, is_long, "{value_bytes} bytes, {compression}");
             let (recompressed, _) = as_stored(&batch, &rules, &config, THREAD_LIMITS).unwrap();
             assert_eq!(recompressed.is_some(), compression == "gzip");
         }
     }
 
     #[test]
-    fn what_unpacks_to_more_than_allowed_is_refused_at_once() {
+    fn a_batch_beyond_the_decompression_limit_is_rejected_inline() {
         let rules = ProduceRules {
             decompressed_bytes_max: 1 << 20,
             ..ProduceRules::default()
         };
-        let refused = as_stored(&batch(8 << 20), &rules, &config("gzip"), INLINE_LIMITS);
-        assert!(refused.is_err_and(|error| !is_long_work(&error, &rules)));
+        let result = as_stored(&batch(8 << 20), &rules, &config("gzip"), INLINE_LIMITS);
+        assert!(result.is_err_and(|error| !is_long_work(&error, &rules)));
     }
 }

@@ -1,7 +1,7 @@
 //! The receiving side of a connection, which yields plaintext. Shell.
 //!
 //! Small reads use the shard's provided buffers, so an idle connection holds no memory. Large reads go directly
-//! into an extent. TLS connections use `tls_inlet` instead.
+//! into an extent. TLS connections use `tls_read_half` instead.
 
 use std::io;
 
@@ -9,7 +9,7 @@ use runtime::extent::ExtentWriter;
 use runtime::ring::{Receiver, RecvChunk, Ring, Socket};
 use tls::RecordError;
 
-use crate::net::tls_inlet::TlsInlet;
+use crate::net::tls_read_half::TlsReadHalf;
 
 /// Why receiving failed.
 #[derive(Debug, thiserror::Error)]
@@ -21,62 +21,62 @@ pub(crate) enum ReceiveError {
 }
 
 /// The receiving half of a connection.
-pub(crate) enum Inlet {
-    Clear(ClearInlet),
-    Tls(Box<TlsInlet>),
+pub(crate) enum ReadHalf {
+    Plaintext(PlaintextReadHalf),
+    Tls(Box<TlsReadHalf>),
 }
 
-impl Inlet {
-    pub(crate) fn clear(ring: &Ring, socket: &Socket) -> Self {
-        Self::Clear(ClearInlet {
+impl ReadHalf {
+    pub(crate) fn plaintext(ring: &Ring, socket: &Socket) -> Self {
+        Self::Plaintext(PlaintextReadHalf {
             ring: ring.clone(),
             socket: socket.clone(),
             receiver: ring.receiver(socket),
             chunk: None,
-            is_by_size: false,
+            is_sized: false,
         })
     }
 
     /// The received bytes that have not been consumed.
     pub(crate) fn available(&self) -> &[u8] {
         match self {
-            Self::Clear(inlet) => inlet.available(),
-            Self::Tls(inlet) => inlet.available(),
+            Self::Plaintext(read_half) => read_half.available(),
+            Self::Tls(read_half) => read_half.available(),
         }
     }
 
     /// Consumes the first `bytes` of the available bytes.
     pub(crate) fn consume(&mut self, bytes: usize) {
         match self {
-            Self::Clear(inlet) => inlet.consume(bytes),
-            Self::Tls(inlet) => inlet.consume(bytes),
+            Self::Plaintext(read_half) => read_half.consume(bytes),
+            Self::Tls(read_half) => read_half.consume(bytes),
         }
     }
 
     /// Waits for more bytes; call it only when none are available. Returns false if the peer has closed.
-    pub(crate) async fn more(&mut self, wanted: usize) -> Result<bool, ReceiveError> {
+    pub(crate) async fn receive_more(&mut self, wanted: usize) -> Result<bool, ReceiveError> {
         match self {
-            Self::Clear(inlet) => Ok(inlet.more(wanted).await?),
-            Self::Tls(inlet) => inlet.more(0).await,
+            Self::Plaintext(read_half) => Ok(read_half.receive_more(wanted).await?),
+            Self::Tls(read_half) => read_half.receive_more(0).await,
         }
     }
 
     /// Switches to sized receives: one operation for each large read.
-    pub(crate) async fn receive_by_size(&mut self) {
-        let (receiver, is_by_size) = self.mode();
-        *is_by_size = true;
+    pub(crate) async fn use_sized_receives(&mut self) {
+        let (receiver, is_sized) = self.mode();
+        *is_sized = true;
         receiver.pause().await;
     }
 
     /// Switches back to receiving small chunks as they arrive.
-    pub(crate) fn receive_as_it_comes(&mut self) {
+    pub(crate) fn use_multishot_receives(&mut self) {
         *self.mode().1 = false;
     }
 
     fn mode(&mut self) -> (&mut Receiver, &mut bool) {
         match self {
-            Self::Clear(inlet) => (&mut inlet.receiver, &mut inlet.is_by_size),
-            Self::Tls(inlet) => inlet.mode(),
+            Self::Plaintext(read_half) => (&mut read_half.receiver, &mut read_half.is_sized),
+            Self::Tls(read_half) => read_half.mode(),
         }
     }
 
@@ -86,10 +86,10 @@ impl Inlet {
         into: &mut ExtentWriter,
         wanted: usize,
     ) -> Result<bool, ReceiveError> {
-        if let Self::Clear(inlet) = self
-            && inlet.chunk.is_none()
+        if let Self::Plaintext(read_half) = self
+            && read_half.chunk.is_none()
         {
-            inlet.chunk = inlet.receiver.buffered()?.map(|chunk| (chunk, 0));
+            read_half.chunk = read_half.receiver.buffered()?.map(|chunk| (chunk, 0));
         }
         let available = self.available();
         let count = wanted.min(available.len());
@@ -107,12 +107,15 @@ impl Inlet {
         wanted: usize,
     ) -> Result<ExtentWriter, ReceiveError> {
         match self {
-            Self::Clear(inlet) => {
-                let filled = inlet.ring.recv_exact(&inlet.socket, into, wanted).await;
+            Self::Plaintext(read_half) => {
+                let filled = read_half
+                    .ring
+                    .recv_exact(&read_half.socket, into, wanted)
+                    .await;
                 Ok(filled?)
             }
-            Self::Tls(inlet) => {
-                if inlet.more(wanted).await? {
+            Self::Tls(read_half) => {
+                if read_half.receive_more(wanted).await? {
                     self.take_received(&mut into, wanted)?;
                 }
                 Ok(into)
@@ -122,16 +125,16 @@ impl Inlet {
 }
 
 /// The receiving half of a plaintext connection.
-pub(crate) struct ClearInlet {
+pub(crate) struct PlaintextReadHalf {
     ring: Ring,
     socket: Socket,
     receiver: Receiver,
     /// A received chunk and how much of it is used.
     chunk: Option<(RecvChunk, usize)>,
-    is_by_size: bool,
+    is_sized: bool,
 }
 
-impl ClearInlet {
+impl PlaintextReadHalf {
     fn available(&self) -> &[u8] {
         self.chunk
             .as_ref()
@@ -149,13 +152,14 @@ impl ClearInlet {
 
     /// In the sized mode this receives at most `wanted` bytes, because the following bytes must go directly into an
     /// extent.
-    async fn more(&mut self, wanted: usize) -> io::Result<bool> {
-        let chunk = match self.is_by_size {
-            false => self.receiver.chunk().await?,
-            true => match self.receiver.buffered()? {
+    async fn receive_more(&mut self, wanted: usize) -> io::Result<bool> {
+        let chunk = if self.is_sized {
+            match self.receiver.buffered()? {
                 Some(chunk) => Some(chunk),
                 None => self.receiver.once(wanted).await?,
-            },
+            }
+        } else {
+            self.receiver.chunk().await?
         };
         self.chunk = chunk.map(|chunk| (chunk, 0));
         Ok(self.chunk.is_some())

@@ -21,24 +21,24 @@ use security::principal::Caller;
 use crate::shard::Shard;
 
 /// The maximum number of cached authorizations of a connection.
-const GRANTED_MAX: usize = 1024;
+const CACHED_TOPICS_MAX: usize = 1024;
 
 /// A connection's cache of authorized topics, valid for one metadata image. Produce and fetch then need a single
 /// lookup.
 #[derive(Debug, Default)]
 pub(crate) struct AuthorizedTopics {
-    by_offset: Cell<i64>,
+    image_offset: Cell<i64>,
     topics: RefCell<HashSet<(Uuid, Operation)>>,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Rights<'a> {
+pub(crate) struct RequestAuthorizer<'a> {
     pub(crate) shard: &'a Shard,
     pub(crate) caller: &'a Caller,
     pub(crate) key: ApiKey,
 }
 
-impl Rights<'_> {
+impl RequestAuthorizer<'_> {
     /// Whether an authorizer is configured. Without one, every operation is allowed.
     pub(crate) fn is_enforced(self) -> bool {
         self.shard.settings.access.authorizer.is_some()
@@ -46,38 +46,30 @@ impl Rights<'_> {
 
     /// Checks a permission without an audit log entry. Use it to filter a response, or when another permission is
     /// an alternative.
-    pub(crate) fn has(self, operation: Operation, resource: Resource, name: &str) -> bool {
-        self.shard
-            .settings
-            .access
-            .authorizer
-            .as_ref()
-            .is_none_or(|authorizer| {
-                authorizer::decide(
-                    authorizer,
-                    &self.shard.image.borrow().acls,
-                    self.caller,
-                    Action {
-                        operation,
-                        resource,
-                        name,
-                    },
-                )
-                .allows()
-            })
+    pub(crate) fn is_allowed(self, operation: Operation, resource: Resource, name: &str) -> bool {
+        let Some(settings) = &self.shard.settings.access.authorizer else {
+            return true;
+        };
+        let image = self.shard.image.borrow();
+        let action = Action {
+            operation,
+            resource,
+            name,
+        };
+        authorizer::decide(settings, &image.acls, self.caller, action).allows()
     }
 
-    pub(crate) fn has_on_cluster(self, operation: Operation) -> bool {
-        self.has(operation, Resource::Cluster, CLUSTER_NAME)
+    pub(crate) fn is_allowed_on_cluster(self, operation: Operation) -> bool {
+        self.is_allowed(operation, Resource::Cluster, CLUSTER_NAME)
     }
 
     pub(crate) fn may_describe_topic(self, name: &str) -> bool {
-        self.has(Describe, Resource::Topic, name)
+        self.is_allowed(Describe, Resource::Topic, name)
     }
 
     /// Authorizes an operation that the request asks for, and writes the audit log. The error code depends on the
     /// resource type.
-    pub(crate) fn need(
+    pub(crate) fn authorize(
         self,
         operation: Operation,
         resource: Resource,
@@ -86,14 +78,12 @@ impl Rights<'_> {
         let Some(authorizer) = &self.shard.settings.access.authorizer else {
             return Ok(());
         };
-        let (image, action) = (
-            self.shard.image.borrow(),
-            Action {
-                operation,
-                resource,
-                name,
-            },
-        );
+        let image = self.shard.image.borrow();
+        let action = Action {
+            operation,
+            resource,
+            name,
+        };
         let rule = authorizer::decide(authorizer, &image.acls, self.caller, action);
         audit::note(self.caller, self.key, action, rule);
         rule.allows().then_some(()).ok_or(match resource {
@@ -107,44 +97,48 @@ impl Rights<'_> {
         })
     }
 
-    pub(crate) fn cluster(self, operation: Operation) -> Result<(), ErrorCode> {
-        self.need(operation, Resource::Cluster, CLUSTER_NAME)
+    pub(crate) fn authorize_cluster(self, operation: Operation) -> Result<(), ErrorCode> {
+        self.authorize(operation, Resource::Cluster, CLUSTER_NAME)
     }
 
-    pub(crate) fn topic(self, operation: Operation, name: &str) -> Result<(), ErrorCode> {
-        self.need(operation, Resource::Topic, name)
+    pub(crate) fn authorize_topic(self, operation: Operation, name: &str) -> Result<(), ErrorCode> {
+        self.authorize(operation, Resource::Topic, name)
     }
 
-    pub(crate) fn group(self, operation: Operation, id: &str) -> Result<(), ErrorCode> {
-        self.need(operation, Resource::Group, id)
+    pub(crate) fn authorize_group(self, operation: Operation, id: &str) -> Result<(), ErrorCode> {
+        self.authorize(operation, Resource::Group, id)
     }
 
-    pub(crate) fn transaction(self, operation: Operation, id: &str) -> Result<(), ErrorCode> {
-        self.need(operation, Resource::TransactionalId, id)
+    pub(crate) fn authorize_transactional_id(
+        self,
+        operation: Operation,
+        id: &str,
+    ) -> Result<(), ErrorCode> {
+        self.authorize(operation, Resource::TransactionalId, id)
     }
 
     /// Authorizes an operation on a config resource. `kind` is the resource type code of the config APIs.
-    pub(crate) fn configs(
+    pub(crate) fn authorize_configs(
         self,
         operation: Operation,
         kind: i8,
         name: &str,
     ) -> Result<(), ErrorCode> {
         match ResourceType::from_code(kind) {
-            Some(ResourceType::Topic) => self.topic(operation, name),
-            Some(ResourceType::Group) => self.group(operation, name),
+            Some(ResourceType::Topic) => self.authorize_topic(operation, name),
+            Some(ResourceType::Group) => self.authorize_group(operation, name),
             Some(
                 ResourceType::Broker | ResourceType::BrokerLogger | ResourceType::ClientMetrics,
-            ) => self.cluster(operation),
+            ) => self.authorize_cluster(operation),
             None => Ok(()), // rejected later as invalid
         }
     }
 
     /// Authorizes `InitProducerId` for a producer without a transactional id.
-    pub(crate) fn idempotent_write(self) -> Result<(), ErrorCode> {
+    pub(crate) fn authorize_idempotent_write(self) -> Result<(), ErrorCode> {
         match &self.shard.settings.access.authorizer {
             Some(authorizer)
-                if authorizer::may_write_somewhere(
+                if authorizer::may_write_any_topic(
                     authorizer,
                     &self.shard.image().acls,
                     self.caller,
@@ -152,17 +146,17 @@ impl Rights<'_> {
             {
                 Ok(())
             }
-            _ => self.cluster(IdempotentWrite),
+            _ => self.authorize_cluster(IdempotentWrite),
         }
     }
 
     /// Returns the topic if the principal may `Read` it, which is the ACL for committing and deleting offsets.
-    pub(crate) fn readable<'i>(
+    pub(crate) fn readable_topic<'i>(
         self,
         image: &'i ClusterImage,
         name: &str,
     ) -> Result<&'i TopicImage, ErrorCode> {
-        self.topic(Read, name)?;
+        self.authorize_topic(Read, name)?;
         Ok(image
             .topic(name)
             .ok_or(ErrorCode::UnknownTopicOrPartition)?)
@@ -170,28 +164,28 @@ impl Rights<'_> {
 
     /// Resolves and authorizes the topic of a produce or fetch. An unauthorized client gets the same error whether
     /// or not a name exists. Topic ids are not secret.
-    pub(crate) fn resolve<'i>(
+    pub(crate) fn resolve_topic<'i>(
         self,
-        granted: &AuthorizedTopics,
+        cache: &AuthorizedTopics,
         image: &'i ClusterImage,
-        named: &TopicRef,
+        topic_ref: &TopicRef,
         operation: Operation,
     ) -> Result<&'i TopicImage, ErrorCode> {
-        let topic = match (image.resolve(named), named) {
+        let topic = match (image.resolve(topic_ref), topic_ref) {
             (Ok(topic), _) if !self.is_enforced() => return Ok(topic),
             (Ok(topic), _) => topic,
             (Err(unknown), TopicRef::Name(name)) => {
-                return self.topic(operation, name).and(Err(unknown));
+                return self.authorize_topic(operation, name).and(Err(unknown));
             }
             (Err(unknown), TopicRef::Id(_)) => return Err(unknown),
         };
-        let mut topics = granted.topics.borrow_mut();
+        let mut topics = cache.topics.borrow_mut();
         let offset = image.applied.offset;
-        if granted.by_offset.replace(offset) != offset || topics.len() >= GRANTED_MAX {
+        if cache.image_offset.replace(offset) != offset || topics.len() >= CACHED_TOPICS_MAX {
             topics.clear();
         }
-        if !topics.contains(&(topic.id, operation)) || audit::shows_permissions() {
-            self.topic(operation, &topic.name)?;
+        if !topics.contains(&(topic.id, operation)) || audit::logs_allowed_operations() {
+            self.authorize_topic(operation, &topic.name)?;
             topics.insert((topic.id, operation));
         }
         Ok(topic)
@@ -207,7 +201,7 @@ impl Rights<'_> {
 
     pub(crate) fn cluster_operations(self) -> i32 {
         let own = [Create, Alter, ClusterAction, IdempotentWrite];
-        self.cluster(Describe).map_or(0, |()| {
+        self.authorize_cluster(Describe).map_or(0, |()| {
             self.operations(Resource::Cluster, CLUSTER_NAME, &own)
         })
     }
@@ -215,7 +209,7 @@ impl Rights<'_> {
     /// The "authorized operations" bit set, over the operations of all resource types and this type's `own`.
     fn operations(self, resource: Resource, name: &str, own: &[Operation]) -> i32 {
         let all = own.iter().chain(&[Describe, DescribeConfigs, AlterConfigs]);
-        all.filter(|operation| self.has(**operation, resource, name))
+        all.filter(|operation| self.is_allowed(**operation, resource, name))
             .map(|operation| 1 << *operation as i8)
             .sum()
     }

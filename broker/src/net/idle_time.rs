@@ -14,7 +14,7 @@ use std::time::Duration;
 ///
 /// # Errors
 /// `getsockopt` failed.
-pub(crate) fn silence(stream: &TcpStream) -> io::Result<Duration> {
+pub(crate) fn idle_time(stream: &TcpStream) -> io::Result<Duration> {
     let mut info = MaybeUninit::<libc::tcp_info>::zeroed();
     #[expect(clippy::cast_possible_truncation, reason = "a few hundred bytes")]
     let mut len = size_of::<libc::tcp_info>() as libc::socklen_t;
@@ -56,21 +56,21 @@ mod tests {
 
     #[test]
     #[expect(clippy::disallowed_methods, reason = "the kernel's clock has to move")]
-    fn bytes_in_either_direction_end_the_silence() {
+    fn traffic_in_either_direction_resets_the_idle_time() {
         let pause = Duration::from_millis(200);
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         let (mut served, _) = listener.accept().unwrap();
         std::thread::sleep(pause);
-        assert!(silence(&served).unwrap() + TICK >= pause);
+        assert!(idle_time(&served).unwrap() + TICK >= pause);
         let start = clock::monotonic();
         client.write_all(b"in").unwrap();
         served.read_exact(&mut [0; 2]).unwrap();
-        assert!(silence(&served).unwrap() <= clock::monotonic() - start + TICK);
+        assert!(idle_time(&served).unwrap() <= clock::monotonic() - start + TICK);
         std::thread::sleep(pause);
         let start = clock::monotonic();
         served.write_all(b"out").unwrap();
         client.read_exact(&mut [0; 3]).unwrap();
-        assert!(silence(&served).unwrap() <= clock::monotonic() - start + TICK);
+        assert!(idle_time(&served).unwrap() <= clock::monotonic() - start + TICK);
     }
 }

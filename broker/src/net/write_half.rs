@@ -13,38 +13,38 @@ use tls::{RecordError, Sealer};
 use crate::shard::Shard;
 
 /// The number of bytes encrypted and sent at once. A slow reader holds this much of the broker's memory.
-const SEALED_BYTES: usize = 128 * 1024;
+const ENCRYPTED_BYTES_MAX: usize = 128 * 1024;
 /// The number of buffers kept for reuse by any connection.
-const KEPT_MAX: usize = 8;
+const POOLED_BUFFERS_MAX: usize = 8;
 
-const END_TIME: Duration = Duration::from_secs(1);
+const CLOSE_NOTIFY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The sending half of a connection.
-pub(crate) enum Outlet {
-    Clear(Socket),
-    Tls(Box<TlsOutlet>),
+pub(crate) enum WriteHalf {
+    Plaintext(Socket),
+    Tls(Box<TlsWriteHalf>),
 }
 
 /// The sending half of a TLS connection.
-pub(crate) struct TlsOutlet {
+pub(crate) struct TlsWriteHalf {
     socket: Socket,
     sealer: Sealer,
 }
 
 /// A shard's pool of buffers for outgoing TLS records.
 #[derive(Debug, Default)]
-pub(crate) struct SealedBuffers(RefCell<Vec<Vec<u8>>>);
+pub(crate) struct TlsSendBuffers(RefCell<Vec<Vec<u8>>>);
 
-impl Outlet {
+impl WriteHalf {
     pub(crate) fn tls(socket: &Socket, sealer: Sealer) -> Self {
         let socket = socket.clone();
-        Self::Tls(Box::new(TlsOutlet { socket, sealer }))
+        Self::Tls(Box::new(TlsWriteHalf { socket, sealer }))
     }
 
     /// Returns the socket of a plaintext connection, on which files can be sent with `sendfile`.
-    pub(crate) fn clear_socket(&self) -> Option<&Socket> {
+    pub(crate) fn plaintext_socket(&self) -> Option<&Socket> {
         match self {
-            Self::Clear(socket) => Some(socket),
+            Self::Plaintext(socket) => Some(socket),
             Self::Tls(_) => None,
         }
     }
@@ -57,41 +57,42 @@ impl Outlet {
         more: bool,
     ) -> io::Result<()> {
         match self {
-            Self::Clear(socket) => shard.ring.send(socket, parts, more).await,
+            Self::Plaintext(socket) => shard.ring.send(socket, parts, more).await,
             // Boxed to keep the futures of plaintext connections small.
-            Self::Tls(outlet) => {
-                let (ring, buffers) = (&shard.ring, &shard.clients.sealed_buffers);
-                Box::pin(outlet.send(ring, buffers, parts.collect(), more)).await
+            Self::Tls(write_half) => {
+                let (ring, buffers) = (&shard.ring, &shard.clients.tls_send_buffers);
+                Box::pin(write_half.send(ring, buffers, parts.collect(), more)).await
             }
         }
     }
 
-    /// On a TLS connection, sends `close_notify`, or the alert for `fault`.
-    pub(crate) async fn end(&mut self, shard: &Shard, fault: Option<RecordError>) {
-        if let Self::Tls(outlet) = self {
+    /// On a TLS connection, sends `close_notify`, or the alert for `error`.
+    pub(crate) async fn end(&mut self, shard: &Shard, error: Option<RecordError>) {
+        if let Self::Tls(write_half) = self {
             let mut last = Vec::new();
-            outlet.sealer.end(fault, &mut last);
+            write_half.sealer.end(error, &mut last);
             let sending = shard
                 .ring
-                .send(&outlet.socket, [Bytes::from(last).into()], false);
+                .send(&write_half.socket, [Bytes::from(last).into()], false);
             // The peer may have disconnected or stopped reading.
-            drop(Box::pin(tasks::timeout(END_TIME, sending)).await);
+            drop(Box::pin(tasks::timeout(CLOSE_NOTIFY_TIMEOUT, sending)).await);
         }
     }
 }
 
-impl TlsOutlet {
+impl TlsWriteHalf {
     async fn send(
         &mut self,
         ring: &Ring,
-        buffers: &SealedBuffers,
+        buffers: &TlsSendBuffers,
         parts: Vec<SendPart>,
         more: bool,
     ) -> io::Result<()> {
         let mut left = parts.iter().map(|part| &**part).peekable();
         let mut rest: &[u8] = &[];
         while !rest.is_empty() || left.peek().is_some() {
-            let (mut step, mut room): (SmallVec<[&[u8]; 8]>, _) = (SmallVec::new(), SEALED_BYTES);
+            let (mut step, mut room): (SmallVec<[&[u8]; 8]>, _) =
+                (SmallVec::new(), ENCRYPTED_BYTES_MAX);
             while room > 0 {
                 if rest.is_empty() {
                     let Some(next) = left.next() else { break };
@@ -109,22 +110,22 @@ impl TlsOutlet {
             let sealed = Bytes::from(sealed);
             let more = more || !rest.is_empty() || left.peek().is_some();
             let sent = ring.send(&self.socket, [sealed.clone().into()], more).await;
-            buffers.give_back(sealed);
+            buffers.release(sealed);
             sent?;
         }
         Ok(())
     }
 }
 
-impl SealedBuffers {
+impl TlsSendBuffers {
     fn take(&self) -> Vec<u8> {
         self.0.borrow_mut().pop().unwrap_or_default()
     }
 
     /// Returns the buffer to the pool, unless the kernel still references it.
-    fn give_back(&self, sealed: Bytes) {
+    fn release(&self, sealed: Bytes) {
         let mut kept = self.0.borrow_mut();
-        if kept.len() < KEPT_MAX
+        if kept.len() < POOLED_BUFFERS_MAX
             && let Ok(mut buffer) = sealed.try_into_mut()
         {
             buffer.clear();

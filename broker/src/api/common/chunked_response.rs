@@ -11,16 +11,16 @@ use protocol::frame::RequestHeader;
 use crate::net::response::{Part, Response};
 
 /// A partly encoded response.
-pub(super) struct ListInPieces {
+pub(crate) struct ChunkedListResponse {
     version: i16,
     flexible: bool,
-    front: Writer,
-    pieces: Vec<Bytes>,
+    prefix: Writer,
+    chunks: Vec<Bytes>,
 }
 
-impl ListInPieces {
+impl ChunkedListResponse {
     /// Starts a response whose list will have `entries` entries.
-    pub(super) fn begin(
+    pub(crate) fn begin(
         key: ApiKey,
         request: &RequestHeader,
         entries: usize,
@@ -28,46 +28,46 @@ impl ListInPieces {
     ) -> Self {
         let version = request.api_version;
         let flexible = key.is_flexible(version);
-        let mut front = Response::begin(key, request);
-        write_front(&mut front, flexible, entries, throttle_time_ms);
+        let mut prefix = Response::begin(key, request);
+        write_prefix(&mut prefix, flexible, entries, throttle_time_ms);
         Self {
             version,
             flexible,
-            front,
-            pieces: Vec::new(),
+            prefix,
+            chunks: Vec::new(),
         }
     }
 
     /// Appends the entries of `partial`, a response that contains only those entries.
-    pub(super) fn add<M: Message>(&mut self, partial: &M, entries: usize) {
-        let mut front = Writer::new();
-        write_front(&mut front, self.flexible, entries, 0);
+    pub(crate) fn add<M: Message>(&mut self, partial: &M, entries: usize) {
+        let mut prefix = Writer::new();
+        write_prefix(&mut prefix, self.flexible, entries, 0);
         let mut whole = Writer::new();
         partial.encode(&mut whole, self.version);
         let end = whole.len() - usize::from(self.flexible);
-        self.pieces.push(whole.freeze().slice(front.len()..end));
+        self.chunks.push(whole.freeze().slice(prefix.len()..end));
     }
 
-    pub(super) fn finish(self) -> Response {
+    pub(crate) fn finish(self) -> Response {
         let Self {
-            front,
-            mut pieces,
+            prefix,
+            mut chunks,
             flexible,
             ..
         } = self;
         if flexible {
             let mut end = Writer::new();
             end.empty_tagged_fields();
-            pieces.push(end.freeze());
+            chunks.push(end.freeze());
         }
-        let bytes = pieces.iter().map(Bytes::len).sum::<usize>() + front.len() - size_of::<i32>();
-        let mut response = Response::finish(front, bytes);
-        response.parts.extend(pieces.into_iter().map(Part::Bytes));
+        let bytes = chunks.iter().map(Bytes::len).sum::<usize>() + prefix.len() - size_of::<i32>();
+        let mut response = Response::finish(prefix, bytes);
+        response.parts.extend(chunks.into_iter().map(Part::Bytes));
         response
     }
 }
 
-fn write_front(writer: &mut Writer, flexible: bool, entries: usize, throttle_time_ms: i32) {
+fn write_prefix(writer: &mut Writer, flexible: bool, entries: usize, throttle_time_ms: i32) {
     writer.i32(throttle_time_ms);
     writer.array_count(flexible, Some(entries));
 }
@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pieces_make_the_answer_that_one_encoding_makes() {
+    fn chunked_encoding_equals_encoding_the_whole_response() {
         let results = (0..300).map(|number| DescribeConfigsResult {
             resource_name: format!("topic-{number}"),
             ..Default::default()
@@ -99,9 +99,9 @@ mod tests {
                 correlation_id: 7,
                 client_id: None,
             };
-            let mut pieces = ListInPieces::begin(key, &header, results.len(), 0);
+            let mut chunks = ChunkedListResponse::begin(key, &header, results.len(), 0);
             for some in results.chunks(128) {
-                pieces.add(&partial(some), some.len());
+                chunks.add(&partial(some), some.len());
             }
             let bytes = |response: Response| -> Vec<u8> {
                 let parts = response.parts.into_iter().map(|part| match part {
@@ -112,7 +112,7 @@ mod tests {
             };
             let whole = Response::of(key, &header, &partial(&results));
             assert_eq!(
-                bytes(pieces.finish()),
+                bytes(chunks.finish()),
                 bytes(whole),
                 "version {api_version}"
             );

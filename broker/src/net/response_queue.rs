@@ -11,26 +11,26 @@ use std::task::{Context, Poll, Waker};
 
 use runtime::clock;
 
-use crate::api::{Answer, Outcome};
+use crate::api::{HandlerResult, Outcome};
 use crate::metrics::timing::Timing;
 
 /// The memory limit for the queued responses of one connection. The last response may exceed it.
 const BYTES_MAX: usize = 256 * 1024;
 
 /// One handle of the queue.
-pub(crate) struct Outbox {
+pub(crate) struct ResponseQueue {
     state: Rc<RefCell<State>>,
     responses_max: usize,
 }
 
 #[derive(Default)]
 struct State {
-    answers: VecDeque<(usize, Answer)>,
+    responses: VecDeque<(usize, HandlerResult)>,
     bytes: usize,
     /// Produce requests whose records are appended but not known to be durable.
     produces: usize,
     /// The response that the writer is waiting for. It is no longer in the queue.
-    awaited: Option<Answer>,
+    awaited: Option<HandlerResult>,
     /// The timing of each unsent response. SASL responses have none.
     timings: VecDeque<Option<Timing>>,
     /// How many of these the writer has taken.
@@ -41,16 +41,16 @@ struct State {
 }
 
 impl State {
-    fn take_next(&mut self) -> Option<Answer> {
+    fn take_next(&mut self) -> Option<HandlerResult> {
         if let Some(awaited) = self.awaited.take() {
             return Some(awaited);
         }
-        let (bytes, answer) = self.answers.pop_front()?;
+        let (bytes, response) = self.responses.pop_front()?;
         self.bytes -= bytes;
         if let Some(reader) = self.reader.take() {
             reader.wake();
         }
-        Some(answer)
+        Some(response)
     }
 
     fn produce_is_done(&mut self) {
@@ -63,7 +63,7 @@ impl State {
     }
 }
 
-impl Outbox {
+impl ResponseQueue {
     /// Returns the reader's and the writer's handle of a new queue. `responses_max` limits the connection's in-flight
     /// requests.
     pub(crate) fn pair(responses_max: usize) -> (Self, Self) {
@@ -87,7 +87,7 @@ impl Outbox {
             if state.closed {
                 return Poll::Ready(false);
             }
-            if state.answers.len() < self.responses_max && state.bytes < BYTES_MAX {
+            if state.responses.len() < self.responses_max && state.bytes < BYTES_MAX {
                 return Poll::Ready(true);
             }
             state.reader = Some(context.waker().clone());
@@ -112,25 +112,25 @@ impl Outbox {
 
     /// Queues the response to the request just read. If the writer is idle, the response is first polled here with
     /// the writer's waker, while its data is still in the CPU cache.
-    pub(crate) fn push(&self, timing: Option<Timing>, mut answer: Answer) {
+    pub(crate) fn push(&self, timing: Option<Timing>, mut response: HandlerResult) {
         self.state.borrow_mut().timings.push_back(timing);
         let writer = self.state.borrow_mut().writer.take();
         if let Some(writer) = &writer {
-            match answer.poll_outcome(&mut Context::from_waker(writer)) {
-                Ok(outcome) => answer = Answer::Ready(outcome),
-                Err(later) => {
+            match response.poll_outcome(&mut Context::from_waker(writer)) {
+                Ok(outcome) => response = HandlerResult::Ready(outcome),
+                Err(pending) => {
                     let mut state = self.state.borrow_mut();
-                    state.produces += usize::from(later.is_produce());
-                    state.awaited = Some(later);
+                    state.produces += usize::from(pending.is_produce());
+                    state.awaited = Some(pending);
                     return;
                 }
             }
         }
-        let bytes = answer.held_bytes();
+        let bytes = response.held_bytes();
         let mut state = self.state.borrow_mut();
-        state.produces += usize::from(answer.is_produce());
+        state.produces += usize::from(response.is_produce());
         state.bytes += bytes;
-        state.answers.push_back((bytes, answer));
+        state.responses.push_back((bytes, response));
         drop(state);
         if let Some(writer) = writer {
             writer.wake();
@@ -153,8 +153,8 @@ impl Outbox {
 
     fn poll_next(&self, context: &mut Context<'_>) -> Poll<Option<Outcome>> {
         let next = self.state.borrow_mut().take_next();
-        let is_produce = next.as_ref().is_some_and(Answer::is_produce);
-        let mut state = match next.map(|answer| answer.poll_outcome(context)) {
+        let is_produce = next.as_ref().is_some_and(HandlerResult::is_produce);
+        let mut state = match next.map(|response| response.poll_outcome(context)) {
             Some(Ok(outcome)) => {
                 if is_produce {
                     self.state.borrow_mut().produce_is_done();
@@ -166,8 +166,8 @@ impl Outbox {
                 state.taken += 1;
                 return Poll::Ready(Some(outcome));
             }
-            Some(Err(later)) => {
-                self.state.borrow_mut().awaited = Some(later);
+            Some(Err(pending)) => {
+                self.state.borrow_mut().awaited = Some(pending);
                 return Poll::Pending;
             }
             None => self.state.borrow_mut(),
@@ -184,12 +184,13 @@ impl Outbox {
     /// reads.
     pub(crate) async fn keep_polling<T>(&self) -> T {
         std::future::poll_fn(|context| {
-            let is_pending = |answer: &mut Answer| matches!(answer, Answer::Pending { .. });
+            let is_pending =
+                |response: &mut HandlerResult| matches!(response, HandlerResult::Pending { .. });
             let awaited = self.state.borrow_mut().awaited.take_if(is_pending);
-            if let Some(answer) = awaited {
-                let polled = answer.poll_outcome(context);
-                let answer = polled.map_or_else(|pending| pending, Answer::Ready);
-                self.state.borrow_mut().awaited = Some(answer);
+            if let Some(response) = awaited {
+                let polled = response.poll_outcome(context);
+                let response = polled.map_or_else(|pending| pending, HandlerResult::Ready);
+                self.state.borrow_mut().awaited = Some(response);
             }
             Poll::Pending
         })
@@ -200,23 +201,23 @@ impl Outbox {
     /// charged to the request memory and to the connection limits until they are complete.
     pub(crate) async fn finish_produces(&self) {
         let next = || self.state.borrow_mut().take_next();
-        let answers = std::iter::from_fn(next);
-        let produces: Vec<_> = answers.filter(Answer::is_produce).collect();
-        for answer in produces {
-            if let Answer::Appended(outcome) = answer {
+        let responses = std::iter::from_fn(next);
+        let produces: Vec<_> = responses.filter(HandlerResult::is_produce).collect();
+        for response in produces {
+            if let HandlerResult::Appended(outcome) = response {
                 drop(outcome.await);
             }
         }
     }
 
-    /// Marks all responses that the writer has taken as sent, and passes their timings to `note`.
-    pub(crate) fn sent(&self, note: impl FnMut(Timing)) {
+    /// Marks all responses that the writer has taken as sent, and passes their timings to `record`.
+    pub(crate) fn sent(&self, record: impl FnMut(Timing)) {
         let state = &mut *self.state.borrow_mut();
         state
             .timings
             .drain(..std::mem::take(&mut state.taken))
             .flatten()
-            .for_each(note);
+            .for_each(record);
     }
 
     /// Closes the queue. Queued responses can still be taken, but no more are added.

@@ -1,0 +1,63 @@
+//! Builds the list of groups in a `ShareGroupDescribe` or `StreamsGroupDescribe` response. Shell.
+
+use coordinator::group::consumer::step::Refusal;
+use protocol::messages::{share_group_describe_response, streams_group_describe_response};
+
+use crate::api::Call;
+use crate::api::describe_groups::ENTRIES_PER_GROUP;
+
+/// The fields that the `DescribedGroup` of both responses has.
+pub(crate) trait GroupDescription: Default {
+    fn set_group_id(&mut self, group_id: String);
+    fn set_authorized_operations(&mut self, operations: i32);
+    fn set_error(&mut self, refusal: Refusal);
+}
+
+macro_rules! group_description {
+    ($group:ty) => {
+        impl GroupDescription for $group {
+            fn set_group_id(&mut self, group_id: String) {
+                self.group_id = group_id;
+            }
+
+            fn set_authorized_operations(&mut self, operations: i32) {
+                self.authorized_operations = operations;
+            }
+
+            fn set_error(&mut self, refusal: Refusal) {
+                self.error_code = refusal.error.code();
+                self.error_message = refusal.detail();
+            }
+        }
+    };
+}
+
+group_description!(share_group_describe_response::DescribedGroup);
+group_description!(streams_group_describe_response::DescribedGroup);
+
+/// Describes the groups one after another. A group that cannot be described has only its id and its error.
+pub(crate) async fn describe_all<G: GroupDescription>(
+    call: &Call,
+    group_ids: Vec<String>,
+    include_authorized_operations: bool,
+    describe_one: impl AsyncFn(&Call, &str) -> Result<G, Refusal>,
+) -> Vec<G> {
+    let mut groups = Vec::new();
+    let mut pieces = call.connection.shard.long_work.pieces();
+    for group_id in group_ids {
+        pieces.spend(ENTRIES_PER_GROUP).await;
+        let mut group = G::default();
+        match describe_one(call, &group_id).await {
+            Ok(described) => {
+                group = described;
+                if include_authorized_operations {
+                    group.set_authorized_operations(call.authorizer().group_operations(&group_id));
+                }
+            }
+            Err(refusal) => group.set_error(refusal),
+        }
+        group.set_group_id(group_id);
+        groups.push(group);
+    }
+    groups
+}
