@@ -31,7 +31,7 @@ pub(crate) async fn run(shard: Rc<Shard>) {
         disks.is_stale.set(false);
         let unreported = unreported(&shard, &shard.image()).await.into_iter();
         let assignments: Vec<_> = unreported
-            .filter_map(|(id, at)| Some((id, *disks.all[at].dir.id.get()?)))
+            .filter_map(|(id, dir_index)| Some((id, *disks.all[dir_index].dir.id.get()?)))
             .collect();
         if send(&shard, &assignments).await {
             disks.is_stale.set(true);
@@ -79,36 +79,40 @@ async fn unreported(shard: &Shard, image: &ClusterImage) -> Vec<(PartitionId, us
             let Some(recorded) = locate::assigned_directory(shard, image, id) else {
                 continue;
             };
-            let wanted = disks
+            let target = disks
                 .moves
                 .borrow()
                 .get(&id)
                 .and_then(|moving| moving.announced());
-            let wanted = wanted.or_else(|| Some(disks.of(shard.partitions.get(id)?.log())));
+            let target = target.or_else(|| Some(disks.of(shard.partitions.get(id)?.log())));
             match disks.with_id(recorded) {
-                Some(at) => {
-                    counts[at] += 1;
-                    unreported.extend(wanted.filter(|index| *index != at).map(|index| (id, index)));
+                Some(dir_index) => {
+                    counts[dir_index] += 1;
+                    unreported.extend(
+                        target
+                            .filter(|index| *index != dir_index)
+                            .map(|index| (id, index)),
+                    );
                 }
                 None if recorded == UNASSIGNED || recorded == MIGRATING => {
-                    new.push((topic, id, wanted))
+                    new.push((topic, id, target))
                 }
                 None => {}
             }
         }
     }
-    for (topic, id, wanted) in new.into_iter().take(REPLICAS_MAX) {
+    for (topic, id, target) in new.into_iter().take(REPLICAS_MAX) {
         pieces.spend(10).await;
         let log = LogId {
             topic_id: id.0,
             topic: Arc::clone(&topic.name),
             partition: id.1,
         };
-        let at = wanted
-            .or_else(|| locate::holders(disks, &log).next())
-            .unwrap_or_else(|| emptiest(shard, &counts));
-        counts[at] += 1;
-        unreported.push((id, at));
+        let dir_index = target
+            .or_else(|| locate::directories_with_log(disks, &log).next())
+            .unwrap_or_else(|| least_loaded(shard, &counts));
+        counts[dir_index] += 1;
+        unreported.push((id, dir_index));
     }
     unreported.truncate(REPLICAS_MAX);
     unreported
@@ -116,12 +120,12 @@ async fn unreported(shard: &Shard, image: &ClusterImage) -> Vec<(PartitionId, us
 
 /// Returns the online directory with the fewest replicas, preferring those that are not cordoned. Each shard breaks
 /// ties differently.
-pub(super) fn emptiest(shard: &Shard, counts: &[usize]) -> usize {
-    let rank = |at: &usize| {
+pub(super) fn least_loaded(shard: &Shard, counts: &[usize]) -> usize {
+    let rank = |dir_index: &usize| {
         (
-            shard.disks.all[*at].dir.is_cordoned(),
-            counts[*at],
-            (at + shard.index) % counts.len(),
+            shard.disks.all[*dir_index].dir.is_cordoned(),
+            counts[*dir_index],
+            (dir_index + shard.index) % counts.len(),
         )
     };
     shard

@@ -16,9 +16,9 @@ use storage::log::{Log, LogConfig, LogId, Move};
 use storage::store::Store;
 
 use super::Disks;
-use super::assignment::emptiest;
+use super::assignment::least_loaded;
 use super::healing::{self, Fault};
-use crate::partition::table::Unopened;
+use crate::partition::table::OpenFailure;
 use crate::shard::Shard;
 
 const ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -36,29 +36,28 @@ pub(super) fn assigned_directory(
 }
 
 /// Returns the indexes of the online directories that contain the log.
-pub(super) fn holders(disks: &Disks, id: &LogId) -> impl Iterator<Item = usize> {
+pub(super) fn directories_with_log(disks: &Disks, id: &LogId) -> impl Iterator<Item = usize> {
     disks
         .online()
         .filter(|(_, store)| store.is_listed(id) || Log::exists(store, id))
         .map(|(index, _)| index)
 }
 
-pub(crate) async fn store_of(shard: &Shard, id: &LogId) -> Result<Rc<Store>, Unopened> {
-    let at = if shard.disks.all.len() == 1 {
+pub(crate) async fn store_of(shard: &Shard, id: &LogId) -> Result<Rc<Store>, OpenFailure> {
+    let dir_index = if shard.disks.all.len() == 1 {
         0
     } else {
-        Box::pin(among_several(shard, id)).await?
+        Box::pin(choose_directory(shard, id)).await?
     };
-    shard.disks.all[at]
+    shard.disks.all[dir_index]
         .store()
         .cloned()
-        .ok_or(Unopened::UntilRestart)
+        .ok_or(OpenFailure::Offline)
 }
 
-async fn among_several(shard: &Shard, id: &LogId) -> Result<usize, Unopened> {
-    let (disks, recorded) = (&shard.disks, || {
-        assigned_directory(shard, &shard.image(), id.partition_id())
-    });
+async fn choose_directory(shard: &Shard, id: &LogId) -> Result<usize, OpenFailure> {
+    let disks = &shard.disks;
+    let recorded = || assigned_directory(shard, &shard.image(), id.partition_id());
     if shard.image().metadata_version() < DIRECTORIES {
         return Ok(0);
     }
@@ -67,15 +66,15 @@ async fn among_several(shard: &Shard, id: &LogId) -> Result<usize, Unopened> {
         .until(|| !matches!(recorded(), Some(UNASSIGNED | MIGRATING)));
     tasks::timeout(ASSIGNMENT_TIMEOUT, assigned)
         .await
-        .map_err(|_| Unopened::ForNow)?;
-    let found: Vec<_> = holders(disks, id).collect();
-    let refuse = |why: &str| {
-        tracing::error!("{id} stays out of service: {why}");
-        Err(Unopened::UntilRestart)
+        .map_err(|_| OpenFailure::Retriable)?;
+    let found: Vec<_> = directories_with_log(disks, id).collect();
+    let stay_offline = |reason: &str| {
+        tracing::error!("{id} stays out of service: {reason}");
+        Err(OpenFailure::Offline)
     };
-    let unusable = |why: &str| {
+    let unusable = |reason: &str| {
         healing::report(shard, id, Fault::Unusable);
-        refuse(why)
+        stay_offline(reason)
     };
     let Some(recorded) = recorded() else {
         // the log is being opened only to be deleted
@@ -85,23 +84,23 @@ async fn among_several(shard: &Shard, id: &LogId) -> Result<usize, Unopened> {
     let recorded = disks.with_id(recorded);
     let is_offline = recorded.map_or_else(
         || !is_lost && disks.all.iter().any(|disk| disk.dir.is_offline()),
-        |at| disks.all[at].dir.is_offline(),
+        |dir_index| disks.all[dir_index].dir.is_offline(),
     );
     match (recorded, &found[..]) {
-        _ if is_offline => refuse("its data directory is offline"),
-        (Some(at), _) if found.contains(&at) => {
+        _ if is_offline => stay_offline("its data directory is offline"),
+        (Some(dir_index), _) if found.contains(&dir_index) => {
             for (_, other) in disks
                 .online()
-                .filter(|(index, _)| *index != at && found.contains(index))
+                .filter(|(index, _)| *index != dir_index && found.contains(index))
             {
                 remove_duplicate(other, id).await;
             }
-            Ok(at)
+            Ok(dir_index)
         }
         (_, [only]) => Ok(*only),
         (_, [_, _, ..]) => unusable("it is in several data directories; remove the older ones"),
-        (Some(at), [])
-            if disks.all[at]
+        (Some(dir_index), [])
+            if disks.all[dir_index]
                 .store()
                 .is_some_and(|store| Move::was_begun(store, id)) =>
         {
@@ -109,7 +108,7 @@ async fn among_several(shard: &Shard, id: &LogId) -> Result<usize, Unopened> {
                 "only the unfinished copy of a move is left; bring its disk back, or move the replica to another broker and remove the -future directory",
             )
         }
-        (Some(at), []) => Ok(at),
+        (Some(dir_index), []) => Ok(dir_index),
         (None, []) => {
             // Its disk was replaced. The new disk has the fewest logs.
             let counts: Vec<_> = disks
@@ -117,7 +116,7 @@ async fn among_several(shard: &Shard, id: &LogId) -> Result<usize, Unopened> {
                 .iter()
                 .map(|disk| disk.store().map_or(0, |store| store.logs_count()))
                 .collect();
-            Ok(emptiest(shard, &counts))
+            Ok(least_loaded(shard, &counts))
         }
     }
 }

@@ -29,7 +29,7 @@ use storage::log::Log;
 use storage::store::Store;
 
 use self::hang::HangDetector;
-use self::moves::Moving;
+use self::moves::MoveState;
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
 use crate::shard::disk_space::{DiskSpace, SpaceChange};
@@ -49,7 +49,7 @@ pub(crate) struct Disk {
 /// The log directories of a shard. A directory is identified by its index in `all`.
 pub(crate) struct Disks {
     pub(crate) all: Vec<Disk>,
-    pub(crate) moves: RefCell<HashMap<PartitionId, Rc<Moving>>>,
+    pub(crate) moves: RefCell<HashMap<PartitionId, Rc<MoveState>>>,
     /// Set when the directory assignments in the metadata may be out of date.
     is_stale: Cell<bool>,
     /// Allows one move at a time.
@@ -88,10 +88,10 @@ impl Disk {
             return;
         };
         let free = volume.usable_bytes;
-        match self.space.note_free(free) {
+        match self.space.record_free_bytes(free) {
             Some(SpaceChange::Short) => tracing::error!(
                 "shard {}: only {free} bytes are free below {}, less than millrace.disk.reserve.bytes = {}; \
-                 produce requests are refused until there is more",
+                 produce requests are rejected until there is more",
                 shard.index,
                 self.dir.path.display(),
                 shard.settings.limits.disk_reserve_bytes
@@ -135,19 +135,20 @@ impl Disks {
         self.all
             .iter()
             .enumerate()
-            .filter_map(|(at, disk)| Some((at, disk.store()?)))
+            .filter_map(|(dir_index, disk)| Some((dir_index, disk.store()?)))
     }
 
     /// A hung directory that is online delays the appends to the others too, once its journal is full.
     fn is_any_hung(&self) -> bool {
-        self.online().any(|(at, _)| self.all[at].hang.is_hung())
+        self.online()
+            .any(|(dir_index, _)| self.all[dir_index].hang.is_hung())
     }
 
     /// Returns the index of the directory with this id from the metadata.
     fn with_id(&self, id: Uuid) -> Option<usize> {
-        let is_meant = |own: &Uuid| *own == id || withdrawn_id(*own) == id;
+        let is_match = |dir_id: &Uuid| *dir_id == id || withdrawn_id(*dir_id) == id;
         let mut all = self.all.iter();
-        all.position(|disk| disk.dir.id.get().is_some_and(is_meant))
+        all.position(|disk| disk.dir.id.get().is_some_and(is_match))
     }
 
     pub(crate) fn of(&self, log: &Log) -> usize {
@@ -166,7 +167,7 @@ impl Disks {
     }
 
     /// Schedules a check of the directory assignments, after the metadata or the location of a partition has changed.
-    pub(crate) fn look_again(&self) {
+    pub(crate) fn schedule_assignment_check(&self) {
         self.is_stale.set(true);
         self.changed.notify();
     }
@@ -201,14 +202,19 @@ pub(crate) fn has_space_for(shard: &Shard, assignment: &PartitionImage, bytes: u
 /// directory stays online if another one is slow too, which points to a stall of all storage, and while it has a leader
 /// that no other replica can replace.
 fn may_abandon_hung(shard: &Shard, hung: usize) -> bool {
-    let (disks, image, own) = (&shard.disks, shard.image(), shard.settings.node_id);
+    let disks = &shard.disks;
+    let image = shard.image();
+    let node_id = shard.settings.node_id;
     let is_irreplaceable = |assignment: &PartitionImage| {
-        let at = assignment.directory(own).and_then(|id| disks.with_id(id));
-        assignment.leader == own
-            && at.unwrap_or(0) == hung
-            && !healing::has_successor(&image, assignment, own)
+        let dir_index = assignment
+            .directory(node_id)
+            .and_then(|id| disks.with_id(id));
+        assignment.leader == node_id
+            && dir_index.unwrap_or(0) == hung
+            && !healing::has_successor(&image, assignment, node_id)
     };
-    let is_other_slow = |(at, _): (usize, _)| at != hung && disks.all[at].hang.is_slow();
+    let is_other_slow =
+        |(dir_index, _): (usize, _)| dir_index != hung && disks.all[dir_index].hang.is_slow();
     !disks.online().any(is_other_slow)
         && !image.topics.iter().any(|topic| {
             let mut partitions =
@@ -219,15 +225,15 @@ fn may_abandon_hung(shard: &Shard, hung: usize) -> bool {
 
 /// Checks the directories; called every second. One in which a write has failed or hangs goes offline, unless it is the
 /// last.
-pub(crate) fn look(shard: &Shard) {
+pub(crate) fn check_all(shard: &Shard) {
     let disks = &shard.disks;
-    for (at, disk) in disks.all.iter().enumerate() {
+    for (dir_index, disk) in disks.all.iter().enumerate() {
         let Some(store) = &disk.store else { continue };
         disk.check_writes(store);
         if !disk.dir.is_offline() && disks.stores().count() > 1 {
             if store.has_failed_write() {
                 disk.dir.take_offline("a write has failed");
-            } else if disk.hang.is_hung() && may_abandon_hung(shard, at) {
+            } else if disk.hang.is_hung() && may_abandon_hung(shard, dir_index) {
                 disk.dir.take_offline(HUNG);
             }
         }

@@ -18,7 +18,7 @@ use crate::shard::{Shard, append_order};
 const STEP: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Default)]
-pub(crate) struct Moving {
+pub(crate) struct MoveState {
     /// A later request may change it.
     pub(crate) target: Cell<usize>,
     pub(crate) copied_until: Cell<i64>,
@@ -26,7 +26,7 @@ pub(crate) struct Moving {
     announced: Cell<Option<usize>>,
 }
 
-impl Moving {
+impl MoveState {
     pub(super) fn announced(&self) -> Option<usize> {
         self.announced.get()
     }
@@ -39,9 +39,9 @@ pub(crate) fn begin(shard: &Rc<Shard>, log: &Rc<Log>, target: usize) {
         return moving.target.set(target);
     }
     if shard.disks.of(log) != target {
-        let moving = Rc::new(Moving {
+        let moving = Rc::new(MoveState {
             target: target.into(),
-            ..Moving::default()
+            ..MoveState::default()
         });
         moves.insert(log.id().partition_id(), Rc::clone(&moving));
         tasks::spawn(run(Rc::clone(shard), Rc::clone(log), moving)).detach();
@@ -57,10 +57,10 @@ pub(crate) fn resume(shard: &Rc<Shard>, log: &Rc<Log>) {
     {
         begin(shard, log, target);
     }
-    disks.look_again();
+    disks.schedule_assignment_check();
 }
 
-async fn run(shard: Rc<Shard>, log: Rc<Log>, moving: Rc<Moving>) {
+async fn run(shard: Rc<Shard>, log: Rc<Log>, moving: Rc<MoveState>) {
     let (disks, id) = (&shard.disks, log.id());
     while disks.of(&log) != moving.target.get() {
         let target = moving.target.get();
@@ -90,21 +90,25 @@ fn report_unrecorded(shard: &Shard, log: &Log) {
 async fn attempt(
     shard: &Rc<Shard>,
     log: &Rc<Log>,
-    moving: &Moving,
+    moving: &MoveState,
     target: usize,
 ) -> io::Result<()> {
     let (disks, id) = (&shard.disks, log.id().partition_id());
     let store = disks.all[target]
         .store()
         .ok_or_else(|| io::Error::other("the target directory is offline"))?;
-    let check = || match moving.target.get() != target
-        || log.has_failed()
-        || store.is_failed()
-        || shard.stop.is_requested()
-    {
-        true => Err(io::Error::other("the move was cancelled")),
-        false if disks.all[target].space.is_short() => Err(io::ErrorKind::StorageFull.into()),
-        false => Ok(()),
+    let check = || -> io::Result<()> {
+        let is_cancelled = moving.target.get() != target
+            || log.has_failed()
+            || store.is_failed()
+            || shard.stop.is_requested();
+        if is_cancelled {
+            return Err(io::Error::other("the move was cancelled"));
+        }
+        if disks.all[target].space.is_short() {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        Ok(())
     };
     let pace = async |bytes, offset| {
         moving.copied_until.set(offset);
@@ -130,7 +134,7 @@ async fn attempt(
             check()?;
             copy.catch_up(&pace).await?;
             moving.announced.set(Some(target));
-            disks.look_again();
+            disks.schedule_assignment_check();
             if is_recorded() {
                 log.store().checkpoint().await?; // shortens the checkpoint that blocks appends
                 let _held = append_order::hold(shard).await;
@@ -146,7 +150,7 @@ async fn attempt(
     .await;
     shard.stalls.clear(Activity::Move, id);
     moving.announced.set(None);
-    disks.look_again();
+    disks.schedule_assignment_check();
     if moved.is_err() {
         // While the metadata names the target, keep the copy: it shows a restart that the log is still elsewhere.
         while is_recorded() && !shard.stop.is_requested() {

@@ -16,9 +16,10 @@ use storage::recovery::{check_format, mark_spread};
 /// Checks and locks the directories. The lock of the first directory is first in the result.
 pub(crate) fn take(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>)> {
     let (first, metadata) = (&settings.data_dir, &settings.metadata_dir);
-    match settings.cluster.has_controller {
-        true => data_dirs::check(first, metadata)?,
-        false => data_dirs::check_joining(first)?,
+    if settings.cluster.has_controller {
+        data_dirs::check(first, metadata)?;
+    } else {
+        data_dirs::check_joining(first)?;
     }
     for further in settings
         .further_dirs()
@@ -45,7 +46,7 @@ pub(crate) fn take(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<Director
         }
         mark_spread(first)?;
         let dir = LogDir::new(path);
-        match take_further(path) {
+        match lock_additional(path) {
             Ok(lock) => locks.push(lock),
             Err(error) => dir.take_offline(error),
         }
@@ -57,7 +58,7 @@ pub(crate) fn take(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<Director
     Ok((dirs.into(), locks))
 }
 
-fn take_further(path: &Path) -> anyhow::Result<DirectoryLock> {
+fn lock_additional(path: &Path) -> anyhow::Result<DirectoryLock> {
     data_dirs::check_joining(path)?;
     if !path.join(FURTHER_MARK).exists() {
         ensure!(

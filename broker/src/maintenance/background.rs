@@ -7,7 +7,7 @@ use std::sync::mpsc;
 use anyhow::Context as _;
 use runtime::ring::{Ring, RingOptions};
 
-const NICEST: libc::c_int = 19;
+const LOWEST_PRIORITY: libc::c_int = 19;
 
 /// Starts the thread. Its ring holds the data directory's lock, like the rings of the shards.
 ///
@@ -21,7 +21,7 @@ pub(crate) fn start(
 ) -> anyhow::Result<()> {
     let (ready, started) = mpsc::sync_channel(1);
     let thread = move || {
-        host::lower_thread_priority(NICEST);
+        host::lower_thread_priority(LOWEST_PRIORITY);
         match make_ring(&options, &lock) {
             Ok(ring) => {
                 drop(ready.send(None));

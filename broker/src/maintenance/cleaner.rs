@@ -18,7 +18,7 @@ use crate::maintenance::background;
 const IDLE_BYTES_MAX: usize = 8 << 20;
 
 /// A round to run.
-pub(crate) struct Work {
+pub(crate) struct Request {
     job: CleanJob,
     groups: Sender<CleanedGroup>,
     swapped: Receiver<bool>,
@@ -28,7 +28,7 @@ pub(crate) struct Work {
 /// A shard's handle for submitting rounds. The thread exits when all handles are dropped.
 #[derive(Debug, Clone)]
 pub(crate) struct Cleaner {
-    works: Sender<Work>,
+    requests: Sender<Request>,
 }
 
 impl Cleaner {
@@ -45,9 +45,9 @@ impl Cleaner {
     }
 
     /// A handle, and the queue that [`serve`] takes its rounds from.
-    pub(crate) fn channel() -> (Self, Receiver<Work>) {
-        let (works, queue) = async_channel::unbounded();
-        (Self { works }, queue)
+    pub(crate) fn channel() -> (Self, Receiver<Request>) {
+        let (requests, queue) = async_channel::unbounded();
+        (Self { requests }, queue)
     }
 
     /// Runs a round. `swap` swaps each finished segment into the log, and returns whether it succeeded.
@@ -62,13 +62,13 @@ impl Cleaner {
         let (groups, finished) = async_channel::bounded(1);
         let (swap_results, swapped) = async_channel::bounded(1);
         let (done, result) = async_channel::bounded(1);
-        let work = Work {
+        let request = Request {
             job,
             groups,
             swapped,
             done,
         };
-        let sent = self.works.send(work).await;
+        let sent = self.requests.send(request).await;
         sent.map_err(|_| CleanError::Superseded)?;
         while let Ok(group) = finished.recv().await {
             let confirmed = swap_results.send(swap(group).await).await;
@@ -79,21 +79,21 @@ impl Cleaner {
 }
 
 /// Runs rounds until every handle is dropped.
-pub(crate) async fn serve(ring: &Ring, works: &Receiver<Work>) {
+pub(crate) async fn serve(ring: &Ring, requests: &Receiver<Request>) {
     let pool = ExtentPool::new(PoolOptions {
         idle_bytes_max: IDLE_BYTES_MAX,
     });
-    while let Ok(work) = works.recv().await {
+    while let Ok(request) = requests.recv().await {
         let swap = async |group| {
-            let sent = work.groups.send(group).await.is_ok();
-            if sent && work.swapped.recv().await == Ok(true) {
+            let sent = request.groups.send(group).await.is_ok();
+            if sent && request.swapped.recv().await == Ok(true) {
                 Ok(())
             } else {
                 Err(CleanError::Superseded)
             }
         };
-        let result = clean(ring, &pool, &work.job, swap).await;
+        let result = clean(ring, &pool, &request.job, swap).await;
         // a stopping shard does not wait for the result
-        drop(work.done.send(result).await);
+        drop(request.done.send(result).await);
     }
 }

@@ -34,9 +34,9 @@ pub(crate) async fn run(shard: Rc<Shard>, cleaner: Cleaner) {
         let backoff = match dirtiest(&shard, &uncleanable).await {
             None => shard.settings_now.borrow().cleaner.backoff,
             Some(due) => match compact(&shard, &cleaner, &due).await {
-                Next::Another => continue,
-                Next::Later => shard.settings_now.borrow().cleaner.backoff,
-                Next::Never => {
+                Next::Continue => continue,
+                Next::BackOff => shard.settings_now.borrow().cleaner.backoff,
+                Next::Uncleanable => {
                     uncleanable.insert(due.id, Rc::downgrade(&due.partition));
                     continue;
                 }
@@ -69,7 +69,7 @@ async fn dirtiest(shard: &Rc<Shard>, uncleanable: &Uncleanable) -> Option<Due> {
                 continue;
             }
             runtime::tasks::yield_now().await;
-            let Some(partition) = retention::with_files(shard, topic, id).await else {
+            let Some(partition) = retention::open_if_exists(shard, topic, id).await else {
                 continue;
             };
             let found = partition.log().cleanable(&lags, clock::now_ms()).await;
@@ -100,11 +100,11 @@ async fn dirtiest(shard: &Rc<Shard>, uncleanable: &Uncleanable) -> Option<Due> {
 
 /// Whether a log may have another round.
 enum Next {
-    Another,
+    Continue,
     /// The round ran out of disk space, file descriptors or memory.
-    Later,
+    BackOff,
     /// The replica is uncleanable until it is reopened.
-    Never,
+    Uncleanable,
 }
 
 /// Runs one round and logs its result.
@@ -120,20 +120,20 @@ async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
                 records_before = round.records_before, records_after = round.records_after,
                 keys = round.keys_count, "compacted"
             );
-            Next::Another
+            Next::Continue
         }
         // Retention or a deletion changed the log during the round. The next round sees its new state.
-        Err(CleanError::Superseded) => Next::Another,
+        Err(CleanError::Superseded) => Next::Continue,
         Err(error) if error.is_shortage() => {
             tracing::warn!(partition = %log.id(), "compaction failed and will be retried: {error}");
-            Next::Later
+            Next::BackOff
         }
         Err(error) => {
             tracing::error!(
                 partition = %log.id(),
                 "compaction failed; the partition is uncleanable until a restart: {error}"
             );
-            Next::Never
+            Next::Uncleanable
         }
     }
 }

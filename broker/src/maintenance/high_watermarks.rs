@@ -42,7 +42,7 @@ impl HighWatermarks {
     }
 
     /// A follower has discarded its whole log. It gets its purge offset as a new replica does.
-    pub(crate) fn note_emptied(&self, id: PartitionId) {
+    pub(crate) fn mark_emptied(&self, id: PartitionId) {
         self.emptied.borrow_mut().insert(id);
     }
 }
@@ -85,6 +85,10 @@ pub(crate) fn restore(shard: &Shard, id: PartitionId, log: &Log) {
     }
     if let Some(checkpoint) = saved.get(&id) {
         log.restore_high_watermark(checkpoint.committed);
+        debug_assert!(
+            log.high_watermark().get() <= log.end_offset(),
+            "high watermark above the log end"
+        );
     } else if let Some(assignment) = replicated(shard, &shard.image(), id) {
         // Records without a checkpoint are from an earlier version, and not a first copy.
         let purge_offset = (log.end_offset() > 0).then(|| log.compacted_below());

@@ -13,7 +13,7 @@ use protocol::partition_id::PartitionId;
 use runtime::clock;
 use storage::log::{Log, LogId};
 
-use crate::maintenance::wall_clock::{Trust, WallClock};
+use crate::maintenance::wall_clock::{ClockState, WallClock};
 use crate::partition::Partition;
 use crate::shard::Shard;
 
@@ -24,17 +24,17 @@ const PAUSE: Duration = Duration::from_millis(10);
 pub(crate) async fn run(shard: Rc<Shard>) {
     let settings = Arc::clone(&shard.settings);
     let mut wall_clock = WallClock::default();
-    let _first = wall_clock.look(clock::now_ms(), clock::monotonic());
+    let _first = wall_clock.check(clock::now_ms(), clock::monotonic());
     runtime::tasks::sleep(settings.initial_task_delay).await;
     while !shard.stop.is_requested() {
-        match wall_clock.look(clock::now_ms(), clock::monotonic()) {
-            Trust::Runs => check_all(&shard).await,
-            Trust::NotYet => {}
-            Trust::Jumped(ahead_ms) if shard.index == 0 => tracing::error!(
+        match wall_clock.check(clock::now_ms(), clock::monotonic()) {
+            ClockState::Trusted => check_all(&shard).await,
+            ClockState::Distrusted => {}
+            ClockState::Jumped(ahead_ms) if shard.index == 0 => tracing::error!(
                 ahead_ms,
                 "the wall clock jumped ahead: retention deletes nothing for an hour"
             ),
-            Trust::Jumped(_) => {}
+            ClockState::Jumped(_) => {}
         }
         runtime::tasks::sleep(settings.retention_check_interval).await;
     }
@@ -48,7 +48,7 @@ async fn check_all(shard: &Rc<Shard>) {
                 return;
             }
 
-            if let Some(partition) = with_files(shard, topic, id).await {
+            if let Some(partition) = open_if_exists(shard, topic, id).await {
                 check(&partition).await;
             }
             runtime::tasks::yield_now().await;
@@ -57,7 +57,7 @@ async fn check_all(shard: &Rc<Shard>) {
 }
 
 /// Returns the partition if it is open, or has files and can be opened.
-pub(crate) async fn with_files(
+pub(crate) async fn open_if_exists(
     shard: &Rc<Shard>,
     topic: &TopicImage,
     id: PartitionId,
@@ -83,10 +83,11 @@ pub(crate) async fn with_files(
 
 async fn check(partition: &Partition) {
     let log = partition.log();
-    let deleted = match partition.is_led_here() {
-        true => log.enforce_retention(clock::now_ms()).await,
+    let deleted = if partition.is_led_here() {
+        log.enforce_retention(clock::now_ms()).await
+    } else {
         // a follower deletes what its leader has deleted
-        false => Ok(log.drop_deleted().await),
+        Ok(log.drop_deleted().await)
     };
     match deleted {
         Ok(0) => {}

@@ -26,7 +26,7 @@ const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 struct Totals {
     segments: u64,
     bytes: u64,
-    damaged_places: usize,
+    corrupt_ranges: usize,
     unreadable_segments: u64,
 }
 
@@ -40,7 +40,7 @@ pub(crate) async fn run(shard: Rc<Shard>, scrubber: Scrubber) {
             tracing::info!(
                 segments = totals.segments,
                 bytes = totals.bytes,
-                damaged_places = totals.damaged_places,
+                damaged_places = totals.corrupt_ranges,
                 unreadable_segments = totals.unreadable_segments,
                 "shard {}: sealed segments checked",
                 shard.index
@@ -57,7 +57,7 @@ async fn check_all(shard: &Rc<Shard>, scrubber: &Scrubber) -> Totals {
     for topic in image.topics.iter() {
         for id in shard.owned_of(topic) {
             runtime::tasks::yield_now().await;
-            if let Some(partition) = retention::with_files(shard, topic, id).await {
+            if let Some(partition) = retention::open_if_exists(shard, topic, id).await {
                 check(shard, scrubber, &partition, &mut totals).await;
             }
         }
@@ -98,7 +98,7 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, totals
                 let _counts = partition.log().mark_corrupt_ranges(&job, &[]);
             }
             ScrubResult::Damaged(holes) if partition.log().mark_corrupt_ranges(&job, &holes) => {
-                totals.damaged_places += holes.len();
+                totals.corrupt_ranges += holes.len();
                 log_corruption(partition, &job, &holes);
                 if !holes.is_empty() {
                     partition.log().report_corruption();

@@ -15,7 +15,7 @@ use crate::maintenance::background;
 const IDLE_BYTES_MAX: usize = 2 << 20;
 
 /// A segment to check.
-struct Work {
+struct Request {
     job: ScrubJob,
     done: Sender<ScrubResult>,
 }
@@ -23,7 +23,7 @@ struct Work {
 /// A shard's handle for submitting segments. The thread exits when all handles are dropped.
 #[derive(Debug, Clone)]
 pub(crate) struct Scrubber {
-    works: Sender<Work>,
+    requests: Sender<Request>,
 }
 
 impl Scrubber {
@@ -34,32 +34,32 @@ impl Scrubber {
         lock: File,
         bytes_per_second: f64,
     ) -> anyhow::Result<Self> {
-        let (works, queue) = async_channel::unbounded();
+        let (requests, queue) = async_channel::unbounded();
         background::start("scrubber", ring, lock, move |ring| {
             run(ring, &queue, bytes_per_second);
         })?;
-        Ok(Self { works })
+        Ok(Self { requests })
     }
 
     /// Queues a segment and waits for the result. Returns `None` if the thread has exited.
     pub(crate) async fn check(&self, job: ScrubJob) -> Option<ScrubResult> {
         let (done, result) = async_channel::bounded(1);
-        self.works.send(Work { job, done }).await.ok()?;
+        self.requests.send(Request { job, done }).await.ok()?;
         result.recv().await.ok()
     }
 }
 
-fn run(ring: &Ring, works: &Receiver<Work>, bytes_per_second: f64) {
+fn run(ring: &Ring, requests: &Receiver<Request>, bytes_per_second: f64) {
     let pool = ExtentPool::new(PoolOptions {
         idle_bytes_max: IDLE_BYTES_MAX,
     });
     runtime::tasks::block_on(ring, async {
-        while let Ok(work) = works.recv().await {
+        while let Ok(request) = requests.recv().await {
             // A new budget for each segment, so that idle time does not accumulate credit.
             let mut budget = Budget::new(bytes_per_second);
-            let result = scrub(ring, &pool, &work.job, &mut budget).await;
+            let result = scrub(ring, &pool, &request.job, &mut budget).await;
             // a stopping shard does not wait for the result
-            drop(work.done.send(result).await);
+            drop(request.done.send(result).await);
         }
     });
 }

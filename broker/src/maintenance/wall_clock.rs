@@ -19,17 +19,17 @@ pub(crate) struct WallClock {
 
 /// Whether the wall clock can be trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Trust {
-    Runs,
+pub(crate) enum ClockState {
+    Trusted,
     /// It has just jumped ahead by this many milliseconds.
     Jumped(i64),
     /// It jumped recently and is not trusted yet.
-    NotYet,
+    Distrusted,
 }
 
 impl WallClock {
     /// Records both clocks and compares them with the previous check.
-    pub(crate) fn look(&mut self, wall_ms: i64, monotonic: Duration) -> Trust {
+    pub(crate) fn check(&mut self, wall_ms: i64, monotonic: Duration) -> ClockState {
         let ahead_ms = self.last.map_or(0, |(last_ms, last)| {
             let passed = monotonic.saturating_sub(last).as_millis();
             let passed = i64::try_from(passed).unwrap_or(i64::MAX);
@@ -38,11 +38,11 @@ impl WallClock {
         self.last = Some((wall_ms, monotonic));
         if u128::try_from(ahead_ms).is_ok_and(|ahead| ahead > JUMP.as_millis()) {
             self.distrusted_until = Some(monotonic.saturating_add(DISTRUST));
-            return Trust::Jumped(ahead_ms);
+            return ClockState::Jumped(ahead_ms);
         }
         match self.distrusted_until {
-            Some(until) if monotonic < until => Trust::NotYet,
-            Some(_) | None => Trust::Runs,
+            Some(until) if monotonic < until => ClockState::Distrusted,
+            Some(_) | None => ClockState::Trusted,
         }
     }
 }
@@ -58,32 +58,41 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_runs_is_trusted() {
+    fn a_steady_clock_is_trusted() {
         let mut clock = WallClock::default();
-        assert_eq!(clock.look(1_000, minutes(0)), Trust::Runs);
-        assert_eq!(clock.look(301_000, minutes(5)), Trust::Runs);
+        assert_eq!(clock.check(1_000, minutes(0)), ClockState::Trusted);
+        assert_eq!(clock.check(301_000, minutes(5)), ClockState::Trusted);
         // it may be set back, and a little ahead
-        assert_eq!(clock.look(-DAY_MS, minutes(10)), Trust::Runs);
-        assert_eq!(clock.look(-DAY_MS + 800_000, minutes(15)), Trust::Runs);
+        assert_eq!(clock.check(-DAY_MS, minutes(10)), ClockState::Trusted);
+        assert_eq!(
+            clock.check(-DAY_MS + 800_000, minutes(15)),
+            ClockState::Trusted
+        );
     }
 
     #[test]
-    fn after_a_jump_it_has_to_wait() {
+    fn after_a_jump_the_clock_is_distrusted_for_an_hour() {
         let mut clock = WallClock::default();
-        assert_eq!(clock.look(0, minutes(0)), Trust::Runs);
+        assert_eq!(clock.check(0, minutes(0)), ClockState::Trusted);
         let ahead = DAY_MS - 300_000;
-        assert_eq!(clock.look(DAY_MS, minutes(5)), Trust::Jumped(ahead));
-        assert_eq!(clock.look(DAY_MS + 300_000, minutes(10)), Trust::NotYet);
-        assert_eq!(clock.look(DAY_MS + 3_600_000, minutes(65)), Trust::Runs);
+        assert_eq!(clock.check(DAY_MS, minutes(5)), ClockState::Jumped(ahead));
+        assert_eq!(
+            clock.check(DAY_MS + 300_000, minutes(10)),
+            ClockState::Distrusted
+        );
+        assert_eq!(
+            clock.check(DAY_MS + 3_600_000, minutes(65)),
+            ClockState::Trusted
+        );
     }
 
     #[test]
     fn times_at_the_edge_do_not_overflow() {
         let mut clock = WallClock::default();
-        assert_eq!(clock.look(i64::MIN, Duration::MAX), Trust::Runs);
+        assert_eq!(clock.check(i64::MIN, Duration::MAX), ClockState::Trusted);
         assert!(matches!(
-            clock.look(i64::MAX, Duration::MAX),
-            Trust::Jumped(_)
+            clock.check(i64::MAX, Duration::MAX),
+            ClockState::Jumped(_)
         ));
     }
 }

@@ -28,9 +28,10 @@ pub(crate) fn log_config(
         producer_expiration_ms: millis(settings.producer_id_expiration),
         producers_max: usize::try_from(settings.limits.producers_max).unwrap_or(usize::MAX),
         // A segment that is to be tiered is deleted only after its upload, or once the log start offset has passed it.
-        retention: match topic.tier == TierUse::Copies {
-            true => Retention::default(),
-            false => retention(topic),
+        retention: if topic.tier == TierUse::Copies {
+            Retention::default()
+        } else {
+            retention(topic)
         },
         file_delete_delay_ms: topic.file_delete_delay_ms,
         uses_reserve: is_internal,
@@ -68,13 +69,13 @@ pub(crate) fn local_retention(topic: &TopicConfig) -> Retention {
 /// How much earlier than `segment.ms` a partition rolls its segments. The jitter is constant for a partition and
 /// differs between partitions.
 fn jitter(topic: &TopicConfig, id: PartitionId) -> u64 {
-    let most = topic
+    let jitter_max = topic
         .segment_jitter_ms
         .min(segment_ms(topic).saturating_sub(1));
-    if most == 0 {
+    if jitter_max == 0 {
         return 0;
     }
-    FixedState::default().hash_one((id.0.as_bytes(), id.1)) % most.saturating_add(1)
+    FixedState::default().hash_one((id.0.as_bytes(), id.1)) % jitter_max.saturating_add(1)
 }
 
 /// The validation rules for batches produced to a topic. The caller adds the request version and the time.

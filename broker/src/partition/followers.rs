@@ -13,7 +13,7 @@ const JOIN_BACKOFF: Duration = Duration::from_millis(200);
 
 /// An ISR and its partition epoch.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct InSync {
+pub(crate) struct Isr {
     pub(crate) members: Vec<i32>,
     pub(crate) partition_epoch: i32,
 }
@@ -21,8 +21,8 @@ pub(crate) struct InSync {
 /// The follower states and the ISR of one partition, for one leader epoch.
 #[derive(Debug)]
 pub(crate) struct Followers {
-    own: i32,
-    in_sync: InSync,
+    leader_id: i32,
+    isr: Isr,
     /// The ISR that was proposed to the controller and is not committed yet.
     proposed_isr: Option<Vec<i32>>,
     /// The log end offset at the start of this leader epoch.
@@ -68,9 +68,18 @@ impl Follower {
     }
 }
 
-/// A leader's view at one moment.
+/// What a follower reports in a fetch request.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Moment {
+pub(crate) struct FollowerFetch {
+    pub(crate) broker_epoch: i64,
+    pub(crate) log_start_offset: i64,
+    /// The follower has every record before this offset.
+    pub(crate) fetch_offset: i64,
+}
+
+/// The leader's log end offset at a point in time.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LeaderSnapshot {
     /// The leader's log end offset.
     pub(crate) log_end: i64,
     pub(crate) now: Duration,
@@ -79,15 +88,15 @@ pub(crate) struct Moment {
 impl Followers {
     /// Creates the state for a new leader epoch. Members of the ISR have `lag_max` to send their first fetch.
     pub(crate) fn new(
-        own: i32,
+        leader_id: i32,
         replicas: &[i32],
-        in_sync: InSync,
-        at: Moment,
+        isr: Isr,
+        at: LeaderSnapshot,
         lag_max: Duration,
     ) -> Self {
         let mut followers = Self {
-            own,
-            in_sync,
+            leader_id,
+            isr,
             proposed_isr: None,
             epoch_start: at.log_end,
             lag_max,
@@ -95,7 +104,7 @@ impl Followers {
         };
         followers.set_replicas(replicas, at.now);
         assert!(
-            !followers.followers.contains_key(&own),
+            !followers.followers.contains_key(&leader_id),
             "a leader is not its own follower"
         );
         followers
@@ -103,37 +112,37 @@ impl Followers {
 
     fn set_replicas(&mut self, replicas: &[i32], now: Duration) {
         self.followers.retain(|id, _| replicas.contains(id));
-        for id in replicas.iter().filter(|id| **id != self.own) {
-            let is_in_sync = self.in_sync.members.contains(id);
+        for id in replicas.iter().filter(|id| **id != self.leader_id) {
+            let is_in_sync = self.isr.members.contains(id);
             let new = Follower::new(is_in_sync.then_some(now));
             self.followers.entry(*id).or_insert(new);
         }
     }
 
     /// Applies the replicas and the ISR from the metadata. A newer ISR from an `AlterPartition` response is kept.
-    pub(crate) fn apply_metadata(&mut self, replicas: &[i32], in_sync: InSync, now: Duration) {
-        if in_sync.partition_epoch >= self.in_sync.partition_epoch {
-            self.committed(in_sync);
+    pub(crate) fn apply_metadata(&mut self, replicas: &[i32], isr: Isr, now: Duration) {
+        if isr.partition_epoch >= self.isr.partition_epoch {
+            self.apply_committed_isr(isr);
         }
         self.set_replicas(replicas, now);
     }
 
     /// Applies an ISR that the controller has committed, unless it is stale.
-    pub(crate) fn committed(&mut self, in_sync: InSync) {
-        if in_sync.partition_epoch < self.in_sync.partition_epoch {
+    pub(crate) fn apply_committed_isr(&mut self, isr: Isr) {
+        if isr.partition_epoch < self.isr.partition_epoch {
             return;
         }
-        if in_sync != self.in_sync {
+        if isr != self.isr {
             self.proposed_isr = None;
         }
-        self.in_sync = in_sync;
+        self.isr = isr;
     }
 
     /// Drops the proposal that the controller rejected. Followers that it would have added back off.
     pub(crate) fn proposal_rejected(&mut self) {
         for id in self.proposed_isr.take().unwrap_or_default() {
             if let Some(follower) = self.followers.get_mut(&id)
-                && !self.in_sync.members.contains(&id)
+                && !self.isr.members.contains(&id)
             {
                 follower.joins_from = follower.fetched_at + JOIN_BACKOFF;
             }
@@ -152,8 +161,8 @@ impl Followers {
         earliest.map(|at| now.saturating_sub(at))
     }
 
-    pub(crate) fn in_sync(&self) -> &InSync {
-        &self.in_sync
+    pub(crate) fn in_sync(&self) -> &Isr {
+        &self.isr
     }
 
     /// The ISR that is proposed to the controller, if any.
@@ -162,14 +171,18 @@ impl Followers {
     }
 
     /// Returns the in-sync follower with the highest log end offset, among those that have reached `offset` and satisfy
-    /// `is_wanted`.
-    pub(crate) fn furthest(&self, offset: i64, is_wanted: impl Fn(i32) -> bool) -> Option<i32> {
-        let readable = self.followers.iter().filter(|(id, follower)| {
-            self.in_sync.members.contains(id)
+    /// `is_candidate`.
+    pub(crate) fn most_caught_up(
+        &self,
+        offset: i64,
+        is_candidate: impl Fn(i32) -> bool,
+    ) -> Option<i32> {
+        let candidates = self.followers.iter().filter(|(id, follower)| {
+            self.isr.members.contains(id)
                 && follower.end_offset >= Some(offset)
-                && is_wanted(**id)
+                && is_candidate(**id)
         });
-        readable
+        candidates
             .max_by_key(|(_, follower)| follower.end_offset)
             .map(|(id, _)| *id)
     }
@@ -188,19 +201,13 @@ impl Followers {
             .map_or(-1, |follower| follower.broker_epoch)
     }
 
-    /// Records a fetch from `offset`, which shows that the follower has everything before it. Returns whether its log
-    /// start offset has advanced since its last fetch.
-    pub(crate) fn fetched(
-        &mut self,
-        id: i32,
-        broker_epoch: i64,
-        (start_offset, offset): (i64, i64),
-        at: Moment,
-    ) -> bool {
+    /// Records a follower's fetch. Returns whether its log start offset has advanced since its last fetch.
+    pub(crate) fn fetched(&mut self, id: i32, fetch: FollowerFetch, at: LeaderSnapshot) -> bool {
         let Some(follower) = self.followers.get_mut(&id) else {
             return false;
         };
-        let has_deleted = start_offset > follower.start_offset;
+        let offset = fetch.fetch_offset;
+        let has_deleted = fetch.log_start_offset > follower.start_offset;
         let caught_up_at = if offset >= at.log_end {
             Some(at.now)
         } else if follower.end_offset.is_some() && offset >= follower.leader_end {
@@ -210,9 +217,9 @@ impl Followers {
         };
         follower.caught_up_at = follower.caught_up_at.max(caught_up_at);
         *follower = Follower {
-            broker_epoch,
+            broker_epoch: fetch.broker_epoch,
             end_offset: Some(offset),
-            start_offset,
+            start_offset: fetch.log_start_offset,
             fetched_at: at.now,
             leader_end: at.log_end,
             ..*follower
@@ -227,33 +234,33 @@ impl Followers {
     }
 
     /// Returns the lowest log end offset of the followers that limit the high watermark; the leader's own log is not
-    /// considered. Returns `None` while the ISR is smaller than `in_sync_min`: the high watermark must not advance
+    /// considered. Returns `None` while the ISR is smaller than `min_isr`: the high watermark must not advance
     /// then.
     pub(crate) fn replicated(
         &self,
-        in_sync_min: usize,
-        may_join: impl Fn(i32) -> bool,
-        at: Moment,
+        min_isr: usize,
+        is_isr_eligible: impl Fn(i32) -> bool,
+        at: LeaderSnapshot,
     ) -> Option<i64> {
-        if self.in_sync.members.len() < in_sync_min.min(self.followers.len() + 1) {
+        if self.isr.members.len() < min_isr.min(self.followers.len() + 1) {
             return None;
         }
         // Also wait for a follower that has caught up and is about to join, or it might never reach the high watermark.
-        let counts = |id: i32, follower: &Follower| {
-            self.counts(id)
-                || (follower.is_caught_up(at.log_end, at.now, self.lag_max) && may_join(id))
+        let limits_high_watermark = |id: i32, follower: &Follower| {
+            self.is_in_maximal_isr(id)
+                || (follower.is_caught_up(at.log_end, at.now, self.lag_max) && is_isr_eligible(id))
         };
         let counted = self
             .followers
             .iter()
-            .filter(|(id, follower)| counts(**id, follower));
+            .filter(|(id, follower)| limits_high_watermark(**id, follower));
         let ends = counted.map(|(_, follower)| follower.end_offset.unwrap_or(0));
         Some(ends.min().unwrap_or(i64::MAX))
     }
 
     /// Whether a replica is in the maximal ISR: the committed or the proposed one.
-    fn counts(&self, id: i32) -> bool {
-        self.in_sync.members.contains(&id)
+    fn is_in_maximal_isr(&self, id: i32) -> bool {
+        self.isr.members.contains(&id)
             || self
                 .proposed_isr
                 .as_ref()
@@ -262,40 +269,50 @@ impl Followers {
 
     /// Proposes to add a follower to the ISR if it has reached both the high watermark and the start of this leader
     /// epoch. Returns whether there is a new proposal to send.
-    pub(crate) fn join(&mut self, id: i32, high_watermark: i64) -> bool {
-        let least = high_watermark.max(self.epoch_start);
-        let has_all = (self.followers.get(&id))
+    pub(crate) fn maybe_expand_isr(&mut self, id: i32, high_watermark: i64) -> bool {
+        let offset_min = high_watermark.max(self.epoch_start);
+        let has_caught_up = (self.followers.get(&id))
             .filter(|follower| follower.fetched_at >= follower.joins_from)
             .and_then(|follower| follower.end_offset)
-            .is_some_and(|end| end >= least);
-        if !has_all || self.proposed_isr.is_some() || self.in_sync.members.contains(&id) {
+            .is_some_and(|end| end >= offset_min);
+        if !has_caught_up || self.proposed_isr.is_some() || self.isr.members.contains(&id) {
             return false;
         }
-        let mut members = self.in_sync.members.clone();
+        let mut members = self.isr.members.clone();
         members.push(id);
-        self.proposed_isr = Some(members);
+        self.propose(members);
         true
     }
 
     /// Proposes to remove lagging followers from the ISR. Returns whether there is a new proposal to send.
-    pub(crate) fn drop_lagging(&mut self, at: Moment) -> bool {
+    pub(crate) fn maybe_shrink_isr(&mut self, at: LeaderSnapshot) -> bool {
         if self.proposed_isr.is_some() {
             return false;
         }
-        let keeps_up = |id: &i32| {
+        let is_in_sync = |id: &i32| {
             let follower = self.followers.get(id);
-            *id == self.own
+            *id == self.leader_id
                 || follower
                     .is_some_and(|follower| follower.is_caught_up(at.log_end, at.now, self.lag_max))
         };
         let (members, lagging): (Vec<i32>, Vec<i32>) =
-            self.in_sync.members.iter().partition(|id| keeps_up(id));
+            self.isr.members.iter().partition(|id| is_in_sync(id));
         if lagging.is_empty() {
             return false;
         }
-        assert!(!lagging.contains(&self.own), "a leader stays in its ISR");
-        self.proposed_isr = Some(members);
+        assert!(!lagging.contains(&self.leader_id), "a leader never lags");
+        self.propose(members);
         true
+    }
+
+    fn propose(&mut self, members: Vec<i32>) {
+        debug_assert!(self.proposed_isr.is_none(), "one ISR change at a time");
+        // The committed ISR comes from the controller, so only the leader's own change to it is checked.
+        debug_assert!(
+            members.contains(&self.leader_id) || !self.isr.members.contains(&self.leader_id),
+            "a leader stays in its ISR"
+        );
+        self.proposed_isr = Some(members);
     }
 
     /// Whether the high watermark may be returned as the latest offset. A new leader does not know what was committed
@@ -311,110 +328,124 @@ mod tests {
 
     const LAG_MAX: Duration = Duration::from_secs(30);
 
-    fn at(log_end: i64, seconds: u64) -> Moment {
-        Moment {
+    fn at(log_end: i64, seconds: u64) -> LeaderSnapshot {
+        LeaderSnapshot {
             log_end,
             now: Duration::from_secs(seconds),
         }
     }
 
-    fn in_sync(members: &[i32], partition_epoch: i32) -> InSync {
-        InSync {
+    fn isr(members: &[i32], partition_epoch: i32) -> Isr {
+        Isr {
             members: members.to_vec(),
             partition_epoch,
         }
     }
 
-    fn led_by_1(members: &[i32], log_end: i64) -> Followers {
-        let replicas = [1, 2, 3];
-        Followers::new(1, &replicas, in_sync(members, 0), at(log_end, 0), LAG_MAX)
+    fn fetch(log_start_offset: i64, fetch_offset: i64) -> FollowerFetch {
+        FollowerFetch {
+            broker_epoch: 7,
+            log_start_offset,
+            fetch_offset,
+        }
     }
 
-    fn replicated(followers: &Followers, at: Moment) -> Option<i64> {
+    fn led_by_1(members: &[i32], log_end: i64) -> Followers {
+        let replicas = [1, 2, 3];
+        Followers::new(1, &replicas, isr(members, 0), at(log_end, 0), LAG_MAX)
+    }
+
+    fn replicated(followers: &Followers, at: LeaderSnapshot) -> Option<i64> {
         followers.replicated(1, |_| true, at)
     }
 
     #[test]
-    fn committed_is_what_every_replica_in_sync_has() {
+    fn the_high_watermark_is_the_lowest_offset_in_the_isr() {
         let mut followers = led_by_1(&[1, 2, 3], 5);
         assert_eq!(replicated(&followers, at(5, 0)), Some(0));
-        followers.fetched(2, 7, (0, 9), at(10, 1));
-        followers.fetched(3, 7, (0, 7), at(10, 1));
+        followers.fetched(2, fetch(0, 9), at(10, 1));
+        followers.fetched(3, fetch(0, 7), at(10, 1));
         assert_eq!(replicated(&followers, at(10, 1)), Some(7));
-        followers.committed(in_sync(&[1, 2], 1));
+        followers.apply_committed_isr(isr(&[1, 2], 1));
         assert_eq!(replicated(&followers, at(10, 40)), Some(9));
-        followers.committed(in_sync(&[1], 2));
+        followers.apply_committed_isr(isr(&[1], 2));
         assert_eq!(replicated(&followers, at(10, 80)), Some(i64::MAX));
     }
 
     #[test]
-    fn with_too_few_in_sync_nothing_more_is_committed() {
+    fn below_min_isr_the_high_watermark_does_not_advance() {
         let mut followers = led_by_1(&[1], 5);
         assert_eq!(followers.replicated(2, |_| true, at(5, 0)), None);
-        followers.fetched(2, 7, (0, 5), at(5, 1));
-        followers.committed(in_sync(&[1, 2], 1));
+        followers.fetched(2, fetch(0, 5), at(5, 1));
+        followers.apply_committed_isr(isr(&[1, 2], 1));
         assert_eq!(followers.replicated(2, |_| true, at(5, 1)), Some(5));
-        // more than there are replicas cannot be asked
-        followers.committed(in_sync(&[1, 2, 3], 2));
+        // the minimum is capped at the replication factor
+        followers.apply_committed_isr(isr(&[1, 2, 3], 2));
         assert!(followers.replicated(9, |_| true, at(5, 1)).is_some());
     }
 
     #[test]
     fn a_follower_joins_when_it_has_all_that_is_committed() {
         let mut followers = led_by_1(&[1], 100);
-        followers.fetched(2, 7, (0, 99), at(120, 1));
-        assert!(!followers.join(2, 50), "this leader began at 100");
-        followers.fetched(2, 7, (0, 100), at(120, 1));
-        assert!(!followers.join(2, 110));
-        assert!(followers.join(2, 100));
+        followers.fetched(2, fetch(0, 99), at(120, 1));
+        assert!(
+            !followers.maybe_expand_isr(2, 50),
+            "this leader began at 100"
+        );
+        followers.fetched(2, fetch(0, 100), at(120, 1));
+        assert!(!followers.maybe_expand_isr(2, 110));
+        assert!(followers.maybe_expand_isr(2, 100));
         assert_eq!(followers.proposed_isr(), Some(&[1, 2][..]));
         assert_eq!(
             replicated(&followers, at(120, 1)),
             Some(100),
             "it counts at once"
         );
-        followers.fetched(3, 7, (0, 120), at(120, 1));
-        assert!(!followers.join(3, 100), "one change at a time");
+        followers.fetched(3, fetch(0, 120), at(120, 1));
+        assert!(!followers.maybe_expand_isr(3, 100), "one change at a time");
         followers.proposal_rejected();
-        assert!(followers.join(3, 100));
+        assert!(followers.maybe_expand_isr(3, 100));
     }
 
     #[test]
-    fn a_refused_follower_joins_after_a_backoff() {
+    fn a_rejected_follower_joins_after_a_backoff() {
         let mut followers = led_by_1(&[1], 0);
-        followers.fetched(2, 7, (0, 0), at(0, 1));
-        assert!(followers.join(2, 0));
+        followers.fetched(2, fetch(0, 0), at(0, 1));
+        assert!(followers.maybe_expand_isr(2, 0));
         followers.proposal_rejected();
-        followers.fetched(2, 7, (0, 0), at(0, 1));
-        assert!(!followers.join(2, 0));
-        followers.fetched(2, 7, (0, 0), at(0, 2));
-        assert!(followers.join(2, 0));
+        followers.fetched(2, fetch(0, 0), at(0, 1));
+        assert!(!followers.maybe_expand_isr(2, 0));
+        followers.fetched(2, fetch(0, 0), at(0, 2));
+        assert!(followers.maybe_expand_isr(2, 0));
     }
 
     #[test]
-    fn who_does_not_keep_up_leaves_and_counts_until_that_is_committed() {
+    fn a_lagging_follower_limits_the_high_watermark_until_its_removal_is_committed() {
         let mut followers = led_by_1(&[1, 2, 3], 10);
-        followers.fetched(2, 7, (0, 10), at(10, 20));
-        followers.fetched(3, 7, (0, 4), at(10, 20));
-        assert!(!followers.drop_lagging(at(20, 30)));
-        assert!(followers.drop_lagging(at(20, 31)), "3 was never at the end");
+        followers.fetched(2, fetch(0, 10), at(10, 20));
+        followers.fetched(3, fetch(0, 4), at(10, 20));
+        assert!(!followers.maybe_shrink_isr(at(20, 30)));
+        assert!(
+            followers.maybe_shrink_isr(at(20, 31)),
+            "3 has never caught up"
+        );
         assert_eq!(followers.proposed_isr(), Some(&[1, 2][..]));
         assert_eq!(replicated(&followers, at(20, 31)), Some(4));
-        followers.committed(in_sync(&[1, 2], 1));
+        followers.apply_committed_isr(isr(&[1, 2], 1));
         assert_eq!(replicated(&followers, at(20, 51)), Some(10));
-        assert!(followers.drop_lagging(at(20, 51)));
+        assert!(followers.maybe_shrink_isr(at(20, 51)));
         assert_eq!(followers.proposed_isr(), Some(&[1][..]));
     }
 
     #[test]
-    fn records_are_deleted_when_every_follower_that_lives_has_deleted_them() {
+    fn a_deletion_waits_for_every_live_follower() {
         let mut followers = led_by_1(&[1, 2], 10);
-        assert!(followers.fetched(2, 7, (0, 10), at(10, 1)));
-        assert!(!followers.fetched(2, 7, (0, 10), at(10, 1)));
+        assert!(followers.fetched(2, fetch(0, 10), at(10, 1)));
+        assert!(!followers.fetched(2, fetch(0, 10), at(10, 1)));
         assert!(!followers.have_deleted(5, |id| id == 2));
-        assert!(followers.fetched(2, 7, (5, 10), at(10, 2)));
+        assert!(followers.fetched(2, fetch(5, 10), at(10, 2)));
         assert!(followers.have_deleted(5, |id| id == 2));
-        assert!(!followers.have_deleted(5, |_| true), "3 has not said");
+        assert!(!followers.have_deleted(5, |_| true), "3 has not fetched");
     }
 
     #[test]
@@ -422,34 +453,41 @@ mod tests {
         let mut followers = led_by_1(&[1, 2], 0);
         for second in 1..100 {
             let end = i64::try_from(second).unwrap() * 10;
-            followers.fetched(2, 7, (0, end - 10), at(end, second));
-            assert!(!followers.drop_lagging(at(end, second)));
+            followers.fetched(2, fetch(0, end - 10), at(end, second));
+            assert!(!followers.maybe_shrink_isr(at(end, second)));
         }
     }
 
     #[test]
-    fn older_metadata_does_not_undo_what_the_controller_has_answered() {
+    fn older_metadata_does_not_undo_an_alter_partition_response() {
         let mut followers = led_by_1(&[1], 0);
-        followers.fetched(2, 7, (0, 0), at(0, 1));
-        assert!(followers.join(2, 0));
-        followers.committed(in_sync(&[1, 2], 5));
+        followers.fetched(2, fetch(0, 0), at(0, 1));
+        assert!(followers.maybe_expand_isr(2, 0));
+        followers.apply_committed_isr(isr(&[1, 2], 5));
         assert_eq!(followers.proposed_isr(), None);
-        followers.apply_metadata(&[1, 2], in_sync(&[1], 4), Duration::ZERO);
-        assert_eq!(followers.in_sync(), &in_sync(&[1, 2], 5));
-        followers.fetched(3, 7, (0, 0), at(0, 1));
-        assert!(!followers.join(3, 0), "it is a replica no more");
+        followers.apply_metadata(&[1, 2], isr(&[1], 4), Duration::ZERO);
+        assert_eq!(followers.in_sync(), &isr(&[1, 2], 5));
+        followers.fetched(3, fetch(0, 0), at(0, 1));
+        assert!(
+            !followers.maybe_expand_isr(3, 0),
+            "it is no longer a replica"
+        );
     }
 
     #[test]
     fn a_consumer_reads_from_a_follower_that_is_in_sync_and_has_its_offset() {
         let mut followers = led_by_1(&[1, 2], 10);
-        assert_eq!(followers.furthest(0, |_| true), None, "none has fetched");
-        followers.fetched(2, 7, (0, 8), at(10, 1));
-        followers.fetched(3, 7, (0, 10), at(10, 1));
-        assert_eq!(followers.furthest(8, |_| true), Some(2));
-        assert_eq!(followers.furthest(9, |_| true), None);
-        followers.committed(in_sync(&[1, 2, 3], 1));
-        assert_eq!(followers.furthest(8, |_| true), Some(3));
-        assert_eq!(followers.furthest(8, |id| id == 2), Some(2));
+        assert_eq!(
+            followers.most_caught_up(0, |_| true),
+            None,
+            "none has fetched"
+        );
+        followers.fetched(2, fetch(0, 8), at(10, 1));
+        followers.fetched(3, fetch(0, 10), at(10, 1));
+        assert_eq!(followers.most_caught_up(8, |_| true), Some(2));
+        assert_eq!(followers.most_caught_up(9, |_| true), None);
+        followers.apply_committed_isr(isr(&[1, 2, 3], 1));
+        assert_eq!(followers.most_caught_up(8, |_| true), Some(3));
+        assert_eq!(followers.most_caught_up(8, |id| id == 2), Some(2));
     }
 }

@@ -4,7 +4,7 @@
 
 pub(crate) mod config;
 pub(crate) mod followers;
-mod office;
+mod role;
 pub(crate) mod table;
 mod transaction;
 pub(crate) mod watches;
@@ -25,8 +25,8 @@ use storage::log::{
     TimestampOffset,
 };
 
-pub(crate) use self::office::CommitRules;
-use self::office::ReplicaRole;
+pub(crate) use self::role::CommitRules;
+use self::role::ReplicaRole;
 pub(crate) use self::transaction::{Admission, Standing};
 
 /// A partition that this broker has a replica of.
@@ -56,10 +56,15 @@ impl InLog {
     }
 
     async fn wait(&self, until: Until, appended_at: Duration) -> Result<(), ErrorCode> {
-        let (partition, end) = (&self.partition, self.appended.last_offset + 1);
+        let partition = &self.partition;
+        let end = self.appended.last_offset + 1;
         let durable = partition.log.durable();
         match until {
-            Until::Durable => partition.passes(durable, end, self.leader_epoch).await?,
+            Until::Durable => {
+                partition
+                    .wait_for_watermark(durable, end, self.leader_epoch)
+                    .await?
+            }
             Until::Committed(timeout) => {
                 let left = timeout.saturating_sub(clock::monotonic().saturating_sub(appended_at));
                 partition.committed(end, self.leader_epoch, left).await?;
@@ -97,15 +102,15 @@ pub(crate) fn wait_for_all(
 ) -> impl Future<Output = IndexedResults<Appended>> {
     let appended_at = clock::monotonic();
     async move {
-        for (_, in_log) in &mut all {
-            if let Ok(appended) = in_log
+        for (_, pending) in &mut all {
+            if let Ok(appended) = pending
                 && let Err(error) = appended.wait(until, appended_at).await
             {
-                *in_log = Err(error);
+                *pending = Err(error);
             }
         }
         all.into_iter()
-            .map(|(index, in_log)| (index, in_log.map(|in_log| in_log.appended)))
+            .map(|(index, pending)| (index, pending.map(|pending| pending.appended)))
             .collect()
     }
 }
@@ -206,7 +211,7 @@ impl Partition {
         batch: &ValidBatch,
         now_ms: i64,
     ) -> Result<Appended, ErrorCode> {
-        self.check_leads()?;
+        self.check_is_leader()?;
         let appended = self.log.append(
             Origin::Client {
                 batch: records,
@@ -228,7 +233,7 @@ impl Partition {
         marker: &Marker,
         now_ms: i64,
     ) -> Result<Appended, ErrorCode> {
-        self.check_leads()?;
+        self.check_is_leader()?;
         let appended = self.log.append(
             Origin::Coordinator {
                 marker,
@@ -239,10 +244,11 @@ impl Partition {
         appended.map_err(|error| self.append_error(&error))
     }
 
-    fn check_leads(&self) -> Result<(), ErrorCode> {
-        match self.is_led_here() {
-            true => Ok(()),
-            false => Err(ErrorCode::NotLeaderOrFollower),
+    fn check_is_leader(&self) -> Result<(), ErrorCode> {
+        if self.is_led_here() {
+            Ok(())
+        } else {
+            Err(ErrorCode::NotLeaderOrFollower)
         }
     }
 
@@ -256,8 +262,8 @@ impl Partition {
         bytes_max: usize,
         at_least_one: bool,
     ) -> Result<LogSlice, ErrorCode> {
-        let upto = self.high_watermark().get();
-        self.read_before(upto, offset, bytes_max, at_least_one)
+        let end_offset = self.high_watermark().get();
+        self.read_before(end_offset, offset, bytes_max, at_least_one)
             .await
     }
 
@@ -271,8 +277,8 @@ impl Partition {
         bytes_max: usize,
         at_least_one: bool,
     ) -> Result<LogSlice, ErrorCode> {
-        let upto = self.log.end_offset();
-        self.read_before(upto, offset, bytes_max, at_least_one)
+        let end_offset = self.log.end_offset();
+        self.read_before(end_offset, offset, bytes_max, at_least_one)
             .await
     }
 
@@ -287,9 +293,9 @@ impl Partition {
         bytes_max: usize,
         at_least_one: bool,
     ) -> Result<(LogSlice, Vec<AbortedTransaction>), ErrorCode> {
-        let upto = self.log.last_stable().get();
+        let end_offset = self.log.last_stable().get();
         let slice = self
-            .read_before(upto, offset, bytes_max, at_least_one)
+            .read_before(end_offset, offset, bytes_max, at_least_one)
             .await?;
         if slice.is_empty() {
             return Ok((slice, Vec::new()));
@@ -304,12 +310,15 @@ impl Partition {
 
     async fn read_before(
         &self,
-        upto: i64,
+        end_offset: i64,
         offset: i64,
         bytes_max: usize,
         at_least_one: bool,
     ) -> Result<LogSlice, ErrorCode> {
-        let read = self.log.read(offset, bytes_max, upto, at_least_one).await;
+        let read = self
+            .log
+            .read(offset, bytes_max, end_offset, at_least_one)
+            .await;
         read.map_err(|error| self.read_error(&error))
     }
 
@@ -341,13 +350,12 @@ impl Partition {
         if epoch < 0 {
             return Ok(None);
         }
-        let found = self
+        let (found_epoch, end_offset) = self
             .end_offset_for_epoch(epoch)
             .ok_or(ErrorCode::OffsetOutOfRange)?;
-        let (found, end_offset) = found;
-        let diverges = found < epoch || end_offset < offset;
+        let diverges = found_epoch < epoch || end_offset < offset;
         Ok(diverges.then_some(EpochEndOffset {
-            epoch: found,
+            epoch: found_epoch,
             end_offset,
         }))
     }
@@ -406,7 +414,9 @@ impl Partition {
         match error {
             ReadError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
             // retriable: another replica takes over
-            ReadError::Damaged { .. } if self.has_other_in_sync() => ErrorCode::KafkaStorageError,
+            ReadError::Damaged { .. } if self.has_other_isr_member() => {
+                ErrorCode::KafkaStorageError
+            }
             ReadError::Io(_) => {
                 tracing::error!(partition = %self.log.id(), "read failed: {error}");
                 ErrorCode::KafkaStorageError
@@ -426,9 +436,9 @@ impl Partition {
         }
     }
 
-    fn has_other_in_sync(&self) -> bool {
-        let isr = self.with_followers(|followers, _| followers.in_sync().members.len());
-        !self.is_led_here() || isr > Some(1)
+    fn has_other_isr_member(&self) -> bool {
+        let isr_size = self.with_followers(|followers, _| followers.in_sync().members.len());
+        !self.is_led_here() || isr_size > Some(1)
     }
 
     /// Maps an append error to its Kafka error code.

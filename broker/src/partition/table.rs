@@ -19,23 +19,23 @@ use crate::partition::Partition;
 enum Entry {
     Opening(Vec<Waker>),
     Open(Rc<Partition>),
-    Failed(Unopened),
+    Failed(OpenFailure),
 }
 
 /// Why a partition is not open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Unopened {
+pub(crate) enum OpenFailure {
     /// Its files are corrupt or unreadable. A restart may open it, or healing replaces the files.
-    UntilRestart,
+    Offline,
     /// Disk space, file descriptors or memory ran out. The next request for it tries again.
-    ForNow,
+    Retriable,
 }
 
 /// The state of a partition when it was removed from the table.
 #[derive(Clone)]
 pub(crate) enum Removed {
     Open(Rc<Partition>),
-    /// The task that is opening it gets it back from [`PartitionTable::settle`].
+    /// The task that is opening it gets it back from [`PartitionTable::finish_opening`].
     Opening,
     Closed,
 }
@@ -71,7 +71,7 @@ impl PartitionTable {
         self.entries
             .borrow()
             .values()
-            .filter(|entry| matches!(entry, Entry::Failed(Unopened::UntilRestart)))
+            .filter(|entry| matches!(entry, Entry::Failed(OpenFailure::Offline)))
             .count()
     }
 
@@ -79,10 +79,8 @@ impl PartitionTable {
     pub(crate) fn begin_opening(&self, id: PartitionId) -> bool {
         let mut entries = self.entries.borrow_mut();
         let begins = match entries.get(&id) {
-            None | Some(Entry::Failed(Unopened::ForNow)) => true,
-            Some(Entry::Opening(_) | Entry::Open(_) | Entry::Failed(Unopened::UntilRestart)) => {
-                false
-            }
+            None | Some(Entry::Failed(OpenFailure::Retriable)) => true,
+            Some(Entry::Opening(_) | Entry::Open(_) | Entry::Failed(OpenFailure::Offline)) => false,
         };
         if begins {
             entries.insert(id, Entry::Opening(Vec::new()));
@@ -93,13 +91,16 @@ impl PartitionTable {
     /// Whether the last attempt to open the partition failed with a retriable error.
     pub(crate) fn may_open_later(&self, id: PartitionId) -> bool {
         let entries = self.entries.borrow();
-        matches!(entries.get(&id), Some(Entry::Failed(Unopened::ForNow)))
+        matches!(
+            entries.get(&id),
+            Some(Entry::Failed(OpenFailure::Retriable))
+        )
     }
 
     /// Waits until the partition has been opened, and returns it.
     ///
     /// # Errors
-    /// `KAFKA_STORAGE_ERROR`: it could not be opened; see [`Unopened`] for how long.
+    /// `KAFKA_STORAGE_ERROR`: it could not be opened; see [`OpenFailure`] for how long.
     pub(crate) async fn opened(&self, id: PartitionId) -> Result<Rc<Partition>, ErrorCode> {
         std::future::poll_fn(|context| match self.entries.borrow_mut().get_mut(&id) {
             Some(Entry::Open(partition)) => Poll::Ready(Ok(Rc::clone(partition))),
@@ -115,20 +116,20 @@ impl PartitionTable {
 
     /// Stores the result of an open and wakes the waiters. If the topic was deleted in the meantime, it returns the
     /// result instead, and the caller must delete the log.
-    pub(crate) fn settle(
+    pub(crate) fn finish_opening(
         &self,
         id: PartitionId,
-        opened: Result<Rc<Partition>, Unopened>,
-    ) -> Option<Result<Rc<Partition>, Unopened>> {
+        opened: Result<Rc<Partition>, OpenFailure>,
+    ) -> Option<Result<Rc<Partition>, OpenFailure>> {
         let mut entries = self.entries.borrow_mut();
         let Some(entry) = entries.get_mut(&id) else {
             return Some(opened);
         };
-        let settled = match opened {
+        let finished = match opened {
             Ok(partition) => Entry::Open(partition),
-            Err(unopened) => Entry::Failed(unopened),
+            Err(failure) => Entry::Failed(failure),
         };
-        if let Entry::Opening(waiters) = std::mem::replace(entry, settled) {
+        if let Entry::Opening(waiters) = std::mem::replace(entry, finished) {
             waiters.into_iter().for_each(Waker::wake);
         }
         None
@@ -150,10 +151,7 @@ impl PartitionTable {
     /// Whether a partition is not open and no request will open it.
     pub(crate) fn is_offline(&self, id: PartitionId) -> bool {
         let entries = self.entries.borrow();
-        matches!(
-            entries.get(&id),
-            Some(Entry::Failed(Unopened::UntilRestart))
-        )
+        matches!(entries.get(&id), Some(Entry::Failed(OpenFailure::Offline)))
     }
 
     /// Whether nothing has tried to open a partition.
@@ -164,7 +162,7 @@ impl PartitionTable {
     /// Takes an open partition offline, and returns it.
     pub(crate) fn take_offline(&self, id: PartitionId) -> Option<Rc<Partition>> {
         let partition = self.get(id)?;
-        let offline = Entry::Failed(Unopened::UntilRestart);
+        let offline = Entry::Failed(OpenFailure::Offline);
         self.entries.borrow_mut().insert(id, offline);
         Some(partition)
     }
@@ -180,7 +178,7 @@ impl PartitionTable {
         self.known_open.borrow().contains(&id)
     }
 
-    pub(crate) fn note_open(&self, id: PartitionId) {
+    pub(crate) fn mark_open(&self, id: PartitionId) {
         self.known_open.borrow_mut().insert(id);
     }
 }
@@ -192,14 +190,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_partition_that_a_shortage_kept_closed_is_opened_by_the_next_request() {
+    fn after_a_retriable_failure_the_next_request_opens_the_partition() {
         let (table, id) = (PartitionTable::default(), (Uuid::ZERO, 0));
         assert!(table.begin_opening(id));
         assert!(!table.begin_opening(id), "it is being opened");
-        assert!(table.settle(id, Err(Unopened::ForNow)).is_none());
+        assert!(
+            table
+                .finish_opening(id, Err(OpenFailure::Retriable))
+                .is_none()
+        );
         assert!(table.may_open_later(id));
         assert!(table.begin_opening(id));
-        assert!(table.settle(id, Err(Unopened::UntilRestart)).is_none());
+        assert!(
+            table
+                .finish_opening(id, Err(OpenFailure::Offline))
+                .is_none()
+        );
         assert!(!table.begin_opening(id) && !table.may_open_later(id));
     }
 }

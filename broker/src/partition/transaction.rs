@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn records_enter_an_open_transaction() {
+    fn records_are_accepted_in_an_open_transaction() {
         let open = Some(producer(EPOCH, Some(10), Some(9)));
         assert_eq!(standing(open, EPOCH), Standing::Open);
         assert_eq!(check(open, EPOCH, Admission::Open), Ok(()));
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn records_enter_when_no_marker_came_after_the_question() {
+    fn records_are_accepted_if_no_marker_follows_the_verification() {
         let ended = Some(producer(EPOCH, None, Some(9)));
         for known in [None, ended] {
             let before = closed(known);
@@ -154,17 +154,17 @@ mod tests {
         }
     }
 
-    /// A producer that leaves adding to us begins its next transaction, of the epoch that the marker of the
-    /// last one carries, before that marker is everywhere.
+    /// With transaction version 2, a producer begins its next transaction before the marker of the previous one has
+    /// reached every partition. That marker already has the new epoch.
     #[test]
-    fn the_marker_of_the_transaction_before_may_come_after_the_question() {
+    fn the_marker_of_the_previous_transaction_may_follow_the_verification() {
         let ended = Some(producer(EPOCH, None, Some(12)));
         assert_eq!(check(ended, EPOCH, Admission::Added), Ok(()));
     }
 
-    /// A transaction that took too long is aborted with a new epoch while its records come.
+    /// A transaction that timed out is aborted with a new epoch while its records are in flight.
     #[test]
-    fn a_marker_that_fences_says_so() {
+    fn a_marker_with_a_higher_epoch_fences_the_producer() {
         let before = closed(None);
         for open_at in [None, Some(13)] {
             let fenced = Some(producer(EPOCH + 1, open_at, Some(12)));

@@ -7,7 +7,7 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::task::{Poll, Waker};
-use std::time::Duration;
+use std::time_limit::Duration;
 
 use foldhash::HashMap;
 use protocol::partition_id::PartitionId;
@@ -25,7 +25,11 @@ pub(crate) struct Awaited {
 }
 
 /// Identifies a watch by the waiting shard and a sequence number on that shard.
-type WatchId = (usize, u64);
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+struct WatchId {
+    waiter: usize,
+    number: u64,
+}
 
 #[derive(Debug)]
 enum Waiting {
@@ -42,13 +46,13 @@ pub(crate) struct Watches {
     watching: RefCell<HashMap<WatchId, Task<()>>>,
 }
 
-/// Waits until one of the partitions, grouped by owning shard, has records past its offset, `time` elapses, or
-/// `given_up` completes.
+/// Waits until one of the partitions, grouped by owning shard, has records past its offset, `time_limit` elapses, or
+/// `cancelled` completes.
 pub(crate) async fn any_passes(
     shard: &Rc<Shard>,
     by_owner: Vec<(usize, Vec<Awaited>)>,
-    time: Duration,
-    given_up: impl Future<Output = ()>,
+    time_limit: Duration,
+    cancelled: impl Future<Output = ()>,
 ) {
     let number = shard.fetches.watches.number_next.get();
     shard.fetches.watches.number_next.set(number + 1);
@@ -58,23 +62,26 @@ pub(crate) async fn any_passes(
         .waiting
         .borrow_mut()
         .insert(number, Waiting::For(None));
-    let id = (shard.index, number);
-    let mut here = None;
+    let id = WatchId {
+        waiter: shard.index,
+        number,
+    };
+    let mut local_partitions = None;
     let mut owners = Vec::new();
     for (owner, awaited) in by_owner {
         if owner == shard.index {
-            here = Some(awaited);
+            local_partitions = Some(awaited);
         } else {
             shard
-                .ask(owner, move |owner| start(owner, id, awaited, time))
+                .ask(owner, move |owner| start(owner, id, awaited, time_limit))
                 .await;
             owners.push(owner);
         }
     }
-    let there = shard.fetches.watches.fired(number);
-    let first = futures_lite::future::or(passes(shard, here), there);
-    let first = futures_lite::future::or(first, given_up);
-    let (Ok(()) | Err(Elapsed)) = runtime::tasks::timeout(time, first).await;
+    let remote_fired = shard.fetches.watches.fired(number);
+    let first = futures_lite::future::or(wait_for_local(shard, local_partitions), remote_fired);
+    let first = futures_lite::future::or(first, cancelled);
+    let (Ok(()) | Err(Elapsed)) = runtime::tasks::timeout(time_limit, first).await;
     shard.fetches.watches.waiting.borrow_mut().remove(&number);
     for owner in owners {
         shard.ask(owner, move |owner| stop(owner, id)).await;
@@ -82,7 +89,7 @@ pub(crate) async fn any_passes(
 }
 
 /// Ready when one of these partitions of this shard passes its offset, fails, or is gone.
-async fn passes(shard: &Rc<Shard>, awaited: Option<Vec<Awaited>>) {
+async fn wait_for_local(shard: &Rc<Shard>, awaited: Option<Vec<Awaited>>) {
     let Some(awaited) = awaited else {
         return std::future::pending().await;
     };
@@ -92,9 +99,10 @@ async fn passes(shard: &Rc<Shard>, awaited: Option<Vec<Awaited>>) {
         let Some(partition) = shard.partitions.get(awaited.id) else {
             return;
         };
-        match partition.log().is_remote(awaited.offset) {
-            true => remote.push(awaited),
-            false => partitions.push((partition, awaited)),
+        if partition.log().is_remote(awaited.offset) {
+            remote.push(awaited);
+        } else {
+            partitions.push((partition, awaited));
         }
     }
     let mut waits: Vec<_> = partitions
@@ -114,12 +122,12 @@ async fn passes(shard: &Rc<Shard>, awaited: Option<Vec<Awaited>>) {
 }
 
 /// Starts a watch. Runs on the owner.
-async fn start(owner: Rc<Shard>, id: WatchId, awaited: Vec<Awaited>, time: Duration) {
+async fn start(owner: Rc<Shard>, id: WatchId, awaited: Vec<Awaited>, time_limit: Duration) {
     let shard = Rc::clone(&owner);
     let task = runtime::tasks::spawn(async move {
-        let watched = runtime::tasks::timeout(time, passes(&shard, Some(awaited)));
+        let watched = runtime::tasks::timeout(time_limit, wait_for_local(&shard, Some(awaited)));
         let (Ok(()) | Err(Elapsed)) = watched.await;
-        let (waiter, number) = id;
+        let WatchId { waiter, number } = id;
         shard
             .ask(waiter, move |waiter| async move {
                 waiter.fetches.watches.fire(number)

@@ -114,7 +114,7 @@ async fn run(shard: Rc<Shard>, fetcher: Rc<Fetcher>) {
         };
         if let Err(error) = fetched {
             let leader = fetcher.leader;
-            if error.may_pass() {
+            if error.is_retriable() {
                 tracing::debug!(leader, "fetch failed: {error}");
             } else {
                 tracing::warn!(leader, "fetch failed: {error}");
@@ -177,9 +177,9 @@ impl Fetcher {
             let Some(reservations) = self.prepare_request(shard).await else {
                 continue;
             };
-            let own = shard.settings.node_id;
+            let node_id = shard.settings.node_id;
             let replica = ReplicaState {
-                replica_id: own,
+                replica_id: node_id,
                 replica_epoch: shard.broker_epoch,
             };
             let position_of = |id| {
@@ -283,7 +283,7 @@ impl Fetcher {
         let mut ids: Vec<PartitionId> = plan.to_send().collect();
         ids.retain(|id| throttle::covers(shard, Traffic::Follower, *id));
         ids.retain(|id| !plan.is_caught_up(*id) && !is_in_isr(shard, *id));
-        plan.sort_by_turn(&mut ids);
+        plan.sort_by_last_progress(&mut ids);
         let mut reservations = Vec::new();
         for id in ids {
             match throttle.delay() {
@@ -349,8 +349,8 @@ impl Fetcher {
                 log_start_offset: data.log_start_offset,
             })),
             FetchAction::Truncate { epoch, end_offset } => {
-                let own = log.end_offset_for_epoch(epoch);
-                let offset = truncation_offset(own, epoch, end_offset, before.end_offset);
+                let own_epoch_end = log.end_offset_for_epoch(epoch);
+                let offset = truncation_offset(own_epoch_end, epoch, end_offset, before.end_offset);
                 if keeps_only_deleted(offset, before.start_offset, &data) {
                     Ok(Change::Restart(data.log_start_offset))
                 } else {

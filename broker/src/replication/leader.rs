@@ -8,6 +8,7 @@ use protocol::partition_id::PartitionId;
 use protocol::records::BATCH_HEADER_BYTES;
 use storage::log::{LogPart, LogSlice, gap};
 
+use crate::partition::followers::FollowerFetch;
 use crate::partition::{CommitRules, Partition};
 use crate::replication::throttle::{self, Reservation, Traffic};
 use crate::shard::Shard;
@@ -56,38 +57,46 @@ pub(crate) fn fetched(
     follower: Follower,
     offsets: (i64, i64),
 ) {
-    partition.follower_fetched(follower.id, follower.epoch, offsets);
+    let (log_start_offset, fetch_offset) = offsets;
+    let fetch = FollowerFetch {
+        broker_epoch: follower.epoch,
+        log_start_offset,
+        fetch_offset,
+    };
+    partition.follower_fetched(follower.id, fetch);
     commit(shard, id, partition);
     let image = shard.image();
     let is_eligible = image.is_active(follower.id) && is_registered(&image, follower);
     let high_watermark = partition.high_watermark().get();
-    let joins = partition
-        .with_followers(|followers, _| is_eligible && followers.join(follower.id, high_watermark));
+    let joins = partition.with_followers(|followers, _| {
+        is_eligible && followers.maybe_expand_isr(follower.id, high_watermark)
+    });
     if joins == Some(true) {
         // The other replicas may be ahead of the leader's own disk. Without this the high watermark would pass the new member
         // when that write completes.
         commit(shard, id, partition);
-        shard.replication.changes.note(shard, id);
+        shard.replication.isr_changes.enqueue(shard, id);
     }
 }
 
-/// Returns the preferred read replica for a consumer in the same rack as broker `beside`. Returns `None` if the
+/// Returns the preferred read replica for a consumer in the same rack as broker `same_rack_as`. Returns `None` if the
 /// consumer should stay with the leader.
 pub(crate) fn replica_in_rack(
     shard: &Shard,
     partition: &Partition,
-    beside: i32,
+    same_rack_as: i32,
     offset: i64,
 ) -> Option<i32> {
     let image = shard.image();
     let rack = |id: i32| image.brokers.get(&id)?.rack.as_ref();
-    let wanted = rack(beside)?;
-    if rack(shard.settings.node_id) == Some(wanted) {
+    let client_rack = rack(same_rack_as)?;
+    if rack(shard.settings.node_id) == Some(client_rack) {
         return None;
     }
-    let is_near = |id: i32| rack(id) == Some(wanted);
-    let furthest = partition.with_followers(|followers, _| followers.furthest(offset, is_near));
-    furthest.flatten()
+    let is_in_rack = |id: i32| rack(id) == Some(client_rack);
+    let most_caught_up =
+        partition.with_followers(|followers, _| followers.most_caught_up(offset, is_in_rack));
+    most_caught_up.flatten()
 }
 
 /// Whether a follower gets no records now because of `leader.replication.throttled.rate`.
@@ -131,11 +140,11 @@ pub(crate) async fn rest_of_gap(
         let empty = partition.read_to_end(offset, BATCH_HEADER_BYTES, false);
         let empty = empty.await.ok()?;
         let batch = empty.to_vec(&shard.ring, &shard.pool).await.ok()?;
-        let rest = gap::remainder(&batch, offset, last_epoch)?;
+        let remainder = gap::remainder(&batch, offset, last_epoch)?;
         Some(LogSlice {
-            bytes: rest.len(),
+            bytes: remainder.len(),
             end_offset: empty.end_offset,
-            parts: vec![LogPart::Remote(rest)],
+            parts: vec![LogPart::Remote(remainder)],
         })
     };
     Box::pin(read).await
@@ -148,13 +157,13 @@ pub(crate) fn commit(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partitio
         return;
     };
     // A follower whose disk has just failed was caught up a moment ago, but it will not fetch again.
-    let may_join = |follower| {
+    let is_isr_eligible = |follower| {
         let assignment = topic.partition(id.1);
         assignment.is_some_and(|assignment| image.is_replica_online(assignment, follower))
     };
     partition.commit_replicated(&CommitRules {
-        in_sync_min: shard.topic_config(&image, topic).min_insync_replicas as usize,
-        may_join: &may_join,
+        min_isr: shard.topic_config(&image, topic).min_insync_replicas as usize,
+        is_isr_eligible: &is_isr_eligible,
     });
 }
 
@@ -165,6 +174,6 @@ fn is_registered(image: &ClusterImage, follower: Follower) -> bool {
 }
 
 /// Whether the ISR is large enough to accept a write with `acks=all`.
-pub(crate) fn has_min_isr(assignment: &PartitionImage, in_sync_min: usize) -> bool {
-    assignment.isr.len() >= in_sync_min.min(assignment.replicas.len())
+pub(crate) fn has_min_isr(assignment: &PartitionImage, min_isr: usize) -> bool {
+    assignment.isr.len() >= min_isr.min(assignment.replicas.len())
 }

@@ -1,17 +1,17 @@
 //! Replication of the partitions that one shard owns. Shell.
 //!
 //! As a follower, the shard fetches over one connection to each leader (`fetcher`). As a leader, it tracks the progress
-//! of its followers (`leader`) and sends ISR changes to the controller (`in_sync`). A partition with a single replica
+//! of its followers (`leader`) and sends ISR changes to the controller (`isr_changes`). A partition with a single replica
 //! bypasses all of this.
 
 pub(crate) mod fetcher;
-pub(crate) mod in_sync;
+pub(crate) mod isr_changes;
 pub(crate) mod leader;
-mod leaving;
 mod out_of_range;
 pub(crate) mod peers;
 mod plan;
 mod progress;
+mod removal;
 mod response;
 pub(crate) mod throttle;
 mod update;
@@ -26,9 +26,9 @@ use protocol::partition_id::PartitionId;
 use crate::disks::healing;
 use crate::partition::Partition;
 use crate::replication::fetcher::Fetchers;
-use crate::replication::in_sync::IsrChanges;
-use crate::replication::leaving::Leaving;
+use crate::replication::isr_changes::IsrChanges;
 use crate::replication::peers::Peers;
+use crate::replication::removal::Removals;
 use crate::replication::throttle::Throttles;
 use crate::shard::{OPEN_RETRY_BACKOFF, Shard};
 
@@ -36,8 +36,8 @@ use crate::shard::{OPEN_RETRY_BACKOFF, Shard};
 #[derive(Default)]
 pub(crate) struct Replication {
     pub(crate) fetchers: Fetchers,
-    pub(crate) changes: IsrChanges,
-    pub(crate) leaving: Leaving,
+    pub(crate) isr_changes: IsrChanges,
+    pub(crate) removals: Removals,
     pub(crate) peers: Peers,
     throttles: Throttles,
 }
@@ -45,7 +45,7 @@ pub(crate) struct Replication {
 /// Applies a new metadata image to the partitions that this shard owns and that are or were replicated.
 pub(crate) fn image_changed(shard: &Rc<Shard>, before: &ClusterImage, change: &ImageChange) {
     for topic in &change.topics_deleted {
-        shard.replication.leaving.topic_deleted(topic);
+        shard.replication.removals.topic_deleted(topic);
     }
     let created = change.topics_created.iter().map(|topic| (topic, 0));
     let added = change
@@ -75,14 +75,14 @@ fn partition_changed(
     let Some(assignment) = topic.partition(index) else {
         return;
     };
-    let own = shard.settings.node_id;
+    let node_id = shard.settings.node_id;
     if shard.owner_of(id) == shard.index {
         healing::assignment_changed(shard, topic, index, before.is_none());
     }
-    let has_replica = assignment.replicas.contains(&own);
-    let was_alone = before.is_none_or(|before| before.replicas.len() <= 1);
+    let has_replica = assignment.replicas.contains(&node_id);
+    let was_single_replica = before.is_none_or(|before| before.replicas.len() <= 1);
     if shard.owner_of(id) != shard.index
-        || (has_replica && was_alone && assignment.replicas.len() <= 1)
+        || (has_replica && was_single_replica && assignment.replicas.len() <= 1)
     {
         if let Some(partition) = shard.partitions.get(id) {
             apply_assignment(shard, id, &partition);
@@ -92,15 +92,15 @@ fn partition_changed(
     if !has_replica {
         shard.replication.fetchers.forget(id);
         // the replica was reassigned to another broker, so its data is no longer needed
-        if before.is_some_and(|before| before.replicas.contains(&own)) {
+        if before.is_some_and(|before| before.replicas.contains(&node_id)) {
             if let Some(partition) = shard.partitions.get(id) {
                 partition.become_leader_or_follower(
                     assignment,
-                    own,
+                    node_id,
                     shard.settings.replication.lag_max,
                 );
             }
-            shard.replication.leaving.add(shard, topic, index);
+            shard.replication.removals.add(shard, topic, index);
         }
         return;
     }
@@ -111,7 +111,7 @@ fn partition_changed(
 /// for it.
 pub(crate) async fn open(shard: Rc<Shard>, id: PartitionId) {
     while !shard.stop.is_requested() {
-        shard.replication.leaving.until_gone(id).await;
+        shard.replication.removals.until_deleted(id).await;
         match shard.replica(id).await {
             Ok(partition) => return apply_assignment(&shard, id, &partition),
             Err(_) if shard.partitions.may_open_later(id) => {
@@ -129,17 +129,17 @@ pub(crate) fn apply_assignment(shard: &Rc<Shard>, id: PartitionId, partition: &R
     let Some(assignment) = topic.and_then(|topic| topic.partition(id.1)) else {
         return;
     };
-    let own = shard.settings.node_id;
-    if !assignment.replicas.contains(&own) {
+    let node_id = shard.settings.node_id;
+    if !assignment.replicas.contains(&node_id) {
         return;
     }
-    if assignment.leader == own && partition.log().is_truncating() {
+    if assignment.leader == node_id && partition.log().is_truncating() {
         shard.replication.fetchers.forget(id);
         runtime::tasks::spawn(apply_after_truncation(Rc::clone(shard), id)).detach();
         return;
     }
-    partition.become_leader_or_follower(assignment, own, shard.settings.replication.lag_max);
-    if assignment.leader == own {
+    partition.become_leader_or_follower(assignment, node_id, shard.settings.replication.lag_max);
+    if assignment.leader == node_id {
         shard.replication.fetchers.forget(id);
         leader::commit(shard, id, partition);
     } else if shard.disks.is_offline(partition.log()) || !healing::may_follow(shard, id, assignment)

@@ -10,7 +10,7 @@ use storage::log::LogId;
 
 use crate::replication::plan::Position;
 use crate::replication::update::Change;
-use crate::tiering::replica::LeadersTier;
+use crate::tiering::replica::LeaderOffsets;
 
 /// The special timestamps of `ListOffsets`.
 const LATEST: i64 = -1;
@@ -52,7 +52,7 @@ impl OffsetLookup<'_> {
         let [(earliest, _), (earliest_local, _), latest_tiered] = offsets[..] else {
             return Ok(None);
         };
-        Ok(Some(Change::RestartFromTier(LeadersTier {
+        Ok(Some(Change::RestartFromTier(LeaderOffsets {
             leader_epoch: self.position.leader_epoch,
             earliest,
             earliest_local,

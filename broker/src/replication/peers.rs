@@ -35,7 +35,7 @@ pub(crate) enum PeerError {
 
 impl PeerError {
     /// Whether the error is retriable, as when the broker is down. Protocol and security errors are not.
-    pub(crate) fn may_pass(&self) -> bool {
+    pub(crate) fn is_retriable(&self) -> bool {
         match self {
             Self::Connection(error) => error.may_pass(),
             Self::NoAddress { .. } | Self::Resolve { .. } | Self::Unreachable(_) => true,
@@ -121,8 +121,8 @@ pub(crate) async fn connect(
         host: endpoint.host.clone(),
         source,
     })?;
-    let own = shard.settings.node_id;
-    let client_id = format!("broker-{own}-{purpose}-{}", shard.index);
+    let node_id = shard.settings.node_id;
+    let client_id = format!("broker-{node_id}-{purpose}-{}", shard.index);
     let security = shard
         .clients
         .security

@@ -103,7 +103,7 @@ impl Plan {
     }
 
     /// Sorts the partitions that have not moved for the longest time to the front.
-    pub(super) fn sort_by_turn(&self, ids: &mut [PartitionId]) {
+    pub(super) fn sort_by_last_progress(&self, ids: &mut [PartitionId]) {
         ids.sort_by_cached_key(|id| self.partitions.get(id).map(|progress| progress.moved_at));
     }
 
@@ -196,7 +196,7 @@ impl Plan {
     ) -> FetchRequest {
         let mut ids: Vec<PartitionId> = std::mem::take(&mut self.to_send).into_iter().collect();
         if self.session_epoch == NEW_SESSION {
-            self.sort_by_turn(&mut ids);
+            self.sort_by_last_progress(&mut ids);
         }
         let wait_max = self.wait_max(settings.fetch_wait_max, now);
         let mut topics: Vec<FetchTopic> = Vec::new();
@@ -294,7 +294,7 @@ mod tests {
         }
     }
 
-    fn asked(plan: &mut Plan) -> (Vec<i32>, Vec<i32>) {
+    fn next_request(plan: &mut Plan) -> (Vec<i32>, Vec<i32>) {
         let position = |id: PartitionId| {
             (id.1 < 100).then_some(Position {
                 leader_epoch: 3,
@@ -319,20 +319,20 @@ mod tests {
     }
 
     #[test]
-    fn a_session_is_told_only_what_is_new() {
+    fn an_incremental_fetch_lists_only_changes() {
         let mut plan = Plan::default();
         (0..3).for_each(|index| plan.add((TOPIC, index)));
         plan.add((TOPIC, 100)); // gone before the first request
-        assert_eq!(asked(&mut plan), (vec![0, 1, 2], vec![]));
+        assert_eq!(next_request(&mut plan), (vec![0, 1, 2], vec![]));
         plan.response_processed(9);
-        assert_eq!(asked(&mut plan), (vec![], vec![]));
+        assert_eq!(next_request(&mut plan), (vec![], vec![]));
         plan.response_processed(9);
         plan.moved((TOPIC, 1));
         plan.remove((TOPIC, 2));
-        assert_eq!(asked(&mut plan), (vec![1], vec![2]));
+        assert_eq!(next_request(&mut plan), (vec![1], vec![2]));
         plan.response_processed(0);
         assert_eq!(
-            asked(&mut plan),
+            next_request(&mut plan),
             (vec![0, 1], vec![]),
             "without a session, all of it"
         );
@@ -342,18 +342,18 @@ mod tests {
     fn a_paused_partition_is_left_out_until_it_is_due_or_added_again() {
         let mut plan = Plan::default();
         (0..3).for_each(|index| plan.add((TOPIC, index)));
-        asked(&mut plan);
+        next_request(&mut plan);
         plan.response_processed(9);
         let second = Duration::from_secs(1);
         plan.pause((TOPIC, 0), second);
         plan.pause((TOPIC, 1), 2 * second);
         plan.moved((TOPIC, 0));
-        assert_eq!(asked(&mut plan), (vec![], vec![0, 1]));
+        assert_eq!(next_request(&mut plan), (vec![], vec![0, 1]));
         assert_eq!(plan.next_due(), Some(second));
         plan.resume_due(second);
-        assert_eq!(asked(&mut plan), (vec![0], vec![]));
+        assert_eq!(next_request(&mut plan), (vec![0], vec![]));
         plan.add((TOPIC, 1));
-        assert_eq!(asked(&mut plan), (vec![1], vec![]));
+        assert_eq!(next_request(&mut plan), (vec![1], vec![]));
     }
 
     #[test]
@@ -367,7 +367,7 @@ mod tests {
         assert!(plan.is_suspended(id, ticket) && !plan.has_fetchable());
         plan.remove(id);
         plan.add(id);
-        assert_eq!(asked(&mut plan), (vec![0], vec![]));
+        assert_eq!(next_request(&mut plan), (vec![0], vec![]));
         plan.suspend(&[id]);
         assert!(!plan.is_suspended(id, ticket));
     }
@@ -388,13 +388,13 @@ mod tests {
     fn without_a_session_partitions_that_got_records_go_to_the_end() {
         let mut plan = Plan::default();
         (0..3).for_each(|index| plan.add((TOPIC, index)));
-        assert_eq!(asked(&mut plan).0, [0, 1, 2]);
+        assert_eq!(next_request(&mut plan).0, [0, 1, 2]);
         plan.moved((TOPIC, 0));
         plan.moved((TOPIC, 2));
         plan.response_processed(0);
-        assert_eq!(asked(&mut plan).0, [1, 0, 2]);
+        assert_eq!(next_request(&mut plan).0, [1, 0, 2]);
         plan.moved((TOPIC, 1));
         plan.response_processed(0);
-        assert_eq!(asked(&mut plan).0, [0, 2, 1]);
+        assert_eq!(next_request(&mut plan).0, [0, 2, 1]);
     }
 }

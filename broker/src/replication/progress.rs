@@ -21,9 +21,9 @@ use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
 
 /// How long the next request waits for one of several log directories.
-const WAIT_FOR_ONE_OF_MANY: Duration = Duration::from_millis(50);
+const WAIT_WITH_SEVERAL_DIRS: Duration = Duration::from_millis(50);
 /// The wait when there is only one log directory. It is longer, because no other partition could make progress.
-const WAIT_FOR_THE_ONLY: Duration = Duration::from_secs(1);
+const WAIT_WITH_ONE_DIR: Duration = Duration::from_secs(1);
 const STALL_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// A new leader's metadata reaches the brokers at different times, and no record is committed meanwhile.
 const SOON: Duration = Duration::from_millis(20);
@@ -74,7 +74,7 @@ impl Fetcher {
                     return true;
                 };
                 for (id, outcome) in outcomes {
-                    self.conclude(shard, id, outcome);
+                    self.process_outcome(shard, id, outcome);
                 }
                 false
             });
@@ -85,9 +85,9 @@ impl Fetcher {
             }
         });
         let limit = if shard.disks.all.len() > 1 {
-            WAIT_FOR_ONE_OF_MANY
+            WAIT_WITH_SEVERAL_DIRS
         } else {
-            WAIT_FOR_THE_ONLY
+            WAIT_WITH_ONE_DIR
         };
         let (Ok(()) | Err(Elapsed)) = tasks::timeout(limit, all_ended).await;
         for job in jobs {
@@ -121,13 +121,13 @@ impl Fetcher {
         for (id, outcome) in outcomes {
             if self.plan.borrow().is_suspended(id, ticket) {
                 self.plan.borrow_mut().resume(id);
-                self.conclude(&shard, id, outcome);
+                self.process_outcome(&shard, id, outcome);
             }
         }
         self.changed.notify();
     }
 
-    fn conclude(&self, shard: &Shard, id: PartitionId, outcome: anyhow::Result<Outcome>) {
+    fn process_outcome(&self, shard: &Shard, id: PartitionId, outcome: anyhow::Result<Outcome>) {
         match outcome {
             Ok(Outcome::Applied { has_moved, lag }) => {
                 shard.stalls.clear(Activity::Replication, id);

@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_response_says_what_to_do() {
+    fn a_response_is_classified_by_its_error_and_diverging_epoch() {
         let data = |error: ErrorCode, end_offset| PartitionData {
             error_code: error.code(),
             diverging_epoch: EpochEndOffset {

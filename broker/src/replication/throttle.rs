@@ -55,7 +55,7 @@ pub(crate) fn of(shard: &Shard, traffic: Traffic) -> Option<Throttle> {
     let mut cached = shard.replication.throttles.0[traffic as usize].borrow_mut();
     // also when the limit is removed: that cancels the debt
     if cached.as_ref().map_or(UNLIMITED, |(made_for, _)| *made_for) != limit {
-        #[expect(clippy::cast_precision_loss, reason = "a rate is no exact figure")]
+        #[expect(clippy::cast_precision_loss, reason = "a rate need not be exact")]
         let budget = (limit.max(1) as f64, (traffic, shard.settings.node_id));
         let throttle = Throttle {
             rate: quota::shared().rate(budget, window, clock::monotonic()),
@@ -70,14 +70,14 @@ pub(crate) fn of(shard: &Shard, traffic: Traffic) -> Option<Throttle> {
 /// Whether a throttle applies to this broker's replica of a partition. The topic's lists name the broker that throttles, never
 /// its peer.
 pub(super) fn covers(shard: &Shard, traffic: Traffic, (topic, index): PartitionId) -> bool {
-    let (image, own) = (shard.image(), shard.settings.node_id);
+    let (image, node_id) = (shard.image(), shard.settings.node_id);
     let Some(topic) = image.topic_by_id(topic) else {
         return false;
     };
     let config = shard.topic_config(&image, topic);
     match traffic {
-        Traffic::Leader => config.throttled_at_leader.contains(index, own),
-        Traffic::Follower => config.throttled_at_follower.contains(index, own),
+        Traffic::Leader => config.throttled_at_leader.contains(index, node_id),
+        Traffic::Follower => config.throttled_at_follower.contains(index, node_id),
         Traffic::Move => true,
     }
 }
@@ -132,7 +132,7 @@ impl Drop for Reservation {
     }
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a rate is no exact figure")]
+#[expect(clippy::cast_precision_loss, reason = "a rate need not be exact")]
 fn amount(bytes: usize) -> f64 {
     bytes as f64
 }

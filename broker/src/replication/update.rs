@@ -14,7 +14,7 @@ use crate::partition::Partition;
 use crate::replication::plan::Position;
 use crate::replication::response::deleted_before;
 use crate::shard::Shard;
-use crate::tiering::replica::{self, LeadersTier};
+use crate::tiering::replica::{self, LeaderOffsets};
 
 /// A successful fetch of one partition.
 pub(super) struct Fetched {
@@ -30,7 +30,7 @@ pub(super) enum Change {
     /// Remove everything and continue at the leader's log start offset.
     Restart(i64),
     /// Remove everything and continue after a segment of the remote tier.
-    RestartFromTier(LeadersTier),
+    RestartFromTier(LeaderOffsets),
     /// Changes nothing. Waits for writes and truncations from the replica's time as leader, or under another leader.
     Settle,
 }
@@ -123,8 +123,8 @@ impl Update {
         now_ms: i64,
     ) -> anyhow::Result<()> {
         let log = self.partition.log();
-        if let Some(rest) = gap::remainder(batch, log.end_offset(), self.before.last_epoch) {
-            return self.append_batch(&rest, now_ms).await;
+        if let Some(remainder) = gap::remainder(batch, log.end_offset(), self.before.last_epoch) {
+            return self.append_batch(&remainder, now_ms).await;
         }
         if log.earliest_offset() == log.end_offset() {
             // The leader's log starts inside this batch. The log start offset is restored after the append.
@@ -190,7 +190,7 @@ impl Update {
         let has_moved = position(&self.partition) != self.before;
         let is_truncated = matches!(self.change, Change::Truncate(_) | Change::Restart(_));
         if is_truncated && log.end_offset() <= log.earliest_offset() {
-            shard.high_watermarks.note_emptied(self.id);
+            shard.high_watermarks.mark_emptied(self.id);
         }
         Ok(Outcome::Applied { has_moved, lag })
     }

@@ -1,7 +1,7 @@
 //! Keeps the appends of a shard in arrival order while its journal is full. Shell.
 //!
-//! While the journal has room an append runs immediately. Otherwise it is parked in its own task, and so is every
-//! append that arrives while others are parked, so that none overtakes another.
+//! While the journal has room an append runs immediately. Otherwise it is queued in its own task, and so is every
+//! append that arrives while others are queued, so that none overtakes another.
 
 use std::cell::Cell;
 use std::future::Future;
@@ -17,16 +17,16 @@ use crate::shard::budget::Budget;
 /// The queue of appends that wait for room in the journal.
 #[derive(Debug)]
 pub(crate) struct AppendOrder {
-    /// The number of parked appends that have not run yet.
-    parked: Cell<usize>,
-    /// One permit: the turn of the oldest parked append.
+    /// The number of queued appends that have not run yet.
+    queued: Cell<usize>,
+    /// One permit: the turn of the oldest queued append.
     turn: Budget,
 }
 
 impl Default for AppendOrder {
     fn default() -> Self {
         Self {
-            parked: Cell::new(0),
+            queued: Cell::new(0),
             turn: Budget::new(1),
         }
     }
@@ -46,19 +46,19 @@ where
     Fut: Future<Output = T> + 'static,
 {
     let order = &shard.append_order;
-    if order.parked.get() == 0 && has_room_now(shard, room) {
+    if order.queued.get() == 0 && has_room_now(shard, room) {
         return Box::pin(append(shard));
     }
-    let parked = Parked::new(shard);
+    let queued = QueuedAppend::new(shard);
     Box::pin(runtime::tasks::spawn(async move {
-        let turn = parked.0.append_order.turn.acquire(1).await;
+        let turn = queued.0.append_order.turn.acquire(1).await;
         // Ignore a storage failure here: the log reports it to the append.
-        for store in parked.0.disks.stores() {
+        for store in queued.0.disks.stores() {
             let (Ok(()) | Err(StoreFailed)) = store.admit_all(room).await;
         }
-        let durable = append(&parked.0);
+        let durable = append(&queued.0);
         drop(turn);
-        drop(parked);
+        drop(queued);
         durable.await
     }))
 }
@@ -73,24 +73,24 @@ fn has_room_now(shard: &Shard, room: u64) -> bool {
 
 /// Blocks all appends until the returned guard is dropped.
 pub(crate) async fn hold(shard: &Rc<Shard>) -> impl Sized + use<> {
-    let parked = Parked::new(shard);
-    (shard.append_order.turn.acquire(1).await, parked)
+    let queued = QueuedAppend::new(shard);
+    (shard.append_order.turn.acquire(1).await, queued)
 }
 
-/// Counts one parked append until it has run or its connection has closed.
-struct Parked(Rc<Shard>);
+/// Counts one queued append until it has run or its connection has closed.
+struct QueuedAppend(Rc<Shard>);
 
-impl Parked {
+impl QueuedAppend {
     fn new(shard: &Rc<Shard>) -> Self {
-        let parked = &shard.append_order.parked;
-        parked.set(parked.get() + 1);
+        let queued = &shard.append_order.queued;
+        queued.set(queued.get() + 1);
         Self(Rc::clone(shard))
     }
 }
 
-impl Drop for Parked {
+impl Drop for QueuedAppend {
     fn drop(&mut self) {
-        let parked = &self.0.append_order.parked;
-        parked.set(parked.get() - 1);
+        let queued = &self.0.append_order.queued;
+        queued.set(queued.get() - 1);
     }
 }

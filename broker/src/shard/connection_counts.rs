@@ -21,7 +21,7 @@ pub(crate) struct ConnectionLimits {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct ListenerLimit {
-    most: usize,
+    connections_max: usize,
     /// Whether the listener is exempt from the broker-wide limit.
     is_for_nodes: bool,
 }
@@ -31,7 +31,7 @@ impl ConnectionLimits {
     pub(crate) fn new(settings: &Settings, open: &[Listener]) -> Self {
         let limits = &settings.limits;
         let of_listener = |listener| ListenerLimit {
-            most: settings
+            connections_max: settings
                 .limit_of(listener, "max.connections")
                 .unwrap_or(limits.connections_max) as usize,
             is_for_nodes: settings.is_for_nodes(listener),
@@ -92,9 +92,10 @@ struct Counts {
 
 impl Counts {
     fn has_room(&self, listener: usize) -> bool {
-        let own = self.limits.listeners[listener];
-        self.by_listener[listener] < own.most
-            && (own.is_for_nodes || self.by_shard.iter().sum::<usize>() < self.limits.total)
+        let listener_limit = self.limits.listeners[listener];
+        self.by_listener[listener] < listener_limit.connections_max
+            && (listener_limit.is_for_nodes
+                || self.by_shard.iter().sum::<usize>() < self.limits.total)
     }
 
     fn wake_waiting(&mut self) {
@@ -205,11 +206,11 @@ mod tests {
             overrides: overrides.iter().copied().collect(),
             listeners: vec![
                 ListenerLimit {
-                    most: total,
+                    connections_max: total,
                     is_for_nodes: false,
                 },
                 ListenerLimit {
-                    most: 1,
+                    connections_max: 1,
                     is_for_nodes: true,
                 },
             ],
@@ -217,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_come_into_a_full_broker_up_to_the_limit_of_their_listener() {
+    fn a_full_broker_admits_nodes_up_to_the_limit_of_their_listener() {
         let counts = ConnectionCounts::new(1, limits(1, 9, &[]));
         let full = Err(LimitReached::Total);
         assert_eq!(
@@ -227,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn connections_are_spread_bounded_and_given_back() {
+    fn connections_are_balanced_limited_and_released() {
         let counts = ConnectionCounts::new(2, limits(3, 9, &[]));
         assert_eq!(
             [counts.admit(A, 0), counts.admit(A, 0), counts.admit(B, 0)],

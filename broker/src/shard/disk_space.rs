@@ -43,7 +43,7 @@ impl DiskSpace {
     }
 
     /// Records the measured free space, and returns the transition if there is one.
-    pub(crate) fn note_free(&self, free_bytes: u64) -> Option<SpaceChange> {
+    pub(crate) fn record_free_bytes(&self, free_bytes: u64) -> Option<SpaceChange> {
         let above = free_bytes.saturating_sub(self.reserve_bytes);
         self.allowance
             .set(above / (ALLOWANCE_DIVISOR * self.shards));
@@ -80,33 +80,36 @@ mod tests {
     const RESERVE: u64 = 1_000;
 
     #[test]
-    fn produce_is_refused_below_one_mark_and_accepted_above_another() {
+    fn produce_is_rejected_below_the_reserve_and_resumes_with_hysteresis() {
         let space = DiskSpace::new(RESERVE, 2);
-        assert_eq!(space.note_free(1_000), None);
+        assert_eq!(space.record_free_bytes(1_000), None);
         assert!(!space.is_short());
-        assert_eq!(space.note_free(999), Some(SpaceChange::Short));
-        assert_eq!(space.note_free(1_249), None);
+        assert_eq!(space.record_free_bytes(999), Some(SpaceChange::Short));
+        assert_eq!(space.record_free_bytes(1_249), None);
         assert!(space.is_short());
-        assert_eq!(space.note_free(1_250), Some(SpaceChange::Enough));
+        assert_eq!(space.record_free_bytes(1_250), Some(SpaceChange::Enough));
         assert!(!space.is_short());
     }
 
     #[test]
-    fn shards_look_again_before_they_can_have_used_what_is_above_the_reserve() {
+    fn shards_check_again_before_they_can_reach_the_reserve() {
         let space = DiskSpace::new(RESERVE, 2);
-        assert!(space.needs_space_check(1), "nobody has looked yet");
-        assert_eq!(space.note_free(RESERVE + 400), None);
+        assert!(
+            space.needs_space_check(1),
+            "the disk has not been checked yet"
+        );
+        assert_eq!(space.record_free_bytes(RESERVE + 400), None);
         assert!(!space.needs_space_check(60) && !space.needs_space_check(40));
         assert!(space.needs_space_check(1));
-        assert!(space.needs_space_check(1), "until somebody looks");
-        assert_eq!(space.note_free(RESERVE + 40), None);
+        assert!(space.needs_space_check(1), "until the next check");
+        assert_eq!(space.record_free_bytes(RESERVE + 40), None);
         assert!(space.needs_space_check(11));
     }
 
     #[test]
-    fn without_a_reserve_nothing_is_refused() {
+    fn without_a_reserve_nothing_is_rejected() {
         let space = DiskSpace::new(0, 2);
-        assert_eq!(space.note_free(0), None);
+        assert_eq!(space.record_free_bytes(0), None);
         assert!(!space.is_short() && !space.needs_space_check(usize::MAX));
     }
 }

@@ -394,15 +394,15 @@ impl FetchSessions {
     }
 
     /// Records what the response reports for a partition.
-    pub(crate) fn tell(&mut self, session_id: i32, key: &PartitionKey, answered: ReportedState) {
+    pub(crate) fn tell(&mut self, session_id: i32, key: &PartitionKey, reported: ReportedState) {
         let Some(session) = self.sessions.get_mut(&session_id) else {
             return;
         };
-        if answered.has_records {
+        if reported.has_records {
             session.move_to_end(key);
         }
         if let Some(cached) = session.cached(key) {
-            cached.told = answered.told;
+            cached.told = reported.told;
         }
     }
 }
@@ -441,7 +441,7 @@ mod tests {
         }
     }
 
-    fn answered(high_watermark: i64, has_records: bool) -> ReportedState {
+    fn reported(high_watermark: i64, has_records: bool) -> ReportedState {
         let bounds = Bounds {
             high_watermark,
             last_stable_offset: high_watermark,
@@ -463,7 +463,7 @@ mod tests {
     fn incremental_fetch_remembers_updates_and_forgets() {
         let mut sessions = FetchSessions::new(10, 1, 4);
         let id = open(&mut sessions, 3);
-        assert_eq!(id % 4, 1, "an id tells its shard");
+        assert_eq!(id % 4, 1, "an id identifies its shard");
         let mut next = request(id, 1, vec![(key(1), wanted(7))]);
         next.forgotten.push(key(2));
         let fetch = sessions.begin(next, Duration::ZERO).unwrap();
@@ -472,7 +472,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_epoch_and_unknown_id_are_refused() {
+    fn wrong_epoch_and_unknown_id_are_rejected() {
         let mut sessions = FetchSessions::new(10, 0, 1);
         let id = open(&mut sessions, 1);
         let wrong_epoch = sessions
@@ -490,10 +490,10 @@ mod tests {
     }
 
     #[test]
-    fn only_changes_are_answered_and_served_partitions_go_last() {
+    fn only_changes_are_reported_and_served_partitions_go_last() {
         let mut sessions = FetchSessions::new(10, 0, 1);
         let id = open(&mut sessions, 2);
-        sessions.tell(id, &key(0), answered(5, true));
+        sessions.tell(id, &key(0), reported(5, true));
         let mut epoch = 0;
         let mut next = |sessions: &mut FetchSessions| {
             epoch += 1;
@@ -502,12 +502,12 @@ mod tests {
         };
         let first = &next(&mut sessions)[0];
         assert_eq!(first.key, key(1), "the one that had records is now last");
-        let empty = answered(0, false);
+        let empty = reported(0, false);
         assert!(empty.has_changed(first.told), "the first watermark");
         sessions.tell(id, &key(1), empty);
         let told = next(&mut sessions)[0].told;
         assert!(!empty.has_changed(told));
-        assert!(answered(0, true).has_changed(told) && answered(1, false).has_changed(told));
+        assert!(reported(0, true).has_changed(told) && reported(1, false).has_changed(told));
         assert!(ReportedState::FAILED.has_changed(told));
         sessions.tell(id, &key(1), ReportedState::FAILED);
         let told = next(&mut sessions)[0].told;
@@ -560,8 +560,8 @@ mod tests {
     #[test]
     fn a_follower_evicts_consumers_that_hold_the_memory() {
         let mut sessions = FetchSessions::new(10, 0, 1);
-        let most = i32::try_from(HELD_BYTES_MAX / (PARTITION_BYTES + 1)).unwrap();
-        assert_ne!(open(&mut sessions, most), 0);
+        let partitions_max = i32::try_from(HELD_BYTES_MAX / (PARTITION_BYTES + 1)).unwrap();
+        assert_ne!(open(&mut sessions, partitions_max), 0);
         assert_ne!(open_as_follower(&mut sessions, 1_000), 0);
         assert_eq!(sessions.counts(), (1, 1));
     }
@@ -569,15 +569,17 @@ mod tests {
     #[test]
     fn sessions_are_bounded_by_what_they_hold() {
         let mut sessions = FetchSessions::new(10, 0, 1);
-        let most = i32::try_from(HELD_BYTES_MAX / (PARTITION_BYTES + 1)).unwrap();
-        let id = open(&mut sessions, most);
+        let partitions_max = i32::try_from(HELD_BYTES_MAX / (PARTITION_BYTES + 1)).unwrap();
+        let id = open(&mut sessions, partitions_max);
         assert_ne!(id, 0);
         assert_eq!(
             open(&mut sessions, 1_000),
             0,
             "no room: served without a session"
         );
-        let more = (most..most + 1_000).map(|p| (key(p), wanted(0))).collect();
+        let more = (partitions_max..partitions_max + 1_000)
+            .map(|p| (key(p), wanted(0)))
+            .collect();
         let grown = sessions
             .begin(request(id, 1, more), Duration::ZERO)
             .unwrap_err();

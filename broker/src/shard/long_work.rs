@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_many_that_work_long_few_have_a_piece_in_a_turn() {
+    fn one_piece_runs_in_each_turn() {
         let ring = Ring::new(&RingOptions::default()).unwrap();
         tasks::block_on(&ring, async {
             let work = Rc::new(LongWork::default());

@@ -49,7 +49,7 @@ pub(crate) struct Lanes<S> {
     replies: Vec<SegQueue<Returned>>,
     notifiers: Vec<Notifier>,
     /// The number of shards that will make no further calls.
-    quiet: AtomicUsize,
+    drained_shards: AtomicUsize,
 }
 
 impl<S> std::fmt::Debug for Lanes<S> {
@@ -72,18 +72,18 @@ impl<S> Lanes<S> {
             calls: (0..pairs).map(|_| ArrayQueue::new(calls_max)).collect(),
             replies: (0..pairs).map(|_| SegQueue::new()).collect(),
             notifiers,
-            quiet: AtomicUsize::new(0),
+            drained_shards: AtomicUsize::new(0),
         })
     }
 
     /// Records that a shard has no connections left and will make no further calls. It still serves calls.
-    pub(crate) fn note_quiet(&self) {
-        self.quiet.fetch_add(1, Ordering::AcqRel);
+    pub(crate) fn mark_drained(&self) {
+        self.drained_shards.fetch_add(1, Ordering::AcqRel);
     }
 
     /// Whether no shard waits for another any more.
-    pub(crate) fn all_quiet(&self) -> bool {
-        self.quiet.load(Ordering::Acquire) == self.shards
+    pub(crate) fn all_drained(&self) -> bool {
+        self.drained_shards.load(Ordering::Acquire) == self.shards
     }
 
     pub(crate) fn shards(&self) -> usize {
@@ -387,13 +387,13 @@ mod tests {
 
     const CALLS_MAX: usize = 16;
 
-    /// A state that notes in which order calls ran.
-    struct Noted {
+    /// A state that records in which order calls ran.
+    struct Recorder {
         mailbox: Rc<Mailbox<Self>>,
         order: RefCell<Vec<u64>>,
     }
 
-    impl HasMailbox for Noted {
+    impl HasMailbox for Recorder {
         fn mailbox(&self) -> &Rc<Mailbox<Self>> {
             &self.mailbox
         }
@@ -402,21 +402,21 @@ mod tests {
     /// Runs `body` on as many threads as there are shards, joined by lanes.
     fn on_shards<F, Fut>(shards: usize, body: F)
     where
-        F: Fn(Rc<Noted>) -> Fut + Send + Sync + Clone + 'static,
+        F: Fn(Rc<Recorder>) -> Fut + Send + Sync + Clone + 'static,
         Fut: Future<Output = ()>,
     {
         let (rings, ring_ready) = mpsc::channel();
         let mut threads = Vec::new();
         let mut starts = Vec::new();
         for index in 0..shards {
-            let (start, started) = mpsc::channel::<Arc<Lanes<Noted>>>();
+            let (start, started) = mpsc::channel::<Arc<Lanes<Recorder>>>();
             starts.push(start);
             let (rings, body) = (rings.clone(), body.clone());
             threads.push(std::thread::spawn(move || {
                 let ring = Ring::new(&RingOptions::default()).unwrap();
                 rings.send((index, ring.notifier())).unwrap();
                 let mailbox = Mailbox::new(index, started.recv().unwrap(), ring.clone());
-                let state = Rc::new(Noted {
+                let state = Rc::new(Recorder {
                     mailbox,
                     order: RefCell::default(),
                 });
@@ -445,23 +445,23 @@ mod tests {
     }
 
     #[test]
-    fn what_the_control_thread_tells_comes_before_calls_that_rest_on_it() {
+    fn calls_from_the_control_thread_run_before_calls_from_shards() {
         static DONE: AtomicUsize = AtomicUsize::new(0);
         static WAITING: AtomicUsize = AtomicUsize::new(0);
         on_shards(2, async |state| {
             if state.mailbox.index == 0 {
                 while WAITING.load(Ordering::SeqCst) == 0 {
-                    std::thread::yield_now(); // takes nothing in meanwhile
+                    std::thread::yield_now(); // does not drain its lanes meanwhile
                 }
                 rendezvous(&state, &DONE).await;
                 assert_eq!(*state.order.borrow(), [1, 2]);
                 return;
             }
-            let note = |state: Rc<Noted>| {
+            let record = |state: Rc<Recorder>| {
                 state.order.borrow_mut().push(2);
                 std::future::ready(())
             };
-            let reply = state.mailbox.send(0, note).await;
+            let reply = state.mailbox.send(0, record).await;
             let lanes = state.mailbox.lanes();
             lanes.tell(0, |state| state.order.borrow_mut().push(1));
             WAITING.store(1, Ordering::SeqCst);
@@ -471,7 +471,7 @@ mod tests {
     }
 
     /// Keeps a shard alive until all others are done, too.
-    async fn rendezvous(state: &Rc<Noted>, done: &'static AtomicUsize) {
+    async fn rendezvous(state: &Rc<Recorder>, done: &'static AtomicUsize) {
         done.fetch_add(1, Ordering::SeqCst);
         while done.load(Ordering::SeqCst) < state.mailbox.lanes().shards() {
             tasks::sleep(Duration::from_millis(10)).await;
@@ -479,14 +479,14 @@ mod tests {
     }
 
     #[test]
-    fn calls_run_in_the_order_sent_and_answer_their_caller() {
+    fn calls_run_in_the_order_sent_and_reply_to_their_caller() {
         static DONE: AtomicUsize = AtomicUsize::new(0);
         const CALLS: u64 = 20_000; // many times the length of a lane
         on_shards(2, |state| async move {
             let to = 1 - state.mailbox.index;
             let mut replies = VecDeque::new();
             for number in 0..CALLS {
-                let call = move |target: Rc<Noted>| {
+                let call = move |target: Rc<Recorder>| {
                     target.order.borrow_mut().push(number);
                     std::future::ready(number * 2)
                 };
@@ -540,11 +540,11 @@ mod tests {
             let mut held_back = Vec::new();
             let mut accepted = 0;
             for number in 0..CALLS {
-                let note = move |target: Rc<Noted>| {
+                let record = move |target: Rc<Recorder>| {
                     target.order.borrow_mut().push(number);
                     std::future::ready(())
                 };
-                let mut sending = Box::pin(state.mailbox.send(1, note));
+                let mut sending = Box::pin(state.mailbox.send(1, record));
                 match futures_lite::future::poll_once(&mut sending).await {
                     Some(_) => accepted += 1,
                     None => held_back.push(sending),
@@ -571,7 +571,7 @@ mod tests {
                     let forever = |_| std::future::pending::<()>();
                     waiting.push(state.mailbox.send(other, forever).await);
                 }
-                let call_back = move |target: Rc<Noted>| async move {
+                let call_back = move |target: Rc<Recorder>| async move {
                     let reply = target.mailbox.send(own, |_| std::future::ready(7)).await;
                     reply.await
                 };

@@ -78,7 +78,7 @@ pub(crate) const ACCEPTOR: usize = 0;
 pub(crate) const LOGGERS_OWNER: usize = 0;
 
 /// The cost of reconfiguring one log, in entries of long work.
-const RECONFIGURED_ENTRIES: usize = 5;
+const RECONFIGURE_COST: usize = 5;
 
 /// What one core owns.
 pub(crate) struct Shard {
@@ -270,12 +270,12 @@ impl Shard {
     ) -> ControlResponse {
         let lanes = Arc::clone(self.mailbox.lanes());
         let shard = self.index;
-        let (slot, answer) = self.mailbox.open_slot();
+        let (slot, pending) = self.mailbox.open_slot();
         let reply = Box::new(move |response: ControlResponse| {
             lanes.reply_from_control(shard, slot, Box::new(response));
         });
         controller.submit(request, requester, reply);
-        answer.await
+        pending.await
     }
 
     /// Notifies the acceptor that a connection of this shard has closed.
@@ -296,13 +296,13 @@ impl Shard {
         self.topic_configs.forget(&image, change);
         let before = self.image.replace(image);
         self.telemetry.forget();
-        self.disks.look_again();
+        self.disks.schedule_assignment_check();
         self.healing.wake();
         if self.index == ACCEPTOR {
-            let own = self.settings.node_id;
+            let node_id = self.settings.node_id;
             let is_active =
-                self.own_controller.as_ref().and_then(ControlHandle::leader) == Some(own);
-            partition_changes::count(&before, change, own, is_active);
+                self.own_controller.as_ref().and_then(ControlHandle::leader) == Some(node_id);
+            partition_changes::count(&before, change, node_id, is_active);
         }
         replication::image_changed(self, &before, change);
         coordinator_runtime::image_changed::<Groups>(self, change);
@@ -334,10 +334,10 @@ impl Shard {
         // Unknown configs stay in the metadata for the client that set them, but have no effect here.
         let is_known = |name: &str| ConfigCatalog::setting(ResourceType::Broker, name).is_some();
         let dynamic = |resource: ConfigResource| {
-            let own = image.configs.of(&resource).map(|values| (**values).clone());
-            let mut own = own.unwrap_or_default();
-            own.retain(|name, _| is_known(name));
-            own
+            let overrides = image.configs.of(&resource).map(|values| (**values).clone());
+            let mut overrides = overrides.unwrap_or_default();
+            overrides.retain(|name, _| is_known(name));
+            overrides
         };
         let cluster = dynamic(ConfigResource::default_broker());
         let broker = dynamic(ConfigResource::broker(self.settings.node_id));
@@ -349,17 +349,15 @@ impl Shard {
                 }
             }
         }
-        let (now, listeners) = (
-            Arc::clone(&self.settings_now.borrow()),
-            &self.settings.listeners,
-        );
+        let current = Arc::clone(&self.settings_now.borrow());
+        let listeners = &self.settings.listeners;
         self.clients
             .counts
-            .set_limits(ConnectionLimits::new(&now, listeners));
-        self.clients.rates.set_limits(&now, listeners);
+            .set_limits(ConnectionLimits::new(&current, listeners));
+        self.clients.rates.set_limits(&current, listeners);
         self.clients.security_changed.notify();
         for disk in &self.disks.all {
-            disk.dir.set_cordoned(now.is_cordoned(&disk.dir.path));
+            disk.dir.set_cordoned(current.is_cordoned(&disk.dir.path));
         }
         let open = self.partitions.all_open().into_iter();
         self.reconfigure(open.map(|(id, _)| id).collect());
@@ -383,7 +381,7 @@ impl Shard {
         let mut reconfigured = Box::pin(async move {
             let mut pieces = shard.long_work.pieces();
             for id in ids {
-                pieces.spend(RECONFIGURED_ENTRIES).await;
+                pieces.spend(RECONFIGURE_COST).await;
                 shard.reconfigure_log(id);
             }
         });

@@ -14,7 +14,7 @@ use crate::disks::{locate, moves};
 use crate::maintenance::high_watermarks;
 use crate::partition::Partition;
 use crate::partition::config::log_config;
-use crate::partition::table::{Removed, Unopened};
+use crate::partition::table::{OpenFailure, Removed};
 use crate::replication;
 use crate::shard::Shard;
 
@@ -22,7 +22,7 @@ use crate::shard::Shard;
 pub(crate) const OPEN_RETRY_BACKOFF: Duration = Duration::from_millis(500);
 
 /// The cost of deleting one log, in entries of long work.
-const DELETION_ENTRIES: usize = 50;
+const DELETION_COST: usize = 50;
 
 pub(crate) fn log_id(topic: &TopicImage, partition: i32) -> LogId {
     LogId {
@@ -42,9 +42,10 @@ impl Shard {
         id: PartitionId,
     ) -> Result<Rc<Partition>, ErrorCode> {
         let partition = self.replica(id).await?;
-        match partition.is_led_here() {
-            true => Ok(partition),
-            false => Err(ErrorCode::NotLeaderOrFollower),
+        if partition.is_led_here() {
+            Ok(partition)
+        } else {
+            Err(ErrorCode::NotLeaderOrFollower)
         }
     }
 
@@ -67,21 +68,19 @@ impl Shard {
         let partition_state = topic
             .partition(index)
             .ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        let is_leaving = self.replication.leaving.contains(id);
-        if is_leaving || !partition_state.replicas.contains(&self.settings.node_id) {
+        let is_being_removed = self.replication.removals.contains(id);
+        if is_being_removed || !partition_state.replicas.contains(&self.settings.node_id) {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         if self.partitions.begin_opening(id) {
-            let (leader_epoch, is_alone) = (
-                partition_state.leader_epoch,
-                partition_state.replicas.len() <= 1,
-            );
+            let leader_epoch = partition_state.leader_epoch;
+            let is_replicated = partition_state.replicas.len() > 1;
             let (shard, topic) = (Rc::clone(self), Arc::clone(topic));
             // Open it in a separate task, because the first caller may be cancelled before it is open.
             runtime::tasks::spawn(async move {
                 let log = shard.open_log(&topic, index).await;
                 let partition = log.map(|log| {
-                    if !is_alone {
+                    if is_replicated {
                         high_watermarks::restore(&shard, id, &log);
                     }
                     Rc::new(Partition::new(log, leader_epoch))
@@ -91,10 +90,10 @@ impl Shard {
                     replication::apply_assignment(&shard, id, partition);
                     moves::resume(&shard, partition.log());
                 }
-                let log = match shard.partitions.settle(id, partition) {
+                let log = match shard.partitions.finish_opening(id, partition) {
                     Some(Ok(deleted)) => Some(Rc::clone(deleted.log())),
-                    Some(Err(Unopened::ForNow)) => shard.open_deleted(&topic, index).await,
-                    Some(Err(Unopened::UntilRestart)) | None => None,
+                    Some(Err(OpenFailure::Retriable)) => shard.open_deleted(&topic, index).await,
+                    Some(Err(OpenFailure::Offline)) | None => None,
                 };
                 shard.healing.wake();
                 if let Some(log) = log {
@@ -107,11 +106,11 @@ impl Shard {
     }
 
     /// A replica that cannot be opened is reported for healing.
-    async fn open_log(&self, topic: &TopicImage, partition: i32) -> Result<Rc<Log>, Unopened> {
+    async fn open_log(&self, topic: &TopicImage, partition: i32) -> Result<Rc<Log>, OpenFailure> {
         let id = log_id(topic, partition);
         if self.healing.is_closed(id.partition_id()) {
             healing::report(self, &id, Fault::Unusable);
-            return Err(Unopened::UntilRestart);
+            return Err(OpenFailure::Offline);
         }
         let config = self.topic_config(&self.image(), topic);
         let config = {
@@ -121,7 +120,7 @@ impl Shard {
         let store = locate::store_of(self, &id).await?;
         let opened = match healing::check_marker(self, &store, &id).await {
             Ok(true) => Log::open(&store, id.clone(), config).await,
-            Ok(false) => return Err(Unopened::UntilRestart),
+            Ok(false) => return Err(OpenFailure::Offline),
             Err(source) => Err(OpenError::Io {
                 path: id.to_string().into(),
                 source,
@@ -134,7 +133,7 @@ impl Shard {
             let topic = &topic.name;
             if error.is_shortage() {
                 tracing::debug!(%topic, partition, "partition cannot be opened now: {error}");
-                return Unopened::ForNow;
+                return OpenFailure::Retriable;
             }
             tracing::error!(%topic, partition, "partition stays out of service: {error}");
             let fault = if error.is_data_loss() {
@@ -143,7 +142,7 @@ impl Shard {
                 Fault::Failed
             };
             healing::report(self, &id, fault);
-            Unopened::UntilRestart
+            OpenFailure::Offline
         })
     }
 
@@ -153,8 +152,8 @@ impl Shard {
         while !self.stop.is_requested() {
             match self.open_log(topic, partition).await {
                 Ok(log) => return Some(log),
-                Err(Unopened::ForNow) => runtime::tasks::sleep(OPEN_RETRY_BACKOFF).await,
-                Err(Unopened::UntilRestart) => break,
+                Err(OpenFailure::Retriable) => runtime::tasks::sleep(OPEN_RETRY_BACKOFF).await,
+                Err(OpenFailure::Offline) => break,
             }
         }
         None
@@ -174,7 +173,7 @@ impl Shard {
         }
         let open = move |shard: Rc<Self>| async move { shard.partition(id).await.map(|_| ()) };
         self.ask(owner, open).await?;
-        self.partitions.note_open(id);
+        self.partitions.mark_open(id);
         Ok(())
     }
 
@@ -190,7 +189,7 @@ impl Shard {
             self.meters.borrow_mut().forget_topic(topic.id);
             for index in 0..topic.partition_count() {
                 self.replication.fetchers.forget((topic.id, index));
-                if self.replication.leaving.contains((topic.id, index)) {
+                if self.replication.removals.contains((topic.id, index)) {
                     continue;
                 }
                 let removed = self.partitions.remove((topic.id, index));
@@ -210,7 +209,7 @@ impl Shard {
         runtime::tasks::spawn(async move {
             let mut pieces = shard.long_work.pieces();
             for (topic, index, removed) in logs {
-                pieces.spend(DELETION_ENTRIES).await;
+                pieces.spend(DELETION_COST).await;
                 runtime::tasks::spawn(delete_log(Rc::clone(&shard), topic, index, removed))
                     .detach();
             }
@@ -239,6 +238,6 @@ pub(crate) async fn delete_log(
 async fn remove_log(log: Rc<Log>) {
     let id = log.id().clone();
     if let Err(error) = log.delete().await {
-        tracing::error!("{id}: cannot be deleted: {error}");
+        tracing::error!(partition = %id, "failed to delete the log: {error}");
     }
 }

@@ -36,18 +36,18 @@ where
     F: FnOnce(Rc<Shard>, T) -> Fut + Clone + Send + 'static,
     Fut: Future<Output = Vec<R>> + 'static,
 {
-    let mut here = None;
+    let mut local = None;
     let mut replies = Vec::new();
     for (owner, part) in parts {
         if owner == shard.index {
-            here = Some(part);
+            local = Some(part);
             continue;
         }
         let work = work.clone();
         let call = move |owner: Rc<Shard>| work(owner, part);
         replies.push(shard.mailbox.send(owner, call).await);
     }
-    let mut results = match here {
+    let mut results = match local {
         Some(part) => work(Rc::clone(shard), part).await,
         None => Vec::new(),
     };
@@ -93,11 +93,11 @@ where
     F: Fn(Rc<Shard>, PartitionId, Q) -> Fut,
     Fut: Future<Output = R>,
 {
-    let mut answers = Vec::with_capacity(queries.len());
+    let mut results = Vec::with_capacity(queries.len());
     let mut pieces = shard.long_work.pieces();
     for (position, id, query) in queries {
         pieces.spend(1).await;
-        answers.push((position, lookup(Rc::clone(&shard), id, query).await));
+        results.push((position, lookup(Rc::clone(&shard), id, query).await));
     }
-    answers
+    results
 }

@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_stuck_when_one_request_waits_from_look_to_look() {
+    fn memory_is_stuck_when_one_request_waits_across_two_checks() {
         let memory = RequestMemory::new(800);
         let held = now(memory.part(700)).unwrap();
         let mut waits = pin!(memory.part(1));

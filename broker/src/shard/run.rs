@@ -39,7 +39,7 @@ use crate::maintenance::retention;
 use crate::maintenance::scrub;
 use crate::maintenance::scrubber::Scrubber;
 use crate::net::{close_log, listener, reload};
-use crate::replication::in_sync;
+use crate::replication::isr_changes;
 use crate::shard::mailbox::{Lanes, Mailbox};
 use crate::shard::{Parts, Shard};
 use crate::tiering::rounds;
@@ -110,15 +110,10 @@ pub(crate) fn run(start: ShardStart) -> bool {
 
 fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
     let ring = Ring::new(&start.ring)?;
+    let io_setting = start.settings.value_of("millrace.io");
+    let requires_io_uring = io_setting.is_some_and(|value| value.text.trim() == "io_uring");
     let io = match ring.refusal() {
-        Some(refusal)
-            if start
-                .settings
-                .value_of("millrace.io")
-                .is_some_and(|value| value.text.trim() == "io_uring") =>
-        {
-            anyhow::bail!("{refusal}")
-        }
+        Some(refusal) if requires_io_uring => anyhow::bail!("{refusal}"),
         Some(refusal) => format!("{}; as durable, but slower: {refusal}", ring.features()),
         None => ring.features().to_string(),
     };
@@ -130,8 +125,8 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
         io,
     })?;
     let Ok(assembly) = start.assembly.recv() else {
-        return Ok(false);
-    }; // startup was aborted
+        return Ok(false); // startup was aborted
+    };
     let scheduler = Scheduler::new(ring.clone());
     let pool = ExtentPool::new(PoolOptions {
         idle_bytes_max: start.settings.per_shard(start.settings.limits.tail_bytes),
@@ -190,16 +185,18 @@ async fn open_stores(
     let mut stores = Vec::new();
     for (dir, listed) in listed {
         let open = |options| Store::open(ring.clone(), pool.clone(), options, listed);
-        let store = match stores.is_empty() {
-            true => Some(open(options.clone()).await?),
-            false if dir.is_offline() => None,
-            false => open(StoreOptions {
+        let is_first = stores.is_empty();
+        let store = if is_first {
+            Some(open(options.clone()).await?)
+        } else if dir.is_offline() {
+            None
+        } else {
+            let options = StoreOptions {
                 data_dir: dir.path.clone(),
                 ..options.clone()
-            })
-            .await
-            .inspect_err(|error| dir.take_offline(error))
-            .ok(),
+            };
+            let opened = open(options).await;
+            opened.inspect_err(|error| dir.take_offline(error)).ok()
         };
         stores.push((dir, store));
     }
@@ -226,7 +223,7 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
     runtime::tasks::spawn(retention::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(high_watermarks::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(disks::healing::run(Rc::clone(&shard))).detach();
-    runtime::tasks::spawn(in_sync::run(Rc::clone(&shard))).detach();
+    runtime::tasks::spawn(isr_changes::run(Rc::clone(&shard))).detach();
     // The main thread drops the receiver only when it aborts startup.
     drop(reports.send(StartReport::Serving));
     shard.stop.requested().await;
@@ -273,7 +270,7 @@ async fn sweep(shard: Rc<Shard>) {
 /// remote fetch results that no consumer needs any more.
 async fn watch_space(shard: Rc<Shard>) {
     loop {
-        disks::look(&shard);
+        disks::check_all(&shard);
         shard.tiering.fetches.forget_old();
         runtime::tasks::sleep(SPACE_INTERVAL).await;
     }
@@ -294,8 +291,8 @@ async fn drain(shard: &Shard, time: Duration) {
         connection.shut_down();
     }
     let lanes = shard.mailbox.lanes();
-    lanes.note_quiet();
-    while !lanes.all_quiet() && clock::monotonic() < deadline {
+    lanes.mark_drained();
+    while !lanes.all_drained() && clock::monotonic() < deadline {
         runtime::tasks::sleep(DRAIN_STEP).await;
     }
 }
@@ -303,25 +300,25 @@ async fn drain(shard: &Shard, time: Duration) {
 /// A shard's shutdown flag.
 #[derive(Debug, Default)]
 pub(crate) struct Stop {
-    wanted: Cell<bool>,
+    is_requested: Cell<bool>,
     waiter: RefCell<Option<Waker>>,
 }
 
 impl Stop {
     pub(crate) fn request(&self) {
-        self.wanted.set(true);
+        self.is_requested.set(true);
         if let Some(waiter) = self.waiter.take() {
             waiter.wake();
         }
     }
 
     pub(crate) fn is_requested(&self) -> bool {
-        self.wanted.get()
+        self.is_requested.get()
     }
 
     async fn requested(&self) {
         std::future::poll_fn(|context| {
-            if self.wanted.get() {
+            if self.is_requested.get() {
                 return Poll::Ready(());
             }
             *self.waiter.borrow_mut() = Some(context.waker().clone());

@@ -36,9 +36,9 @@ impl TopicConfigs {
                 .get_or_insert_with(|| Rc::new(layers())),
         );
         let nothing = ConfigMap::new();
-        let own = image.configs.of(&ConfigResource::topic(&topic.name));
-        let own = own.map_or(&nothing, |own| own);
-        let config = Rc::new(TopicConfig::from_layers(own, &layers));
+        let overrides = image.configs.of(&ConfigResource::topic(&topic.name));
+        let overrides = overrides.map_or(&nothing, |overrides| overrides);
+        let config = Rc::new(TopicConfig::from_layers(overrides, &layers));
         self.known.borrow_mut().insert(topic.id, Rc::clone(&config));
         config
     }

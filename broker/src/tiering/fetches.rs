@@ -22,17 +22,32 @@ use crate::partition::watches::Awaited;
 use crate::shard::Shard;
 
 const BYTES_MAX: usize = 2 << 20;
-const KEPT_FOR: Duration = Duration::from_secs(5);
+const RESULT_TTL: Duration = Duration::from_secs(5);
 /// Delays the result of a failed read, because clients retry immediately.
 const FAILURE_DELAY: Duration = Duration::from_millis(300);
 
-/// The partition, the offset, and whether the fetch is `read_committed`.
-type Key = (PartitionId, i64, bool);
+/// Identifies a remote read.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Key {
+    id: PartitionId,
+    offset: i64,
+    is_read_committed: bool,
+}
+
+impl Key {
+    fn new(id: PartitionId, offset: i64, isolation: Isolation) -> Self {
+        Self {
+            id,
+            offset,
+            is_read_committed: isolation == Isolation::ReadCommitted,
+        }
+    }
+}
 
 struct Outcome {
     piece: Result<Piece, ErrorCode>,
     at: Duration,
-    is_seen: bool,
+    is_delivered: bool,
 }
 
 #[derive(Default)]
@@ -45,15 +60,9 @@ pub(crate) struct RemoteFetches {
 impl RemoteFetches {
     /// Waits until the read for one of these partitions has a result.
     pub(crate) async fn until_any(&self, awaited: &[Awaited]) {
-        let has_result = |wanted: &Awaited| {
-            matches!(
-                self.reads.borrow().get(&(
-                    wanted.id,
-                    wanted.offset,
-                    wanted.isolation == Isolation::ReadCommitted
-                )),
-                Some(Some(_))
-            )
+        let has_result = |partition: &Awaited| {
+            let key = Key::new(partition.id, partition.offset, partition.isolation);
+            matches!(self.reads.borrow().get(&key), Some(Some(_)))
         };
         if awaited.is_empty() {
             return std::future::pending().await;
@@ -64,7 +73,7 @@ impl RemoteFetches {
     pub(crate) fn forget_old(&self) {
         self.reads.borrow_mut().retain(|_, read| {
             read.as_ref()
-                .is_none_or(|outcome| clock::monotonic() < outcome.at + KEPT_FOR)
+                .is_none_or(|outcome| clock::monotonic() < outcome.at + RESULT_TTL)
         });
     }
 }
@@ -78,15 +87,11 @@ pub(crate) fn look(
     bytes_max: usize,
     isolation: Isolation,
 ) -> Option<Result<Piece, ErrorCode>> {
-    let key = (
-        log.id().partition_id(),
-        offset,
-        isolation == Isolation::ReadCommitted,
-    );
+    let key = Key::new(log.id().partition_id(), offset, isolation);
     let mut reads = shard.tiering.fetches.reads.borrow_mut();
     if let Some(read) = reads.get_mut(&key) {
         let outcome = read.as_mut()?;
-        outcome.is_seen = true;
+        outcome.is_delivered = true;
         return Some(
             outcome
                 .piece
@@ -103,7 +108,7 @@ pub(crate) fn look(
     reads.retain(|other, read| {
         !read
             .as_ref()
-            .is_some_and(|outcome| outcome.is_seen && (is_full || other.0 == key.0))
+            .is_some_and(|outcome| outcome.is_delivered && (is_full || other.id == key.id))
     });
     if reads.len() < reads_max {
         reads.insert(key, None);
@@ -120,7 +125,7 @@ pub(crate) fn look(
                 Some(Outcome {
                     piece,
                     at: clock::monotonic(),
-                    is_seen: false,
+                    is_delivered: false,
                 }),
             );
             fetches.done.notify();

@@ -1,9 +1,10 @@
 //! Tiered storage, on each shard for the partitions that it owns. Shell; the crate `tier` has the rules and moves the bytes.
 //!
-//! `records` consumes and produces `__remote_log_metadata`. `rounds` periodically runs `upkeep`, which copies and
-//! deletes segments. `read` serves data that is only in the remote store, and `fetches` does so without delaying other
-//! partitions. `replica` bootstraps a new follower.
+//! `records` consumes and produces `__remote_log_metadata`. `rounds` periodically runs `upkeep`, which copies
+//! segments and deletes those that `deletion` selects. `read` serves data that is only in the remote store, and `fetches`
+//! does so without delaying other partitions. `replica` bootstraps a new follower.
 
+mod deletion;
 pub(crate) mod fetches;
 pub(crate) mod read;
 mod records;
@@ -31,7 +32,7 @@ use crate::shard::Shard;
 
 /// The tier's threads have a lower priority than the shards, but must keep up with them.
 const NICE: libc::c_int = 10;
-const SHARDS_FOR_A_THREAD: usize = 2;
+const SHARDS_PER_THREAD: usize = 2;
 
 #[derive(Default)]
 pub(crate) struct Tiering {
@@ -87,15 +88,12 @@ impl Tiering {
 
     pub(crate) fn lag_bytes(&self, shard: &Shard) -> u64 {
         let lag = |(id, until): (&PartitionId, &i64)| {
-            Some(
-                shard
-                    .partitions
-                    .get(*id)
-                    .filter(|partition| partition.is_led_here())?
-                    .log()
-                    .bytes_from(*until)
-                    .1,
-            )
+            let partition = shard.partitions.get(*id)?;
+            if !partition.is_led_here() {
+                return None;
+            }
+            let (_, sealed_bytes) = partition.log().bytes_from(*until);
+            Some(sealed_bytes)
         };
         self.copied_until.borrow().iter().filter_map(lag).sum()
     }
@@ -109,7 +107,7 @@ pub(crate) fn open(settings: &Settings) -> anyhow::Result<Option<Remote>> {
     let options = RemoteOptions {
         directory: settings.data_dir.clone(),
         memory_bytes: settings.tiering.memory_bytes,
-        threads: (settings.shards as usize).div_ceil(SHARDS_FOR_A_THREAD),
+        threads: (settings.shards as usize).div_ceil(SHARDS_PER_THREAD),
         on_thread_start: || host::lower_thread_priority(NICE),
     };
     let remote = Remote::start(&of_store(settings.layers()), &options).context("tiered storage")?;

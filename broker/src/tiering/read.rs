@@ -120,7 +120,9 @@ async fn aborted(
     log: &Log,
     read: Range<i64>,
 ) -> anyhow::Result<Vec<AbortedTransaction>> {
-    let (mut found, mut next, mut is_complete) = (Vec::new(), read.start, false);
+    let mut found = Vec::new();
+    let mut next = read.start;
+    let mut is_complete = false;
     let mut pieces = shard.long_work.pieces();
     while !is_complete {
         pieces.spend(1).await;
@@ -151,7 +153,9 @@ pub(crate) async fn offset_for_timestamp(
     timestamp: i64,
     isolation: Isolation,
 ) -> Result<Option<TimestampOffset>, ErrorCode> {
-    let (log, mut next, mut pieces) = (partition.log(), 0, shard.long_work.pieces());
+    let log = partition.log();
+    let mut next = 0;
+    let mut pieces = shard.long_work.pieces();
     loop {
         next = log.earliest_offset().max(next);
         if !log.is_remote(next) {
@@ -163,9 +167,10 @@ pub(crate) async fn offset_for_timestamp(
         let searched = async {
             let link = link_at(shard, log, next).await?;
             next = link.offsets.end;
-            match link.segment.max_timestamp >= timestamp {
-                true => shard.tiering.remote()?.search(&link, timestamp).await,
-                false => Ok(None),
+            if link.segment.max_timestamp >= timestamp {
+                shard.tiering.remote()?.search(&link, timestamp).await
+            } else {
+                Ok(None)
             }
         };
         if let Some(found) = Box::pin(searched)

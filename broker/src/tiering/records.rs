@@ -23,22 +23,22 @@ use crate::coordinator_runtime::running::append_all;
 use crate::replication::peers;
 use crate::shard::{Shard, append_order};
 
-const PIECE_BYTES: i32 = 256 << 10;
-const RECORDS_IN_A_BATCH: usize = 500;
+const FETCH_BYTES: i32 = 256 << 10;
+const RECORDS_PER_BATCH: usize = 500;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A partition of the metadata topic, and its leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Home {
+pub(super) struct MetadataPartition {
     id: PartitionId,
     pub(super) leader: i32,
 }
 
-pub(super) fn homes(image: &ClusterImage) -> Vec<Home> {
+pub(super) fn metadata_partitions(image: &ClusterImage) -> Vec<MetadataPartition> {
     let all = |topic: &Arc<TopicImage>| {
         (0..)
             .zip(&topic.partitions)
-            .map(|(index, partition)| Home {
+            .map(|(index, partition)| MetadataPartition {
                 id: (topic.id, index),
                 leader: partition.leader,
             })
@@ -51,7 +51,10 @@ pub(super) fn homes(image: &ClusterImage) -> Vec<Home> {
 }
 
 /// Returns the metadata partition that holds the records about partition `id`. Creates the topic on first use.
-pub(super) async fn home_of(shard: &Rc<Shard>, id: PartitionId) -> Result<Home> {
+pub(super) async fn metadata_partition_of(
+    shard: &Rc<Shard>,
+    id: PartitionId,
+) -> Result<MetadataPartition> {
     let topic = Box::pin(internal_topic::ensure(shard, &shard.settings.tiering.topic))
         .await
         .with_context(|| {
@@ -60,7 +63,7 @@ pub(super) async fn home_of(shard: &Rc<Shard>, id: PartitionId) -> Result<Home> 
             )
         })?;
     let index = metadata_partition(id, topic.partitions.len());
-    Ok(Home {
+    Ok(MetadataPartition {
         id: (topic.id, index),
         leader: topic
             .partition(index)
@@ -69,24 +72,25 @@ pub(super) async fn home_of(shard: &Rc<Shard>, id: PartitionId) -> Result<Home> 
 }
 
 pub(super) async fn catch_up_on(shard: &Rc<Shard>, id: PartitionId) -> Result<()> {
-    catch_up(shard, home_of(shard, id).await?).await
+    catch_up(shard, metadata_partition_of(shard, id).await?).await
 }
 
 /// Applies all committed records. Several tasks may call this concurrently.
-pub(super) async fn catch_up(shard: &Rc<Shard>, home: Home) -> Result<()> {
+pub(super) async fn catch_up(shard: &Rc<Shard>, metadata: MetadataPartition) -> Result<()> {
     let position = || {
         shard
             .tiering
             .positions
             .borrow()
-            .get(&home.id)
+            .get(&metadata.id)
             .copied()
             .unwrap_or(0)
     };
     let mut pieces = shard.long_work.pieces();
     loop {
-        let (piece, end) = with_timeout(home, Box::pin(fetch(shard, home, position()))).await?;
-        for (_, header, batch) in BatchIter::new(&piece) {
+        let (batches, end) =
+            with_timeout(metadata, Box::pin(fetch(shard, metadata, position()))).await?;
+        for (_, header, batch) in BatchIter::new(&batches) {
             pieces
                 .spend(header.records_count.unsigned_abs() as usize)
                 .await;
@@ -105,14 +109,14 @@ pub(super) async fn catch_up(shard: &Rc<Shard>, home: Home) -> Result<()> {
                     .tiering
                     .positions
                     .borrow_mut()
-                    .insert(home.id, header.next_offset());
+                    .insert(metadata.id, header.next_offset());
             }
         }
         if position() >= end {
             return Ok(());
         }
         ensure!(
-            !piece.is_empty(),
+            !batches.is_empty(),
             "{REMOTE_LOG_METADATA_TOPIC} cannot be read to its end"
         );
     }
@@ -141,8 +145,11 @@ pub(super) async fn write(
     segments: &[Arc<Segment>],
     state: State,
 ) -> Result<()> {
-    for chunk in segments.chunks(RECORDS_IN_A_BATCH) {
-        let (home, now_ms) = (home_of(shard, chunk[0].partition).await?, clock::now_ms());
+    for chunk in segments.chunks(RECORDS_PER_BATCH) {
+        let (metadata, now_ms) = (
+            metadata_partition_of(shard, chunk[0].partition).await?,
+            clock::now_ms(),
+        );
         let mut batch = BatchBuilder::new(BatchOptions::default());
         for segment in chunk {
             batch.append(
@@ -152,20 +159,23 @@ pub(super) async fn write(
                 &[],
             );
         }
-        with_timeout(home, Box::pin(produce(shard, home, batch.build()))).await?;
-        catch_up(shard, home).await?;
+        with_timeout(metadata, Box::pin(produce(shard, metadata, batch.build()))).await?;
+        catch_up(shard, metadata).await?;
     }
     Ok(())
 }
 
-async fn with_timeout<T>(home: Home, call: impl Future<Output = Result<T>>) -> Result<T> {
+async fn with_timeout<T>(
+    metadata: MetadataPartition,
+    call: impl Future<Output = Result<T>>,
+) -> Result<T> {
     let result = tasks::timeout(REQUEST_TIMEOUT, call)
         .await
         .unwrap_or_else(|_| Err(anyhow!("request timed out")));
     result.with_context(|| {
         format!(
             "{REMOTE_LOG_METADATA_TOPIC}-{} at broker {}",
-            home.id.1, home.leader
+            metadata.id.1, metadata.leader
         )
     })
 }
@@ -185,25 +195,25 @@ fn check(code: i16) -> Result<()> {
 /// Returns the batches from `fetch_offset` on, and the high watermark.
 async fn fetch(
     shard: &Rc<Shard>,
-    Home { id, leader }: Home,
+    MetadataPartition { id, leader }: MetadataPartition,
     fetch_offset: i64,
 ) -> Result<(Bytes, i64)> {
     if leader == shard.settings.node_id {
-        let here = async move |owner: Rc<Shard>| {
+        let local = async move |owner: Rc<Shard>| {
             let partition = owner.partition(id).await.map_err(to_error)?;
             let end = partition.high_watermark().get();
             let slice = partition
-                .read(fetch_offset, PIECE_BYTES as usize, true)
+                .read(fetch_offset, FETCH_BYTES as usize, true)
                 .await
                 .map_err(to_error)?;
             Ok((slice.to_vec(&owner.ring, &owner.pool).await?.into(), end))
         };
-        return shard.ask(shard.owner_of(id), here).await;
+        return shard.ask(shard.owner_of(id), local).await;
     }
     let partitions = vec![FetchPartition {
         partition: id.1,
         fetch_offset,
-        partition_max_bytes: PIECE_BYTES,
+        partition_max_bytes: FETCH_BYTES,
         ..Default::default()
     }];
     let request = FetchRequest {
@@ -227,9 +237,13 @@ async fn fetch(
     ))
 }
 
-async fn produce(shard: &Rc<Shard>, Home { id, leader }: Home, batch: Bytes) -> Result<()> {
+async fn produce(
+    shard: &Rc<Shard>,
+    MetadataPartition { id, leader }: MetadataPartition,
+    batch: Bytes,
+) -> Result<()> {
     if leader == shard.settings.node_id {
-        let here = async move |owner: Rc<Shard>| {
+        let local = async move |owner: Rc<Shard>| {
             let partition = owner.partition(id).await?;
             append_order::enter(&owner, append_bytes(batch.len() as u64), move |_| {
                 let (epoch, last) = (
@@ -240,7 +254,7 @@ async fn produce(shard: &Rc<Shard>, Home { id, leader }: Home, batch: Bytes) -> 
             })
             .await
         };
-        return shard.ask(shard.owner_of(id), here).await.map_err(to_error);
+        return shard.ask(shard.owner_of(id), local).await.map_err(to_error);
     }
     let partition_data = vec![PartitionProduceData {
         index: id.1,

@@ -16,7 +16,7 @@ use crate::shard::Shard;
 
 /// The offsets that the leader reported for its log.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct LeadersTier {
+pub(crate) struct LeaderOffsets {
     pub(crate) leader_epoch: i32,
     pub(crate) earliest: i64,
     pub(crate) earliest_local: i64,
@@ -31,7 +31,7 @@ pub(crate) struct LeadersTier {
 pub(crate) async fn restart(
     shard: &Rc<Shard>,
     partition: &Partition,
-    tier: LeadersTier,
+    tier: LeaderOffsets,
 ) -> anyhow::Result<()> {
     let id = partition.log().id().partition_id();
     let is_idle = shard.tiering.busy.borrow_mut().insert(id);
@@ -44,7 +44,7 @@ pub(crate) async fn restart(
 async fn restart_exclusively(
     shard: &Rc<Shard>,
     partition: &Partition,
-    tier: LeadersTier,
+    tier: LeaderOffsets,
 ) -> anyhow::Result<()> {
     let (log, remote) = (partition.log(), shard.tiering.remote()?);
     let segment = starting_point(shard, log.id().partition_id(), tier).await?;
@@ -81,7 +81,7 @@ async fn restart_exclusively(
 async fn starting_point(
     shard: &Rc<Shard>,
     id: PartitionId,
-    tier: LeadersTier,
+    tier: LeaderOffsets,
 ) -> anyhow::Result<Arc<Segment>> {
     let (tiering, (offset, epoch)) = (&shard.tiering, tier.latest_tiered);
     records::catch_up_on(shard, id).await?;

@@ -15,10 +15,10 @@ use protocol::types::Uuid;
 use runtime::{clock, tasks};
 use tier::Remote;
 
-use super::records::Home;
+use super::records::MetadataPartition;
 use super::{records, upkeep};
-use crate::maintenance::retention::with_files;
-use crate::maintenance::wall_clock::{Trust, WallClock};
+use crate::maintenance::retention::open_if_exists;
+use crate::maintenance::wall_clock::{ClockState, WallClock};
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
 
@@ -35,7 +35,7 @@ pub(crate) async fn run(shard: Rc<Shard>, remote: Remote, deleted: BTreeSet<Uuid
         remote.set_rates(settings.tiering.copy_rate, settings.tiering.fetch_rate);
         let now_ms = clock::now_ms();
         // After a clock jump, use time 0 so that nothing expires.
-        let now_ms = if wall_clock.look(now_ms, clock::monotonic()) == Trust::Runs {
+        let now_ms = if wall_clock.check(now_ms, clock::monotonic()) == ClockState::Trusted {
             now_ms
         } else {
             0
@@ -47,13 +47,15 @@ pub(crate) async fn run(shard: Rc<Shard>, remote: Remote, deleted: BTreeSet<Uuid
     }
 }
 
-fn report_failure(what: impl Display, error: &anyhow::Error) {
+pub(super) fn report_failure(what: impl Display, error: &anyhow::Error) {
     Tally::RemoteCopyErrors.add(1);
     tracing::warn!("{what}: the remote tier has to wait for the next round: {error:#}");
 }
 
 async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<()> {
-    let (image, own, tiering) = (shard.image(), shard.settings.node_id, &shard.tiering);
+    let image = shard.image();
+    let node_id = shard.settings.node_id;
+    let tiering = &shard.tiering;
     let is_known = |id: &PartitionId| image.topic_by_id(id.0).is_some();
     tiering
         .catalogs
@@ -65,11 +67,12 @@ async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<(
         .borrow_mut()
         .retain(|id, _| is_known(id));
     // The leader of a metadata partition cleans up the deleted topics that are recorded in it.
-    let mut by_home: BTreeMap<Home, Vec<PartitionId>> = records::homes(&image)
-        .into_iter()
-        .filter(|home| home.leader == own)
-        .map(|home| (home, Vec::new()))
-        .collect();
+    let mut by_metadata_partition: BTreeMap<MetadataPartition, Vec<PartitionId>> =
+        records::metadata_partitions(&image)
+            .into_iter()
+            .filter(|metadata| metadata.leader == node_id)
+            .map(|metadata| (metadata, Vec::new()))
+            .collect();
     let unknown: Vec<_> = tiering
         .catalogs
         .borrow()
@@ -78,7 +81,9 @@ async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<(
         .copied()
         .collect();
     for id in unknown {
-        if let Some(ids) = by_home.get_mut(&records::home_of(shard, id).await?) {
+        if let Some(ids) =
+            by_metadata_partition.get_mut(&records::metadata_partition_of(shard, id).await?)
+        {
             ids.push(id);
         }
     }
@@ -91,41 +96,52 @@ async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<(
         let is_off = shard.topic_config(&image, topic).tier == TierUse::Off;
         for id in shard.owned_of(topic) {
             pieces.spend(1).await;
-            let partition = match is_off {
-                true => shard.partitions.get(id).filter(|partition| {
+            let partition = if is_off {
+                shard.partitions.get(id).filter(|partition| {
                     partition.log().is_remote(partition.log().earliest_offset())
-                }),
-                false => with_files(shard, topic, id).await,
+                })
+            } else {
+                open_if_exists(shard, topic, id).await
             };
             if partition.is_some() {
-                by_home
-                    .entry(records::home_of(shard, id).await?)
+                by_metadata_partition
+                    .entry(records::metadata_partition_of(shard, id).await?)
                     .or_default()
                     .push(id);
             }
         }
     }
     let (shard, permits) = (Rc::clone(shard), Rc::clone(permits));
-    tasks::for_each(by_home, CONCURRENCY_MAX, move |(home, ids)| {
-        begin_all(Rc::clone(&shard), Rc::clone(&permits), home, ids, now_ms)
-    })
+    tasks::for_each(
+        by_metadata_partition,
+        CONCURRENCY_MAX,
+        move |(metadata, ids)| {
+            start_tasks(
+                Rc::clone(&shard),
+                Rc::clone(&permits),
+                metadata,
+                ids,
+                now_ms,
+            )
+        },
+    )
     .await;
     Ok(())
 }
 
-async fn begin_all(
+async fn start_tasks(
     shard: Rc<Shard>,
     permits: Rc<Budget>,
-    home: Home,
+    metadata: MetadataPartition,
     ids: Vec<PartitionId>,
     now_ms: i64,
 ) {
-    if let Err(error) = records::catch_up(&shard, home).await {
+    if let Err(error) = records::catch_up(&shard, metadata).await {
         return report_failure("tiered storage", &error);
     }
     for id in ids {
         if shard.tiering.busy.borrow_mut().insert(id) {
-            tasks::spawn(take_steps(
+            tasks::spawn(run_steps(
                 Rc::clone(&shard),
                 Rc::clone(&permits),
                 id,
@@ -136,7 +152,7 @@ async fn begin_all(
     }
 }
 
-async fn take_steps(shard: Rc<Shard>, permits: Rc<Budget>, id: PartitionId, now_ms: i64) {
+async fn run_steps(shard: Rc<Shard>, permits: Rc<Budget>, id: PartitionId, now_ms: i64) {
     while !shard.stop.is_requested() {
         let _permit = permits.acquire(1).await;
         match Box::pin(upkeep::step(&shard, id, now_ms)).await {

@@ -113,17 +113,17 @@ impl Leftover {
         let Some(assignment) = self.assignment(image) else {
             return true;
         };
-        let own = shard.settings.node_id;
+        let node_id = shard.settings.node_id;
         let is_in_sync =
-            assignment.isr.contains(&own) && !shard.healing.replicas.borrow().contains_key(&id);
+            assignment.isr.contains(&node_id) && !shard.healing.replicas.borrow().contains_key(&id);
         let has_leader = assignment.leader != NO_LEADER;
         let has_caught_up = is_in_sync && has_leader && !self.may_be_last_copy;
         let has_expired =
-            is_old && has_leader && (is_in_sync || !assignment.replicas.contains(&own));
+            is_old && has_leader && (is_in_sync || !assignment.replicas.contains(&node_id));
         let others_in_sync = assignment
             .isr
             .iter()
-            .filter(|replica| **replica != own)
+            .filter(|replica| **replica != node_id)
             .count();
         let is_space_needed = others_in_sync >= 2 && shard.disks.all[self.disk].space.is_short();
         self.is_superseded || has_caught_up || has_expired || is_space_needed

@@ -99,16 +99,20 @@ fn partition_in(image: &ClusterImage, (topic, index): PartitionId) -> Option<&Pa
 /// Whether this broker has a replica of the partition, and there is another one that a reassignment is not still
 /// adding.
 fn is_replicated(shard: &Shard, id: PartitionId) -> bool {
-    let own = shard.settings.node_id;
+    let node_id = shard.settings.node_id;
     partition_in(&shard.image(), id).is_some_and(|partition| {
-        let is_peer = |other: &i32| *other != own && !partition.adding_replicas.contains(other);
-        partition.replicas.contains(&own) && partition.replicas.iter().any(is_peer)
+        let is_peer = |other: &i32| *other != node_id && !partition.adding_replicas.contains(other);
+        partition.replicas.contains(&node_id) && partition.replicas.iter().any(is_peer)
     })
 }
 
 /// Whether the controller can elect another replica cleanly.
-pub(super) fn has_successor(image: &ClusterImage, partition: &PartitionImage, own: i32) -> bool {
-    let mut others = partition.isr.iter().filter(|replica| **replica != own);
+pub(super) fn has_successor(
+    image: &ClusterImage,
+    partition: &PartitionImage,
+    node_id: i32,
+) -> bool {
+    let mut others = partition.isr.iter().filter(|replica| **replica != node_id);
     others.any(|replica| image.is_replica_online(partition, *replica))
 }
 
@@ -184,8 +188,10 @@ fn classify(disks: &Disks, directory: Uuid) -> Option<Directory> {
     match (directory, disks.with_id(directory)) {
         (MIGRATING | UNASSIGNED, _) => Some(Directory::Online),
         (LOST, _) => Some(Directory::Lost),
-        (_, Some(at)) if disks.all[at].dir.is_offline() => None,
-        (_, Some(at)) if disks.all[at].dir.id.get() == Some(&directory) => Some(Directory::Online),
+        (_, Some(dir_index)) if disks.all[dir_index].dir.is_offline() => None,
+        (_, Some(dir_index)) if disks.all[dir_index].dir.id.get() == Some(&directory) => {
+            Some(Directory::Online)
+        }
         (_, Some(_)) => Some(Directory::Withdrawn),
         (_, None) => {
             let mut dirs = disks.all.iter().map(|disk| &disk.dir);

@@ -91,7 +91,7 @@ impl Replica {
         let actual = actual_directory(shard, id, assigned);
         self.has_volunteered = matches!(step, Step::Volunteer | Step::Accept);
         self.report_stall(shard, &facts, step);
-        let wanted = match step {
+        let target = match step {
             Step::Done => return false,
             Step::Wait => None,
             Step::Withdraw if directory == Directory::Lost => Some(LOST),
@@ -120,13 +120,13 @@ impl Replica {
                 None
             }
         };
-        plan.assignments.extend(wanted.map(|wanted| (id, wanted)));
+        plan.assignments.extend(target.map(|target| (id, target)));
         true
     }
 
-    /// The partition has no replica here any more. Files that `replication::leaving` has not deleted are set aside.
+    /// The partition has no replica here any more. Files that `replication::removal` has not deleted are set aside.
     fn advance_unassigned(&mut self, shard: &Shard, plan: &mut Plan) -> bool {
-        if shard.replication.leaving.contains(self.id.partition_id()) {
+        if shard.replication.removals.contains(self.id.partition_id()) {
             return true;
         }
         let has_files = self.fault != Some(Fault::Failed) && is_listed(shard, &self.id);
@@ -187,11 +187,11 @@ impl Replica {
         image: &ClusterImage,
         assignment: &PartitionImage,
     ) -> Leader {
-        let own = shard.settings.node_id;
+        let node_id = shard.settings.node_id;
         let before = self.leader_since.take();
-        if assignment.leader == own {
-            let has_successor = has_successor(image, assignment, own);
-            return Leader::Here { has_successor };
+        if assignment.leader == node_id {
+            let has_successor = has_successor(image, assignment, node_id);
+            return Leader::Local { has_successor };
         }
         if assignment.leader == NO_LEADER {
             let topic = image.topic_by_id(self.id.topic_id);
@@ -207,7 +207,7 @@ impl Replica {
         self.leader_since = Some((assignment.leader, since));
         let is_settled = image.is_replica_online(assignment, assignment.leader)
             && now >= since + LEADER_SETTLES_AFTER;
-        Leader::Elsewhere { is_settled }
+        Leader::Remote { is_settled }
     }
 
     fn report_stall(&self, shard: &Shard, facts: &Facts, step: Step) {
@@ -220,14 +220,14 @@ impl Replica {
             (Step::Wait | Step::Volunteer, Leader::None { .. }) => {
                 "no complete replica is online; start its broker, or accept the loss with an unclean leader election"
             }
-            (Step::Wait | Step::Volunteer, Leader::Here { .. }) => {
+            (Step::Wait | Step::Volunteer, Leader::Local { .. }) => {
                 "no other replica is in sync to take over"
             }
-            (Step::Wait, Leader::Elsewhere { .. }) if rules::is_postponed(facts) => {
+            (Step::Wait, Leader::Remote { .. }) if rules::is_postponed(facts) => {
                 "min.insync.replicas needs it until another replica is in sync"
             }
             // it catches up, or waits for its disk; the fetcher and the disk report that
-            (Step::Wait | Step::Volunteer, Leader::Elsewhere { .. }) => {
+            (Step::Wait | Step::Volunteer, Leader::Remote { .. }) => {
                 return shard.stalls.clear(Activity::Recovery, id);
             }
         };
@@ -241,7 +241,7 @@ impl Replica {
     }
 }
 
-fn membership(image: &ClusterImage, assignment: &PartitionImage, own: i32) -> Membership {
+fn membership(image: &ClusterImage, assignment: &PartitionImage, node_id: i32) -> Membership {
     // without eligible leader replicas the last member stays in the ISR, whatever becomes of it
     let is_isr_current = assignment.leader != NO_LEADER || image.feature(ELR) > 0;
     let mut eligible = assignment
@@ -249,9 +249,9 @@ fn membership(image: &ClusterImage, assignment: &PartitionImage, own: i32) -> Me
         .iter()
         .chain(&assignment.elr)
         .chain(&assignment.last_known_elr);
-    if assignment.isr.contains(&own) && is_isr_current {
+    if assignment.isr.contains(&node_id) && is_isr_current {
         Membership::InSync
-    } else if eligible.any(|replica| *replica == own) {
+    } else if eligible.any(|replica| *replica == node_id) {
         Membership::Eligible
     } else {
         Membership::Excluded
@@ -265,8 +265,8 @@ fn actual_directory(shard: &Shard, id: PartitionId, assigned: Uuid) -> Option<Uu
         .partitions
         .get(id)
         .map(|partition| disks.of(partition.log()));
-    let at = of_log
+    let dir_index = of_log
         .or_else(|| disks.with_id(assigned))
         .or_else(|| Some(disks.online().next()?.0))?;
-    disks.all[at].dir.id.get().copied()
+    disks.all[dir_index].dir.id.get().copied()
 }

@@ -53,11 +53,11 @@ pub(super) enum Leader {
         allows_unclean_election: bool,
     },
     /// `has_successor`: the controller can elect another replica cleanly.
-    Here {
+    Local {
         has_successor: bool,
     },
     /// `is_settled`: it has led for long enough to have reported a fault of its own.
-    Elsewhere {
+    Remote {
         is_settled: bool,
     },
 }
@@ -131,14 +131,14 @@ pub(super) fn next_step(facts: &Facts) -> Step {
         return if is_online { Step::Done } else { rejoin(facts) };
     };
     match (fault, facts.leader) {
-        (Fault::Degraded | Fault::Corrupt, Leader::Here { has_successor }) if has_successor => {
+        (Fault::Degraded | Fault::Corrupt, Leader::Local { has_successor }) if has_successor => {
             Step::Withdraw
         }
-        (Fault::Degraded | Fault::Corrupt, Leader::Here { .. } | Leader::None { .. }) => {
+        (Fault::Degraded | Fault::Corrupt, Leader::Local { .. } | Leader::None { .. }) => {
             rejoin(facts)
         }
-        (Fault::Degraded, Leader::Elsewhere { .. }) => Step::Wait,
-        (Fault::Incomplete, Leader::Here { .. }) if facts.has_volunteered || !is_online => {
+        (Fault::Degraded, Leader::Remote { .. }) => Step::Wait,
+        (Fault::Incomplete, Leader::Local { .. }) if facts.has_volunteered || !is_online => {
             Step::Accept
         }
         (
@@ -147,39 +147,40 @@ pub(super) fn next_step(facts: &Facts) -> Step {
                 allows_unclean_election,
             },
         ) if allows_unclean_election || facts.membership == Membership::Excluded => Step::Volunteer,
-        (Fault::Incomplete | Fault::Failed | Fault::Unusable, Leader::Here { .. }) => {
+        (Fault::Incomplete | Fault::Failed | Fault::Unusable, Leader::Local { .. }) => {
             Step::Withdraw
         }
         (Fault::Incomplete | Fault::Failed | Fault::Unusable, Leader::None { .. }) => withdraw,
-        (_, Leader::Elsewhere { .. }) if is_postponed(facts) => Step::Wait,
-        (_, Leader::Elsewhere { .. }) if is_online || facts.membership == Membership::InSync => {
+        (_, Leader::Remote { .. }) if is_postponed(facts) => Step::Wait,
+        (_, Leader::Remote { .. }) if is_online || facts.membership == Membership::InSync => {
             Step::Withdraw
         }
-        (Fault::Failed, Leader::Elsewhere { .. })
-        | (_, Leader::Elsewhere { is_settled: false }) => Step::Wait,
-        (_, Leader::Elsewhere { .. }) if facts.directory == Directory::Lost => Step::SetAside,
-        (_, Leader::Elsewhere { .. }) => Step::DeclareLost,
+        (Fault::Failed, Leader::Remote { .. }) | (_, Leader::Remote { is_settled: false }) => {
+            Step::Wait
+        }
+        (_, Leader::Remote { .. }) if facts.directory == Directory::Lost => Step::SetAside,
+        (_, Leader::Remote { .. }) => Step::DeclareLost,
     }
 }
 
 /// The next step for a replica whose log is open. One that was lost may lack committed records, so its directory stays
 /// offline for as long as the controller would elect it on the basis of its former log.
 fn rejoin(facts: &Facts) -> Step {
-    let is_unclean_leader_wanted = match facts.leader {
-        Leader::Here { .. } => true,
+    let is_unclean_leader_allowed = match facts.leader {
+        Leader::Local { .. } => true,
         Leader::None {
             allows_unclean_election,
         } => allows_unclean_election,
-        Leader::Elsewhere { .. } => false,
+        Leader::Remote { .. } => false,
     };
-    let is_judged_by_new_log = match facts.membership {
+    let is_new_log_authoritative = match facts.membership {
         Membership::InSync => facts.has_passed_former_log,
         Membership::Eligible => false,
         Membership::Excluded => facts.is_former_log_fenced,
     };
     match facts.directory {
         Directory::Withdrawn => Step::Restore,
-        Directory::Lost if is_unclean_leader_wanted || is_judged_by_new_log => Step::Restore,
+        Directory::Lost if is_unclean_leader_allowed || is_new_log_authoritative => Step::Restore,
         Directory::Lost | Directory::Online => Step::Wait,
     }
 }
@@ -188,7 +189,7 @@ fn rejoin(facts: &Facts) -> Step {
 mod tests {
     use super::*;
 
-    const SETTLED: Leader = Leader::Elsewhere { is_settled: true };
+    const SETTLED: Leader = Leader::Remote { is_settled: true };
     const NO_LEADER: Leader = Leader::None {
         allows_unclean_election: false,
     };
@@ -219,10 +220,10 @@ mod tests {
                 Leader::None {
                     allows_unclean_election: flag,
                 },
-                Leader::Here {
+                Leader::Local {
                     has_successor: flag,
                 },
-                Leader::Elsewhere { is_settled: flag },
+                Leader::Remote { is_settled: flag },
             ]
         });
         let mut all = Vec::new();
@@ -277,7 +278,7 @@ mod tests {
     #[test]
     fn the_last_replica_that_can_serve_goes_on_leading() {
         for fault in [Fault::Degraded, Fault::Corrupt].map(Some) {
-            let alone = Leader::Here {
+            let alone = Leader::Local {
                 has_successor: false,
             };
             let leading = facts(fault, Directory::Online, alone, Membership::InSync);

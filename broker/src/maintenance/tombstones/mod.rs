@@ -77,20 +77,20 @@ pub(crate) fn check_follower(
     id: PartitionId,
     partition: &Partition,
     follower: i32,
-    wanted: Wanted,
+    params: Wanted,
 ) -> Result<Option<EpochEndOffset>, ErrorCode> {
-    let Some(purge_offset) = missed_purge_offset(shard, id, partition, follower, wanted) else {
+    let Some(purge_offset) = missed_purge_offset(shard, id, partition, follower, params) else {
         return Ok(None);
     };
     if healing::has_data_fault(shard, id) {
         return Err(ErrorCode::KafkaStorageError);
     }
     tracing::warn!(
-        partition = %partition.log().id(), follower, fetch_offset = wanted.fetch_offset, purge_offset,
+        partition = %partition.log().id(), follower, fetch_offset = params.fetch_offset, purge_offset,
         "follower may have missed removed tombstones or transaction markers; it replicates the partition again"
     );
     Ok(Some(EpochEndOffset {
-        epoch: wanted.last_fetched_epoch,
+        epoch: params.last_fetched_epoch,
         end_offset: partition.log().earliest_offset(),
     }))
 }
@@ -101,9 +101,9 @@ fn missed_purge_offset(
     id: PartitionId,
     partition: &Partition,
     follower: i32,
-    wanted: Wanted,
+    params: Wanted,
 ) -> Option<i64> {
-    let fetch_offset = wanted.fetch_offset;
+    let fetch_offset = params.fetch_offset;
     if fetch_offset >= partition.high_watermark().get() {
         return None; // every fetch of an in-sync replica
     }
@@ -114,17 +114,17 @@ fn missed_purge_offset(
         return None;
     }
     let log_start_offset = partition.log().earliest_offset();
-    let note_copying = |waiting: &mut Waiting| {
+    let track_copying = |waiting: &mut Waiting| {
         if fetch_offset <= log_start_offset && !waiting.copying.contains(&follower) {
             waiting.copying.push(follower);
         }
         waiting.copying.contains(&follower)
     };
     let tombstones = &shard.tombstones;
-    let is_copying = tombstones.with_waiting(id, partition.leader_epoch(), note_copying);
+    let is_copying = tombstones.with_waiting(id, partition.leader_epoch(), track_copying);
     let purge_offset = shard.high_watermarks.purge_offset(id);
     // Without an epoch in the request the response cannot name one.
-    let can_truncate = wanted.last_fetched_epoch >= 0;
+    let can_truncate = params.last_fetched_epoch >= 0;
     if is_copying
         || !can_truncate
         || !rules::may_have_missed(

@@ -28,17 +28,20 @@ pub(crate) struct LogOffsets {
     pub(crate) end_offset: i64,
 }
 
-/// The purge offset of the replica on broker `own`, which was `before` until now. It is as low as possible, because every
+/// The purge offset of the replica on broker `node_id`, which was `before` until now. It is as low as possible, because every
 /// follower below it discards its log.
 pub(crate) fn next_purge_offset(
     before: Option<i64>,
     assignment: &PartitionImage,
-    own: i32,
+    node_id: i32,
     log: LogOffsets,
 ) -> Option<i64> {
     let Some(before) = before else {
         // A new replica lacks whatever its leader had removed.
-        return assignment.isr.contains(&own).then_some(log.high_watermark);
+        return assignment
+            .isr
+            .contains(&node_id)
+            .then_some(log.high_watermark);
     };
     // An unclean leader election may have truncated the log.
     let before = before.min(log.end_offset);

@@ -17,7 +17,7 @@ use protocol::messages::alter_partition_request::{
 use protocol::messages::alter_partition_response::AlterPartitionResponse;
 use protocol::partition_id::PartitionId;
 
-use crate::partition::followers::InSync;
+use crate::partition::followers::Isr;
 use crate::replication::leader;
 use crate::replication::response::error_name;
 use crate::shard::Shard;
@@ -37,7 +37,7 @@ pub(crate) struct IsrChanges {
 
 impl IsrChanges {
     /// Queues the proposed ISR change of a partition, and starts the sending task if necessary.
-    pub(crate) fn note(&self, shard: &Rc<Shard>, id: PartitionId) {
+    pub(crate) fn enqueue(&self, shard: &Rc<Shard>, id: PartitionId) {
         self.queued.borrow_mut().insert(id);
         if !self.is_sending.replace(true) {
             runtime::tasks::spawn(send_all(Rc::clone(shard))).detach();
@@ -46,7 +46,7 @@ impl IsrChanges {
 }
 
 async fn send_all(shard: Rc<Shard>) {
-    let changes = &shard.replication.changes;
+    let changes = &shard.replication.isr_changes;
     while !shard.stop.is_requested() {
         let mut queued = changes.queued.take();
         queued.retain(|id| {
@@ -79,7 +79,7 @@ async fn send_all(shard: Rc<Shard>) {
 
 /// Builds the request from the ISRs that these partitions currently propose.
 fn request(shard: &Shard, queued: &BTreeSet<PartitionId>) -> AlterPartitionRequest {
-    let own = shard.settings.node_id;
+    let node_id = shard.settings.node_id;
     let own_epoch = shard.broker_epoch;
     let mut topics: Vec<TopicData> = Vec::new();
     for id in queued {
@@ -89,9 +89,10 @@ fn request(shard: &Shard, queued: &BTreeSet<PartitionId>) -> AlterPartitionReque
         let proposal = partition.with_followers(|followers, _| {
             let members = followers.proposed_isr()?.iter().map(|id| BrokerState {
                 broker_id: *id,
-                broker_epoch: match *id == own {
-                    true => own_epoch,
-                    false => followers.broker_epoch(*id),
+                broker_epoch: if *id == node_id {
+                    own_epoch
+                } else {
+                    followers.broker_epoch(*id)
                 },
             });
             Some((members.collect(), followers.in_sync().partition_epoch))
@@ -117,7 +118,7 @@ fn request(shard: &Shard, queued: &BTreeSet<PartitionId>) -> AlterPartitionReque
         }
     }
     AlterPartitionRequest {
-        broker_id: own,
+        broker_id: node_id,
         broker_epoch: own_epoch,
         topics,
     }
@@ -142,25 +143,25 @@ fn process_response(
         retries.entry(backoff).or_default().push(id);
     };
     for topic in &response.topics {
-        for decided in &topic.partitions {
-            let id = (topic.topic_id, decided.partition_index);
+        for result in &topic.partitions {
+            let id = (topic.topic_id, result.partition_index);
             missing.remove(&id);
             let Some(partition) = shard.partitions.get(id) else {
                 continue;
             };
-            match ErrorCode::from_code(decided.error_code) {
-                Some(ErrorCode::None) => partition.isr_committed(InSync {
-                    members: decided.isr.clone(),
-                    partition_epoch: decided.partition_epoch,
+            match ErrorCode::from_code(result.error_code) {
+                Some(ErrorCode::None) => partition.isr_committed(Isr {
+                    members: result.isr.clone(),
+                    partition_epoch: result.partition_epoch,
                 }),
                 // the follower may join later
                 Some(ErrorCode::IneligibleReplica) => {
                     partition.with_followers(|followers, _| followers.proposal_rejected());
                 }
                 // This broker's metadata is older than the controller's. The next update resolves the proposal.
-                Some(error) if is_settled_by_metadata(error) => {}
+                Some(error) if is_resolved_by_metadata(error) => {}
                 Some(_) | None => {
-                    retry(id, &describe_error(decided.error_code));
+                    retry(id, &describe_error(result.error_code));
                     continue;
                 }
             }
@@ -179,7 +180,7 @@ fn process_response(
         runtime::tasks::spawn(async move {
             runtime::tasks::sleep(backoff).await;
             for id in ids {
-                shard.replication.changes.note(&shard, id);
+                shard.replication.isr_changes.enqueue(&shard, id);
             }
         })
         .detach();
@@ -206,7 +207,7 @@ fn report_stall(shard: &Shard, id: PartitionId, cause: &str) -> Duration {
     shard.stalls.report(Activity::IsrChange, id, detail)
 }
 
-fn is_settled_by_metadata(error: ErrorCode) -> bool {
+fn is_resolved_by_metadata(error: ErrorCode) -> bool {
     matches!(
         error,
         ErrorCode::FencedLeaderEpoch
@@ -223,9 +224,10 @@ pub(crate) async fn run(shard: Rc<Shard>) {
     while !shard.stop.is_requested() {
         runtime::tasks::sleep(interval).await;
         for (id, partition) in shard.partitions.all_open() {
-            let dropped = partition.with_followers(|followers, at| followers.drop_lagging(at));
-            match dropped {
-                Some(true) => shard.replication.changes.note(&shard, id),
+            let has_proposal =
+                partition.with_followers(|followers, at| followers.maybe_shrink_isr(at));
+            match has_proposal {
+                Some(true) => shard.replication.isr_changes.enqueue(&shard, id),
                 Some(false) => leader::commit(&shard, id, &partition),
                 None => {}
             }

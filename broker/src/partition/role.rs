@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::future::{Future as _, poll_fn};
 use std::pin::pin;
 use std::task::Poll;
-use std::time::Duration;
+use std::timeout::Duration;
 
 use metadata::image::PartitionImage;
 use protocol::error_code::ErrorCode;
@@ -15,7 +15,7 @@ use runtime::tasks::{self, Elapsed};
 use runtime::watermark::Watermark;
 
 use super::Partition;
-use super::followers::{Followers, InSync, Moment};
+use super::followers::{FollowerFetch, Followers, Isr, LeaderSnapshot};
 
 /// Neither the fencing of a follower nor the deletion of the log wakes a waiting `DeleteRecords`, so it checks this often.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -24,7 +24,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 #[derive(Debug)]
 pub(super) struct ReplicaRole {
     leader_epoch: Cell<i32>,
-    leads: Cell<bool>,
+    is_leader: Cell<bool>,
     /// `None` on a follower and for a single replica, which is the usual case on a standalone broker.
     followers: RefCell<Option<Box<Followers>>>,
     /// Notified when another leader epoch begins, or a follower has deleted records.
@@ -36,7 +36,7 @@ impl ReplicaRole {
     pub(super) fn alone(leader_epoch: i32) -> Self {
         Self {
             leader_epoch: Cell::new(leader_epoch),
-            leads: Cell::new(true),
+            is_leader: Cell::new(true),
             followers: RefCell::default(),
             changed: Event::default(),
         }
@@ -46,99 +46,104 @@ impl ReplicaRole {
         self.leader_epoch.get()
     }
 
-    fn leads_in(&self, epoch: i32) -> bool {
-        self.leads.get() && self.leader_epoch.get() == epoch
+    fn is_leader_in(&self, epoch: i32) -> bool {
+        self.is_leader.get() && self.leader_epoch.get() == epoch
     }
 }
 
 /// The inputs to the high watermark other than the followers' progress.
 pub(crate) struct CommitRules<'a> {
     /// `min.insync.replicas`.
-    pub(crate) in_sync_min: usize,
+    pub(crate) min_isr: usize,
     /// Whether the metadata allows a follower to join the ISR.
-    pub(crate) may_join: &'a dyn Fn(i32) -> bool,
+    pub(crate) is_isr_eligible: &'a dyn Fn(i32) -> bool,
 }
 
 impl Partition {
     /// Whether this broker leads the partition.
     pub(crate) fn is_led_here(&self) -> bool {
-        self.role.leads.get()
+        self.role.is_leader.get()
     }
 
-    /// Applies the partition's state from the metadata, unless its leader epoch is stale. `own` is this broker's id.
+    /// Applies the partition's state from the metadata, unless its leader epoch is stale. `node_id` is this broker's id.
     pub(crate) fn become_leader_or_follower(
         &self,
         assignment: &PartitionImage,
-        own: i32,
+        node_id: i32,
         lag_max: Duration,
     ) {
         if assignment.leader_epoch < self.role.leader_epoch.get() {
             return;
         }
-        if assignment.leader == own {
-            self.lead(assignment, own, lag_max);
+        if assignment.leader == node_id {
+            self.become_leader(assignment, node_id, lag_max);
         } else {
-            self.follow(assignment.leader_epoch);
+            self.become_follower(assignment.leader_epoch);
         }
+        debug_assert_eq!(self.leader_epoch(), assignment.leader_epoch);
+        debug_assert!(
+            self.is_led_here() || self.role.followers.borrow().is_none(),
+            "only a leader tracks followers"
+        );
     }
 
-    fn lead(&self, assignment: &PartitionImage, own: i32, lag_max: Duration) {
-        let is_new_leader = !self.role.leads_in(assignment.leader_epoch);
+    fn become_leader(&self, assignment: &PartitionImage, node_id: i32, lag_max: Duration) {
+        let is_new_leader = !self.role.is_leader_in(assignment.leader_epoch);
         let mut followers = self.role.followers.borrow_mut();
         if assignment.replicas.len() <= 1 {
             *followers = None;
             self.log.set_replicated(i64::MAX);
         } else {
-            let in_sync = InSync {
+            let isr = Isr {
                 members: assignment.isr.clone(),
                 partition_epoch: assignment.partition_epoch,
             };
-            let at = self.moment();
+            let at = self.snapshot();
             match &mut *followers {
                 Some(followers) if !is_new_leader => {
                     let before = followers.in_sync().clone();
-                    followers.apply_metadata(&assignment.replicas, in_sync, at.now);
-                    self.note_isr_change(&before, followers);
+                    followers.apply_metadata(&assignment.replicas, isr, at.now);
+                    self.log_isr_change(&before, followers);
                 }
                 _ => {
                     // This lets followers with diverging records learn where the earlier epochs ended.
                     self.log.begin_epoch(assignment.leader_epoch);
-                    let new = Followers::new(own, &assignment.replicas, in_sync, at, lag_max);
+                    let new = Followers::new(node_id, &assignment.replicas, isr, at, lag_max);
                     *followers = Some(Box::new(new));
                 }
             }
         }
         drop(followers);
         if is_new_leader {
-            self.begin(assignment.leader_epoch, true);
+            self.begin_leader_epoch(assignment.leader_epoch, true);
         }
     }
 
-    fn follow(&self, leader_epoch: i32) {
+    fn become_follower(&self, leader_epoch: i32) {
         if self.is_led_here() || self.role.leader_epoch.get() != leader_epoch {
             // from now on, the high watermark comes from the leader
             self.log.set_replicated(self.high_watermark().get());
             *self.role.followers.borrow_mut() = None;
-            self.begin(leader_epoch, false);
+            self.begin_leader_epoch(leader_epoch, false);
         }
     }
 
     /// Applies the ISR that this leader proposed and the controller committed.
-    pub(crate) fn isr_committed(&self, in_sync: InSync) {
+    pub(crate) fn isr_committed(&self, isr: Isr) {
         self.with_followers(|followers, _| {
             let before = followers.in_sync().clone();
-            followers.committed(in_sync);
-            self.note_isr_change(&before, followers);
+            followers.apply_committed_isr(isr);
+            self.log_isr_change(&before, followers);
         });
     }
 
-    fn note_isr_change(&self, before: &InSync, followers: &Followers) {
+    fn log_isr_change(&self, before: &Isr, followers: &Followers) {
         let after = followers.in_sync();
         assert!(
             after.partition_epoch >= before.partition_epoch,
             "partition epochs never fall"
         );
-        let missing_in = |isr: &InSync, of: &InSync| -> Vec<i32> {
+        let missing_in = |isr: &Isr, of: &Isr| -> Vec<i32> {
             let members = of.members.iter().copied();
             members.filter(|id| !isr.members.contains(id)).collect()
         };
@@ -146,7 +151,7 @@ impl Partition {
         if removed.is_empty() && added.is_empty() {
             return;
         }
-        let list = |isr: &InSync| {
+        let list = |isr: &Isr| {
             let ids: Vec<String> = isr.members.iter().map(i32::to_string).collect();
             ids.join(",")
         };
@@ -160,21 +165,21 @@ impl Partition {
         }
     }
 
-    fn begin(&self, leader_epoch: i32, leads: bool) {
+    fn begin_leader_epoch(&self, leader_epoch: i32, is_leader: bool) {
         assert!(
             leader_epoch >= self.role.leader_epoch.get(),
             "leader epochs never fall"
         );
         self.role.leader_epoch.set(leader_epoch);
-        self.role.leads.set(leads);
+        self.role.is_leader.set(is_leader);
         self.role.changed.notify();
         // pending waits belong to the previous epoch
         self.log.durable().wake_all();
         self.high_watermark().wake_all();
     }
 
-    fn moment(&self) -> Moment {
-        Moment {
+    fn snapshot(&self) -> LeaderSnapshot {
+        LeaderSnapshot {
             log_end: self.log.end_offset(),
             now: clock::monotonic(),
         }
@@ -183,23 +188,23 @@ impl Partition {
     /// Runs `action` on the follower states. Returns `None` if there are no followers, or another broker leads.
     pub(crate) fn with_followers<R>(
         &self,
-        action: impl FnOnce(&mut Followers, Moment) -> R,
+        action: impl FnOnce(&mut Followers, LeaderSnapshot) -> R,
     ) -> Option<R> {
         let mut followers = self.role.followers.borrow_mut();
         let followers = followers.as_deref_mut()?;
-        Some(action(followers, self.moment()))
+        Some(action(followers, self.snapshot()))
     }
 
     /// Advances the high watermark to the offset that all required replicas have reached.
     pub(crate) fn commit_replicated(&self, rules: &CommitRules<'_>) {
         let replicated = self.with_followers(|followers, at| {
-            followers.replicated(rules.in_sync_min, rules.may_join, at)
+            followers.replicated(rules.min_isr, rules.is_isr_eligible, at)
         });
         if let Some(replicated) = replicated {
-            let here = self.high_watermark().get();
-            self.log.set_replicated(replicated.unwrap_or(here));
+            let before = self.high_watermark().get();
+            self.log.set_replicated(replicated.unwrap_or(before));
             let committed = self.high_watermark().get();
-            assert!(committed >= here, "a leader's high watermark never falls");
+            assert!(committed >= before, "a leader's high watermark never falls");
             assert!(
                 committed <= self.log.end_offset(),
                 "high watermark above the log end"
@@ -210,48 +215,54 @@ impl Partition {
     /// Waits until the records before `end`, which this leader appended in `epoch`, are committed.
     ///
     /// # Errors
-    /// `NOT_LEADER_OR_FOLLOWER` if another epoch begins, `REQUEST_TIMED_OUT` if the followers take longer than `time`,
+    /// `NOT_LEADER_OR_FOLLOWER` if another epoch begins, `REQUEST_TIMED_OUT` if the followers take longer than `timeout`,
     /// or the error of an offline log. The records may still be committed later.
     pub(crate) async fn committed(
         &self,
         end: i64,
         epoch: i32,
-        time: Duration,
+        timeout: Duration,
     ) -> Result<(), ErrorCode> {
         if self.role.followers.borrow().is_none() {
-            return self.passes(self.high_watermark(), end, epoch).await;
+            return self
+                .wait_for_watermark(self.high_watermark(), end, epoch)
+                .await;
         }
         // Boxed to keep the future small: nearly all waits are for partitions without followers.
-        let passing = self.passes(self.high_watermark(), end, epoch);
-        let decided = Box::pin(tasks::timeout(time, passing)).await;
-        decided.unwrap_or(Err(ErrorCode::RequestTimedOut))
+        let waiting = self.wait_for_watermark(self.high_watermark(), end, epoch);
+        let result = Box::pin(tasks::timeout(timeout, waiting)).await;
+        result.unwrap_or(Err(ErrorCode::RequestTimedOut))
     }
 
     /// Waits until one of the log's watermarks reaches `end`, or the leader epoch ends.
-    pub(crate) async fn passes(
+    pub(crate) async fn wait_for_watermark(
         &self,
         watermark: &Watermark,
         end: i64,
         epoch: i32,
     ) -> Result<(), ErrorCode> {
         let mut reached = pin!(watermark.wait_for(end));
-        poll_fn(|context| match self.role.leads_in(epoch) {
-            true => reached.as_mut().poll(context),
-            false => Poll::Ready(Ok(())),
+        poll_fn(|context| {
+            if self.role.is_leader_in(epoch) {
+                reached.as_mut().poll(context)
+            } else {
+                Poll::Ready(Ok(()))
+            }
         })
         .await
         .map_err(|_| self.offline_error())?;
-        match self.role.leads_in(epoch) {
-            true => Ok(()),
-            false => Err(ErrorCode::NotLeaderOrFollower),
+        let is_still_leader = self.role.is_leader_in(epoch);
+        if is_still_leader {
+            Ok(())
+        } else {
+            Err(ErrorCode::NotLeaderOrFollower)
         }
     }
 
     /// A follower has fetched: see [`Followers::fetched`].
-    pub(crate) fn follower_fetched(&self, id: i32, broker_epoch: i64, offsets: (i64, i64)) {
-        let fetched =
-            self.with_followers(|followers, at| followers.fetched(id, broker_epoch, offsets, at));
-        if fetched == Some(true) {
+    pub(crate) fn follower_fetched(&self, id: i32, fetch: FollowerFetch) {
+        let has_deleted = self.with_followers(|followers, at| followers.fetched(id, fetch, at));
+        if has_deleted == Some(true) {
             self.role.changed.notify();
         }
     }
@@ -259,13 +270,13 @@ impl Partition {
     /// Waits until all live followers have deleted their records before an offset.
     ///
     /// # Errors
-    /// `REQUEST_TIMED_OUT` when they take longer than `time`; they will delete them nevertheless.
+    /// `REQUEST_TIMED_OUT` when they take longer than `timeout`; they will delete them nevertheless.
     /// `NOT_LEADER_OR_FOLLOWER` when this broker stops leading first: the next leader may still have the records.
     /// `UNKNOWN_TOPIC_OR_PARTITION` when the topic is deleted first.
     pub(crate) async fn deleted_by_all(
         &self,
         before: i64,
-        time: Duration,
+        timeout: Duration,
         is_alive: impl Fn(i32) -> bool,
     ) -> Result<(), ErrorCode> {
         let is_decided = || {
@@ -273,7 +284,7 @@ impl Partition {
                 self.with_followers(|followers, _| followers.have_deleted(before, &is_alive));
             self.log.is_deleted() || deleted.unwrap_or(true)
         };
-        let deadline = clock::monotonic() + time;
+        let deadline = clock::monotonic() + timeout;
         while !is_decided() {
             let left = deadline.saturating_sub(clock::monotonic());
             if left.is_zero() {
@@ -282,11 +293,10 @@ impl Partition {
             let changed = self.role.changed.until(is_decided);
             let (Ok(()) | Err(Elapsed)) = tasks::timeout(left.min(RECHECK_INTERVAL), changed).await;
         }
-        match (self.log.is_deleted(), self.is_led_here()) {
-            (true, _) => Err(self.offline_error()),
-            (false, true) => Ok(()),
-            (false, false) => Err(ErrorCode::NotLeaderOrFollower),
+        if self.log.is_deleted() {
+            return Err(self.offline_error());
         }
+        self.check_is_leader()
     }
 
     /// Whether the high watermark may be returned as the latest offset; see [`Followers::knows_end`].

@@ -20,10 +20,10 @@ use crate::shard::{Shard, delete_log};
 
 /// The replicas of one shard that were reassigned and are not deleted yet.
 #[derive(Default)]
-pub(crate) struct Leaving {
+pub(crate) struct Removals {
     replicas: RefCell<BTreeMap<PartitionId, Replica>>,
     /// Notified when replicas have been deleted.
-    gone: Event,
+    deleted: Event,
     is_deleting: Cell<bool>,
 }
 
@@ -41,14 +41,14 @@ impl Replica {
     }
 }
 
-impl Leaving {
+impl Removals {
     pub(crate) fn contains(&self, id: PartitionId) -> bool {
         self.replicas.borrow().contains_key(&id)
     }
 
     /// Waits until any earlier replica of the partition is completely deleted.
-    pub(crate) async fn until_gone(&self, id: PartitionId) {
-        self.gone.until(|| !self.contains(id)).await;
+    pub(crate) async fn until_deleted(&self, id: PartitionId) {
+        self.deleted.until(|| !self.contains(id)).await;
     }
 
     /// Stops all writes to the replicas of a deleted topic, because a new topic may reuse its name immediately.
@@ -78,9 +78,9 @@ impl Leaving {
 }
 
 async fn delete_all(shard: Rc<Shard>) {
-    let leaving = &shard.replication.leaving;
-    while !leaving.replicas.borrow().is_empty() && !shard.stop.is_requested() {
-        let replicas = leaving.replicas.borrow().clone();
+    let removals = &shard.replication.removals;
+    while !removals.replicas.borrow().is_empty() && !shard.stop.is_requested() {
+        let replicas = removals.replicas.borrow().clone();
         // The first checkpoint completes their files. The second drops what the first recorded about them.
         empty_journal(&shard).await;
         replicas.values().for_each(Replica::begin_deletion);
@@ -98,10 +98,10 @@ async fn delete_all(shard: Rc<Shard>) {
         }
         // on a full disk, the checkpoint may only succeed now
         empty_journal(&shard).await;
-        (leaving.replicas.borrow_mut()).retain(|id, _| !replicas.contains_key(id));
-        leaving.gone.notify();
+        (removals.replicas.borrow_mut()).retain(|id, _| !replicas.contains_key(id));
+        removals.deleted.notify();
     }
-    leaving.is_deleting.set(false);
+    removals.is_deleting.set(false);
 }
 
 async fn empty_journal(shard: &Shard) {
