@@ -1,7 +1,6 @@
 //! Maintenance of one tiered partition. Every replica applies local retention; the leader also copies segments to the
-//! remote store and deletes expired ones there. Shell.
+//! remote store and deletes expired ones there. Shell; `deletion` has the rules.
 
-use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -16,20 +15,21 @@ use storage::log::Log;
 use storage::log::producers::Expiry;
 use tier::segment::{Segment, State};
 
+use super::deletion::{self, LogState, StepOutcome, VerifiedCopies};
 use super::records;
+use super::rounds::report_failure;
+use crate::partition::Partition;
 use crate::partition::config::{local_retention, retention};
 use crate::shard::Shard;
 
-/// The maximum number of remote segments deleted in one step, before other partitions get their turn.
-const SEGMENTS_MAX: usize = 64;
-
 /// Runs one step for a partition. Returns whether there may be more work.
 pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Result<bool> {
-    let (image, tiering) = (shard.image(), &shard.tiering);
+    let image = shard.image();
+    let tiering = &shard.tiering;
     let Some(topic) = image.topic_by_id(id.0) else {
         if tiering.deleted_topics.borrow().contains(&id.0) {
-            // A range that starts at `i64::MAX` keeps no segment.
-            mark_for_deletion(shard, id, i64::MAX..i64::MAX, i32::MAX).await?;
+            let segments = tiering.with_catalog(id, |catalog| deletion::of_deleted_topic(catalog));
+            records::write(shard, &segments, State::DeleteStarted).await?;
         }
         return delete_objects(shard, id).await;
     };
@@ -40,94 +40,87 @@ pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Res
     else {
         return Ok(false);
     };
-    let (config, log, epoch) = (
-        shard.topic_config(&image, topic),
-        partition.log(),
-        partition.leader_epoch(),
-    );
+    let config = shard.topic_config(&image, topic);
+    let log = partition.log();
+    let leader_epoch = partition.leader_epoch();
     tiering.with_catalog(id, |catalog| catalog.missing.clear());
-    match config.tier == TierUse::Copies {
-        true => tiering
-            .copied_until
-            .borrow_mut()
-            .insert(id, tiering.uncopied(log)),
-        false => tiering.copied_until.borrow_mut().remove(&id),
-    };
+    if config.tier == TierUse::Copies {
+        let uncopied = tiering.uncopied(log);
+        tiering.copied_until.borrow_mut().insert(id, uncopied);
+    } else {
+        tiering.copied_until.borrow_mut().remove(&id);
+    }
     if !partition.is_led_here() {
         return apply_local_retention(shard, log, &config, now_ms).await;
     }
     if config.tier == TierUse::Deletes {
-        log.advance_start_offset(log.start_offset()).await?;
         // Remote storage is being disabled with deletion: keep only the local log.
-        mark_for_deletion(shard, id, i64::MAX..i64::MAX, epoch).await?;
+        log.advance_start_offset(log.start_offset()).await?;
+        let segments =
+            tiering.with_catalog(id, |catalog| deletion::all_segments(catalog, leader_epoch));
+        records::write(shard, &segments, State::DeleteStarted).await?;
         return delete_objects(shard, id).await;
     }
-    let (remote, uncopied) = (
-        log.earliest_offset()..log.start_offset(),
-        tiering.uncopied(log),
-    );
-    // Apply retention to the whole log, remote and local. The log start offset advances before any segment is marked.
-    let start = tiering.with_lineage(log, |catalog, lineage| {
-        catalog.kept_from(
-            remote,
-            lineage,
-            retention(&config),
-            log.bytes_from(uncopied).0,
-            now_ms,
-        )
-    });
-    assert!(
-        start >= log.earliest_offset(),
-        "retention never lowers the log start offset"
-    );
-    let start = log
-        .advance_start_offset(start.min(partition.high_watermark().get()))
-        .await?;
-    mark_for_deletion(
-        shard,
-        id,
-        start..tiering.with_lineage(log, |catalog, lineage| catalog.copied_until(start, lineage)),
-        epoch,
-    )
-    .await?;
+    apply_retention(shard, &partition, &config, now_ms).await?;
     // A failure of one of these three operations does not prevent the others.
-    let deleted = delete_objects(shard, id).await;
-    let freed = apply_local_retention(shard, log, &config, now_ms).await;
-    let copied =
-        config.tier == TierUse::Copies && partition.is_led_here() && copy_next(shard, log).await?;
-    Ok(copied || deleted? | freed?)
+    let remote_deletion = delete_objects(shard, id).await;
+    let local_deletion = apply_local_retention(shard, log, &config, now_ms).await;
+    let copy = if config.tier == TierUse::Copies && partition.is_led_here() {
+        copy_next(shard, log).await
+    } else {
+        Ok(false)
+    };
+    let outcome = StepOutcome::new(copy, remote_deletion, local_deletion);
+    for error in &outcome.errors {
+        report_failure(log.id(), error);
+    }
+    Ok(outcome.has_more_work)
 }
 
-/// Writes `DeleteStarted` for the remote segments that are no longer needed, given that the offsets in `copied` are
-/// kept.
-async fn mark_for_deletion(
+/// Applies retention to the whole log, remote and local. The log start offset advances before any remote segment is
+/// marked for deletion.
+async fn apply_retention(
     shard: &Rc<Shard>,
-    id: PartitionId,
-    copied: Range<i64>,
-    leader_epoch: i32,
+    partition: &Partition,
+    config: &TopicConfig,
+    now_ms: i64,
 ) -> Result<()> {
-    let surplus: Vec<_> = shard.tiering.with_catalog(id, |catalog| {
-        catalog.surplus(copied, leader_epoch).collect()
+    let tiering = &shard.tiering;
+    let log = partition.log();
+    // Read before any wait: this broker must not mark the segments of a later leader.
+    let leader_epoch = partition.leader_epoch();
+    let (uncopied_bytes, _) = log.bytes_from(tiering.uncopied(log));
+    let state = LogState {
+        start_offset: log.earliest_offset(),
+        local_start_offset: log.start_offset(),
+        high_watermark: partition.high_watermark().get(),
+        uncopied_bytes,
+    };
+    let start_offset = tiering.with_lineage(log, |catalog, lineage| {
+        deletion::next_start_offset(catalog, lineage, state, retention(config), now_ms)
     });
-    records::write(shard, &surplus, State::DeleteStarted).await
+    let start_offset = log.advance_start_offset(start_offset).await?;
+    let segments = tiering.with_lineage(log, |catalog, lineage| {
+        deletion::obsolete_segments(catalog, lineage, start_offset, leader_epoch)
+    });
+    records::write(shard, &segments, State::DeleteStarted).await
 }
 
 /// Deletes segments from the remote store and records that. Returns whether more may be left.
 async fn delete_objects(shard: &Rc<Shard>, id: PartitionId) -> Result<bool> {
-    let before_ms = clock::now_ms().saturating_sub(shard.settings.tiering.orphan_ms);
-    let deletable: Vec<_> = shard.tiering.with_catalog(id, |catalog| {
-        catalog.doomed(before_ms).take(SEGMENTS_MAX).collect()
+    let abandoned_before_ms = clock::now_ms().saturating_sub(shard.settings.tiering.orphan_ms);
+    let segments = shard.tiering.with_catalog(id, |catalog| {
+        deletion::next_objects(catalog, abandoned_before_ms)
     });
-    for segment in &deletable {
+    for segment in &segments {
         shard.tiering.remote()?.delete(segment).await?;
         Tally::RemoteDeletes.add(1);
     }
-    records::write(shard, &deletable, State::DeleteFinished).await?;
-    Ok(deletable.len() == SEGMENTS_MAX)
+    records::write(shard, &segments, State::DeleteFinished).await?;
+    Ok(segments.len() == deletion::SEGMENTS_MAX)
 }
 
-/// Deletes a local segment only after the remote store has confirmed that it still has the copy. The local log always
-/// reaches back to the end of a complete copy, where a new replica can start.
+/// Deletes expired local segments, each only after the remote store has confirmed that it still has the copy.
 async fn apply_local_retention(
     shard: &Rc<Shard>,
     log: &Rc<Log>,
@@ -140,19 +133,15 @@ async fn apply_local_retention(
     let Some(due) = log.due_before(local_retention(config), now_ms).await? else {
         return Ok(false);
     };
-    let (tiering, mut verified_until) = (&shard.tiering, log.start_offset());
+    let tiering = &shard.tiering;
     let due = log.segment_base(due.min(tiering.uncopied(log)));
-    let mut complete_until = verified_until;
-    while complete_until < due
+    let mut verified = VerifiedCopies::new(log.start_offset(), due);
+    while let Some(offset) = verified.next_offset()
         && let Some(link) =
-            tiering.with_lineage(log, |catalog, lineage| catalog.at(verified_until, lineage))
+            tiering.with_lineage(log, |catalog, lineage| catalog.at(offset, lineage))
     {
         if tiering.remote()?.has(&link.segment).await? {
-            assert!(link.offsets.end > verified_until, "a link has offsets");
-            verified_until = link.offsets.end;
-            if link.is_whole() {
-                complete_until = verified_until;
-            }
+            verified.add(&link);
             continue;
         }
         // its leader may just have deleted it
@@ -162,7 +151,7 @@ async fn apply_local_retention(
         }) == Some(State::CopyFinished)
         {
             tracing::error!(
-                "{}: the store has lost the copy from offset {verified_until} on; the segment stays until it is copied again",
+                "{}: the store has lost the copy from offset {offset} on; the segment stays until it is copied again",
                 log.id()
             );
             tiering.with_catalog(link.segment.partition, |catalog| {
@@ -171,7 +160,7 @@ async fn apply_local_retention(
         }
     }
     // the log may have been truncated meanwhile
-    let before = log.segment_base(complete_until.min(due).min(tiering.uncopied(log)));
+    let before = log.segment_base(verified.deletable_before().min(tiering.uncopied(log)));
     Ok(!log.is_truncating() && log.delete_copied(before).await? > 0)
 }
 
@@ -182,29 +171,21 @@ async fn copy_next(shard: &Rc<Shard>, log: &Log) -> Result<bool> {
     let Some(local) = log.copyable(from).await? else {
         return Ok(false);
     };
-    let mut segment = Segment::of(
-        log.id(),
-        &local,
-        tiering
-            .attempts
-            .borrow()
-            .get(&id)
-            .copied()
-            .unwrap_or_default(),
-    );
+    let last_attempt = tiering.attempts.borrow().get(&id).copied();
+    let mut segment = Segment::of(log.id(), &local, last_attempt.unwrap_or_default());
     ensure!(
         tiering.with_lineage(log, |_, lineage| segment.agrees_until(lineage)) == local.end_offset,
         "the leader epochs of segment {} are not known",
         local.base_offset
     );
-    let is_begun =
+    let is_retry =
         tiering.with_catalog(id, |catalog| catalog.state_of(&segment)) == Some(State::CopyStarted);
-    if !is_begun {
+    if !is_retry {
         segment.id = random_id(&mut || shard.random());
     }
     let segments = [Arc::new(segment)];
     let [segment] = &segments;
-    if !is_begun {
+    if !is_retry {
         tiering.attempts.borrow_mut().insert(id, segment.id);
         records::write(shard, &segments, State::CopyStarted).await?;
         ensure!(
