@@ -12,25 +12,26 @@ use super::acls::{ANY, Acl, AclsImage, MATCH, covers};
 
 /// The ACLs that match the filter, sorted by id.
 pub fn matching<'a>(acls: &'a AclsImage, filter: &AclFilter) -> Vec<&'a Acl> {
-    let fits = |acl: &&Acl| fits(filter, acl);
+    let matches_filter = |acl: &&Acl| matches_filter(filter, acl);
     let mut found: Vec<_> = match (&filter.resource_name_filter, filter.pattern_type_filter) {
-        (None, _) => acls.iter().filter(fits).collect(),
+        (None, _) => acls.iter().filter(matches_filter).collect(),
         (Some(name), MATCH) => acls
             .iter()
             .filter(|acl| covers(acl, name))
-            .filter(fits)
+            .filter(matches_filter)
             .collect(),
-        (Some(name), _) => acls.named(name).filter(fits).collect(),
+        (Some(name), _) => acls.named(name).filter(matches_filter).collect(),
     };
     found.sort_unstable_by_key(|acl| acl.id);
     found
 }
 
 /// Whether an ACL matches the filter in everything but the resource name.
-fn fits(filter: &AclFilter, acl: &Acl) -> bool {
-    let code = |wanted: i8, own: i8| wanted == ANY || wanted == own;
-    let text =
-        |wanted: &Option<String>, own: &str| wanted.as_ref().is_none_or(|value| value == own);
+fn matches_filter(filter: &AclFilter, acl: &Acl) -> bool {
+    let code = |expected: i8, actual: i8| expected == ANY || expected == actual;
+    let text = |expected: &Option<String>, actual: &str| {
+        expected.as_ref().is_none_or(|value| value == actual)
+    };
     code(filter.resource_type_filter, acl.resource_type)
         && (filter.pattern_type_filter == MATCH
             || code(filter.pattern_type_filter, acl.pattern_type))

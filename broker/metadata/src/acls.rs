@@ -103,6 +103,10 @@ impl AclsImage {
         self.by_id.len()
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
     /// All entries, in no order.
     pub fn iter(&self) -> impl Iterator<Item = &Acl> {
         self.by_id.values().map(Arc::as_ref)

@@ -111,7 +111,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_behaves_as_an_ordinary_map(steps in prop::collection::vec((0_u16..400, any::<bool>()), 0..300)) {
+        fn behaves_like_a_btree_map(steps in prop::collection::vec((0_u16..400, any::<bool>()), 0..300)) {
             let mut map = BucketMap::default();
             let mut model = BTreeMap::new();
             for (key, insert) in steps {

@@ -95,10 +95,10 @@ pub fn describe_client_quotas(
 ) -> DescribeClientQuotasResponse {
     let filter = match Filter::read(&request.components) {
         Ok(filter) => filter,
-        Err(refusal) => {
+        Err(error) => {
             return DescribeClientQuotasResponse {
-                error_code: refusal.code.code(),
-                error_message: refusal.message,
+                error_code: error.code.code(),
+                error_message: error.message,
                 entries: None,
                 ..Default::default()
             };
@@ -107,7 +107,7 @@ pub fn describe_client_quotas(
     let found = quotas
         .entities
         .iter()
-        .filter(|(entity, _)| filter.holds(entity, request.strict));
+        .filter(|(entity, _)| filter.matches(entity, request.strict));
     DescribeClientQuotasResponse {
         entries: Some(
             found
@@ -191,7 +191,7 @@ impl<'a> Filter<'a> {
     }
 
     /// Whether the entity matches. With `strict`, it must have no entity types beyond those in the filter.
-    fn holds(&self, entity: &QuotaEntity, strict: bool) -> bool {
+    fn matches(&self, entity: &QuotaEntity, strict: bool) -> bool {
         let exact = |(kind, name): (&&str, &Option<&str>)| {
             entity.get(*kind).map(Option::as_deref) == Some(*name)
         };
@@ -246,8 +246,8 @@ mod tests {
             quotas.apply(&record);
         }
         let request = DescribeClientQuotasRequest { components, strict };
-        let answer = describe_client_quotas(&quotas, &request);
-        answer.entries.map(|entries| entries.len())
+        let response = describe_client_quotas(&quotas, &request);
+        response.entries.map(|entries| entries.len())
     }
 
     #[test]
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_filter_without_sense_is_refused() {
+    fn an_invalid_filter_is_rejected() {
         for components in [
             vec![component("", MATCH_SPECIFIED, None)],
             vec![component("group", MATCH_SPECIFIED, None)],

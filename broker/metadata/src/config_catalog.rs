@@ -57,9 +57,9 @@ impl ConfigCatalog {
     }
 }
 
-/// The effective value of every topic config, sorted by name, for a topic with the overrides `own`.
-pub fn effective_topic(own: &ConfigMap, layers: &Layers) -> Vec<Entry> {
-    let mut entries: Vec<Entry> = describe::topic(own, layers).collect();
+/// The effective value of every topic config, sorted by name, for a topic with the overrides `overrides`.
+pub fn effective_topic(overrides: &ConfigMap, layers: &Layers) -> Vec<Entry> {
+    let mut entries: Vec<Entry> = describe::topic(overrides, layers).collect();
     entries.sort_unstable_by_key(|entry| entry.setting.name);
     entries
 }
@@ -99,9 +99,9 @@ fn check_relations(kind: ResourceType, values: &ConfigMap) -> Result<(), String>
         number("min.compaction.lag.ms"),
         number("max.compaction.lag.ms"),
     ) {
-        (Some(least), Some(most)) if least > most => Err(format!(
-            "conflict topic config setting min.compaction.lag.ms ({least}) > \
-             max.compaction.lag.ms ({most})"
+        (Some(min), Some(max)) if min > max => Err(format!(
+            "conflict topic config setting min.compaction.lag.ms ({min}) > \
+             max.compaction.lag.ms ({max})"
         )),
         _ => Ok(()),
     }
@@ -123,8 +123,8 @@ fn kind_name(kind: ResourceType) -> &'static str {
 pub fn check_value(setting: &Setting, value: &str) -> Result<(), String> {
     let name = setting.name;
     setting.check(value).map_err(|_| {
-        let (blamed, cause) = (blamed(setting, value), cause(setting, value));
-        format!("Invalid value {blamed} for configuration {name}: {cause}")
+        let (invalid_part, cause) = (invalid_part(setting, value), cause(setting, value));
+        format!("Invalid value {invalid_part} for configuration {name}: {cause}")
     })?;
     if setting.name.ends_with(".replication.throttled.replicas")
         && ThrottledReplicas::parse(value).is_none()
@@ -148,7 +148,7 @@ pub fn check_value(setting: &Setting, value: &str) -> Result<(), String> {
 }
 
 /// The value to quote in an error message. For a list, that is its first invalid element.
-fn blamed<'a>(setting: &Setting, value: &'a str) -> &'a str {
+fn invalid_part<'a>(setting: &Setting, value: &'a str) -> &'a str {
     match setting.range {
         Range::ListOf(allowed) => value
             .split(',')
@@ -185,14 +185,14 @@ fn cause(setting: &Setting, value: &str) -> String {
 
 fn number_cause(setting: &Setting, number: i64) -> String {
     match setting.range {
-        Range::BetweenOr(least, most, other) => {
-            format!("Value must be between {least} and {most} or equal to {other}")
+        Range::BetweenOr(min, max, other) => {
+            format!("Value must be between {min} and {max} or equal to {other}")
         }
-        Range::AtLeast(least) | Range::Between(least, _) if number < least => {
-            format!("Value must be at least {least}")
+        Range::AtLeast(min) | Range::Between(min, _) if number < min => {
+            format!("Value must be at least {min}")
         }
-        Range::Between(_, most) if number > most => {
-            format!("Value must be no more than {most}")
+        Range::Between(_, max) if number > max => {
+            format!("Value must be no more than {max}")
         }
         Range::Any
         | Range::AtLeast(_)
@@ -205,12 +205,12 @@ fn number_cause(setting: &Setting, number: i64) -> String {
 }
 
 fn double_cause(setting: &Setting, number: Option<f64>) -> String {
-    if let (Range::Ratio(least, most), Some(number)) = (setting.range, number) {
-        if number < least {
-            return format!("Value must be at least {least}");
+    if let (Range::Ratio(min, max), Some(number)) = (setting.range, number) {
+        if number < min {
+            return format!("Value must be at least {min}");
         }
-        if number > most {
-            return format!("Value must be no more than {most}");
+        if number > max {
+            return format!("Value must be no more than {max}");
         }
     }
     not_a_number(setting.kind)

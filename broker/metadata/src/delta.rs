@@ -80,6 +80,9 @@ impl ImageChange {
 }
 
 /// The image that results from applying `records`. The log position does not advance.
+///
+/// # Errors
+/// A record is inconsistent with the image.
 pub fn after(image: &ClusterImage, records: &[MetadataRecord]) -> Result<ClusterImage, ApplyError> {
     let mut delta = MetadataDelta::new(image);
     for record in records {
@@ -125,6 +128,9 @@ impl MetadataDelta {
     }
 
     /// Applies the record at `position` in the log.
+    ///
+    /// # Errors
+    /// The record is inconsistent with the image, or is a transaction marker.
     pub fn apply(
         &mut self,
         record: &MetadataRecord,
@@ -360,7 +366,7 @@ impl MetadataDelta {
         match usize::try_from(record.partition_id) {
             Ok(index) if index < partitions => {
                 topic.image.partitions[index] = partition;
-                topic.note(index, record.partition_id);
+                topic.mark_changed(index, record.partition_id);
                 Ok(())
             }
             Ok(index) if index == partitions => {
@@ -392,7 +398,7 @@ impl MetadataDelta {
             });
         };
         merge_partition_change(partition, record);
-        topic.note(index, record.partition_id);
+        topic.mark_changed(index, record.partition_id);
         Ok(())
     }
 
@@ -487,7 +493,7 @@ impl MetadataDelta {
 }
 
 impl OpenTopic {
-    fn note(&mut self, index: usize, partition: i32) {
+    fn mark_changed(&mut self, index: usize, partition: i32) {
         if self.partitions_before.is_some_and(|before| index < before) {
             self.changed.insert(partition);
         }

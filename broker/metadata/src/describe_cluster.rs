@@ -19,8 +19,8 @@ pub fn describe_cluster(
     context: DescribeContext<'_>,
 ) -> DescribeClusterResponse {
     // Version 0 has no endpoint type and implies broker endpoints.
-    if let Err(refusal) = check_endpoints(request.endpoint_type, BROKER_ENDPOINTS, 1) {
-        return refuse(refusal);
+    if let Err(error) = check_endpoints(request.endpoint_type, BROKER_ENDPOINTS, 1) {
+        return error_response(error);
     }
     let listed = image
         .brokers
@@ -53,8 +53,8 @@ pub fn describe_controllers(
     listener: &str,
     leader: Option<i32>,
 ) -> DescribeClusterResponse {
-    if let Err(refusal) = check_endpoints(request.endpoint_type, CONTROLLER_ENDPOINTS, version) {
-        return refuse(refusal);
+    if let Err(error) = check_endpoints(request.endpoint_type, CONTROLLER_ENDPOINTS, version) {
+        return error_response(error);
     }
     let described = image.controllers.values().filter_map(|controller| {
         let mut endpoints = controller.end_points.iter();
@@ -77,18 +77,18 @@ pub fn describe_controllers(
     }
 }
 
-fn check_endpoints(asked: i8, here: i8, version: i16) -> Result<(), ApiError> {
+fn check_endpoints(requested: i8, actual: i8, version: i16) -> Result<(), ApiError> {
     let name = |endpoints: i8| match endpoints {
         BROKER_ENDPOINTS => "BROKER",
         _ => "CONTROLLER",
     };
-    let (code, text) = match asked {
-        _ if asked == here => return Ok(()),
+    let (code, text) = match requested {
+        _ if requested == actual => return Ok(()),
         BROKER_ENDPOINTS | CONTROLLER_ENDPOINTS => {
-            let (here, asked) = (name(here), name(asked));
+            let (actual, requested) = (name(actual), name(requested));
             let text = format!(
-                "The request was sent to an endpoint of type {here}, but we wanted an endpoint of \
-                 type {asked}"
+                "The request was sent to an endpoint of type {actual}, but we wanted an endpoint of \
+                 type {requested}"
             );
             (ErrorCode::MismatchedEndpointType, text)
         }
@@ -103,10 +103,10 @@ fn check_endpoints(asked: i8, here: i8, version: i16) -> Result<(), ApiError> {
     })
 }
 
-fn refuse(refusal: ApiError) -> DescribeClusterResponse {
+fn error_response(error: ApiError) -> DescribeClusterResponse {
     DescribeClusterResponse {
-        error_code: refusal.code.code(),
-        error_message: refusal.message,
+        error_code: error.code.code(),
+        error_message: error.message,
         endpoint_type: BROKER_ENDPOINTS,
         ..Default::default()
     }

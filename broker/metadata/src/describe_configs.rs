@@ -22,6 +22,7 @@ use crate::topic_names;
 const DYNAMIC_BROKER_LOGGER: i8 = 6;
 
 /// The state from which a request's resources are described.
+#[derive(Debug)]
 pub struct Described<'a> {
     image: &'a ClusterImage,
     node_id: i32,
@@ -54,7 +55,7 @@ impl<'a> Described<'a> {
         let result = |resource: &DescribeConfigsResource| {
             let (error, configs) = match describe_resource(self, resource, request) {
                 Ok(configs) => (ApiError::new(ErrorCode::None, ""), configs),
-                Err(refusal) => (refusal, Vec::new()),
+                Err(error) => (error, Vec::new()),
             };
             DescribeConfigsResult {
                 error_code: error.code.code(),
@@ -82,19 +83,19 @@ fn describe_resource(
         let code = ErrorCode::InvalidRequest;
         return Err(ApiError::new(code, code.message()));
     };
-    let own = image.configs.of(&ConfigResource {
+    let overrides = image.configs.of(&ConfigResource {
         kind,
         name: name.to_owned(),
     });
-    let nothing = ConfigMap::new();
-    let own = own.map_or(&nothing, |own| own);
+    let empty = ConfigMap::new();
+    let overrides = overrides.map_or(&empty, |overrides| overrides);
     let entries: Vec<Entry> = match kind {
         ResourceType::Topic => {
             topic_names::validate(name)?;
             if image.topic(name).is_none() {
                 return Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, ""));
             }
-            describe::topic(own, layers).collect()
+            describe::topic(overrides, layers).collect()
         }
         ResourceType::Broker if name.is_empty() => describe::cluster_defaults(layers).collect(),
         ResourceType::Broker => {
@@ -111,17 +112,17 @@ fn describe_resource(
                 "Group name must not be empty",
             ));
         }
-        ResourceType::Group => describe::group(own, layers).collect(),
+        ResourceType::Group => describe::group(overrides, layers).collect(),
         ResourceType::ClientMetrics if name.is_empty() => {
             let text = "Client metrics subscription name must not be empty";
             return Err(ApiError::new(ErrorCode::InvalidRequest, text));
         }
-        ResourceType::ClientMetrics => describe::client_metrics(own).collect(),
+        ResourceType::ClientMetrics => describe::client_metrics(overrides).collect(),
     };
     Ok(entries
         .into_iter()
-        .filter(|entry| is_wanted(resource, &entry.name))
-        .map(|entry| shown(entry, request))
+        .filter(|entry| is_requested(resource, &entry.name))
+        .map(|entry| to_result(entry, request))
         .collect())
 }
 
@@ -136,7 +137,7 @@ fn check_broker_name(name: &str, node_id: i32, alternative: &str) -> Result<(), 
     Err(ApiError::new(ErrorCode::InvalidRequest, text))
 }
 
-fn shown(entry: Entry, request: &DescribeConfigsRequest) -> DescribeConfigsResourceResult {
+fn to_result(entry: Entry, request: &DescribeConfigsRequest) -> DescribeConfigsResourceResult {
     let synonym = |synonym: Synonym| DescribeConfigsSynonym {
         name: synonym.name.into_owned(),
         value: synonym.value,
@@ -163,7 +164,7 @@ fn shown(entry: Entry, request: &DescribeConfigsRequest) -> DescribeConfigsResou
 }
 
 /// An empty or null key list selects all keys.
-fn is_wanted(resource: &DescribeConfigsResource, name: &str) -> bool {
+fn is_requested(resource: &DescribeConfigsResource, name: &str) -> bool {
     match &resource.configuration_keys {
         Some(keys) if !keys.is_empty() => keys.iter().any(|key| key == name),
         _ => true,
@@ -176,7 +177,7 @@ fn levels(
 ) -> Vec<DescribeConfigsResourceResult> {
     let levels = loggers.all().into_iter();
     levels
-        .filter(|(name, _)| is_wanted(resource, name))
+        .filter(|(name, _)| is_requested(resource, name))
         .map(|(name, level)| DescribeConfigsResourceResult {
             name: name.to_owned(),
             value: Some(level.to_owned()),

@@ -20,26 +20,26 @@ pub fn describe_topic_partitions(
     request: &DescribeTopicPartitionsRequest,
     limit_max: i32,
     context: DescribeContext<'_>,
-    is_seen: impl Fn(&str) -> bool,
+    is_authorized: impl Fn(&str) -> bool,
 ) -> DescribeTopicPartitionsResponse {
     let mut response = DescribeTopicPartitionsResponse::default();
     let cursor = request.cursor.as_ref();
     let (from_topic, from_partition) = match cursor {
         None => ("", 0),
         Some(cursor) => match usize::try_from(cursor.partition_index) {
-            Ok(partition) if is_among(request, &cursor.topic_name) => {
+            Ok(partition) if is_requested(request, &cursor.topic_name) => {
                 (cursor.topic_name.as_str(), partition)
             }
-            Ok(_) | Err(_) => return refuse_all(request),
+            Ok(_) | Err(_) => return reject_all(request),
         },
     };
     let limit = request.response_partition_limit.min(limit_max).max(1);
-    let mut left = usize::try_from(limit).unwrap_or(1);
+    let mut remaining = usize::try_from(limit).unwrap_or(1);
     for name in names(image, request)
         .range(from_topic..)
-        .filter(|name| is_seen(name))
+        .filter(|name| is_authorized(name))
     {
-        if left == 0 {
+        if remaining == 0 {
             response.next_cursor = Some(Cursor {
                 topic_name: (*name).to_owned(),
                 partition_index: 0,
@@ -47,7 +47,7 @@ pub fn describe_topic_partitions(
             break;
         }
         let Some(topic) = image.topic(name) else {
-            response.topics.push(unknown(name));
+            response.topics.push(unknown_topic(name));
             continue;
         };
         let first = if *name == from_topic {
@@ -55,10 +55,10 @@ pub fn describe_topic_partitions(
         } else {
             0
         };
-        let page = page(image, topic, first, left, context.listener);
-        left -= page.len();
+        let page = page(image, topic, first, remaining, context.listener);
+        remaining -= page.len();
         let next = first + page.len();
-        response.topics.push(known(topic, page));
+        response.topics.push(describe_topic(topic, page));
         if next < topic.partitions.len() {
             let partition_index = i32::try_from(next).unwrap_or(i32::MAX);
             response.next_cursor = Some(Cursor {
@@ -72,12 +72,12 @@ pub fn describe_topic_partitions(
 }
 
 /// A cursor must name one of the requested topics.
-fn is_among(request: &DescribeTopicPartitionsRequest, name: &str) -> bool {
+fn is_requested(request: &DescribeTopicPartitionsRequest, name: &str) -> bool {
     request.topics.is_empty() || request.topics.iter().any(|topic| topic.name == name)
 }
 
-fn refuse_all(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
-    let refused = request
+fn reject_all(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
+    let rejected = request
         .topics
         .iter()
         .map(|topic| DescribeTopicPartitionsResponseTopic {
@@ -86,7 +86,7 @@ fn refuse_all(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitio
             ..Default::default()
         });
     DescribeTopicPartitionsResponse {
-        topics: refused.collect(),
+        topics: rejected.collect(),
         ..Default::default()
     }
 }
@@ -141,7 +141,7 @@ fn describe_partition(
     }
 }
 
-fn known(
+fn describe_topic(
     topic: &TopicImage,
     partitions: Vec<DescribeTopicPartitionsResponsePartition>,
 ) -> DescribeTopicPartitionsResponseTopic {
@@ -155,10 +155,10 @@ fn known(
     }
 }
 
-fn unknown(name: &str) -> DescribeTopicPartitionsResponseTopic {
+fn unknown_topic(name: &str) -> DescribeTopicPartitionsResponseTopic {
     let code = match topic_names::validate(name) {
         Ok(()) => ErrorCode::UnknownTopicOrPartition,
-        Err(refusal) => refusal.code,
+        Err(error) => error.code,
     };
     DescribeTopicPartitionsResponseTopic {
         error_code: code.code(),

@@ -53,21 +53,21 @@ pub fn describe_topics(
     context: DescribeContext<'_>,
 ) -> MetadataResponse {
     if let Some(code) = malformed(request, version) {
-        return refuse_all(request, code);
+        return reject_all(request, code);
     }
     let topics = match &request.topics {
         None => image
             .topics
             .iter()
-            .map(|topic| known(image, topic, version, context))
+            .map(|topic| describe_topic(image, topic, version, context))
             .collect(),
         // Version 0 has no null array, so an empty one requests all topics.
         Some(topics) if topics.is_empty() && version == 0 => image
             .topics
             .iter()
-            .map(|topic| known(image, topic, version, context))
+            .map(|topic| describe_topic(image, topic, version, context))
             .collect(),
-        Some(topics) => asked_for(image, topics, version, context),
+        Some(topics) => requested_topics(image, topics, version, context),
     };
     MetadataResponse {
         brokers: brokers(image, context.listener),
@@ -92,7 +92,7 @@ fn malformed(request: &MetadataRequest, version: i16) -> Option<ErrorCode> {
         .then_some(ErrorCode::UnknownServerError)
 }
 
-fn refuse_all(request: &MetadataRequest, code: ErrorCode) -> MetadataResponse {
+fn reject_all(request: &MetadataRequest, code: ErrorCode) -> MetadataResponse {
     let topic = |topic: &MetadataRequestTopic| MetadataResponseTopic {
         error_code: code.code(),
         name: Some(topic.name.clone().unwrap_or_default()),
@@ -133,7 +133,7 @@ fn brokers(image: &ClusterImage, listener: &str) -> Vec<MetadataResponseBroker> 
     alive.filter_map(broker).collect()
 }
 
-fn asked_for(
+fn requested_topics(
     image: &ClusterImage,
     topics: &[MetadataRequestTopic],
     version: i16,
@@ -142,36 +142,37 @@ fn asked_for(
     let mut seen = HashSet::new();
     // If any topic has an id, topics given only by name are ignored.
     let by_id = topics.iter().any(|topic| !topic.topic_id.is_zero());
-    let once = topics
+    let distinct = topics
         .iter()
         .filter(|topic| topic.topic_id.is_zero() != by_id)
         .filter(|topic| seen.insert((topic.topic_id, topic.name.as_deref())));
-    once.map(|asked| {
-        if asked.topic_id.is_zero() {
-            let name = asked.name.as_deref().unwrap_or_default();
-            match image.topic(name) {
-                Some(topic) => known(image, topic, version, context),
-                None => unknown_name(name),
+    distinct
+        .map(|requested| {
+            if requested.topic_id.is_zero() {
+                let name = requested.name.as_deref().unwrap_or_default();
+                match image.topic(name) {
+                    Some(topic) => describe_topic(image, topic, version, context),
+                    None => unknown_name(name),
+                }
+            } else {
+                match image.topic_by_id(requested.topic_id) {
+                    Some(topic) => describe_topic(image, topic, version, context),
+                    None => MetadataResponseTopic {
+                        error_code: ErrorCode::UnknownTopicId.code(),
+                        name: None,
+                        topic_id: requested.topic_id,
+                        ..Default::default()
+                    },
+                }
             }
-        } else {
-            match image.topic_by_id(asked.topic_id) {
-                Some(topic) => known(image, topic, version, context),
-                None => MetadataResponseTopic {
-                    error_code: ErrorCode::UnknownTopicId.code(),
-                    name: None,
-                    topic_id: asked.topic_id,
-                    ..Default::default()
-                },
-            }
-        }
-    })
-    .collect()
+        })
+        .collect()
 }
 
 fn unknown_name(name: &str) -> MetadataResponseTopic {
     let code = match topic_names::validate(name) {
         Ok(()) => ErrorCode::UnknownTopicOrPartition,
-        Err(refusal) => refusal.code,
+        Err(error) => error.code,
     };
     MetadataResponseTopic {
         error_code: code.code(),
@@ -181,7 +182,7 @@ fn unknown_name(name: &str) -> MetadataResponseTopic {
     }
 }
 
-fn known(
+fn describe_topic(
     image: &ClusterImage,
     topic: &TopicImage,
     version: i16,
@@ -221,8 +222,9 @@ fn describe_partition(
             .collect()
     };
     let (replicas, isr) = (listed(&partition.replicas), listed(&partition.isr));
-    let is_whole = replicas.len() == partition.replicas.len() && isr.len() == partition.isr.len();
-    let error = if error.is_none() && !is_whole {
+    let is_complete =
+        replicas.len() == partition.replicas.len() && isr.len() == partition.isr.len();
+    let error = if error.is_none() && !is_complete {
         ErrorCode::ReplicaNotAvailable
     } else {
         error

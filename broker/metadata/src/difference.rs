@@ -13,12 +13,12 @@ pub fn change_between(before: &ClusterImage, after: &ClusterImage) -> ImageChang
         features_changed: before.features != after.features,
         ..ImageChange::default()
     };
-    let gone = before.topics.sorted().into_iter();
-    let gone = gone.filter(|topic| after.topic_by_id(topic.id).is_none());
-    change.topics_deleted = gone.cloned().collect();
+    let deleted = before.topics.sorted().into_iter();
+    let deleted = deleted.filter(|topic| after.topic_by_id(topic.id).is_none());
+    change.topics_deleted = deleted.cloned().collect();
     for topic in after.topics.sorted() {
         match before.topic_by_id(topic.id) {
-            Some(old) => note_partitions(&mut change, old, topic),
+            Some(old) => compare_partitions(&mut change, old, topic),
             None => change.topics_created.push(Arc::clone(topic)),
         }
     }
@@ -30,7 +30,7 @@ pub fn change_between(before: &ClusterImage, after: &ClusterImage) -> ImageChang
     change
 }
 
-fn note_partitions(change: &mut ImageChange, old: &TopicImage, new: &Arc<TopicImage>) {
+fn compare_partitions(change: &mut ImageChange, old: &TopicImage, new: &Arc<TopicImage>) {
     let both = old.partitions.iter().zip(&new.partitions);
     let changed = (0..).zip(both).filter(|(_, (old, new))| old != new);
     let changed = changed.map(|(index, _)| (Arc::clone(new), index));

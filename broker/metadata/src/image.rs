@@ -265,6 +265,10 @@ impl TopicsImage {
         self.names.len()
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
     pub fn partition_count(&self) -> usize {
         self.partitions
     }

@@ -1,5 +1,5 @@
 //! The cluster metadata that every shard reads: the image, the records that change it, and the responses that
-//! describe it. All pure; the metadata log and its thread are in `quorum`.
+//! describe it. All pure; the metadata log and its thread are in the `quorum` crate.
 
 pub mod acl_filter;
 pub mod acls;

@@ -71,6 +71,8 @@ macro_rules! metadata_records {
                 writer.freeze()
             }
 
+            /// # Errors
+            /// The record is malformed, or its type or version is unknown.
             pub fn decode(bytes: Bytes) -> Result<Self, RecordError> {
                 let mut reader = Reader::new(bytes);
                 let frame = reader.unsigned_varint()?;

@@ -35,8 +35,8 @@ impl ScramCredentialsImage {
             iterations: record.iterations,
         };
         let users = Arc::make_mut(&mut self.users);
-        let of_user = users.entry(record.name.clone()).or_default();
-        of_user.insert(record.mechanism, credential);
+        let credentials = users.entry(record.name.clone()).or_default();
+        credentials.insert(record.mechanism, credential);
     }
 
     pub(crate) fn remove(&mut self, record: &RemoveUserScramCredentialRecord) {
@@ -71,25 +71,25 @@ pub fn describe_user_scram_credentials(
     image: &ScramCredentialsImage,
     request: &DescribeUserScramCredentialsRequest,
 ) -> DescribeUserScramCredentialsResponse {
-    let asked = request.users.as_deref().unwrap_or_default();
-    let results = if asked.is_empty() {
+    let requested = request.users.as_deref().unwrap_or_default();
+    let results = if requested.is_empty() {
         let all = image.users.iter();
         all.map(|(user, credentials)| described(user, credentials))
             .collect()
     } else {
         let (mut named, mut repeated) = (BTreeSet::new(), BTreeSet::new());
-        for user in asked {
+        for user in requested {
             if !named.insert(user.name.as_str()) {
                 repeated.insert(user.name.as_str());
             }
         }
         let result = |user: &str| {
             if repeated.contains(user) {
-                return refused(user, &twice(user));
+                return error_result(user, &duplicate_error(user));
             }
             match image.users.get(user) {
                 Some(credentials) => described(user, credentials),
-                None => refused(user, &absent(user)),
+                None => error_result(user, &not_found_error(user)),
             }
         };
         named.iter().map(|user| result(user)).collect()
@@ -117,21 +117,21 @@ fn described(
     }
 }
 
-fn refused(user: &str, refusal: &ApiError) -> DescribeUserScramCredentialsResult {
+fn error_result(user: &str, error: &ApiError) -> DescribeUserScramCredentialsResult {
     DescribeUserScramCredentialsResult {
         user: user.to_owned(),
-        error_code: refusal.code.code(),
-        error_message: refusal.message.clone(),
+        error_code: error.code.code(),
+        error_message: error.message.clone(),
         ..Default::default()
     }
 }
 
-fn twice(user: &str) -> ApiError {
+fn duplicate_error(user: &str) -> ApiError {
     let text = "Cannot describe SCRAM credentials for the same user twice in a single request";
     ApiError::new(ErrorCode::DuplicateResource, format!("{text}: {user}"))
 }
 
-fn absent(user: &str) -> ApiError {
+fn not_found_error(user: &str) -> ApiError {
     let text = format!("Attempt to describe a user credential that does not exist: {user}");
     ApiError::new(ErrorCode::ResourceNotFound, text)
 }

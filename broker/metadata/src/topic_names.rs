@@ -38,6 +38,7 @@ fn is_legal(byte: u8) -> bool {
 
 /// The existing topics whose names differ from a requested name only in `.` versus `_`, so that their metric
 /// names would collide. All names of a request are looked up at once.
+#[derive(Debug)]
 pub struct CollidingTopics<'a>(HashMap<String, &'a TopicImage>);
 
 impl<'a> CollidingTopics<'a> {
@@ -73,7 +74,7 @@ mod tests {
     use super::*;
 
     fn message(name: &str) -> Option<String> {
-        validate(name).err().and_then(|refusal| refusal.message)
+        validate(name).err().and_then(|error| error.message)
     }
 
     #[test]
@@ -91,17 +92,17 @@ mod tests {
 
     #[test]
     fn each_kind_of_illegal_name_has_its_own_text() {
-        let is = |name: &str, text: &str| assert_eq!(message(name).as_deref(), Some(text));
-        is("", "Topic name is invalid: the empty string is not allowed");
-        is(".", "Topic name is invalid: '.' is not allowed");
-        is("..", "Topic name is invalid: '..' is not allowed");
-        is(
+        let check = |name: &str, text: &str| assert_eq!(message(name).as_deref(), Some(text));
+        check("", "Topic name is invalid: the empty string is not allowed");
+        check(".", "Topic name is invalid: '.' is not allowed");
+        check("..", "Topic name is invalid: '..' is not allowed");
+        check(
             "a b",
             "Topic name is invalid: 'a b' contains one or more characters other than ASCII \
              alphanumerics, '.', '_' and '-'",
         );
         let long = "x".repeat(250);
-        is(
+        check(
             &long,
             &format!(
                 "Topic name is invalid: the length of '{long}' is longer than the max allowed \

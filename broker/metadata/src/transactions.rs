@@ -7,28 +7,31 @@ use crate::records::MetadataRecord;
 
 #[derive(Debug, Default)]
 pub struct MetadataTransactions {
-    held_back: Option<Vec<MetadataRecord>>,
+    buffered: Option<Vec<MetadataRecord>>,
 }
 
 impl MetadataTransactions {
     /// Whether a transaction is open. No snapshot is taken meanwhile, because the image lacks the buffered
     /// records.
     pub fn is_open(&self) -> bool {
-        self.held_back.is_some()
+        self.buffered.is_some()
     }
 
     /// Applies a record, or buffers it within a transaction, during which the image's position does not
     /// advance.
+    ///
+    /// # Errors
+    /// A transaction marker is out of order, or a record is inconsistent with the image.
     pub fn apply(
         &mut self,
         delta: &mut MetadataDelta,
         record: MetadataRecord,
         position: LogPosition,
     ) -> Result<(), ApplyError> {
-        match (record, self.held_back.take()) {
-            (MetadataRecord::BeginTransaction(_), None) => self.held_back = Some(Vec::new()),
-            (MetadataRecord::EndTransaction(_), Some(held_back)) => {
-                for record in &held_back {
+        match (record, self.buffered.take()) {
+            (MetadataRecord::BeginTransaction(_), None) => self.buffered = Some(Vec::new()),
+            (MetadataRecord::EndTransaction(_), Some(buffered)) => {
+                for record in &buffered {
                     delta.apply(record, position)?;
                 }
                 delta.skip_to(position);
@@ -40,9 +43,9 @@ impl MetadataTransactions {
                 | MetadataRecord::AbortTransaction(_),
                 _,
             ) => return Err(ApplyError::TransactionOutOfOrder),
-            (record, Some(mut held_back)) => {
-                held_back.push(record);
-                self.held_back = Some(held_back);
+            (record, Some(mut buffered)) => {
+                buffered.push(record);
+                self.buffered = Some(buffered);
             }
             (record, None) => delta.apply(&record, position)?,
         }
@@ -71,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_counts_whole_at_its_end_and_not_at_all_when_aborted() {
+    fn a_transaction_is_applied_at_its_end_and_discarded_on_abort() {
         let mut transactions = MetadataTransactions::default();
         let mut image = ClusterImage::empty(Arc::from("cluster"));
         let mut offset = 0;
@@ -101,7 +104,7 @@ mod tests {
         let image = ClusterImage::empty(Arc::from("cluster"));
         let mut delta = MetadataDelta::new(&image);
         let end = EndTransactionRecord::default().into();
-        let refused = MetadataTransactions::default().apply(&mut delta, end, LogPosition::START);
-        assert_eq!(refused, Err(ApplyError::TransactionOutOfOrder));
+        let result = MetadataTransactions::default().apply(&mut delta, end, LogPosition::START);
+        assert_eq!(result, Err(ApplyError::TransactionOutOfOrder));
     }
 }

@@ -43,14 +43,14 @@ pub struct ClientInstances {
     known: HashMap<Uuid, Instance>,
     order: VecDeque<Uuid>,
     random: RandomState,
-    given: u64,
+    ids_generated: u64,
 }
 
 impl ClientInstances {
     /// Generates an id for a client that has none.
     pub fn new_id(&mut self) -> Uuid {
-        self.given += 1;
-        let half = |part: u8| u128::from(self.random.hash_one((self.given, part)));
+        self.ids_generated += 1;
+        let half = |part: u8| u128::from(self.random.hash_one((self.ids_generated, part)));
         let bits = (half(0) << 64) | half(1);
         // version 4, variant 2
         Uuid::from_u128((bits & !(0xf << 76) & !(0x3 << 62)) | (0x4 << 76) | (0x2 << 62))
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn an_instance_keeps_its_interval() {
+    fn requests_within_the_push_interval_are_throttled() {
         let mut instances = ClientInstances::default();
         let throttled = Some(ErrorCode::ThrottlingQuotaExceeded);
         assert_eq!(instances.ask(ID, 1_000, 0), Ok(()));
@@ -179,26 +179,32 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_has_its_own_code() {
+    fn each_invalid_push_has_its_error_code() {
         let wrong = |change: fn(&mut Push)| {
             let mut push = push();
             change(&mut push);
             send(&mut ClientInstances::default(), push, 0)
         };
         assert_eq!(
-            wrong(|p| p.id = Uuid::ZERO),
+            wrong(|push| push.id = Uuid::ZERO),
             Some(ErrorCode::InvalidRequest)
         );
-        assert_eq!(wrong(|p| p.id = RESERVED), Some(ErrorCode::InvalidRequest));
-        let code = wrong(|p| p.subscription_id = 6);
+        assert_eq!(
+            wrong(|push| push.id = RESERVED),
+            Some(ErrorCode::InvalidRequest)
+        );
+        let code = wrong(|push| push.subscription_id = 6);
         assert_eq!(code, Some(ErrorCode::UnknownSubscriptionId));
-        let code = wrong(|p| p.compression_type = -1);
+        let code = wrong(|push| push.compression_type = -1);
         assert_eq!(code, Some(ErrorCode::UnsupportedCompressionType));
-        assert_eq!(wrong(|p| p.bytes = 101), Some(ErrorCode::TelemetryTooLarge));
+        assert_eq!(
+            wrong(|push| push.bytes = 101),
+            Some(ErrorCode::TelemetryTooLarge)
+        );
     }
 
     #[test]
-    fn a_client_that_must_ask_anew_need_not_wait() {
+    fn a_client_that_must_resubscribe_is_not_throttled() {
         let mut instances = ClientInstances::default();
         instances.ask(ID, 1_000, 0).unwrap();
         let stale = Push {

@@ -58,10 +58,10 @@ pub struct Subscriptions {
 impl Subscriptions {
     /// Parses the subscriptions of the image, in name order.
     pub fn read(configs: &ConfigsImage) -> Self {
-        let of_kind = configs
+        let resources = configs
             .iter()
             .filter(|(resource, _)| resource.kind == ResourceType::ClientMetrics);
-        let mut named: Vec<_> = of_kind.collect();
+        let mut named: Vec<_> = resources.collect();
         named.sort_unstable_by(|left, right| left.0.name.cmp(&right.0.name));
         let all = named.into_iter().map(|(_, values)| subscription(values));
         Self { all: all.collect() }
@@ -77,8 +77,8 @@ impl Subscriptions {
         let mut interval_ms = None;
         for subscription in self.all.iter().filter(|one| one.matches_client(client)) {
             metrics.extend(subscription.metrics.iter().cloned());
-            let most = interval_ms.unwrap_or(i32::MAX);
-            interval_ms = Some(subscription.interval_ms.min(most));
+            let max = interval_ms.unwrap_or(i32::MAX);
+            interval_ms = Some(subscription.interval_ms.min(max));
         }
         if metrics.contains(ALL) {
             metrics = BTreeSet::from([ALL.to_owned()]);
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_is_asked_for_everything_that_concerns_it() {
+    fn matching_subscriptions_are_merged() {
         let all = subscriptions(&[
             &[(METRICS, "a.,b."), (INTERVAL, "5000")],
             &[(METRICS, "b.,c."), (MATCH, "client_id=app.*")],
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn every_metric_covers_the_others() {
+    fn the_wildcard_replaces_other_metrics() {
         let all = subscriptions(&[&[(METRICS, "a.")], &[(METRICS, ALL)]]);
         assert_eq!(
             all.subscription_for(Uuid::ZERO, &client("c")).metrics,
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_are_bounded_and_about_what_there_is() {
+    fn patterns_need_a_known_attribute_and_a_bounded_size() {
         for good in [
             "",
             "client_id=a.*",
