@@ -87,40 +87,46 @@ pub fn create_acls(
     (records, response)
 }
 
-fn check(wanted: &AclCreation) -> Result<(), String> {
-    if wanted.resource_type == Resource::Cluster as i8 && wanted.resource_name != CLUSTER_NAME {
+fn check(creation: &AclCreation) -> Result<(), String> {
+    if creation.resource_type == Resource::Cluster as i8 && creation.resource_name != CLUSTER_NAME {
         return Err(format!(
             "The only valid name for the CLUSTER resource is {CLUSTER_NAME}"
         ));
     }
-    if wanted.resource_name.is_empty() {
+    if creation.resource_name.is_empty() {
         return Err(String::from("Invalid empty resource name"));
     }
-    for (part, names, code, last_of_filters) in [
-        ("resourceType", RESOURCES, wanted.resource_type, ANY),
-        ("patternType", PATTERNS, wanted.resource_pattern_type, MATCH),
-        ("operation", OPERATIONS, wanted.operation, ANY),
-        ("permissionType", PERMISSIONS, wanted.permission_type, ANY),
+    for (part, names, code, last_filter_code) in [
+        ("resourceType", RESOURCES, creation.resource_type, ANY),
+        (
+            "patternType",
+            PATTERNS,
+            creation.resource_pattern_type,
+            MATCH,
+        ),
+        ("operation", OPERATIONS, creation.operation, ANY),
+        ("permissionType", PERMISSIONS, creation.permission_type, ANY),
     ] {
-        if code <= last_of_filters || !names.knows(code) {
+        if code <= last_filter_code || !names.knows(code) {
             return Err(format!("Invalid {part} {}", names.of(code)));
         }
     }
-    match wanted.principal.contains(':') {
-        true => Ok(()),
-        false => Err(String::from(
+    if creation.principal.contains(':') {
+        Ok(())
+    } else {
+        Err(String::from(
             "A principal is a type and a name, such as User:alice.",
-        )),
+        ))
     }
 }
 
-pub fn creations_refused(request: &CreateAclsRequest, refusal: ApiError) -> CreateAclsResponse {
-    let refused = AclCreationResult {
-        error_code: refusal.code.code(),
-        error_message: refusal.message,
+pub fn creations_refused(request: &CreateAclsRequest, error: ApiError) -> CreateAclsResponse {
+    let rejected = AclCreationResult {
+        error_code: error.code.code(),
+        error_message: error.message,
     };
     CreateAclsResponse {
-        results: vec![refused; request.creations.len()],
+        results: vec![rejected; request.creations.len()],
         ..Default::default()
     }
 }
@@ -188,14 +194,14 @@ fn deleted(acl: &Acl) -> DeleteAclsMatchingAcl {
     }
 }
 
-pub fn deletions_refused(request: &DeleteAclsRequest, refusal: ApiError) -> DeleteAclsResponse {
-    let refused = DeleteAclsFilterResult {
-        error_code: refusal.code.code(),
-        error_message: refusal.message,
+pub fn deletions_refused(request: &DeleteAclsRequest, error: ApiError) -> DeleteAclsResponse {
+    let rejected = DeleteAclsFilterResult {
+        error_code: error.code.code(),
+        error_message: error.message,
         ..Default::default()
     };
     DeleteAclsResponse {
-        filter_results: vec![refused; request.filters.len()],
+        filter_results: vec![rejected; request.filters.len()],
         ..Default::default()
     }
 }

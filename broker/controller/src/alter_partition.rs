@@ -34,19 +34,19 @@ pub fn alter_partition(
         };
         return (Vec::new(), response);
     }
-    let mut altering = Altering {
+    let mut handler = AlterPartitionHandler {
         rules: ReplicationRules::new(image, settings),
         leader: request.broker_id,
         version,
         altered: HashSet::new(),
         records: Vec::new(),
     };
-    let topics = request.topics.iter().map(|asked| {
-        let partitions = asked.partitions.iter();
+    let topics = request.topics.iter().map(|requested| {
+        let partitions = requested.partitions.iter();
         response::TopicData {
-            topic_id: asked.topic_id,
+            topic_id: requested.topic_id,
             partitions: partitions
-                .map(|partition| altering.answer(asked.topic_id, partition))
+                .map(|partition| handler.handle(requested.topic_id, partition))
                 .collect(),
         }
     });
@@ -54,10 +54,10 @@ pub fn alter_partition(
         topics: topics.collect(),
         ..Default::default()
     };
-    (altering.records, response)
+    (handler.records, response)
 }
 
-struct Altering<'a> {
+struct AlterPartitionHandler<'a> {
     rules: ReplicationRules<'a>,
     leader: i32,
     version: i16,
@@ -65,24 +65,24 @@ struct Altering<'a> {
     records: Vec<MetadataRecord>,
 }
 
-impl Altering<'_> {
-    fn answer(&mut self, topic_id: Uuid, asked: &PartitionData) -> response::PartitionData {
-        let answer = response::PartitionData {
-            partition_index: asked.partition_index,
+impl AlterPartitionHandler<'_> {
+    fn handle(&mut self, topic_id: Uuid, requested: &PartitionData) -> response::PartitionData {
+        let base = response::PartitionData {
+            partition_index: requested.partition_index,
             ..Default::default()
         };
-        match self.alter(topic_id, asked) {
+        match self.alter(topic_id, requested) {
             Ok(partition) => response::PartitionData {
                 leader_id: partition.leader,
                 leader_epoch: partition.leader_epoch,
                 isr: partition.isr,
                 leader_recovery_state: partition.leader_recovery_state,
                 partition_epoch: partition.partition_epoch,
-                ..answer
+                ..base
             },
             Err(code) => response::PartitionData {
                 error_code: code.code(),
-                ..answer
+                ..base
             },
         }
     }
@@ -91,45 +91,48 @@ impl Altering<'_> {
     fn alter(
         &mut self,
         topic_id: Uuid,
-        asked: &PartitionData,
+        requested: &PartitionData,
     ) -> Result<PartitionImage, ErrorCode> {
-        let index = asked.partition_index;
+        let index = requested.partition_index;
         let topic = self.rules.image.topic_by_id(topic_id);
         let topic: &TopicImage = topic.ok_or(ErrorCode::UnknownTopicId)?;
         let partition = topic
             .partition(index)
             .ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        check_epochs(partition, asked, self.leader)?;
-        let members = members(asked, self.version);
+        check_epochs(partition, requested, self.leader)?;
+        let members = members(requested, self.version);
         let isr: Vec<i32> = members.iter().map(|member| member.broker_id).collect();
-        check_isr(partition, &isr, asked.leader_recovery_state)?;
-        if !members.iter().all(|member| self.may_be_in_sync(member)) {
+        check_isr(partition, &isr, requested.leader_recovery_state)?;
+        if !members
+            .iter()
+            .all(|member| self.is_eligible_for_isr(member))
+        {
             return Err(ErrorCode::IneligibleReplica);
         }
         if !self.altered.insert((topic_id, index)) {
             return Err(ErrorCode::InvalidUpdateVersion); // Its earlier entry makes the epoch stale.
         }
-        let mut change = self.rules.change(partition, self.rules.of_topic(topic));
-        change.recovery_state = asked.leader_recovery_state;
+        let mut change = self.rules.change(partition, self.rules.topic_rules(topic));
+        change.recovery_state = requested.leader_recovery_state;
         let is_same = isr.len() == partition.isr.len()
             && isr.iter().all(|replica| partition.isr.contains(replica));
         if !is_same {
             change.isr = isr;
         }
         let mut partition = partition.clone();
-        let led_before = partition.leader;
+        let previous_leader = partition.leader;
         if let Some(record) = change.record(topic_id, index) {
             merge_partition_change(&mut partition, &record);
             self.records.push(record.into());
         }
         // The change completed a reassignment that removes the current leader.
-        if partition.leader != led_before {
+        if partition.leader != previous_leader {
             return Err(ErrorCode::NewLeaderElected);
         }
         Ok(partition)
     }
 
-    fn may_be_in_sync(&self, member: &BrokerState) -> bool {
+    fn is_eligible_for_isr(&self, member: &BrokerState) -> bool {
         let broker = self.rules.image.brokers.get(&member.broker_id);
         broker.is_some_and(|broker| {
             broker.is_active()
@@ -138,36 +141,36 @@ impl Altering<'_> {
     }
 }
 
-fn members(asked: &PartitionData, version: i16) -> Vec<BrokerState> {
+fn members(requested: &PartitionData, version: i16) -> Vec<BrokerState> {
     if version >= EPOCHS_FROM_VERSION {
-        return asked.new_isr_with_epochs.clone();
+        return requested.new_isr_with_epochs.clone();
     }
     let member = |broker_id: &i32| BrokerState {
         broker_id: *broker_id,
         broker_epoch: ANY_EPOCH,
     };
-    asked.new_isr.iter().map(member).collect()
+    requested.new_isr.iter().map(member).collect()
 }
 
 /// Checks the leader and its epochs. An epoch above the controller's means that this controller is stale:
 /// `NOT_CONTROLLER`.
 fn check_epochs(
     partition: &PartitionImage,
-    asked: &PartitionData,
+    requested: &PartitionData,
     leader: i32,
 ) -> Result<(), ErrorCode> {
-    if asked.leader_epoch > partition.leader_epoch
-        || asked.partition_epoch > partition.partition_epoch
+    if requested.leader_epoch > partition.leader_epoch
+        || requested.partition_epoch > partition.partition_epoch
     {
         return Err(ErrorCode::NotController);
     }
-    if asked.leader_epoch < partition.leader_epoch {
+    if requested.leader_epoch < partition.leader_epoch {
         return Err(ErrorCode::FencedLeaderEpoch);
     }
     if leader != partition.leader {
         return Err(ErrorCode::InvalidRequest);
     }
-    if asked.partition_epoch < partition.partition_epoch {
+    if requested.partition_epoch < partition.partition_epoch {
         return Err(ErrorCode::InvalidUpdateVersion);
     }
     Ok(())

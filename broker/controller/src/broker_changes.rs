@@ -33,14 +33,14 @@ pub fn fail_over(
     id: i32,
     settings: &ControllerSettings,
 ) -> Vec<MetadataRecord> {
-    let gone = image.with_broker(id, |broker| broker.fenced = true);
+    let fenced_image = image.with_broker(id, |broker| broker.fenced = true);
     let has_successor = |partition: &PartitionImage| {
-        let mut in_sync = partition.isr.iter();
-        in_sync.any(|replica| gone.is_active(*replica))
+        let mut isr = partition.isr.iter();
+        isr.any(|replica| fenced_image.is_active(*replica))
     };
     let mut partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
     if partitions.any(|partition| partition.leader == id && !has_successor(partition)) {
-        let rules = ReplicationRules::new(&gone, settings);
+        let rules = ReplicationRules::new(&fenced_image, settings);
         return partition_changes(&rules, id, false, has_successor);
     }
     fence_broker(image, id, settings)
@@ -53,30 +53,33 @@ pub fn revoke_eligibility(
     id: i32,
     settings: &ControllerSettings,
 ) -> Vec<MetadataRecord> {
-    let is_led_here = |partition: &PartitionImage| partition.leader == settings.node_id;
+    let is_led_locally = |partition: &PartitionImage| partition.leader == settings.node_id;
     partition_changes(
         &ReplicationRules::new(image, settings),
         id,
         true,
-        is_led_here,
+        is_led_locally,
     )
 }
 
 /// Moves leadership away from the controller's own broker before it stops, where another ISR member can take
 /// over.
-pub fn stop_own_broker(image: &ClusterImage, settings: &ControllerSettings) -> Vec<MetadataRecord> {
-    let own = settings.node_id;
-    let Some(before) = image.brokers.get(&own) else {
+pub fn shut_down_local_broker(
+    image: &ClusterImage,
+    settings: &ControllerSettings,
+) -> Vec<MetadataRecord> {
+    let local_id = settings.node_id;
+    let Some(before) = image.brokers.get(&local_id) else {
         return Vec::new();
     };
-    let after = image.with_broker(own, |broker| broker.in_controlled_shutdown = true);
-    let others_have_it = |partition: &PartitionImage| {
-        let mut in_sync = partition.isr.iter();
-        in_sync.any(|replica| after.is_active(*replica))
+    let after = image.with_broker(local_id, |broker| broker.in_controlled_shutdown = true);
+    let has_successor = |partition: &PartitionImage| {
+        let mut isr = partition.isr.iter();
+        isr.any(|replica| after.is_active(*replica))
     };
     let rules = ReplicationRules::new(&after, settings);
-    let moved = partition_changes(&rules, own, false, others_have_it);
-    let change = after.brokers.get(&own);
+    let moved = partition_changes(&rules, local_id, false, has_successor);
+    let change = after.brokers.get(&local_id);
     let change = change.and_then(|after| registration_change(before, after));
     let change = change.filter(|_| !moved.is_empty());
     change.into_iter().chain(moved).collect()
@@ -98,9 +101,9 @@ pub(crate) fn change_broker(
     let Some(record) = registration_change(broker_before, broker) else {
         return Vec::new();
     };
-    let decides_leaders = (broker_before.is_active(), &broker_before.log_dirs)
+    let affects_leadership = (broker_before.is_active(), &broker_before.log_dirs)
         != (broker.is_active(), &broker.log_dirs);
-    if !decides_leaders {
+    if !affects_leadership {
         return vec![record];
     }
     let leaves = |partition: &PartitionImage| {
@@ -127,16 +130,16 @@ pub(crate) fn partition_changes(
 ) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
     for topic in rules.image.topics.iter() {
-        let mut of_topic = None;
+        let mut topic_rules = None;
         for (index, partition) in (0_i32..).zip(&topic.partitions) {
-            let counts = partition.isr.contains(&broker)
+            let is_member = partition.isr.contains(&broker)
                 || (lost_records && partition.elr.contains(&broker));
-            let leaves = counts && leaves(partition);
+            let leaves = is_member && leaves(partition);
             if !leaves && partition.leader != NO_LEADER {
                 continue;
             }
-            let of_topic = *of_topic.get_or_insert_with(|| rules.of_topic(topic));
-            let mut change = rules.change(partition, of_topic);
+            let topic_rules = *topic_rules.get_or_insert_with(|| rules.topic_rules(topic));
+            let mut change = rules.change(partition, topic_rules);
             if leaves {
                 change.isr = without(&partition.isr, &[broker]);
                 change.unclean_shutdown = lost_records.then_some(broker);

@@ -19,13 +19,13 @@ pub(crate) fn check_client_metrics(values: &ConfigMap) -> Result<(), ApiError> {
             return Err(ApiError::new(ErrorCode::InvalidRequest, text));
         };
         if name == INTERVAL
-            && let Range::Between(least, most) = setting.range
+            && let Range::Between(min, max) = setting.range
             && let Ok(interval) = value.trim().parse::<i32>()
-            && !(least..=most).contains(&i64::from(interval))
+            && !(min..=max).contains(&i64::from(interval))
         {
             let text = format!(
-                "Invalid value {value} for interval.ms, interval must be between {least} and \
-                 {most} (1 hour)"
+                "Invalid value {value} for interval.ms, interval must be between {min} and \
+                 {max} (1 hour)"
             );
             return Err(ApiError::new(ErrorCode::InvalidRequest, text));
         }
@@ -43,28 +43,28 @@ pub(crate) fn check_client_metrics(values: &ConfigMap) -> Result<(), ApiError> {
 mod tests {
     use super::*;
 
-    fn refused(name: &str, value: &str) -> Option<(ErrorCode, String)> {
+    fn rejected(name: &str, value: &str) -> Option<(ErrorCode, String)> {
         let values = ConfigMap::from([(name.to_owned(), value.to_owned())]);
-        let refusal = check_client_metrics(&values).err()?;
-        Some((refusal.code, refusal.message.unwrap_or_default()))
+        let error = check_client_metrics(&values).err()?;
+        Some((error.code, error.message.unwrap_or_default()))
     }
 
     #[test]
-    fn each_kind_of_wrong_value_has_kafkas_answer() {
-        assert_eq!(refused(INTERVAL, "1000"), None);
-        assert_eq!(refused(MATCH, "client_id=a.*"), None);
-        let (code, text) = refused("nope", "1").unwrap();
+    fn invalid_values_get_kafkas_errors() {
+        assert_eq!(rejected(INTERVAL, "1000"), None);
+        assert_eq!(rejected(MATCH, "client_id=a.*"), None);
+        let (code, text) = rejected("nope", "1").unwrap();
         assert_eq!(code, ErrorCode::InvalidRequest);
         assert_eq!(text, "Unknown client metrics configuration: nope");
-        let (code, text) = refused(INTERVAL, "50").unwrap();
+        let (code, text) = rejected(INTERVAL, "50").unwrap();
         assert_eq!(code, ErrorCode::InvalidRequest);
         assert!(
             text.ends_with("interval must be between 100 and 3600000 (1 hour)"),
             "{text}"
         );
-        let (code, _) = refused(INTERVAL, "abc").unwrap();
+        let (code, _) = rejected(INTERVAL, "abc").unwrap();
         assert_eq!(code, ErrorCode::InvalidConfig);
-        let (code, text) = refused(MATCH, "client_id=[(").unwrap();
+        let (code, text) = rejected(MATCH, "client_id=[(").unwrap();
         assert_eq!(code, ErrorCode::InvalidConfig);
         assert_eq!(text, "Illegal client matching pattern: client_id=[(");
     }

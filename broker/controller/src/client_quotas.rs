@@ -9,7 +9,7 @@ use metadata::records::MetadataRecord;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::alter_client_quotas_request::{
-    AlterClientQuotasRequest, EntityData as AskedEntity, EntryData as Entry, OpData,
+    AlterClientQuotasRequest, EntityData as RequestEntity, EntryData as Entry, OpData,
 };
 use protocol::messages::alter_client_quotas_response::{
     AlterClientQuotasResponse, EntityData, EntryData,
@@ -19,31 +19,31 @@ use security::quota::limits::{
 };
 
 use crate::Outcome;
-use crate::configs::push_or_refuse;
+use crate::configs::push_or_reject;
 
 /// The type of a quota's value.
 #[derive(Clone, Copy)]
 enum Unit {
     Any,
-    Whole { most: f64, name: &'static str },
+    Whole { max: f64, name: &'static str },
 }
 
 #[expect(clippy::cast_precision_loss, reason = "the bound is Kafka's, a double")]
 const LONG: Unit = Unit::Whole {
-    most: i64::MAX as f64,
+    max: i64::MAX as f64,
     name: "LONG",
 };
 const INT: Unit = Unit::Whole {
-    most: 2_147_483_647.0,
+    max: 2_147_483_647.0,
     name: "INTEGER",
 };
-const OF_CLIENTS: [(&str, Unit); 4] = [
+const CLIENT_QUOTAS: [(&str, Unit); 4] = [
     (PRODUCED_BYTES, LONG),
     (FETCHED_BYTES, LONG),
     (REQUEST_PERCENTAGE, Unit::Any),
     (MUTATIONS, Unit::Any),
 ];
-const OF_ADDRESSES: [(&str, Unit); 1] = [(CONNECTIONS, INT)];
+const IP_QUOTAS: [(&str, Unit); 1] = [(CONNECTIONS, INT)];
 
 /// A value further than this from an integer counts as fractional.
 const FRACTION: f64 = 1e-6;
@@ -52,22 +52,22 @@ pub fn alter_client_quotas(
     image: &ClusterImage,
     request: &AlterClientQuotasRequest,
 ) -> Outcome<AlterClientQuotasResponse> {
-    let mut asked: BTreeMap<QuotaEntity, Vec<&Entry>> = BTreeMap::new();
+    let mut requested: BTreeMap<QuotaEntity, Vec<&Entry>> = BTreeMap::new();
     for entry in &request.entries {
-        asked
+        requested
             .entry(entity_of(&entry.entity))
             .or_default()
             .push(entry);
     }
     let mut records = Vec::new();
     let mut entries = Vec::new();
-    for (entity, of_entity) in asked {
-        let altered = match of_entity.as_slice() {
+    for (entity, entity_entries) in requested {
+        let altered = match entity_entries.as_slice() {
             [entry] => alter_entity(image, &entity, &entry.ops),
             _ => Err(repeated(&entity)),
         };
 
-        let refusal = push_or_refuse(&mut records, altered);
+        let error = push_or_reject(&mut records, altered);
         let parts = entity
             .into_iter()
             .map(|(entity_type, entity_name)| EntityData {
@@ -75,8 +75,8 @@ pub fn alter_client_quotas(
                 entity_name,
             });
         entries.push(EntryData {
-            error_code: refusal.code.code(),
-            error_message: refusal.message,
+            error_code: error.code.code(),
+            error_message: error.message,
             entity: parts.collect(),
         });
     }
@@ -90,7 +90,7 @@ pub fn alter_client_quotas(
     (records, response)
 }
 
-fn entity_of(parts: &[AskedEntity]) -> QuotaEntity {
+fn entity_of(parts: &[RequestEntity]) -> QuotaEntity {
     let parts = parts.iter();
     parts
         .map(|part| (part.entity_type.clone(), part.entity_name.clone()))
@@ -138,7 +138,7 @@ fn keys_of(entity: &QuotaEntity) -> Result<&'static [(&'static str, Unit)], ApiE
         }
     }
     let Some(address) = entity.get(IP) else {
-        return Ok(&OF_CLIENTS);
+        return Ok(&CLIENT_QUOTAS);
     };
     if entity.len() > 1 {
         return Err(invalid(
@@ -150,7 +150,7 @@ fn keys_of(entity: &QuotaEntity) -> Result<&'static [(&'static str, Unit)], ApiE
         Some(address) if address.parse::<IpAddr>().is_err() => Err(invalid(format!(
             "{address} is not a valid IP or resolvable host."
         ))),
-        Some(_) | None => Ok(&OF_ADDRESSES),
+        Some(_) | None => Ok(&IP_QUOTAS),
     }
 }
 
@@ -162,7 +162,7 @@ fn check_value(keys: &[(&str, Unit)], key: &str, value: f64) -> Result<(), ApiEr
         return Err(invalid(format!("Quota {key} must be greater than 0")));
     }
     match unit {
-        Unit::Whole { most, name } if value > *most => Err(invalid(format!(
+        Unit::Whole { max, name } if value > *max => Err(invalid(format!(
             "Proposed value for {key} is too large for a {name}."
         ))),
         Unit::Whole { .. } if (value - value.trunc()).abs() > FRACTION => {
@@ -184,7 +184,7 @@ fn text_of(entity: &QuotaEntity) -> String {
     let name = |name: &Option<String>| name.clone().unwrap_or_else(|| "null".to_owned());
     let parts = entity.iter();
     let parts: Vec<_> = parts
-        .map(|(kind, of_kind)| format!("{kind}={}", name(of_kind)))
+        .map(|(kind, entity_name)| format!("{kind}={}", name(entity_name)))
         .collect();
     parts.join(", ")
 }
@@ -201,7 +201,7 @@ mod tests {
     use crate::fixtures::{apply, cluster};
 
     fn entry(parts: &[(&str, Option<&str>)], ops: &[(&str, Option<f64>)]) -> Entry {
-        let part = |(kind, name): &(&str, Option<&str>)| AskedEntity {
+        let part = |(kind, name): &(&str, Option<&str>)| RequestEntity {
             entity_type: (*kind).to_owned(),
             entity_name: name.map(str::to_owned),
         };
@@ -224,7 +224,7 @@ mod tests {
         alter_client_quotas(image, &request)
     }
 
-    fn refused(entry: Entry) -> String {
+    fn rejected(entry: Entry) -> String {
         let (records, response) = alter(&cluster(1), vec![entry]);
         assert!(records.is_empty(), "{response:?}");
         response.entries[0]
@@ -260,11 +260,11 @@ mod tests {
             ],
         );
         assert!(alter(&image, vec![same]).0.is_empty(), "nothing changes");
-        let gone = entry(
+        let removal = entry(
             &user,
             &[("producer_byte_rate", None), ("request_percentage", None)],
         );
-        let image = apply(&image, &alter(&image, vec![gone]).0);
+        let image = apply(&image, &alter(&image, vec![removal]).0);
         let all = describe_client_quotas(&image.client_quotas, &Default::default());
         assert_eq!(all.entries.unwrap().len(), 1);
     }
@@ -273,39 +273,39 @@ mod tests {
     fn values_have_kafkas_bounds() {
         let user = |key, value| entry(&[(USER, Some("b"))], &[(key, Some(value))]);
         for value in [0.0, -1.0, f64::NAN, f64::NEG_INFINITY] {
-            let text = refused(user("producer_byte_rate", value));
+            let text = rejected(user("producer_byte_rate", value));
             assert_eq!(text, "Quota producer_byte_rate must be greater than 0");
         }
         for value in [1e300, f64::INFINITY] {
-            let text = refused(user("producer_byte_rate", value));
+            let text = rejected(user("producer_byte_rate", value));
             assert_eq!(
                 text,
                 "Proposed value for producer_byte_rate is too large for a LONG."
             );
         }
-        let text = refused(user("consumer_byte_rate", 1.5));
+        let text = rejected(user("consumer_byte_rate", 1.5));
         assert_eq!(text, "consumer_byte_rate cannot be a fractional value.");
-        let text = refused(user("connection_creation_rate", 5.0));
+        let text = rejected(user("connection_creation_rate", 5.0));
         assert_eq!(text, "Invalid configuration key connection_creation_rate");
     }
 
     #[test]
-    fn entities_that_cannot_be_are_refused() {
+    fn invalid_entities_are_rejected() {
         let rate = [("producer_byte_rate", Some(5.0))];
         assert_eq!(
-            refused(entry(&[], &rate)),
+            rejected(entry(&[], &rate)),
             "Invalid empty client quota entity"
         );
-        let text = refused(entry(&[("group", Some("g"))], &rate));
+        let text = rejected(entry(&[("group", Some("g"))], &rate));
         assert_eq!(text, "Unhandled client quota entity type: group");
-        let text = refused(entry(&[(USER, Some(""))], &rate));
+        let text = rejected(entry(&[(USER, Some(""))], &rate));
         assert_eq!(text, "Empty user not supported");
-        let text = refused(entry(&[(IP, Some("here"))], &rate));
+        let text = rejected(entry(&[(IP, Some("here"))], &rate));
         assert_eq!(text, "here is not a valid IP or resolvable host.");
         let both = [(IP, Some("10.0.0.1")), (USER, Some("a"))];
-        assert!(refused(entry(&both, &rate)).contains("combination"));
+        assert!(rejected(entry(&both, &rate)).contains("combination"));
         let twice = entry(&[(USER, None)], &[rate[0], rate[0]]);
         let text = "Ignoring duplicate entity ClientQuotaEntity(entries={user=null})";
-        assert_eq!(refused(twice), text);
+        assert_eq!(rejected(twice), text);
     }
 }

@@ -48,20 +48,20 @@ pub fn incremental_alter_configs(
         .resources
         .iter()
         .map(|resource| (resource.resource_type, resource.resource_name.as_str()));
-    let repeated = repeated_resources(keys);
+    let duplicates = duplicate_resources(keys);
     let mut records = Vec::new();
     let mut responses = Vec::new();
     for resource in &request.resources {
         let key = (resource.resource_type, resource.resource_name.as_str());
-        let altered = if repeated.contains(&key) {
-            Err(each_once())
+        let altered = if duplicates.contains(&key) {
+            Err(duplicate_resource_error())
         } else {
             alter_resource(image, resource, settings, forwarded)
         };
-        let refusal = push_or_refuse(&mut records, altered);
+        let error = push_or_reject(&mut records, altered);
         responses.push(AlterConfigsResourceResponse {
-            error_code: refusal.code.code(),
-            error_message: refusal.message,
+            error_code: error.code.code(),
+            error_message: error.message,
             resource_type: resource.resource_type,
             resource_name: resource.resource_name.clone(),
         });
@@ -106,21 +106,21 @@ pub(crate) fn cleared_eligible_leaders(
     records.iter().filter_map(minimum).map(cleared).collect()
 }
 
-pub(crate) fn repeated_resources<'a>(
+pub(crate) fn duplicate_resources<'a>(
     keys: impl Iterator<Item = (i8, &'a str)>,
 ) -> HashSet<(i8, &'a str)> {
     let mut seen = HashSet::new();
     keys.filter(|key| !seen.insert(*key)).collect()
 }
 
-pub(crate) fn each_once() -> ApiError {
+pub(crate) fn duplicate_resource_error() -> ApiError {
     ApiError::new(
         ErrorCode::InvalidRequest,
         "Each resource must appear at most once.",
     )
 }
 
-pub(crate) fn repeated_keys() -> ApiError {
+pub(crate) fn duplicate_keys_error() -> ApiError {
     ApiError::new(
         ErrorCode::InvalidRequest,
         "Error due to duplicate config keys",
@@ -129,7 +129,7 @@ pub(crate) fn repeated_keys() -> ApiError {
 
 /// Appends the records of an accepted resource unless the request would exceed the record limit. Returns the
 /// resource's error code.
-pub(crate) fn push_or_refuse(
+pub(crate) fn push_or_reject(
     records: &mut Vec<MetadataRecord>,
     altered: Result<Vec<MetadataRecord>, ApiError>,
 ) -> ApiError {
@@ -141,7 +141,7 @@ pub(crate) fn push_or_refuse(
             records.extend(changes);
             ApiError::silent(ErrorCode::None)
         }
-        Err(refusal) => refusal,
+        Err(error) => error,
     }
 }
 
@@ -175,7 +175,7 @@ fn check_operands(configs: &[AlterableConfig]) -> Result<(), ApiError> {
         .iter()
         .any(|config| seen.insert(config.name.as_str(), ()).is_some())
     {
-        return Err(repeated_keys());
+        return Err(duplicate_keys_error());
     }
     let without_value: Vec<&str> = configs
         .iter()
@@ -247,10 +247,10 @@ pub(crate) fn check_resource(
 
 /// A client may change only the config of the broker that it is connected to. A forwarding broker has already
 /// checked that.
-fn check_broker_name(name: &str, asked: Option<i32>) -> Result<(), ApiError> {
-    let text = match (name.parse::<i32>(), asked) {
-        (Ok(id), Some(asked)) if id != asked => {
-            format!("Unexpected broker id, expected {asked}, but received {name}")
+fn check_broker_name(name: &str, expected: Option<i32>) -> Result<(), ApiError> {
+    let text = match (name.parse::<i32>(), expected) {
+        (Ok(id), Some(expected)) if id != expected => {
+            format!("Unexpected broker id, expected {expected}, but received {name}")
         }
         (Ok(id), None) if id < 0 => String::from("Invalid negative broker ID."),
         (Ok(_), _) => return Ok(()),
@@ -383,7 +383,7 @@ fn check_broker_changes(
     }
     let without_listener: Vec<&str> = changes
         .iter()
-        .filter(|(name, value)| value.is_some() && is_of_one_listener(name))
+        .filter(|(name, value)| value.is_some() && is_per_listener(name))
         .map(|(name, _)| name.as_str())
         .collect();
     if !without_listener.is_empty() {
@@ -411,7 +411,7 @@ fn check_broker_changes(
 }
 
 /// Whether this is a keystore or truststore config, which can only be updated per listener.
-fn is_of_one_listener(name: &str) -> bool {
+fn is_per_listener(name: &str) -> bool {
     let prefixes = ["ssl.keystore.", "ssl.truststore.", "ssl.key."];
     let is_known = ConfigCatalog::setting(ResourceType::Broker, name).is_some();
     is_known && prefixes.iter().any(|prefix| name.starts_with(prefix))

@@ -22,38 +22,38 @@ pub fn create_partitions(
     random: Random<'_>,
 ) -> Outcome<CreatePartitionsResponse> {
     let mut seen = HashSet::new();
-    let repeated: HashSet<&str> = request
+    let duplicates: HashSet<&str> = request
         .topics
         .iter()
         .map(|topic| topic.name.as_str())
         .filter(|name| !seen.insert(*name))
         .collect();
-    let mut answered = HashSet::new();
+    let mut responded = HashSet::new();
     let mut records = Vec::new();
     let mut results = Vec::new();
     for topic in &request.topics {
-        if !answered.insert(topic.name.as_str()) {
+        if !responded.insert(topic.name.as_str()) {
             continue;
         }
-        let grown = if repeated.contains(topic.name.as_str()) {
+        let added = if duplicates.contains(topic.name.as_str()) {
             Err(ApiError::new(
                 ErrorCode::InvalidRequest,
                 "Duplicate topic name.",
             ))
         } else {
-            grow_topic(image, topic, limits, records.len(), random)
+            add_partitions(image, topic, limits, records.len(), random)
         };
-        let refusal = match grown {
+        let error = match added {
             Ok(mut partitions) => {
                 records.append(&mut partitions);
                 ApiError::silent(ErrorCode::None)
             }
-            Err(refusal) => refusal,
+            Err(error) => error,
         };
         results.push(CreatePartitionsTopicResult {
             name: topic.name.clone(),
-            error_code: refusal.code.code(),
-            error_message: refusal.message,
+            error_code: error.code.code(),
+            error_message: error.message,
         });
     }
     if request.validate_only {
@@ -68,7 +68,7 @@ pub fn create_partitions(
     )
 }
 
-fn grow_topic(
+fn add_partitions(
     image: &ClusterImage,
     request: &CreatePartitionsTopic,
     limits: &TopicLimits,
@@ -90,12 +90,12 @@ fn grow_topic(
         topic.partitions.len() + additional,
     )?;
     let replicas = replicas(image, topic, request, additional, random)?;
-    let mut grown = Vec::with_capacity(additional);
+    let mut added = Vec::with_capacity(additional);
     for (partition_id, replicas) in (existing..).zip(&replicas) {
         let record = placement::new_partition(image, topic.id, partition_id, replicas)?;
-        grown.push(record.into());
+        added.push(record.into());
     }
-    Ok(grown)
+    Ok(added)
 }
 
 fn additional_partitions(

@@ -20,7 +20,7 @@ use super::{Outcome, Random};
 
 /// Limits the size of a token's principals, because any user can create tokens and every node stores them.
 const NAMES_BYTES_MAX: usize = 16 << 10;
-const REMOVED_AT_ONCE: usize = 1_000;
+const REMOVALS_MAX: usize = 1_000;
 
 /// The context of one user's delegation token request.
 #[derive(Debug)]
@@ -38,10 +38,10 @@ impl Tokens<'_> {
         random: Random<'_>,
     ) -> Outcome<CreateDelegationTokenResponse> {
         let owner = owner(request, self.requester);
-        let answer = |error| naming(&owner, self.requester, error);
+        let base_response = |error| naming(&owner, self.requester, error);
         let settings = match self.enabled() {
             Ok(settings) => settings,
-            Err(error) => return (Vec::new(), answer(error)),
+            Err(error) => return (Vec::new(), base_response(error)),
         };
 
         let max_timestamp = self.after(request.max_lifetime_ms, settings.lifetime_ms_max);
@@ -63,7 +63,7 @@ impl Tokens<'_> {
             .iter()
             .chain([&token.owner, &token.requester]);
         if names.map(String::len).sum::<usize>() > NAMES_BYTES_MAX {
-            return (Vec::new(), answer(ErrorCode::InvalidRequest));
+            return (Vec::new(), base_response(ErrorCode::InvalidRequest));
         }
         let response = CreateDelegationTokenResponse {
             issue_timestamp_ms: token.issue_timestamp,
@@ -71,7 +71,7 @@ impl Tokens<'_> {
             max_timestamp_ms: max_timestamp,
             token_id: token.token_id.clone(),
             hmac: delegation_token::hmac(settings, &token.token_id),
-            ..answer(ErrorCode::None)
+            ..base_response(ErrorCode::None)
         };
         (vec![token.into()], response)
     }
@@ -81,7 +81,7 @@ impl Tokens<'_> {
         request: &RenewDelegationTokenRequest,
     ) -> Outcome<RenewDelegationTokenResponse> {
         let renewed = self.find(&request.hmac).and_then(|token| {
-            let renewed = self.ending_at(
+            let renewed = self.with_expiry(
                 token,
                 self.after(request.renew_period_ms, self.enabled()?.expiry_ms),
             )?;
@@ -106,7 +106,7 @@ impl Tokens<'_> {
             self.check_owner_or_renewer(token)?;
             match request.expiry_time_period_ms {
                 ..0 => Ok((removal(token), self.now_ms)),
-                period => self.ending_at(token, self.now_ms.saturating_add(period)),
+                period => self.with_expiry(token, self.now_ms.saturating_add(period)),
             }
         });
         let (records, (error_code, expiry_timestamp_ms)) = outcome(ended);
@@ -136,27 +136,27 @@ impl Tokens<'_> {
 
     fn check_owner_or_renewer(&self, token: &DelegationTokenRecord) -> Result<(), ErrorCode> {
         // Only the owner and the renewers qualify. The requester may only describe the token.
-        let mut keepers = token.renewers.iter().chain([&token.owner]);
-        keepers
-            .any(|keeper| **keeper == **self.requester.text())
+        let mut allowed = token.renewers.iter().chain([&token.owner]);
+        allowed
+            .any(|principal| **principal == **self.requester.text())
             .then_some(())
             .ok_or(ErrorCode::DelegationTokenOwnerMismatch)
     }
 
-    /// The time `asked_ms` from now, capped at `most_ms`. A period that is not positive means the maximum.
-    fn after(&self, asked_ms: i64, most_ms: i64) -> i64 {
-        self.now_ms.saturating_add(if asked_ms > 0 {
-            asked_ms.min(most_ms)
+    /// The time `requested_ms` from now, capped at `max_ms`. A period that is not positive means the maximum.
+    fn after(&self, requested_ms: i64, max_ms: i64) -> i64 {
+        self.now_ms.saturating_add(if requested_ms > 0 {
+            requested_ms.min(max_ms)
         } else {
-            most_ms
+            max_ms
         })
     }
 
-    fn ending_at(&self, token: &DelegationTokenRecord, wanted_ms: i64) -> Change {
+    fn with_expiry(&self, token: &DelegationTokenRecord, expiry_ms: i64) -> Change {
         if is_expired(token, self.now_ms) {
             return Err(ErrorCode::DelegationTokenExpired);
         }
-        let expiration_timestamp = wanted_ms.min(token.max_timestamp);
+        let expiration_timestamp = expiry_ms.min(token.max_timestamp);
         Ok((
             DelegationTokenRecord {
                 expiration_timestamp,
@@ -173,7 +173,7 @@ type Change = Result<(MetadataRecord, i64), ErrorCode>;
 
 fn outcome(change: Change) -> Outcome<(i16, i64)> {
     match change {
-        Ok((record, ends_ms)) => (vec![record], (ErrorCode::None.code(), ends_ms)),
+        Ok((record, expiry_ms)) => (vec![record], (ErrorCode::None.code(), expiry_ms)),
         Err(error) => (Vec::new(), (error.code(), 0)),
     }
 }
@@ -192,13 +192,14 @@ pub fn naming(
     requester: &Principal,
     error: ErrorCode,
 ) -> CreateDelegationTokenResponse {
-    let (owner, requester) = (owner.parts(), requester.parts());
+    let (owner_type, owner_name) = owner.parts();
+    let (requester_type, requester_name) = requester.parts();
     CreateDelegationTokenResponse {
         error_code: error.code(),
-        principal_type: owner.0.to_owned(),
-        principal_name: owner.1.to_owned(),
-        token_requester_principal_type: requester.0.to_owned(),
-        token_requester_principal_name: requester.1.to_owned(),
+        principal_type: owner_type.to_owned(),
+        principal_name: owner_name.to_owned(),
+        token_requester_principal_type: requester_type.to_owned(),
+        token_requester_principal_name: requester_name.to_owned(),
         ..Default::default()
     }
 }
@@ -210,7 +211,7 @@ pub fn remove_expired(image: &ClusterImage, now_ms: i64) -> Vec<MetadataRecord> 
         .delegation_tokens
         .values()
         .filter(|token| is_expired(token, now_ms));
-    expired.take(REMOVED_AT_ONCE).map(removal).collect()
+    expired.take(REMOVALS_MAX).map(removal).collect()
 }
 
 fn removal(token: &DelegationTokenRecord) -> MetadataRecord {

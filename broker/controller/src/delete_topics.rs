@@ -22,7 +22,7 @@ pub fn delete_topics(
 ) -> Outcome<DeleteTopicsResponse> {
     let states = states(request);
     if !settings.delete_topic_enable {
-        let refusal = if version < 3 {
+        let error = if version < 3 {
             let text = "This version does not support topic deletion.";
             ApiError::new(ErrorCode::InvalidRequest, text)
         } else {
@@ -31,7 +31,7 @@ pub fn delete_topics(
         };
         let responses = states
             .iter()
-            .map(|state| failure(state, refusal.clone()))
+            .map(|state| failure(state, error.clone()))
             .collect();
         return (
             Vec::new(),
@@ -41,19 +41,19 @@ pub fn delete_topics(
             },
         );
     }
-    let repeated = repeated(&states);
+    let duplicates = duplicates(&states);
     let named_twice = named_twice(image, &states);
-    let mut answered = HashSet::new();
+    let mut responded = HashSet::new();
     let mut records: Vec<MetadataRecord> = Vec::new();
     let mut responses = Vec::new();
     for state in &states {
-        if repeated.contains(&key(state)) && !answered.insert(key(state)) {
+        if duplicates.contains(&key(state)) && !responded.insert(key(state)) {
             continue;
         }
         if named_twice.contains(&state.topic_id) {
             continue; // The entry with its name gets the error.
         }
-        let found = find(image, state, repeated.contains(&key(state))).and_then(|topic| {
+        let found = find(image, state, duplicates.contains(&key(state))).and_then(|topic| {
             if named_twice.contains(&topic.id) {
                 let text = "The provided topic name maps to an ID that was already supplied.";
                 return Err(ApiError::new(ErrorCode::InvalidRequest, text));
@@ -65,7 +65,7 @@ pub fn delete_topics(
                 records.push(RemoveTopicRecord { topic_id: topic.id }.into());
                 success(topic)
             }
-            Err(refusal) => failure(state, refusal),
+            Err(error) => failure(state, error),
         });
     }
     (
@@ -102,7 +102,7 @@ fn named_twice(image: &ClusterImage, states: &[DeleteTopicState]) -> HashSet<Uui
         .collect()
 }
 
-fn repeated(states: &[DeleteTopicState]) -> HashSet<DeleteTopicStateKey<'_>> {
+fn duplicates(states: &[DeleteTopicState]) -> HashSet<DeleteTopicStateKey<'_>> {
     let mut seen = HashSet::new();
     states
         .iter()
@@ -120,15 +120,15 @@ fn key(state: &DeleteTopicState) -> DeleteTopicStateKey<'_> {
 fn find<'a>(
     image: &'a ClusterImage,
     state: &DeleteTopicState,
-    repeated: bool,
+    is_duplicate: bool,
 ) -> Result<&'a TopicImage, ApiError> {
     let invalid = |text: &str| Err(ApiError::new(ErrorCode::InvalidRequest, text));
     let unknown = |code: ErrorCode| ApiError::new(code, code.message());
     match (&state.name, state.topic_id.is_zero()) {
         (None, true) => invalid("Neither topic name nor id were specified."),
         (Some(_), false) => invalid("You may not specify both topic name and topic id."),
-        (Some(_), true) if repeated => invalid("Duplicate topic name."),
-        (None, false) if repeated => invalid("Duplicate topic id."),
+        (Some(_), true) if is_duplicate => invalid("Duplicate topic name."),
+        (None, false) if is_duplicate => invalid("Duplicate topic id."),
         (Some(name), true) => image
             .topic(name)
             .map(|topic| &**topic)
@@ -148,11 +148,11 @@ fn success(topic: &TopicImage) -> DeletableTopicResult {
     }
 }
 
-fn failure(state: &DeleteTopicState, refusal: ApiError) -> DeletableTopicResult {
+fn failure(state: &DeleteTopicState, error: ApiError) -> DeletableTopicResult {
     DeletableTopicResult {
         name: state.name.clone(),
         topic_id: state.topic_id,
-        error_code: refusal.code.code(),
-        error_message: refusal.message,
+        error_code: error.code.code(),
+        error_message: error.message,
     }
 }

@@ -29,7 +29,7 @@ pub fn elect_leaders(
         UNCLEAN => Election::Forced,
         other => {
             let text = format!("Unknown election type {other}");
-            return refuse_all(request, &ApiError::new(ErrorCode::InvalidRequest, text));
+            return reject_all(request, &ApiError::new(ErrorCode::InvalidRequest, text));
         }
     };
     let rules = ReplicationRules::new(image, settings);
@@ -44,7 +44,7 @@ pub fn elect_leaders(
                 records.push(record);
                 ApiError::silent(ErrorCode::None)
             }
-            Err(refusal) => refusal,
+            Err(error) => error,
         }
     };
     let replica_election_results = match &request.topic_partitions {
@@ -53,22 +53,22 @@ pub fn elect_leaders(
             .map(|topic| {
                 let results = (0..topic.partition_count()).map(|id| (id, elect(&topic.name, id)));
                 let needed =
-                    results.filter(|(_, refusal)| refusal.code != ErrorCode::ElectionNotNeeded);
+                    results.filter(|(_, error)| error.code != ErrorCode::ElectionNotNeeded);
                 topic_result(&topic.name, needed)
             })
             .collect(),
         Some(topics) => (topics.iter())
-            .map(|asked| {
-                let partitions = asked.partitions.iter();
+            .map(|requested| {
+                let partitions = requested.partitions.iter();
                 topic_result(
-                    &asked.topic,
-                    partitions.map(|id| (*id, elect(&asked.topic, *id))),
+                    &requested.topic,
+                    partitions.map(|id| (*id, elect(&requested.topic, *id))),
                 )
             })
             .collect(),
     };
     if records.len() > OPERATION_RECORDS_MAX {
-        return refuse_all(request, &ApiError::too_large());
+        return reject_all(request, &ApiError::too_large());
     }
     let response = ElectLeadersResponse {
         replica_election_results,
@@ -81,10 +81,10 @@ fn topic_result(
     topic: &str,
     results: impl Iterator<Item = (i32, ApiError)>,
 ) -> ReplicaElectionResult {
-    let result = |(partition_id, refusal): (i32, ApiError)| PartitionResult {
+    let result = |(partition_id, error): (i32, ApiError)| PartitionResult {
         partition_id,
-        error_code: refusal.code.code(),
-        error_message: refusal.message,
+        error_code: error.code.code(),
+        error_message: error.message,
     };
     ReplicaElectionResult {
         topic: topic.to_owned(),
@@ -92,14 +92,14 @@ fn topic_result(
     }
 }
 
-fn refuse_all(request: &ElectLeadersRequest, refusal: &ApiError) -> Outcome<ElectLeadersResponse> {
-    let asked = request.topic_partitions.iter().flatten();
-    let results = asked.map(|asked| {
-        let partitions = asked.partitions.iter();
-        topic_result(&asked.topic, partitions.map(|id| (*id, refusal.clone())))
+fn reject_all(request: &ElectLeadersRequest, error: &ApiError) -> Outcome<ElectLeadersResponse> {
+    let requested = request.topic_partitions.iter().flatten();
+    let results = requested.map(|requested| {
+        let partitions = requested.partitions.iter();
+        topic_result(&requested.topic, partitions.map(|id| (*id, error.clone())))
     });
     let response = ElectLeadersResponse {
-        error_code: refusal.code.code(),
+        error_code: error.code.code(),
         replica_election_results: results.collect(),
         ..Default::default()
     };
@@ -135,7 +135,7 @@ fn elect_leader(
     if !is_needed {
         return Err(not_needed());
     }
-    let mut change = rules.change(partition, rules.of_topic(topic));
+    let mut change = rules.change(partition, rules.topic_rules(topic));
     change.election = election;
     let record = change.record(topic.id, index);
     let record = record.ok_or_else(|| ApiError::new(none_found, none_found.message()))?;
@@ -146,24 +146,24 @@ fn has_preferred_leader(partition: &PartitionImage) -> bool {
     partition.replicas.first() == Some(&partition.leader)
 }
 
-/// Elects the preferred leader for at most `most` partitions.
+/// Elects the preferred leader for at most `limit` partitions.
 pub(crate) fn balance_leaders(
     image: &ClusterImage,
     settings: &ControllerSettings,
-    most: usize,
+    limit: usize,
 ) -> Vec<MetadataRecord> {
-    elect_where(image, settings, most, Election::Preferred, |partition| {
+    elect_where(image, settings, limit, Election::Preferred, |partition| {
         !has_preferred_leader(partition)
     })
 }
 
-/// Runs an unclean leader election for at most `most` offline partitions whose topics allow it.
+/// Runs an unclean leader election for at most `limit` offline partitions whose topics allow it.
 pub(crate) fn elect_unclean_leaders(
     image: &ClusterImage,
     settings: &ControllerSettings,
-    most: usize,
+    limit: usize,
 ) -> Vec<MetadataRecord> {
-    elect_where(image, settings, most, Election::Unclean, |partition| {
+    elect_where(image, settings, limit, Election::Unclean, |partition| {
         partition.leader == NO_LEADER
     })
 }
@@ -171,7 +171,7 @@ pub(crate) fn elect_unclean_leaders(
 fn elect_where(
     image: &ClusterImage,
     settings: &ControllerSettings,
-    most: usize,
+    limit: usize,
     election: Election,
     is_needed: impl Fn(&PartitionImage) -> bool,
 ) -> Vec<MetadataRecord> {
@@ -182,13 +182,13 @@ fn elect_where(
     });
     let needed = partitions.filter(|(_, _, partition)| is_needed(partition));
     let elected = needed.filter_map(|(topic, index, partition)| {
-        let of_topic = rules.of_topic(topic);
-        if election == Election::Unclean && !of_topic.allows_unclean_election {
+        let topic_rules = rules.topic_rules(topic);
+        if election == Election::Unclean && !topic_rules.allows_unclean_election {
             return None;
         }
-        let mut change = rules.change(partition, of_topic);
+        let mut change = rules.change(partition, topic_rules);
         change.election = election;
         change.record(topic.id, index).map(MetadataRecord::from)
     });
-    elected.take(most).collect()
+    elected.take(limit).collect()
 }

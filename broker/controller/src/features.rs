@@ -90,7 +90,7 @@ pub(crate) fn level_record(name: &str, feature_level: i16) -> MetadataRecord {
 
 /// The config changes that enabling ELR requires: the current `min.insync.replicas` becomes the cluster default
 /// if there is none, and per-broker overrides are removed.
-pub(crate) fn safety_records(
+pub(crate) fn elr_config_records(
     image: &ClusterImage,
     settings: &ControllerSettings,
 ) -> Vec<MetadataRecord> {
@@ -110,12 +110,12 @@ pub(crate) fn safety_records(
         let value = layers.value_of(MIN_ISR).map(|value| value.text.to_owned());
         records.push(record(&cluster, value));
     }
-    let of_brokers = image.configs.iter().filter(|(resource, values)| {
+    let broker_overrides = image.configs.iter().filter(|(resource, values)| {
         resource.kind == ResourceType::Broker
             && !resource.name.is_empty()
             && values.contains_key(MIN_ISR)
     });
-    records.extend(of_brokers.map(|(resource, _)| record(resource, None)));
+    records.extend(broker_overrides.map(|(resource, _)| record(resource, None)));
     records
 }
 
@@ -145,17 +145,17 @@ pub fn update_features(
     version: i16,
     settings: &ControllerSettings,
 ) -> Outcome<UpdateFeaturesResponse> {
-    let wanted: BTreeMap<&str, &FeatureUpdateKey> = request
+    let requested: BTreeMap<&str, &FeatureUpdateKey> = request
         .feature_updates
         .iter()
         .map(|update| (update.feature.as_str(), update))
         .collect();
     let mut records = Vec::new();
-    let metadata_version = wanted.get(METADATA_VERSION).map_or_else(
+    let metadata_version = requested.get(METADATA_VERSION).map_or_else(
         || image.metadata_version(),
         |update| update.max_version_level,
     );
-    for update in wanted.values() {
+    for update in requested.values() {
         match update_feature(image, update, metadata_version, settings) {
             Ok(changes) => records.extend(changes),
             Err(text) => {
@@ -175,7 +175,7 @@ pub fn update_features(
     if request.validate_only {
         records.clear();
     }
-    let results = wanted.keys().map(|name| UpdatableFeatureResult {
+    let results = requested.keys().map(|name| UpdatableFeatureResult {
         feature: (*name).to_owned(),
         error_code: ErrorCode::None.code(),
         error_message: Some("NONE".to_owned()),
@@ -196,18 +196,18 @@ fn update_feature(
     metadata_version: i16,
     settings: &ControllerSettings,
 ) -> Result<Vec<MetadataRecord>, String> {
-    let (name, wanted) = (update.feature.as_str(), update.max_version_level);
-    let now = image.feature(name);
+    let (name, requested) = (update.feature.as_str(), update.max_version_level);
+    let current = image.feature(name);
     let invalid =
-        |text: String| format!("Invalid update version {wanted} for feature {name}. {text}");
-    check_update(image, update, now, settings.node_id).map_err(invalid)?;
-    if name == ELR && wanted > 0 && metadata_version < ELIGIBLE_LEADERS {
+        |text: String| format!("Invalid update version {requested} for feature {name}. {text}");
+    check_update(image, update, current, settings.node_id).map_err(invalid)?;
+    if name == ELR && requested > 0 && metadata_version < ELIGIBLE_LEADERS {
         return Err(invalid(format!(
-            "{ELR} could not be set to {wanted} because it depends on {METADATA_VERSION} level \
+            "{ELR} could not be set to {requested} because it depends on {METADATA_VERSION} level \
              {ELIGIBLE_LEADERS}"
         )));
     }
-    if name == METADATA_VERSION && wanted < now && changes_records(wanted, now) {
+    if name == METADATA_VERSION && requested < current && changes_records(requested, current) {
         let why = if update.upgrade_type == SAFE_DOWNGRADE {
             "Refusing to perform the requested downgrade because it might delete metadata \
              information."
@@ -215,14 +215,14 @@ fn update_feature(
             "Unsafe metadata downgrade is not supported in this version."
         };
         return Err(format!(
-            "Unsupported metadata.version downgrade from {now} to {wanted}. {why}"
+            "Unsupported metadata.version downgrade from {current} to {requested}. {why}"
         ));
     }
     let mut records = Vec::new();
-    if wanted != now && name != KRAFT_VERSION {
-        records.push(level_record(name, wanted));
-        if name == ELR && wanted > now {
-            records.extend(safety_records(image, settings));
+    if requested != current && name != KRAFT_VERSION {
+        records.push(level_record(name, requested));
+        if name == ELR && requested > current {
+            records.extend(elr_config_records(image, settings));
         }
     }
     Ok(records)
@@ -237,7 +237,12 @@ fn changes_records(lower: i16, higher: i16) -> bool {
 
 /// Checks that every node supports the level. One that does not would exit at the first record that depends on
 /// it.
-fn check_nodes(image: &ClusterImage, name: &str, wanted: i16, own: i32) -> Result<(), String> {
+fn check_nodes(
+    image: &ClusterImage,
+    name: &str,
+    requested: i16,
+    local_id: i32,
+) -> Result<(), String> {
     let brokers = image.brokers.values().map(|broker| {
         let features = broker.features.iter();
         let mut ranges = features.map(|range| (&*range.name, range.min, range.max));
@@ -245,7 +250,7 @@ fn check_nodes(image: &ClusterImage, name: &str, wanted: i16, own: i32) -> Resul
         (format!("Broker {}", broker.id), range)
     });
     let controllers = image.controllers.values();
-    let others = controllers.filter(|controller| controller.controller_id != own);
+    let others = controllers.filter(|controller| controller.controller_id != local_id);
     let others = others.map(|controller| {
         let features = controller.features.iter();
         let mut ranges = features.map(|range| {
@@ -257,7 +262,7 @@ fn check_nodes(image: &ClusterImage, name: &str, wanted: i16, own: i32) -> Resul
     });
     for (node, range) in brokers.chain(others) {
         let (_, min, max) = range.unwrap_or((name, 0, 0));
-        if !(min..=max).contains(&wanted) {
+        if !(min..=max).contains(&requested) {
             return Err(not_supported(&node, min, max));
         }
     }
@@ -275,44 +280,44 @@ fn not_supported(node: &str, min: i16, max: i16) -> String {
 fn check_update(
     image: &ClusterImage,
     update: &FeatureUpdateKey,
-    now: i16,
+    current: i16,
     node_id: i32,
 ) -> Result<(), String> {
-    let (name, wanted) = (update.feature.as_str(), update.max_version_level);
-    let refuse = |text: &str| Err(text.to_owned());
+    let (name, requested) = (update.feature.as_str(), update.max_version_level);
+    let reject = |text: &str| Err(text.to_owned());
     if !matches!(
         update.upgrade_type,
         UPGRADE | SAFE_DOWNGRADE | UNSAFE_DOWNGRADE
     ) {
-        return refuse("The controller does not support the given upgrade type.");
+        return reject("The controller does not support the given upgrade type.");
     }
-    if wanted < 0 {
-        return refuse("A feature version cannot be less than 0.");
+    if requested < 0 {
+        return reject("A feature version cannot be less than 0.");
     }
     match SUPPORTED.iter().find(|feature| feature.name == name) {
-        Some(feature) if wanted < feature.min || wanted > feature.max => {
+        Some(feature) if requested < feature.min || requested > feature.max => {
             let node = format!("Local controller {node_id}");
             return Err(not_supported(&node, feature.min, feature.max));
         }
-        Some(_) => check_nodes(image, name, wanted, node_id)?,
-        None if wanted == 0 => return Err(format!("Feature {name} not found.")),
+        Some(_) => check_nodes(image, name, requested, node_id)?,
+        None if requested == 0 => return Err(format!("Feature {name} not found.")),
         None => {
             return Err(format!(
                 "Local controller {node_id} does not support this feature."
             ));
         }
     }
-    if wanted < now && update.upgrade_type == UPGRADE {
-        return refuse(
+    if requested < current && update.upgrade_type == UPGRADE {
+        return reject(
             "Can't downgrade the version of this feature without setting the upgrade type to \
              either safe or unsafe downgrade.",
         );
     }
-    if wanted > now && update.upgrade_type != UPGRADE {
-        return refuse("Can't downgrade to a newer version.");
+    if requested > current && update.upgrade_type != UPGRADE {
+        return reject("Can't downgrade to a newer version.");
     }
-    if name == KRAFT_VERSION && wanted < now {
-        return refuse("Can't downgrade the version of this feature.");
+    if name == KRAFT_VERSION && requested < current {
+        return reject("Can't downgrade the version of this feature.");
     }
     Ok(())
 }
@@ -335,7 +340,7 @@ mod tests {
         }
     }
 
-    fn refused(name: &str, level: i16, upgrade_type: i8) -> String {
+    fn rejected(name: &str, level: i16, upgrade_type: i8) -> String {
         let request = update(name, level, upgrade_type);
         let (records, response) = update_features(&cluster(1), &request, 2, &settings());
         assert!(records.is_empty());
@@ -362,21 +367,21 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_is_refused_in_kafkas_words() {
-        let text = refused("group.version", 0, UPGRADE);
+    fn invalid_updates_get_kafkas_messages() {
+        let text = rejected("group.version", 0, UPGRADE);
         assert!(text.contains("without setting the upgrade type"), "{text}");
-        let text = refused("group.version", 9, UPGRADE);
+        let text = rejected("group.version", 9, UPGRADE);
         assert!(
             text.ends_with("Local controller 1 only supports versions 0-1"),
             "{text}"
         );
-        assert!(refused("nope", 1, UPGRADE).ends_with("does not support this feature."));
-        assert!(refused("nope", 0, SAFE_DOWNGRADE).ends_with("Feature nope not found."));
-        assert!(refused("group.version", -1, UPGRADE).ends_with("cannot be less than 0."));
+        assert!(rejected("nope", 1, UPGRADE).ends_with("does not support this feature."));
+        assert!(rejected("nope", 0, SAFE_DOWNGRADE).ends_with("Feature nope not found."));
+        assert!(rejected("group.version", -1, UPGRADE).ends_with("cannot be less than 0."));
         for kind in [0, 4, -1] {
-            assert!(refused("group.version", 1, kind).ends_with("given upgrade type."));
+            assert!(rejected("group.version", 1, kind).ends_with("given upgrade type."));
         }
-        let text = refused("metadata.version", 29, SAFE_DOWNGRADE);
+        let text = rejected("metadata.version", 29, SAFE_DOWNGRADE);
         assert!(
             text.starts_with("Unsupported metadata.version downgrade from 30 to 29."),
             "{text}"
@@ -384,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn a_level_that_some_node_lacks_is_refused() {
+    fn a_level_that_a_node_does_not_support_is_rejected() {
         let image = cluster(2).with_broker(2, |broker| {
             broker
                 .features
@@ -404,15 +409,15 @@ mod tests {
     }
 
     #[test]
-    fn the_metadata_falls_only_over_levels_without_new_records() {
+    fn metadata_version_downgrades_only_across_levels_without_new_records() {
         assert!(changes_records(29, 30) && changes_records(22, 30) && changes_records(22, 23));
         assert!(!changes_records(23, 29) && !changes_records(17, 22));
     }
 
     #[test]
-    fn eligible_leader_replicas_make_the_minimum_the_clusters() {
+    fn elr_sets_a_cluster_default_for_min_isr() {
         let image = cluster(1);
-        let of_cluster = ConfigResource::default_broker();
-        assert_eq!(image.configs.value(&of_cluster, MIN_ISR), Some("1"));
+        let cluster_default = ConfigResource::default_broker();
+        assert_eq!(image.configs.value(&cluster_default, MIN_ISR), Some("1"));
     }
 }

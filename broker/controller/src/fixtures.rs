@@ -18,7 +18,7 @@ use protocol::messages::broker_registration_request::{
 use protocol::messages::create_topics_request::CreatableTopic;
 use protocol::types::Uuid;
 
-use crate::first_features::first_records;
+use crate::initial_features::first_records;
 use crate::registration::register_broker;
 use crate::sessions::Sessions;
 use crate::{ControllerContext, ControllerSettings, TopicLimits, features};
@@ -84,7 +84,7 @@ pub fn cluster(brokers: i32) -> ClusterImage {
             node_id: id,
             ..settings()
         };
-        let mut situation = ControllerContext {
+        let mut context = ControllerContext {
             settings: &settings,
             sessions: &mut Sessions::new(Duration::from_secs(9), id),
             now: Duration::ZERO,
@@ -92,7 +92,7 @@ pub fn cluster(brokers: i32) -> ClusterImage {
             forwarded: false,
             is_sole_controller: true,
         };
-        let (records, _) = register_broker(&image, &registration(id), &mut situation);
+        let (records, _) = register_broker(&image, &registration(id), &mut context);
         image = apply(&image, &records);
     }
     image

@@ -9,70 +9,70 @@ use protocol::error_code::ErrorCode;
 /// A group's setting, and the broker's settings that bound it.
 struct Bounds {
     name: &'static str,
-    least: Option<&'static str>,
-    most: &'static str,
+    min: Option<&'static str>,
+    max: &'static str,
 }
 
 const BOUNDS: [Bounds; 12] = [
     Bounds {
         name: "share.delivery.count.limit",
-        least: Some("group.share.min.delivery.count.limit"),
-        most: "group.share.max.delivery.count.limit",
+        min: Some("group.share.min.delivery.count.limit"),
+        max: "group.share.max.delivery.count.limit",
     },
     Bounds {
         name: "share.partition.max.record.locks",
-        least: Some("group.share.min.partition.max.record.locks"),
-        most: "group.share.max.partition.max.record.locks",
+        min: Some("group.share.min.partition.max.record.locks"),
+        max: "group.share.max.partition.max.record.locks",
     },
     Bounds {
         name: "share.assignment.interval.ms",
-        least: Some("group.share.min.assignment.interval.ms"),
-        most: "group.share.max.assignment.interval.ms",
+        min: Some("group.share.min.assignment.interval.ms"),
+        max: "group.share.max.assignment.interval.ms",
     },
     Bounds {
         name: "streams.assignment.interval.ms",
-        least: Some("group.streams.min.assignment.interval.ms"),
-        most: "group.streams.max.assignment.interval.ms",
+        min: Some("group.streams.min.assignment.interval.ms"),
+        max: "group.streams.max.assignment.interval.ms",
     },
     Bounds {
         name: "consumer.session.timeout.ms",
-        least: Some("group.consumer.min.session.timeout.ms"),
-        most: "group.consumer.max.session.timeout.ms",
+        min: Some("group.consumer.min.session.timeout.ms"),
+        max: "group.consumer.max.session.timeout.ms",
     },
     Bounds {
         name: "consumer.heartbeat.interval.ms",
-        least: Some("group.consumer.min.heartbeat.interval.ms"),
-        most: "group.consumer.max.heartbeat.interval.ms",
+        min: Some("group.consumer.min.heartbeat.interval.ms"),
+        max: "group.consumer.max.heartbeat.interval.ms",
     },
     Bounds {
         name: "share.session.timeout.ms",
-        least: Some("group.share.min.session.timeout.ms"),
-        most: "group.share.max.session.timeout.ms",
+        min: Some("group.share.min.session.timeout.ms"),
+        max: "group.share.max.session.timeout.ms",
     },
     Bounds {
         name: "share.heartbeat.interval.ms",
-        least: Some("group.share.min.heartbeat.interval.ms"),
-        most: "group.share.max.heartbeat.interval.ms",
+        min: Some("group.share.min.heartbeat.interval.ms"),
+        max: "group.share.max.heartbeat.interval.ms",
     },
     Bounds {
         name: "share.record.lock.duration.ms",
-        least: Some("group.share.min.record.lock.duration.ms"),
-        most: "group.share.max.record.lock.duration.ms",
+        min: Some("group.share.min.record.lock.duration.ms"),
+        max: "group.share.max.record.lock.duration.ms",
     },
     Bounds {
         name: "streams.session.timeout.ms",
-        least: Some("group.streams.min.session.timeout.ms"),
-        most: "group.streams.max.session.timeout.ms",
+        min: Some("group.streams.min.session.timeout.ms"),
+        max: "group.streams.max.session.timeout.ms",
     },
     Bounds {
         name: "streams.heartbeat.interval.ms",
-        least: Some("group.streams.min.heartbeat.interval.ms"),
-        most: "group.streams.max.heartbeat.interval.ms",
+        min: Some("group.streams.min.heartbeat.interval.ms"),
+        max: "group.streams.max.heartbeat.interval.ms",
     },
     Bounds {
         name: "streams.num.standby.replicas",
-        least: None,
-        most: "group.streams.max.standby.replicas",
+        min: None,
+        max: "group.streams.max.standby.replicas",
     },
 ];
 
@@ -94,12 +94,12 @@ const SESSIONS: [(&str, &str); 3] = [
 /// # Errors
 /// Kafka's message for the first value that is out of bounds.
 pub(crate) fn check_group(values: &ConfigMap, layers: &Layers) -> Result<(), ApiError> {
-    let refuse = |text: String| Err(ApiError::new(ErrorCode::InvalidConfig, text));
+    let reject = |text: String| Err(ApiError::new(ErrorCode::InvalidConfig, text));
     if values
         .get(RESET)
         .is_some_and(|text| Reset::parse(text).is_none())
     {
-        return refuse(format!(
+        return reject(format!(
             "{RESET} must be earliest, latest or by_duration:PnDTnHnMn.nS"
         ));
     }
@@ -109,14 +109,14 @@ pub(crate) fn check_group(values: &ConfigMap, layers: &Layers) -> Result<(), Api
         };
         let of_broker = |name: &str| number(layers.value_of(name).map(|value| value.text));
         let name = bounds.name;
-        if let Some(least) = bounds.least
-            && of_broker(least).is_some_and(|least| value < least)
+        if let Some(min) = bounds.min
+            && of_broker(min).is_some_and(|min| value < min)
         {
-            return refuse(format!("{name} must be greater than or equal to {least}"));
+            return reject(format!("{name} must be greater than or equal to {min}"));
         }
-        let most = bounds.most;
-        if of_broker(most).is_some_and(|most| value > most) {
-            return refuse(format!("{name} must be less than or equal to {most}"));
+        let max = bounds.max;
+        if of_broker(max).is_some_and(|max| value > max) {
+            return reject(format!("{name} must be less than or equal to {max}"));
         }
     }
     for (session, heartbeat) in SESSIONS {
@@ -125,7 +125,7 @@ pub(crate) fn check_group(values: &ConfigMap, layers: &Layers) -> Result<(), Api
             number(values.get(name).map(String::as_str).or_else(default))
         };
         if effective(session) <= effective(heartbeat) {
-            return refuse(format!("{session} must be greater than {heartbeat}"));
+            return reject(format!("{session} must be greater than {heartbeat}"));
         }
     }
     Ok(())
@@ -139,7 +139,7 @@ fn number(text: Option<&str>) -> Option<i64> {
 mod tests {
     use super::*;
 
-    fn refused(pairs: &[(&str, &str)]) -> Option<String> {
+    fn rejected(pairs: &[(&str, &str)]) -> Option<String> {
         let values = pairs
             .iter()
             .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
@@ -148,13 +148,13 @@ mod tests {
     }
 
     #[test]
-    fn a_groups_settings_keep_to_the_brokers_bounds() {
-        assert_eq!(refused(&[("consumer.session.timeout.ms", "50000")]), None);
-        let text = refused(&[("consumer.session.timeout.ms", "50")]);
+    fn group_configs_must_be_within_the_broker_bounds() {
+        assert_eq!(rejected(&[("consumer.session.timeout.ms", "50000")]), None);
+        let text = rejected(&[("consumer.session.timeout.ms", "50")]);
         let expected = "consumer.session.timeout.ms must be greater than or equal to \
                         group.consumer.min.session.timeout.ms";
         assert_eq!(text.as_deref(), Some(expected));
-        let text = refused(&[("streams.num.standby.replicas", "5")]);
+        let text = rejected(&[("streams.num.standby.replicas", "5")]);
         let expected = "streams.num.standby.replicas must be less than or equal to \
                         group.streams.max.standby.replicas";
         assert_eq!(text.as_deref(), Some(expected));

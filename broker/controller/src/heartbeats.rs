@@ -24,11 +24,11 @@ enum State {
 pub fn broker_heartbeat(
     image: &ClusterImage,
     request: &BrokerHeartbeatRequest,
-    situation: &mut ControllerContext<'_>,
+    context: &mut ControllerContext<'_>,
 ) -> Outcome<BrokerHeartbeatResponse> {
-    let (id, own) = (request.broker_id, situation.settings.node_id);
+    let (id, local) = (request.broker_id, context.settings.node_id);
     let broker = image.brokers.get(&id);
-    let is_foreign = id == own && situation.forwarded; // Another process is using this node's id.
+    let is_foreign = id == local && context.forwarded; // Another process is using this node's id.
     let known = broker.filter(|broker| broker.epoch == request.broker_epoch && !is_foreign);
     let Some(broker) = known else {
         let response = BrokerHeartbeatResponse {
@@ -38,24 +38,24 @@ pub fn broker_heartbeat(
         return (Vec::new(), response);
     };
     let applied = request.current_metadata_offset;
-    let sessions = &mut *situation.sessions;
-    sessions.heard(id, broker.epoch, applied, situation.now);
-    let next = next_state(image, broker, request, situation);
-    let records = change_broker(image, id, situation.settings, |broker| {
+    let sessions = &mut *context.sessions;
+    sessions.record_heartbeat(id, broker.epoch, applied, context.now);
+    let next = next_state(image, broker, request, context);
+    let records = change_broker(image, id, context.settings, |broker| {
         match next {
             State::Fenced | State::Stopped => broker.fenced = true,
             State::Unfenced => broker.fenced = false,
             State::ControlledShutdown => broker.in_controlled_shutdown = true,
         }
-        note_directories(image.metadata_version(), broker, request);
+        update_directories(image.metadata_version(), broker, request);
     });
     match next {
         State::ControlledShutdown => {
             let written = i64::try_from(records.len()).unwrap_or(i64::MAX);
-            let last_offset = situation.next_offset.saturating_add(written) - 1;
-            situation.sessions.leaders_moved(id, last_offset);
+            let last_offset = context.next_offset.saturating_add(written) - 1;
+            context.sessions.leaders_moved(id, last_offset);
         }
-        State::Stopped => situation.sessions.ended(id),
+        State::Stopped => context.sessions.ended(id),
         State::Fenced | State::Unfenced => {}
     }
     let response = BrokerHeartbeatResponse {
@@ -76,9 +76,9 @@ fn next_state(
     image: &ClusterImage,
     broker: &BrokerImage,
     request: &BrokerHeartbeatRequest,
-    situation: &ControllerContext<'_>,
+    context: &ControllerContext<'_>,
 ) -> State {
-    let sessions = &situation.sessions;
+    let sessions = &context.sessions;
     let leads = || {
         let mut partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
         partitions.any(|partition| partition.leader == broker.id)
@@ -107,22 +107,22 @@ fn next_state(
 }
 
 /// Applies the offline and cordoned log directories that a heartbeat reports.
-fn note_directories(
+fn update_directories(
     metadata_version: i16,
     broker: &mut BrokerImage,
     request: &BrokerHeartbeatRequest,
 ) {
     if metadata_version >= DIRECTORIES {
-        let is_left = |id: &Uuid| !request.offline_log_dirs.contains(id);
+        let is_online = |id: &Uuid| !request.offline_log_dirs.contains(id);
         // A record cannot express that no directory is left. Such a broker shuts itself down.
-        if broker.log_dirs.iter().any(is_left) {
-            broker.log_dirs.retain(is_left);
+        if broker.log_dirs.iter().any(is_online) {
+            broker.log_dirs.retain(is_online);
         }
     }
     if metadata_version >= CORDONED_DIRECTORIES
         && let Some(cordoned) = &request.cordoned_log_dirs
     {
-        let own = broker.log_dirs.iter().filter(|id| cordoned.contains(id));
-        broker.cordoned_log_dirs = Some(own.copied().collect());
+        let local = broker.log_dirs.iter().filter(|id| cordoned.contains(id));
+        broker.cordoned_log_dirs = Some(local.copied().collect());
     }
 }

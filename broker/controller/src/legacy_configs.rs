@@ -12,8 +12,9 @@ use protocol::messages::alter_configs_response::{
 };
 
 use crate::configs::{
-    Changes, check_changes, check_resource, cleared_eligible_leaders, each_once, named_resource,
-    no_null_values, push_or_refuse, records_of, repeated_keys, repeated_resources,
+    Changes, check_changes, check_resource, cleared_eligible_leaders, duplicate_keys_error,
+    duplicate_resource_error, duplicate_resources, named_resource, no_null_values, push_or_reject,
+    records_of,
 };
 use crate::{ControllerSettings, Outcome};
 
@@ -27,20 +28,20 @@ pub fn alter_configs(
         .resources
         .iter()
         .map(|resource| (resource.resource_type, resource.resource_name.as_str()));
-    let repeated = repeated_resources(keys);
+    let duplicates = duplicate_resources(keys);
     let mut records = Vec::new();
     let mut responses = Vec::new();
     for resource in &request.resources {
         let key = (resource.resource_type, resource.resource_name.as_str());
-        let altered = if repeated.contains(&key) {
-            Err(each_once())
+        let altered = if duplicates.contains(&key) {
+            Err(duplicate_resource_error())
         } else {
             replace_resource(image, resource, settings, forwarded)
         };
-        let refusal = push_or_refuse(&mut records, altered);
+        let error = push_or_reject(&mut records, altered);
         responses.push(AlterConfigsResourceResponse {
-            error_code: refusal.code.code(),
-            error_message: refusal.message,
+            error_code: error.code.code(),
+            error_message: error.message,
             resource_type: resource.resource_type,
             resource_name: resource.resource_name.clone(),
         });
@@ -75,7 +76,7 @@ fn replace_resource(
         .iter()
         .all(|config| seen.insert(config.name.as_str()))
     {
-        return Err(repeated_keys());
+        return Err(duplicate_keys_error());
     }
     let (kind, name) = (request.resource_type, &request.resource_name);
     let resource = named_resource(kind, name, settings, forwarded)?;

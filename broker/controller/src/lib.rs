@@ -13,15 +13,16 @@ pub mod delegation_tokens;
 pub mod delete_topics;
 pub mod elections;
 pub mod features;
-pub mod first_features;
 pub mod fixtures;
 mod group_configs;
 pub mod heartbeats;
+pub mod initial_features;
 pub mod legacy_configs;
 pub mod lost_metadata;
 pub mod mutation_quotas;
 mod partition_change;
-pub mod placement;
+pub mod periodic_tasks;
+mod placement;
 pub mod producer_ids;
 pub mod reassignments;
 pub mod registration;
@@ -31,7 +32,10 @@ pub mod scram_credentials;
 pub mod sessions;
 pub mod topics;
 pub mod unregister_broker;
-pub mod upkeep;
+
+// Temporary: the former paths.
+pub use self::initial_features as first_features;
+pub use self::periodic_tasks as upkeep;
 
 use std::time::Duration;
 
@@ -91,13 +95,18 @@ pub struct TopicLimits {
 }
 
 impl TopicLimits {
-    /// Whether the cluster may have so many topics and partitions, `of_topic` of them in one topic.
-    pub fn check(&self, topics: usize, partitions: usize, of_topic: usize) -> Result<(), ApiError> {
-        let exceeded = |name: &str, most: usize| {
-            let text = format!("Not more than {name} = {most} are allowed.");
+    /// Checks that the cluster may have this many topics and partitions, `topic_partitions` of them in one topic.
+    pub(crate) fn check(
+        &self,
+        topics: usize,
+        partitions: usize,
+        topic_partitions: usize,
+    ) -> Result<(), ApiError> {
+        let exceeded = |name: &str, limit: usize| {
+            let text = format!("Not more than {name} = {limit} are allowed.");
             Err(ApiError::new(ErrorCode::PolicyViolation, text))
         };
-        if of_topic > self.partitions_per_topic_max {
+        if topic_partitions > self.partitions_per_topic_max {
             return exceeded(
                 "millrace.partitions.per.topic.max",
                 self.partitions_per_topic_max,

@@ -14,8 +14,8 @@ use security::quota::rate::{Rate, throttle_time_ms};
 
 /// From these API versions on, topics over the quota are rejected. Older clients are only throttled.
 pub const CREATION_REFUSED_FROM_VERSION: i16 = 6;
-const DELETION_REFUSED_FROM_VERSION: i16 = 5;
-const GROWTH_REFUSED_FROM_VERSION: i16 = 3;
+const DELETION_REJECTED_FROM_VERSION: i16 = 5;
+const NEW_PARTITIONS_REJECTED_FROM_VERSION: i16 = 3;
 const EXCEEDED: ErrorCode = ErrorCode::ThrottlingQuotaExceeded;
 
 /// The records of a handled request, before the quota is applied.
@@ -30,14 +30,14 @@ pub struct Mutations<'a> {
 
 impl Mutations<'_> {
     pub fn limit_creation(self, response: &mut CreateTopicsResponse) {
-        let late = self.limit(
+        let throttled = self.limit(
             CREATION_REFUSED_FROM_VERSION,
             &mut response.throttle_time_ms,
         );
         for topic in response
             .topics
             .iter_mut()
-            .filter(|topic| late.contains(&topic.name))
+            .filter(|topic| throttled.contains(&topic.name))
         {
             *topic = CreatableTopicResult {
                 name: topic.name.clone(),
@@ -49,23 +49,30 @@ impl Mutations<'_> {
     }
 
     pub fn limit_deletion(self, response: &mut DeleteTopicsResponse) {
-        let late = self.limit(
-            DELETION_REFUSED_FROM_VERSION,
+        let throttled = self.limit(
+            DELETION_REJECTED_FROM_VERSION,
             &mut response.throttle_time_ms,
         );
         for topic in &mut response.responses {
-            if topic.name.as_ref().is_some_and(|name| late.contains(name)) {
+            if topic
+                .name
+                .as_ref()
+                .is_some_and(|name| throttled.contains(name))
+            {
                 topic.error_code = EXCEEDED.code();
             }
         }
     }
 
     pub fn limit_growth(self, response: &mut CreatePartitionsResponse) {
-        let late = self.limit(GROWTH_REFUSED_FROM_VERSION, &mut response.throttle_time_ms);
+        let throttled = self.limit(
+            NEW_PARTITIONS_REJECTED_FROM_VERSION,
+            &mut response.throttle_time_ms,
+        );
         for topic in response
             .results
             .iter_mut()
-            .filter(|topic| late.contains(&topic.name))
+            .filter(|topic| throttled.contains(&topic.name))
         {
             topic.error_code = EXCEEDED.code();
         }
@@ -73,25 +80,25 @@ impl Mutations<'_> {
 
     /// Accepts a whole topic if the quota is not exceeded at its first record. Removes the records of the other
     /// topics and returns their names.
-    fn limit(self, refused_from_version: i16, throttle_time: &mut i32) -> HashSet<String> {
-        let refuses = self.version >= refused_from_version;
-        let (mut late, mut current, mut passes) = (HashSet::new(), String::new(), true);
+    fn limit(self, rejected_from_version: i16, throttle_time: &mut i32) -> HashSet<String> {
+        let rejects = self.version >= rejected_from_version;
+        let (mut throttled, mut current, mut is_accepted) = (HashSet::new(), String::new(), true);
         self.records.retain(|record| {
             let (topic, partitions) = mutation(self.image, record);
             if let Some(topic) = topic.filter(|topic| *topic != current) {
                 topic.clone_into(&mut current);
-                passes = !refuses || self.rate.debt(self.now).is_zero();
-                late.extend((!passes).then(|| current.clone()));
+                is_accepted = !rejects || self.rate.debt(self.now).is_zero();
+                throttled.extend((!is_accepted).then(|| current.clone()));
             }
-            if passes {
+            if is_accepted {
                 self.rate.take(partitions.into(), self.now);
             }
-            passes
+            is_accepted
         });
-        if !refuses || !late.is_empty() {
+        if !rejects || !throttled.is_empty() {
             *throttle_time = throttle_time_ms(self.rate.debt(self.now));
         }
-        late
+        throttled
     }
 }
 

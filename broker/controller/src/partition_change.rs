@@ -84,16 +84,16 @@ impl<'a> PartitionChange<'a> {
             ..Default::default()
         };
         self.complete_reassignment();
-        self.choose_eligible();
+        self.update_elr();
         self.elect(&mut record);
         self.set_replica_states(&mut record);
         self.set_assignment(&mut record);
-        let nothing = PartitionChangeRecord {
+        let unchanged = PartitionChangeRecord {
             topic_id,
             partition_id,
             ..Default::default()
         };
-        (record != nothing).then_some(record)
+        (record != unchanged).then_some(record)
     }
 
     /// Completes a reassignment once the adding replicas are in the ISR.
@@ -117,7 +117,7 @@ impl<'a> PartitionChange<'a> {
 
     /// Updates the ELR. The high watermark does not advance while the ISR is below `min.insync.replicas`, so a
     /// replica that leaves it then still has every committed record and may be elected later.
-    fn choose_eligible(&mut self) {
+    fn update_elr(&mut self) {
         if !self.rules.has_elr() {
             return;
         }
@@ -189,8 +189,8 @@ impl<'a> PartitionChange<'a> {
         let is_clean = |replica: &&i32| has_all(replica) && can_lead(replica);
         let preferred = self.replicas.first();
         let preferred = preferred.filter(|_| self.election == Election::Preferred);
-        let present = Some(&self.before.leader);
-        let clean = [preferred, present].into_iter().flatten().find(is_clean);
+        let current = Some(&self.before.leader);
+        let clean = [preferred, current].into_iter().flatten().find(is_clean);
         if let Some(leader) = clean.or_else(|| self.replicas.iter().find(is_clean)) {
             return (*leader, false);
         }

@@ -13,7 +13,7 @@ use crate::Random;
 ///
 /// # Errors
 /// `InvalidReplicationFactor` when there are not enough brokers.
-pub fn place(
+pub(crate) fn place(
     image: &ClusterImage,
     count: usize,
     replication_factor: i16,
@@ -22,15 +22,15 @@ pub fn place(
     let registered = image.brokers.values();
     let brokers: Vec<_> = registered.filter_map(|broker| candidate(broker)).collect();
     let replicas = usize::try_from(replication_factor).unwrap_or(0);
-    let refuse = |text: String| Err(ApiError::new(ErrorCode::InvalidReplicationFactor, text));
+    let reject = |text: String| Err(ApiError::new(ErrorCode::InvalidReplicationFactor, text));
     if replicas == 0 {
-        return refuse(format!(
+        return reject(format!(
             "Invalid replication factor {replication_factor}: the replication factor must be \
              positive."
         ));
     }
     if brokers.iter().all(|broker| broker.is_fenced) {
-        return refuse(String::from(
+        return reject(String::from(
             "All brokers are currently fenced, or have all their log directories cordoned.",
         ));
     }
@@ -38,7 +38,7 @@ pub fn place(
         return Ok(assignment);
     }
     let brokers = brokers.len();
-    refuse(format!(
+    reject(format!(
         "The target replication factor of {replication_factor} cannot be reached because only \
          {brokers} broker(s) are registered or some brokers have all their log directories \
          cordoned."
@@ -65,9 +65,9 @@ pub(crate) fn validate_manual(
     brokers: &[i32],
     replication_factor: Option<usize>,
 ) -> Result<(), ApiError> {
-    let refuse = |message: String| Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, message));
+    let reject = |message: String| Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, message));
     if brokers.is_empty() {
-        return refuse(String::from(
+        return reject(String::from(
             "The manual partition assignment includes an empty replica list.",
         ));
     }
@@ -75,7 +75,7 @@ pub(crate) fn validate_manual(
     sorted.sort_unstable();
     for (index, broker) in sorted.iter().enumerate() {
         if !image.brokers.contains_key(broker) {
-            return refuse(format!(
+            return reject(format!(
                 "The manual partition assignment includes broker {broker}, but no such broker is \
                  registered."
             ));
@@ -85,19 +85,19 @@ pub(crate) fn validate_manual(
             .get(broker)
             .is_some_and(|broker| broker.has_uncordoned_directory())
         {
-            return refuse(format!(
+            return reject(format!(
                 "The manual partition assignment includes broker {broker}, but all its log \
                  directories are cordoned."
             ));
         }
         if index > 0 && sorted[index - 1] == *broker {
-            return refuse(format!(
+            return reject(format!(
                 "The manual partition assignment includes the broker {broker} more than once."
             ));
         }
     }
     match replication_factor {
-        Some(expected) if expected != brokers.len() => refuse(format!(
+        Some(expected) if expected != brokers.len() => reject(format!(
             "The manual partition assignment includes a partition with {} replica(s), but this \
              is not consistent with previous partitions, which have {expected} replica(s).",
             brokers.len()
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broker_whose_directories_are_all_cordoned_takes_nothing_new() {
+    fn a_fully_cordoned_broker_gets_no_new_replicas() {
         let image = racks().with_broker(1, |broker| {
             broker.cordoned_log_dirs = Some(broker.log_dirs.clone());
         });
@@ -211,8 +211,8 @@ mod tests {
                 .iter()
                 .all(|replicas| !replicas.contains(&1))
         );
-        let refused = place(&image, 1, 6, &mut || 0).unwrap_err();
-        assert_eq!(refused.code, ErrorCode::InvalidReplicationFactor);
+        let rejected = place(&image, 1, 6, &mut || 0).unwrap_err();
+        assert_eq!(rejected.code, ErrorCode::InvalidReplicationFactor);
         let text = validate_manual(&image, &[1], None)
             .unwrap_err()
             .message

@@ -14,7 +14,7 @@ pub fn allocate_producer_ids(
     image: &ClusterImage,
     request: &AllocateProducerIdsRequest,
 ) -> Outcome<AllocateProducerIdsResponse> {
-    let refuse = |code: ErrorCode| {
+    let reject = |code: ErrorCode| {
         let response = AllocateProducerIdsResponse {
             error_code: code.code(),
             ..Default::default()
@@ -22,11 +22,11 @@ pub fn allocate_producer_ids(
         (Vec::new(), response)
     };
     if !image.is_registered(request.broker_id, request.broker_epoch) {
-        return refuse(ErrorCode::StaleBrokerEpoch);
+        return reject(ErrorCode::StaleBrokerEpoch);
     }
     let first = image.next_producer_id;
     let Some(next) = first.checked_add(i64::from(PRODUCER_ID_BLOCK)) else {
-        return refuse(ErrorCode::UnknownServerError);
+        return reject(ErrorCode::UnknownServerError);
     };
     let record = ProducerIdsRecord {
         broker_id: request.broker_id,

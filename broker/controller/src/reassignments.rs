@@ -40,26 +40,26 @@ pub fn alter_partition_reassignments(
     };
     for topic in &request.topics {
         let mut responses = Vec::new();
-        for asked in &topic.partitions {
-            let index = asked.partition_index;
+        for requested in &topic.partitions {
+            let index = requested.partition_index;
             let result = if altered.insert((topic.name.as_str(), index)) {
-                alter(&rules, &topic.name, asked, may_resize)
+                alter(&rules, &topic.name, requested, may_resize)
             } else {
                 let text = "Each partition must appear at most once.";
                 Err(ApiError::new(ErrorCode::InvalidRequest, text))
             };
-            let refusal = match result {
+            let error = match result {
                 Ok(_) if records.len() >= OPERATION_RECORDS_MAX => ApiError::too_large(),
                 Ok(record) => {
                     records.extend(record);
                     ApiError::silent(ErrorCode::None)
                 }
-                Err(refusal) => refusal,
+                Err(error) => error,
             };
             responses.push(ReassignablePartitionResponse {
                 partition_index: index,
-                error_code: refusal.code.code(),
-                error_message: refusal.message,
+                error_code: error.code.code(),
+                error_message: error.message,
             });
         }
         response.responses.push(ReassignableTopicResponse {
@@ -73,16 +73,16 @@ pub fn alter_partition_reassignments(
 fn alter(
     rules: &ReplicationRules<'_>,
     name: &str,
-    asked: &ReassignablePartition,
+    requested: &ReassignablePartition,
     may_resize: bool,
 ) -> Result<Option<MetadataRecord>, ApiError> {
-    let index = asked.partition_index;
+    let index = requested.partition_index;
     let unknown = |text: String| ApiError::new(ErrorCode::UnknownTopicOrPartition, text);
     let topic = rules.image.topic(name);
     let topic = topic.ok_or_else(|| unknown(format!("Unable to find a topic named {name}.")))?;
     let partition = (topic.partition(index))
         .ok_or_else(|| unknown(format!("Unable to find partition {name}:{index}.")))?;
-    let change = match &asked.replicas {
+    let change = match &requested.replicas {
         None => cancelled(rules, topic, index, partition)?,
         Some(target) => {
             validate_manual(rules.image, target, None)?;
@@ -103,7 +103,7 @@ fn reassigned<'a>(
     partition: &'a PartitionImage,
     target: &[i32],
 ) -> PartitionChange<'a> {
-    let mut change = PartitionChange::new(rules, partition, rules.of_topic(topic).min_isr);
+    let mut change = PartitionChange::new(rules, partition, rules.topic_rules(topic).min_isr);
     let settled = without(&partition.replicas, &partition.adding_replicas);
     change.adding = without(target, &settled);
     change.removing = without(&partition.replicas, target);
@@ -124,15 +124,15 @@ fn cancelled<'a>(
         return Err(ApiError::silent(ErrorCode::NoReassignmentInProgress));
     }
     let invalid = |text: String| ApiError::new(ErrorCode::InvalidReplicaAssignment, text);
-    let of_topic = rules.of_topic(topic);
-    let mut change = rules.change(partition, of_topic);
+    let topic_rules = rules.topic_rules(topic);
+    let mut change = rules.change(partition, topic_rules);
     change.replicas = without(&partition.replicas, &partition.adding_replicas);
     change.isr = without(&partition.isr, &partition.adding_replicas);
     change.adding = Vec::new();
     change.removing = Vec::new();
     if change.isr.is_empty() {
         let name = &topic.name;
-        if !of_topic.allows_unclean_election {
+        if !topic_rules.allows_unclean_election {
             return Err(invalid(format!(
                 "Unable to revert partition assignment for {name}:{index} because it would require \
                  an unclean leader election."
@@ -167,10 +167,10 @@ pub fn list_partition_reassignments(
         None => (image.topics.sorted().into_iter())
             .map(|topic| ongoing(topic, 0..topic.partition_count()))
             .collect(),
-        Some(asked) => (asked.iter())
-            .filter_map(|asked| {
-                let topic = image.topic(&asked.name)?;
-                Some(ongoing(topic, asked.partition_indexes.iter().copied()))
+        Some(requested) => (requested.iter())
+            .filter_map(|requested| {
+                let topic = image.topic(&requested.name)?;
+                Some(ongoing(topic, requested.partition_indexes.iter().copied()))
             })
             .collect(),
     };

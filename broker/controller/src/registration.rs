@@ -34,15 +34,15 @@ const NODES_MAX: usize = 10_000;
 pub fn register_broker(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
-    situation: &mut ControllerContext<'_>,
+    context: &mut ControllerContext<'_>,
 ) -> Outcome<BrokerRegistrationResponse> {
-    let is_own = request.broker_id == situation.settings.node_id && !situation.forwarded;
-    if is_own && situation.is_sole_controller {
-        return start_own_broker(image, request, situation);
+    let is_local = request.broker_id == context.settings.node_id && !context.forwarded;
+    if is_local && context.is_sole_controller {
+        return register_local_broker(image, request, context);
     }
-    let mut record = match checked_broker(image, request, situation) {
+    let mut record = match checked_broker(image, request, context) {
         Ok(record) => record,
-        Err(code) => return refused(code),
+        Err(code) => return rejected(code),
     };
     let id = request.broker_id;
     let mut records = Vec::new();
@@ -54,13 +54,13 @@ pub fn register_broker(
             record.in_controlled_shutdown = broker.in_controlled_shutdown;
         }
         _ => {
-            records = clean_up(image, request, situation.settings);
-            record.broker_epoch = offset_after(&records, situation.next_offset);
+            records = remove_previous_incarnation(image, request, context.settings);
+            record.broker_epoch = offset_after(&records, context.next_offset);
             // Start the session now. Otherwise a delayed request from the previous process could replace this
             // registration before the first heartbeat.
-            situation
+            context
                 .sessions
-                .heard(id, record.broker_epoch, -1, situation.now);
+                .record_heartbeat(id, record.broker_epoch, -1, context.now);
         }
     }
     let response = BrokerRegistrationResponse {
@@ -72,7 +72,7 @@ pub fn register_broker(
     (records, response)
 }
 
-fn refused(code: ErrorCode) -> Outcome<BrokerRegistrationResponse> {
+fn rejected(code: ErrorCode) -> Outcome<BrokerRegistrationResponse> {
     let response = BrokerRegistrationResponse {
         error_code: code.code(),
         broker_epoch: -1,
@@ -84,13 +84,13 @@ fn refused(code: ErrorCode) -> Outcome<BrokerRegistrationResponse> {
 /// Registers and unfences the sole controller's own broker in one write, since its previous incarnation is
 /// certainly gone. Its unreplicated partitions need no records. Replicated ones get a new leader epoch, so that
 /// the followers check their logs for divergence.
-fn start_own_broker(
+fn register_local_broker(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
-    situation: &ControllerContext<'_>,
+    context: &ControllerContext<'_>,
 ) -> Outcome<BrokerRegistrationResponse> {
-    match own_records(image, request, situation) {
-        Err(code) => refused(code),
+    match local_broker_records(image, request, context) {
+        Err(code) => rejected(code),
         Ok((broker_epoch, records)) => {
             let response = BrokerRegistrationResponse {
                 broker_epoch,
@@ -101,24 +101,24 @@ fn start_own_broker(
     }
 }
 
-fn own_records(
+fn local_broker_records(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
-    situation: &ControllerContext<'_>,
+    context: &ControllerContext<'_>,
 ) -> Result<(i64, Vec<MetadataRecord>), ErrorCode> {
-    let settings = situation.settings;
+    let settings = context.settings;
     let mut record = checked_record(image, request)?;
-    let mut records = if was_clean(image, request) {
+    let mut records = if was_clean_shutdown(image, request) {
         Vec::new()
     } else {
-        clean_up(image, request, settings)
+        remove_previous_incarnation(image, request, settings)
     };
     record.fenced = false;
     let image = after(image, &records).map_err(|_| ErrorCode::UnknownServerError)?;
     let image = with_registration(&image, &record);
     let rules = ReplicationRules::new(&image, settings);
     records.extend(resume(&rules, request.broker_id));
-    let epoch = offset_after(&records, situation.next_offset);
+    let epoch = offset_after(&records, context.next_offset);
     record.broker_epoch = epoch;
     records.push(record.into());
     Ok((epoch, records))
@@ -130,41 +130,43 @@ fn offset_after(records: &[MetadataRecord], next_offset: i64) -> i64 {
     next_offset.saturating_add(i64::try_from(records.len()).unwrap_or(i64::MAX))
 }
 
-fn was_clean(image: &ClusterImage, request: &BrokerRegistrationRequest) -> bool {
+fn was_clean_shutdown(image: &ClusterImage, request: &BrokerRegistrationRequest) -> bool {
     let former = image.brokers.get(&request.broker_id);
     former.is_some_and(|former| former.epoch == request.previous_broker_epoch)
 }
 
 /// Removes the previous incarnation from the ISRs, and after an unclean shutdown also from the ELRs.
-fn clean_up(
+fn remove_previous_incarnation(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
     settings: &ControllerSettings,
 ) -> Vec<MetadataRecord> {
     let id = request.broker_id;
-    let gone = image.with_broker(id, |broker| broker.fenced = true);
-    let rules = ReplicationRules::new(&gone, settings);
-    let lost_records = rules.has_elr() && !was_clean(image, request);
+    let fenced_image = image.with_broker(id, |broker| broker.fenced = true);
+    let rules = ReplicationRules::new(&fenced_image, settings);
+    let lost_records = rules.has_elr() && !was_clean_shutdown(image, request);
     let has_others = |partition: &PartitionImage| partition.replicas.len() > 1;
-    let is_own = id == settings.node_id;
+    let is_local = id == settings.node_id;
     partition_changes(&rules, id, lost_records, |partition| {
-        !is_own || has_others(partition)
+        !is_local || has_others(partition)
     })
 }
 
 /// Bumps the leader epoch of the replicated partitions that the broker leads, and elects leaders for offline
 /// partitions.
-fn resume(rules: &ReplicationRules<'_>, own: i32) -> Vec<MetadataRecord> {
+fn resume(rules: &ReplicationRules<'_>, local_id: i32) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
     for topic in rules.image.topics.iter() {
-        let mut of_topic = None;
+        let mut topic_rules = None;
         for (index, partition) in (0_i32..).zip(&topic.partitions) {
-            if partition.leader >= 0 && (partition.leader != own || partition.replicas.len() == 1) {
+            if partition.leader >= 0
+                && (partition.leader != local_id || partition.replicas.len() == 1)
+            {
                 continue;
             }
-            let of_topic = *of_topic.get_or_insert_with(|| rules.of_topic(topic));
-            let mut change = rules.change(partition, of_topic);
-            change.new_epoch = partition.leader == own;
+            let topic_rules = *topic_rules.get_or_insert_with(|| rules.topic_rules(topic));
+            let mut change = rules.change(partition, topic_rules);
+            change.new_epoch = partition.leader == local_id;
             records.extend(change.record(topic.id, index).map(MetadataRecord::from));
         }
     }
@@ -174,19 +176,19 @@ fn resume(rules: &ReplicationRules<'_>, own: i32) -> Vec<MetadataRecord> {
 fn checked_broker(
     image: &ClusterImage,
     request: &BrokerRegistrationRequest,
-    situation: &ControllerContext<'_>,
+    context: &ControllerContext<'_>,
 ) -> Result<RegisterBrokerRecord, ErrorCode> {
     if request.cluster_id != *image.cluster_id {
         return Err(ErrorCode::InconsistentClusterId);
     }
     let registered = image.brokers.get(&request.broker_id);
     let is_another = registered.is_some_and(|broker| {
-        let sessions = &situation.sessions;
+        let sessions = &context.sessions;
         broker.incarnation_id != request.incarnation_id
-            && sessions.is_alive(broker.id, broker.epoch, situation.now)
+            && sessions.is_alive(broker.id, broker.epoch, context.now)
     });
     // Another process is using this node's id.
-    let is_foreign = situation.forwarded && request.broker_id == situation.settings.node_id;
+    let is_foreign = context.forwarded && request.broker_id == context.settings.node_id;
     if is_another || is_foreign {
         return Err(ErrorCode::DuplicateBrokerRegistration);
     }
@@ -239,8 +241,8 @@ fn check_directories(
 ) -> Result<(), ErrorCode> {
     let mut seen = HashSet::new();
     let is_new = |id| seen.insert(id);
-    let mut asked = request.log_dirs.iter();
-    let is_reserved = asked.any(|id| id.to_u128() < directories::RESERVED);
+    let mut requested = request.log_dirs.iter();
+    let is_reserved = requested.any(|id| id.to_u128() < directories::RESERVED);
     if request.log_dirs.is_empty() || is_reserved || !request.log_dirs.iter().all(is_new) {
         return Err(ErrorCode::InvalidRegistration);
     }
@@ -328,10 +330,10 @@ pub fn register_controller(
 ) -> Outcome<ControllerRegistrationResponse> {
     match checked_controller(image, request) {
         Ok(record) => (vec![record], ControllerRegistrationResponse::default()),
-        Err(refusal) => {
+        Err(error) => {
             let response = ControllerRegistrationResponse {
-                error_code: refusal.code.code(),
-                error_message: refusal.message,
+                error_code: error.code.code(),
+                error_message: error.message,
                 ..Default::default()
             };
             (Vec::new(), response)

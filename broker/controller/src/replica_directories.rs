@@ -23,14 +23,14 @@ pub fn assign_replicas_to_dirs(
 ) -> Outcome<AssignReplicasToDirsResponse> {
     let rules = ReplicationRules::new(image, settings);
     let broker = request.broker_id;
-    let refused = if !rules.has_directories() {
+    let rejected = if !rules.has_directories() {
         Some(ErrorCode::UnsupportedVersion)
     } else if !image.is_registered(broker, request.broker_epoch) {
         Some(ErrorCode::StaleBrokerEpoch)
     } else {
         None
     };
-    if let Some(code) = refused {
+    if let Some(code) = rejected {
         let response = AssignReplicasToDirsResponse {
             error_code: code.code(),
             ..Default::default()
@@ -43,7 +43,7 @@ pub fn assign_replicas_to_dirs(
         if !assigned.insert((topic_id, index)) {
             return ErrorCode::None;
         }
-        match assign(&rules, (topic_id, index), broker, directory) {
+        match assign(&rules, topic_id, index, broker, directory) {
             Ok(record) => {
                 records.extend(record);
                 ErrorCode::None
@@ -57,9 +57,9 @@ pub fn assign_replicas_to_dirs(
             .map(|topic| TopicData {
                 topic_id: topic.topic_id,
                 partitions: (topic.partitions.iter())
-                    .map(|asked| PartitionData {
-                        partition_index: asked.partition_index,
-                        error_code: assign(topic.topic_id, asked.partition_index, directory.id)
+                    .map(|requested| PartitionData {
+                        partition_index: requested.partition_index,
+                        error_code: assign(topic.topic_id, requested.partition_index, directory.id)
                             .code(),
                     })
                     .collect(),
@@ -75,7 +75,8 @@ pub fn assign_replicas_to_dirs(
 
 fn assign(
     rules: &ReplicationRules<'_>,
-    (topic_id, index): (Uuid, i32),
+    topic_id: Uuid,
+    index: i32,
     broker: i32,
     directory: Uuid,
 ) -> Result<Option<MetadataRecord>, ErrorCode> {
@@ -87,7 +88,7 @@ fn assign(
     if !partition.replicas.contains(&broker) {
         return Err(ErrorCode::NotLeaderOrFollower);
     }
-    let mut change = rules.change(partition, rules.of_topic(topic));
+    let mut change = rules.change(partition, rules.topic_rules(topic));
     change.moved = Some((broker, directory));
     let registration = rules.image.brokers.get(&broker);
     if !registration.is_some_and(|broker| broker.has_online(directory)) {
@@ -97,9 +98,9 @@ fn assign(
         // Unlike in Kafka, the replica also leaves the ELR, and a new leader epoch fences the fetches sent for
         // its lost log.
         change.unclean_shutdown = Some(broker);
-        let is_news =
+        let is_change =
             partition.directory(broker) != Some(directory) || partition.isr.contains(&broker);
-        change.new_epoch = is_news && partition.leader != NO_LEADER;
+        change.new_epoch = is_change && partition.leader != NO_LEADER;
     }
     Ok(change.record(topic_id, index).map(MetadataRecord::from))
 }

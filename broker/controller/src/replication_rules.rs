@@ -38,11 +38,12 @@ impl<'a> ReplicationRules<'a> {
         }
     }
 
-    pub(crate) fn of_topic(&self, topic: &TopicImage) -> TopicRules {
+    pub(crate) fn topic_rules(&self, topic: &TopicImage) -> TopicRules {
         let resource = ConfigResource::topic(&topic.name);
         let value = |name: &str| {
-            let own = self.image.configs.value(&resource, name);
-            own.or_else(|| self.defaults.value_of(name).map(|value| value.text))
+            let topic_value = self.image.configs.value(&resource, name);
+            topic_value
+                .or_else(|| self.defaults.value_of(name).map(|value| value.text))
                 .map(str::trim)
         };
         TopicRules {

@@ -17,7 +17,7 @@ use protocol::messages::metadata::user_scram_credential_record::UserScramCredent
 use sasl::scram::{ITERATIONS, Scram};
 
 use crate::Outcome;
-use crate::configs::push_or_refuse;
+use crate::configs::push_or_reject;
 
 pub fn alter_user_scram_credentials(
     image: &ClusterImage,
@@ -41,18 +41,18 @@ pub fn alter_user_scram_credentials(
                 ErrorCode::DuplicateResource,
                 "A user credential cannot be altered twice in the same request",
             )),
-            Some(Err(refusal)) => Err(refusal),
+            Some(Err(error)) => Err(error),
         };
         altered.insert(user, change);
     }
     let mut records = Vec::new();
     let mut results = Vec::new();
     for (user, change) in altered {
-        let refusal = push_or_refuse(&mut records, change);
+        let error = push_or_reject(&mut records, change);
         results.push(AlterUserScramCredentialsResult {
             user: user.to_owned(),
-            error_code: refusal.code.code(),
-            error_message: refusal.message,
+            error_code: error.code.code(),
+            error_message: error.message,
         });
     }
     let response = AlterUserScramCredentialsResponse {
@@ -84,31 +84,31 @@ fn delete(
 ///
 /// # Errors
 /// The user name, mechanism, iteration count or salted password is invalid.
-pub fn upsert(wanted: &ScramCredentialUpsertion) -> Result<Vec<MetadataRecord>, ApiError> {
-    let mechanism = check(&wanted.name, wanted.mechanism)?;
+pub fn upsert(upsertion: &ScramCredentialUpsertion) -> Result<Vec<MetadataRecord>, ApiError> {
+    let mechanism = check(&upsertion.name, upsertion.mechanism)?;
     let unacceptable = |text: &str| Err(ApiError::new(ErrorCode::UnacceptableCredential, text));
-    if wanted.iterations < *ITERATIONS.start() {
+    if upsertion.iterations < *ITERATIONS.start() {
         return unacceptable("Too few iterations");
     }
-    if wanted.iterations > *ITERATIONS.end() {
+    if upsertion.iterations > *ITERATIONS.end() {
         return unacceptable("Too many iterations");
     }
-    if wanted.salted_password.is_empty() {
+    if upsertion.salted_password.is_empty() {
         // Kafka returns the same generic error
         return Err(ApiError::silent(ErrorCode::UnknownServerError));
     }
     let credential = mechanism.credential(
-        &wanted.salted_password,
-        wanted.salt.clone(),
-        wanted.iterations,
+        &upsertion.salted_password,
+        upsertion.salt.clone(),
+        upsertion.iterations,
     );
     let record = UserScramCredentialRecord {
-        name: wanted.name.clone(),
-        mechanism: wanted.mechanism,
+        name: upsertion.name.clone(),
+        mechanism: upsertion.mechanism,
         salt: credential.salt,
         stored_key: credential.stored_key,
         server_key: credential.server_key,
-        iterations: wanted.iterations,
+        iterations: upsertion.iterations,
     };
     Ok(vec![record.into()])
 }

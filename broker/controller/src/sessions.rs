@@ -10,7 +10,7 @@ use metadata::image::ClusterImage;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Session {
     broker_epoch: i64,
-    heard: Duration,
+    last_heartbeat: Duration,
     /// Last offset of the metadata log that the broker has applied.
     applied: i64,
     /// The offset of the last leader change of a controlled shutdown. The broker may stop once all others have
@@ -22,15 +22,15 @@ struct Session {
 pub struct Sessions {
     timeout: Duration,
     /// The broker in the controller's process.
-    own: i32,
+    local_id: i32,
     brokers: BTreeMap<i32, Session>,
 }
 
 impl Sessions {
-    pub fn new(timeout: Duration, own: i32) -> Self {
+    pub fn new(timeout: Duration, local_id: i32) -> Self {
         Self {
             timeout,
-            own,
+            local_id,
             brokers: BTreeMap::new(),
         }
     }
@@ -41,7 +41,7 @@ impl Sessions {
         let fresh = alive.map(|broker| {
             let session = Session {
                 broker_epoch: broker.epoch,
-                heard: now,
+                last_heartbeat: now,
                 applied: -1,
                 leaders_moved: None,
             };
@@ -51,13 +51,13 @@ impl Sessions {
     }
 
     /// A heartbeat came from a broker that has applied the metadata up to `applied`.
-    pub fn heard(&mut self, id: i32, broker_epoch: i64, applied: i64, now: Duration) {
+    pub fn record_heartbeat(&mut self, id: i32, broker_epoch: i64, applied: i64, now: Duration) {
         let leaders_moved = self
             .of(id, broker_epoch)
             .and_then(|session| session.leaders_moved);
         let session = Session {
             broker_epoch,
-            heard: now,
+            last_heartbeat: now,
             applied,
             leaders_moved,
         };
@@ -72,16 +72,17 @@ impl Sessions {
 
     pub fn is_alive(&self, id: i32, broker_epoch: i64, now: Duration) -> bool {
         self.of(id, broker_epoch)
-            .is_some_and(|session| now < session.heard + self.timeout)
+            .is_some_and(|session| now < session.last_heartbeat + self.timeout)
     }
 
     /// The id and epoch of the expired broker with the oldest heartbeat.
     pub fn expired(&self, now: Duration) -> Option<(i32, i64)> {
-        let silent = self.brokers.iter();
-        let silent =
-            silent.filter(|(id, session)| **id != self.own && now >= session.heard + self.timeout);
-        let longest = silent.min_by_key(|(id, session)| (session.heard, **id));
-        longest.map(|(id, session)| (*id, session.broker_epoch))
+        let expired = self.brokers.iter();
+        let expired = expired.filter(|(id, session)| {
+            **id != self.local_id && now >= session.last_heartbeat + self.timeout
+        });
+        let oldest = expired.min_by_key(|(id, session)| (session.last_heartbeat, **id));
+        oldest.map(|(id, session)| (*id, session.broker_epoch))
     }
 
     /// How often to check for expired sessions.
@@ -116,7 +117,7 @@ impl Sessions {
             .iter()
             // The controller's own broker gets the metadata within the process.
             .filter(|(other, session)| {
-                **other != id && **other != self.own && session.leaders_moved.is_none()
+                **other != id && **other != self.local_id && session.leaders_moved.is_none()
             });
         others
             .filter(|(other, _)| is_active(other))
@@ -138,22 +139,22 @@ mod tests {
     }
 
     #[test]
-    fn silent_brokers_expire_one_by_one_and_the_longest_silent_first() {
+    fn sessions_expire_oldest_first() {
         let mut sessions = Sessions::new(at(9), 7);
-        sessions.heard(1, 10, 0, at(2));
-        sessions.heard(2, 20, 0, at(1));
+        sessions.record_heartbeat(1, 10, 0, at(2));
+        sessions.record_heartbeat(2, 20, 0, at(1));
         assert_eq!(sessions.expired(at(9)), None);
         assert_eq!(sessions.expired(at(11)), Some((2, 20)));
         sessions.ended(2);
         assert_eq!(sessions.expired(at(11)), Some((1, 10)));
-        sessions.heard(1, 10, 0, at(11));
+        sessions.record_heartbeat(1, 10, 0, at(11));
         assert_eq!(sessions.expired(at(11)), None);
     }
 
     #[test]
-    fn only_the_incarnation_that_was_heard_is_alive() {
+    fn a_session_belongs_to_one_broker_epoch() {
         let mut sessions = Sessions::new(at(9), 7);
-        sessions.heard(1, 10, 0, at(0));
+        sessions.record_heartbeat(1, 10, 0, at(0));
         assert!(sessions.is_alive(1, 10, at(8)));
         assert!(!sessions.is_alive(1, 10, at(9)) && !sessions.is_alive(1, 11, at(1)));
         sessions.ended(1);

@@ -43,10 +43,10 @@ pub fn create_topics(
 ) -> Outcome<CreateTopicsResponse> {
     if requested_partitions(request, settings) > OPERATION_RECORDS_MAX {
         let text = "Excessively large number of partitions per request.";
-        return refuse_all(request, &ApiError::new(ErrorCode::PolicyViolation, text));
+        return reject_all(request, &ApiError::new(ErrorCode::PolicyViolation, text));
     }
-    let repeated = repeated_names(request);
-    let mut answered = HashSet::new();
+    let duplicates = repeated_names(request);
+    let mut responded = HashSet::new();
     let mut records = Vec::new();
     let mut response = CreateTopicsResponse::default();
     let names = request.topics.iter().map(|topic| topic.name.as_str());
@@ -54,21 +54,23 @@ pub fn create_topics(
     let layers = settings.catalog.layers(image, settings.node_id);
     let (mut topics, mut partitions) = (image.topics.len(), image.topics.partition_count());
     for topic in &request.topics {
-        if !answered.insert(topic.name.as_str()) {
+        if !responded.insert(topic.name.as_str()) {
             continue;
         }
-        let created = if repeated.contains(topic.name.as_str()) {
+        let created = if duplicates.contains(topic.name.as_str()) {
             Err(ApiError::new(
                 ErrorCode::InvalidRequest,
                 "Duplicate topic name.",
             ))
         } else {
-            create_topic((image, &colliding), topic, settings, random).and_then(|created| {
-                let of_topic = created.partitions.len();
-                settings
-                    .limits
-                    .check(topics + 1, partitions + of_topic, of_topic)?;
-                (topics, partitions) = (topics + 1, partitions + of_topic);
+            create_topic(image, &colliding, topic, settings, random).and_then(|created| {
+                let topic_partitions = created.partitions.len();
+                settings.limits.check(
+                    topics + 1,
+                    partitions + topic_partitions,
+                    topic_partitions,
+                )?;
+                (topics, partitions) = (topics + 1, partitions + topic_partitions);
                 Ok(created)
             })
         };
@@ -78,11 +80,11 @@ pub fn create_topics(
                 push_records(&mut records, topic, created);
                 result
             }
-            Err(refusal) => failure(&topic.name, &refusal),
+            Err(error) => failure(&topic.name, &error),
         });
     }
     if records.len() > OPERATION_RECORDS_MAX {
-        return refuse_all(request, &ApiError::too_large());
+        return reject_all(request, &ApiError::too_large());
     }
     if request.validate_only {
         records.clear();
@@ -91,7 +93,7 @@ pub fn create_topics(
 }
 
 fn requested_partitions(request: &CreateTopicsRequest, settings: &ControllerSettings) -> usize {
-    let of_topic = |topic: &CreatableTopic| match topic.num_partitions {
+    let topic_partitions = |topic: &CreatableTopic| match topic.num_partitions {
         _ if !topic.assignments.is_empty() => topic.assignments.len(),
         DEFAULT => usize::try_from(settings.num_partitions).unwrap_or(0),
         count => usize::try_from(count).unwrap_or(0),
@@ -99,7 +101,7 @@ fn requested_partitions(request: &CreateTopicsRequest, settings: &ControllerSett
     request
         .topics
         .iter()
-        .map(of_topic)
+        .map(topic_partitions)
         .fold(0, usize::saturating_add)
 }
 
@@ -113,11 +115,11 @@ fn repeated_names(request: &CreateTopicsRequest) -> HashSet<&str> {
         .collect()
 }
 
-fn refuse_all(request: &CreateTopicsRequest, refusal: &ApiError) -> Outcome<CreateTopicsResponse> {
+fn reject_all(request: &CreateTopicsRequest, error: &ApiError) -> Outcome<CreateTopicsResponse> {
     let topics = request
         .topics
         .iter()
-        .map(|topic| failure(&topic.name, refusal))
+        .map(|topic| failure(&topic.name, error))
         .collect();
     (
         Vec::new(),
@@ -129,7 +131,8 @@ fn refuse_all(request: &CreateTopicsRequest, refusal: &ApiError) -> Outcome<Crea
 }
 
 fn create_topic(
-    (image, colliding): (&ClusterImage, &CollidingTopics<'_>),
+    image: &ClusterImage,
+    colliding: &CollidingTopics<'_>,
     topic: &CreatableTopic,
     settings: &ControllerSettings,
     random: Random<'_>,
@@ -238,10 +241,10 @@ fn automatic_replicas(
         factor => factor,
     };
     let count = usize::try_from(count).unwrap_or(0);
-    placement::place(image, count, factor, random).map_err(|refusal| {
-        let cause = refusal.message.unwrap_or_default();
+    placement::place(image, count, factor, random).map_err(|error| {
+        let cause = error.message.unwrap_or_default();
         let text = format!("Unable to replicate the partition {factor} time(s): {cause}");
-        ApiError::new(refusal.code, text)
+        ApiError::new(error.code, text)
     })
 }
 
@@ -336,11 +339,11 @@ fn success(topic: &CreatableTopic, created: &NewTopic, layers: &Layers) -> Creat
     }
 }
 
-fn failure(name: &str, refusal: &ApiError) -> CreatableTopicResult {
+fn failure(name: &str, error: &ApiError) -> CreatableTopicResult {
     CreatableTopicResult {
         name: name.to_owned(),
-        error_code: refusal.code.code(),
-        error_message: refusal.message.clone(),
+        error_code: error.code.code(),
+        error_message: error.message.clone(),
         configs: Some(Vec::new()),
         ..Default::default()
     }

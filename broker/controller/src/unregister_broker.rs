@@ -19,10 +19,10 @@ pub fn unregister_broker(
 ) -> Outcome<UnregisterBrokerResponse> {
     match decide(image, request.broker_id, settings) {
         Ok(records) => (records, UnregisterBrokerResponse::default()),
-        Err(refusal) => {
+        Err(error) => {
             let response = UnregisterBrokerResponse {
-                error_code: refusal.code.code(),
-                error_message: refusal.message,
+                error_code: error.code.code(),
+                error_message: error.message,
                 ..Default::default()
             };
             (Vec::new(), response)
@@ -45,8 +45,8 @@ fn decide(
         let text = format!("Broker ID {id} runs and serves this cluster; stop it first");
         return Err(ApiError::new(ErrorCode::InvalidRequest, text));
     }
-    let gone = image.with_broker(id, |broker| broker.fenced = true);
-    let rules = ReplicationRules::new(&gone, settings);
+    let fenced_image = image.with_broker(id, |broker| broker.fenced = true);
+    let rules = ReplicationRules::new(&fenced_image, settings);
     let mut records = partition_changes(&rules, id, false, |_| true);
     if records.len() >= OPERATION_RECORDS_MAX {
         return Err(ApiError::too_large());
@@ -65,9 +65,9 @@ mod tests {
     use crate::fixtures::{apply, cluster, settings};
 
     #[test]
-    fn only_another_broker_that_is_registered_goes() {
+    fn only_a_registered_remote_broker_is_unregistered() {
         let image = cluster(2);
-        let ask = |broker_id| {
+        let unregister = |broker_id| {
             unregister_broker(&image, &UnregisterBrokerRequest { broker_id }, &settings())
         };
         for (id, code) in [
@@ -75,10 +75,10 @@ mod tests {
             (77, ErrorCode::BrokerIdNotRegistered),
             (-1, ErrorCode::BrokerIdNotRegistered),
         ] {
-            let (records, response) = ask(id);
+            let (records, response) = unregister(id);
             assert_eq!((records.len(), response.error_code), (0, code.code()));
         }
-        let (records, response) = ask(2);
+        let (records, response) = unregister(2);
         assert_eq!(response.error_code, 0);
         assert!(!apply(&image, &records).brokers.contains_key(&2));
     }

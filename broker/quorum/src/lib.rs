@@ -1,25 +1,34 @@
 //! The controller quorum (Raft), and a broker's link to it. Pure and shell; each file says which. No executor type
 //! leaves this crate.
 //!
+//! Each module imports only from those above it, and from the defining module, not through the re-exports here:
+//!
 //! ```text
+//! executor  the executor of the control thread
 //! log       the metadata log on disk, and the images that are loaded from it
-//! format    the identity of data directories, and the initial voters
-//! active    the active controller: it decides requests on the newest image
-//! driver    the control thread, which drives the Raft node
-//! link      a broker's side: registration, forwarding and metadata fetches
+//! format    the identity of data directories, the initial voters and the bootstrap records
+//! active    the active controller: it handles requests against the newest image
+//! driver    the control thread, which drives the Raft node, and offline quorum recovery
+//! link      a node's side of the cluster: registration, forwarding, metadata fetches and outbound Raft requests
 //! ```
 
-pub mod active;
-pub mod driver;
-pub mod format;
-pub mod link;
+mod executor;
+
 pub mod log;
+
+pub mod format;
+
+pub mod active;
+
+pub mod driver;
+
+pub mod link;
+
 #[cfg(test)]
 mod tests;
-#[cfg(test)]
-mod tests_of_followers;
 
+pub use crate::active::call::ControllerCall;
 pub use crate::active::request::{ControlRequest, ControlResponse, ControllerApi};
-pub use crate::driver::queue::{ControlHandle, ControlQueue, ControllerCall, Event, channel};
+pub use crate::driver::queue::{ControlHandle, ControlQueue, Event, channel};
 pub use crate::driver::startup::ControlError;
-pub use crate::driver::thread::{Control, ControlOptions, OwnController};
+pub use crate::driver::thread::{Control, ControlOptions, LocalController};

@@ -37,7 +37,7 @@ fn topic(name: &str, id: u128, partitions: i32) -> Vec<MetadataRecord> {
 }
 
 #[test]
-fn a_topic_whose_leader_changed_is_not_deleted_and_one_made_anew_is() {
+fn a_recreated_topic_counts_as_deleted_and_a_changed_one_does_not() {
     let before = [
         topic("kept", 1, 2),
         topic("anew", 2, 1),

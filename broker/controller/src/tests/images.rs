@@ -71,7 +71,7 @@ fn metadata(topics: Option<Vec<MetadataRequestTopic>>) -> MetadataRequest {
 }
 
 #[test]
-fn all_topics_are_asked_for_by_null_and_before_version_1_by_none() {
+fn null_requests_all_topics_as_does_an_empty_list_in_version_0() {
     let (image, catalog) = (image(), ConfigCatalog::default());
     let count = |topics, version| {
         let request = metadata(topics);
@@ -85,7 +85,7 @@ fn all_topics_are_asked_for_by_null_and_before_version_1_by_none() {
 }
 
 #[test]
-fn unknown_topics_get_the_error_that_fits_how_they_were_asked_for() {
+fn unknown_names_and_unknown_ids_get_different_errors() {
     let (image, catalog) = (image(), ConfigCatalog::default());
     let by_id = MetadataRequestTopic {
         name: None,
@@ -178,64 +178,64 @@ fn page(limit: i32, cursor: Option<(&str, i32)>, names: &[&str]) -> (Vec<(String
             topic
                 .partitions
                 .iter()
-                .map(|p| (name.clone(), p.partition_index)),
+                .map(|partition| (name.clone(), partition.partition_index)),
         );
     }
     let cursor = response.next_cursor;
-    let next = cursor.map_or_else(String::new, |c| {
-        format!("{}/{}", c.topic_name, c.partition_index)
+    let next = cursor.map_or_else(String::new, |cursor| {
+        format!("{}/{}", cursor.topic_name, cursor.partition_index)
     });
     (listed, next)
 }
 
 #[test]
 fn pages_follow_the_names_and_resume_at_the_cursor() {
-    let is = |got: (Vec<(String, i32)>, String), listed: &[(&str, i32)], next: &str| {
+    let check = |got: (Vec<(String, i32)>, String), listed: &[(&str, i32)], next: &str| {
         let listed: Vec<_> = listed
             .iter()
             .map(|(name, index)| ((*name).to_owned(), *index))
             .collect();
         assert_eq!(got, (listed, next.to_owned()));
     };
-    is(page(2, None, &[]), &[("a.b", 0), ("a.b", 1)], "a.b/2");
-    is(page(0, None, &[]), &[("a.b", 0)], "a.b/1");
-    is(
+    check(page(2, None, &[]), &[("a.b", 0), ("a.b", 1)], "a.b/2");
+    check(page(0, None, &[]), &[("a.b", 0)], "a.b/1");
+    check(
         page(3, Some(("a.b", 8)), &[]),
         &[("a.b", 8), ("a.b", 9), ("c", 0)],
         "d/0",
     );
-    is(
+    check(
         page(9, Some(("b", 5)), &[]),
         &[("c", 0), ("d", 0), ("d", 1)],
         "",
     );
-    is(
+    check(
         page(9, None, &["d", "nonex", "d", "b d"]),
         &[("b d", -17), ("d", 0), ("d", 1), ("nonex", -3)],
         "",
     );
-    is(page(9, Some(("a.b", -1)), &[]), &[], "");
+    check(page(9, Some(("a.b", -1)), &[]), &[], "");
     assert_eq!(page(5000, None, &[]).0.len(), 13);
 }
 
 #[test]
 fn only_broker_endpoints_are_described() {
     let (image, catalog) = (image(), ConfigCatalog::default());
-    let ask = |endpoint_type| {
+    let call = |endpoint_type| {
         let request = DescribeClusterRequest {
             endpoint_type,
             ..Default::default()
         };
         describe_cluster(&image, &request, context(&catalog, "PLAINTEXT"))
     };
-    assert_eq!((ask(1).brokers.len(), ask(1).controller_id), (1, 1));
-    assert_eq!((ask(2).error_code, ask(3).error_code), (114, 115));
+    assert_eq!((call(1).brokers.len(), call(1).controller_id), (1, 1));
+    assert_eq!((call(2).error_code, call(3).error_code), (114, 115));
 }
 
 #[test]
 fn every_kind_of_resource_is_described() {
     let (image, catalog) = (image(), ConfigCatalog::default());
-    let ask = |resource_type, name: &str, keys: &[&str]| {
+    let call = |resource_type, name: &str, keys: &[&str]| {
         let resource = DescribeConfigsResource {
             resource_type,
             resource_name: name.to_owned(),
@@ -253,35 +253,36 @@ fn every_kind_of_resource_is_described() {
             .results
             .remove(0)
     };
-    let all = ask(2, "c", &[]);
+    let all = call(2, "c", &[]);
     assert!(all.configs.len() > 25 && all.error_code == 0);
-    assert!(
-        all.configs
-            .iter()
-            .all(|c| c.documentation.as_ref().is_some_and(|d| !d.is_empty()))
-    );
-    let one = ask(2, "c", &["max.message.bytes", "nope"]);
+    assert!(all.configs.iter().all(|config| {
+        config
+            .documentation
+            .as_ref()
+            .is_some_and(|text| !text.is_empty())
+    }));
+    let one = call(2, "c", &["max.message.bytes", "nope"]);
     assert_eq!(one.configs.len(), 1);
     assert_eq!(one.configs[0].value.as_deref(), Some("1048588"));
     assert_eq!(one.configs[0].synonyms[0].name, "message.max.bytes");
-    assert_eq!(ask(2, "nope", &[]).error_code, 3);
-    assert_eq!(ask(2, "b d", &[]).error_code, 17);
-    assert!(ask(4, "1", &[]).configs.len() > 200);
-    let of_cluster = ask(4, "", &[]).configs;
+    assert_eq!(call(2, "nope", &[]).error_code, 3);
+    assert_eq!(call(2, "b d", &[]).error_code, 17);
+    assert!(call(4, "1", &[]).configs.len() > 200);
+    let of_cluster = call(4, "", &[]).configs;
     assert_eq!(of_cluster.len(), 1);
     assert_eq!(of_cluster[0].name, "min.insync.replicas");
-    let other = ask(4, "2", &[]).error_message.unwrap_or_default();
+    let other = call(4, "2", &[]).error_message.unwrap_or_default();
     assert_eq!(
         other,
         "Unexpected broker id, expected 1 or empty string, but received 2"
     );
-    assert!(!ask(32, "g", &[]).configs.is_empty());
-    assert_eq!(ask(32, "", &[]).error_code, 42);
+    assert!(!call(32, "g", &[]).configs.is_empty());
+    assert_eq!(call(32, "", &[]).error_code, 42);
     assert_eq!(
-        ask(8, "1", &["root"]).configs[0].value.as_deref(),
+        call(8, "1", &["root"]).configs[0].value.as_deref(),
         Some("INFO")
     );
-    assert_eq!(ask(77, "1", &[]).error_code, 42);
+    assert_eq!(call(77, "1", &[]).error_code, 42);
 }
 
 #[test]

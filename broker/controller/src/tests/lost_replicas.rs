@@ -10,50 +10,50 @@ use protocol::types::Uuid;
 
 use crate::fixtures::settings;
 use crate::replica_directories::assign_replicas_to_dirs;
-use crate::tests::lab::Lab;
+use crate::tests::harness::Harness;
 
 const UNCLEAN: i8 = 1;
 
-fn assign(lab: &mut Lab, broker_id: i32, id: Uuid) {
+fn assign(harness: &mut Harness, broker_id: i32, id: Uuid) {
     let topics = vec![TopicData {
-        topic_id: lab.image.topic("t").unwrap().id,
+        topic_id: harness.image.topic("t").unwrap().id,
         partitions: vec![PartitionData { partition_index: 0 }],
     }];
     let request = AssignReplicasToDirsRequest {
         broker_id,
-        broker_epoch: lab.image.brokers[&broker_id].epoch,
+        broker_epoch: harness.image.brokers[&broker_id].epoch,
         directories: vec![DirectoryData { id, topics }],
     };
-    let (records, _) = assign_replicas_to_dirs(&lab.image, &request, &settings());
-    lab.write(&records);
+    let (records, _) = assign_replicas_to_dirs(&harness.image, &request, &settings());
+    harness.write(&records);
 }
 
 #[test]
 fn a_withdrawn_replica_stays_eligible_and_a_lost_one_does_not() {
-    let mut lab = Lab::new(3, &[&[2, 3]], &[("min.insync.replicas", "2")]);
-    let directory = lab.partition(0).directory(2).unwrap();
-    assign(&mut lab, 2, withdrawn_id(directory));
-    assert_eq!(lab.leader_and_isr(0), (3, [3].as_slice()));
-    assert_eq!(lab.partition(0).elr, [2]);
-    let (leader_epoch, _) = lab.epochs(0);
-    assign(&mut lab, 2, LOST);
-    assert!(lab.partition(0).elr.is_empty());
+    let mut harness = Harness::new(3, &[&[2, 3]], &[("min.insync.replicas", "2")]);
+    let directory = harness.partition(0).directory(2).unwrap();
+    assign(&mut harness, 2, withdrawn_id(directory));
+    assert_eq!(harness.leader_and_isr(0), (3, [3].as_slice()));
+    assert_eq!(harness.partition(0).elr, [2]);
+    let (leader_epoch, _) = harness.epochs(0);
+    assign(&mut harness, 2, LOST);
+    assert!(harness.partition(0).elr.is_empty());
     assert_eq!(
-        lab.epochs(0).0,
+        harness.epochs(0).0,
         leader_epoch + 1,
         "older fetches are fenced"
     );
-    assign(&mut lab, 2, directory);
-    lab.fence(3);
-    assert_eq!(lab.partition(0).leader, NO_LEADER);
+    assign(&mut harness, 2, directory);
+    harness.fence(3);
+    assert_eq!(harness.partition(0).leader, NO_LEADER);
 }
 
 #[test]
 fn only_an_operator_elects_a_lost_replica() {
     let unclean = [("unclean.leader.election.enable", "true")];
-    let mut lab = Lab::new(2, &[&[2]], &unclean);
-    assign(&mut lab, 2, LOST);
-    assert_eq!(lab.partition(0).leader, NO_LEADER);
-    assert_eq!(lab.elect(0, UNCLEAN), 0);
-    assert_eq!(lab.leader_and_isr(0), (2, [2].as_slice()));
+    let mut harness = Harness::new(2, &[&[2]], &unclean);
+    assign(&mut harness, 2, LOST);
+    assert_eq!(harness.partition(0).leader, NO_LEADER);
+    assert_eq!(harness.elect(0, UNCLEAN), 0);
+    assert_eq!(harness.leader_and_isr(0), (2, [2].as_slice()));
 }

@@ -1,10 +1,10 @@
 //! Tests each controller request, and the effect of its records, against a small cluster.
 
+mod harness;
 mod image_differences;
 mod images;
-mod lab;
-mod lives;
 mod lost_replicas;
+mod random_histories;
 mod replication;
 
 use std::sync::Arc;
@@ -44,9 +44,9 @@ pub(crate) fn at<R>(
     sessions: &mut Sessions,
     image: &ClusterImage,
     second: u64,
-    ask: impl FnOnce(&mut ControllerContext<'_>) -> R,
+    call: impl FnOnce(&mut ControllerContext<'_>) -> R,
 ) -> R {
-    ask(&mut ControllerContext {
+    call(&mut ControllerContext {
         settings: &settings(),
         sessions,
         now: Duration::from_secs(second),
@@ -56,7 +56,7 @@ pub(crate) fn at<R>(
     })
 }
 
-fn numbers() -> impl FnMut() -> u64 {
+fn random_source() -> impl FnMut() -> u64 {
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;
     move || {
         state = state
@@ -74,14 +74,14 @@ fn create(
         topics,
         ..Default::default()
     };
-    let (records, response) = create_topics(image, &request, &settings(), &mut numbers());
+    let (records, response) = create_topics(image, &request, &settings(), &mut random_source());
     (apply(image, &records), response.topics)
 }
 
-fn refusal(topic: CreatableTopic) -> (Option<ErrorCode>, String) {
+fn creation_error(topic: CreatableTopic) -> (Option<ErrorCode>, String) {
     let (image, _) = create(&cluster(1), vec![self::topic("a.b", 1, 1)]);
     let (after, results) = create(&image, vec![topic]);
-    assert_eq!(after.topics.len(), 1, "a refused topic leaves nothing");
+    assert_eq!(after.topics.len(), 1, "a rejected topic leaves nothing");
     let result = &results[0];
     (
         ErrorCode::from_code(result.error_code),
@@ -130,48 +130,48 @@ fn a_created_topic_has_the_partitions_replicas_and_id_that_were_promised() {
 }
 
 #[test]
-fn each_refusal_of_a_topic_has_kafkas_code_and_text() {
-    let is = |topic: CreatableTopic, code: ErrorCode, text: &str| {
-        assert_eq!(refusal(topic), (Some(code), text.to_owned()));
+fn invalid_topics_get_kafkas_errors() {
+    let check = |topic: CreatableTopic, code: ErrorCode, text: &str| {
+        assert_eq!(creation_error(topic), (Some(code), text.to_owned()));
     };
-    is(
+    check(
         topic("a.b", 1, 1),
         ErrorCode::TopicAlreadyExists,
         "Topic 'a.b' already exists.",
     );
-    is(
+    check(
         topic("a_b", 1, 1),
         ErrorCode::InvalidTopicException,
         "Topic 'a_b' collides with existing topic: a.b",
     );
-    is(
+    check(
         topic("__cluster_metadata", 1, 1),
         ErrorCode::InvalidRequest,
         "Creation of internal topic __cluster_metadata is prohibited.",
     );
-    is(
+    check(
         topic("z", 0, 1),
         ErrorCode::InvalidPartitions,
         "Number of partitions was set to an invalid non-positive value.",
     );
-    is(
+    check(
         topic("z", 0, 0),
         ErrorCode::InvalidReplicationFactor,
         "Replication factor must be larger than 0, or -1 to use the default value.",
     );
-    is(
+    check(
         topic("z", 1, 3),
         ErrorCode::InvalidReplicationFactor,
         "Unable to replicate the partition 3 time(s): The target replication factor of 3 cannot \
          be reached because only 1 broker(s) are registered or some brokers have all their log \
          directories cordoned.",
     );
-    is(
+    check(
         topic("z", 10_001, 1),
         ErrorCode::PolicyViolation,
         "Excessively large number of partitions per request.",
     );
-    is(
+    check(
         topic("z", 10_000, 1),
         ErrorCode::PolicyViolation,
         "Unable to perform excessively large batch operation.",
@@ -191,27 +191,27 @@ fn manual_assignments_are_checked_as_kafka_checks_them() {
             ..topic("z", -1, -1)
         }
     };
-    let is = |partitions: &[(i32, &[i32])], text: &str| {
+    let check = |partitions: &[(i32, &[i32])], text: &str| {
         let expected = (Some(ErrorCode::InvalidReplicaAssignment), text.to_owned());
-        assert_eq!(refusal(assigned(partitions)), expected);
+        assert_eq!(creation_error(assigned(partitions)), expected);
     };
-    is(
+    check(
         &[(0, &[1]), (0, &[1])],
         "Found multiple manual partition assignments for partition 0",
     );
-    is(
+    check(
         &[(0, &[1]), (2, &[1])],
         "partitions should be a consecutive 0-based integer sequence",
     );
-    is(
+    check(
         &[(0, &[9])],
         "The manual partition assignment includes broker 9, but no such broker is registered.",
     );
-    is(
+    check(
         &[(0, &[1, 1])],
         "The manual partition assignment includes the broker 1 more than once.",
     );
-    is(
+    check(
         &[(0, &[])],
         "The manual partition assignment includes an empty replica list.",
     );
@@ -238,27 +238,27 @@ fn topic_configurations_are_checked_before_anything_is_created() {
             ..topic("z", 1, 1)
         }
     };
-    let is = |name: &str, value: Option<&str>, text: &str| {
+    let check = |name: &str, value: Option<&str>, text: &str| {
         let expected = (Some(ErrorCode::InvalidConfig), text.to_owned());
-        assert_eq!(refusal(configured(name, value)), expected);
+        assert_eq!(creation_error(configured(name, value)), expected);
     };
-    is("nope", Some("1"), "Unknown topic config name: nope");
-    is(
+    check("nope", Some("1"), "Unknown topic config name: nope");
+    check(
         "retention.ms",
         Some("abc"),
         "Invalid value abc for configuration retention.ms: Not a number of type LONG",
     );
-    is(
+    check(
         "segment.bytes",
         Some("1"),
         "Invalid value 1 for configuration segment.bytes: Value must be at least 1048576",
     );
-    is(
+    check(
         "retention.ms",
         None,
         "Null value not supported for topic configs: retention.ms",
     );
-    is(
+    check(
         "cleanup.policy",
         Some("x"),
         "Invalid value x for configuration cleanup.policy: String must be one of: compact, delete",
@@ -280,12 +280,12 @@ fn limits_hold_over_a_request_and_over_the_cluster() {
         partitions_max: 10,
         partitions_per_topic_max: 6,
     };
-    let ask = |image: &ClusterImage, topics: Vec<CreatableTopic>| {
+    let call = |image: &ClusterImage, topics: Vec<CreatableTopic>| {
         let request = CreateTopicsRequest {
             topics,
             ..Default::default()
         };
-        let (records, response) = create_topics(image, &request, &settings, &mut numbers());
+        let (records, response) = create_topics(image, &request, &settings, &mut random_source());
         let codes: Vec<i16> = response
             .topics
             .iter()
@@ -293,22 +293,22 @@ fn limits_hold_over_a_request_and_over_the_cluster() {
             .collect();
         (apply(image, &records), codes)
     };
-    const REFUSED: i16 = 44;
+    const REJECTED: i16 = 44;
     let wide = vec![
         topic("a", 7, 1),
         topic("b", 6, 1),
         topic("c", 5, 1),
         topic("d", 4, 1),
     ];
-    let (image, codes) = ask(&cluster(1), wide);
+    let (image, codes) = call(&cluster(1), wide);
     assert_eq!(
         codes,
-        [REFUSED, 0, REFUSED, 0],
+        [REJECTED, 0, REJECTED, 0],
         "too wide, fits, ten are exceeded, fits"
     );
     assert_eq!(
-        ask(&image, vec![topic("e", 1, 1)]).1,
-        [REFUSED],
+        call(&image, vec![topic("e", 1, 1)]).1,
+        [REJECTED],
         "a third topic"
     );
     let more = CreatePartitionsTopic {
@@ -320,22 +320,24 @@ fn limits_hold_over_a_request_and_over_the_cluster() {
         topics: vec![more],
         ..Default::default()
     };
-    let (records, response) = create_partitions(&image, &request, &settings.limits, &mut numbers());
+    let (records, response) =
+        create_partitions(&image, &request, &settings.limits, &mut random_source());
     assert!(records.is_empty());
     assert_eq!(
-        response.results[0].error_code, REFUSED,
+        response.results[0].error_code, REJECTED,
         "an eleventh partition"
     );
 }
 
 #[test]
-fn validate_only_answers_the_same_and_changes_nothing() {
+fn validate_only_gives_the_same_response_and_no_records() {
     let request = CreateTopicsRequest {
         topics: vec![topic("a", 3, 1)],
         validate_only: true,
         ..Default::default()
     };
-    let (records, response) = create_topics(&cluster(1), &request, &settings(), &mut numbers());
+    let (records, response) =
+        create_topics(&cluster(1), &request, &settings(), &mut random_source());
     assert!(records.is_empty());
     assert_eq!(
         (
@@ -347,7 +349,7 @@ fn validate_only_answers_the_same_and_changes_nothing() {
 }
 
 #[test]
-fn a_name_given_twice_is_answered_once_and_created_not_at_all() {
+fn a_duplicate_name_gets_one_error_and_no_topic() {
     let (image, results) = create(&cluster(1), vec![topic("a", 1, 1), topic("a", 1, 1)]);
     assert_eq!(results.len(), 1);
     assert_eq!(
@@ -397,7 +399,7 @@ fn topics_are_deleted_by_name_and_by_id_with_their_configuration() {
     assert_eq!((image.topics.len(), image.topics.partition_count()), (1, 1));
     assert!(
         image.topic("c").is_some(),
-        "asked for in two ways, it stays"
+        "requested by name and by id, so not deleted"
     );
     let of_topics = |(resource, _): &(&ConfigResource, _)| resource.kind == ResourceType::Topic;
     assert_eq!(image.configs.iter().filter(of_topics).count(), 0);
@@ -406,7 +408,7 @@ fn topics_are_deleted_by_name_and_by_id_with_their_configuration() {
 #[test]
 fn partitions_are_only_ever_added() {
     let (image, _) = create(&cluster(1), vec![topic("a.b", 3, 1)]);
-    let ask = |name: &str, count: i32| {
+    let call = |name: &str, count: i32| {
         let name = name.to_owned();
         let topics = vec![CreatePartitionsTopic {
             name,
@@ -418,7 +420,7 @@ fn partitions_are_only_ever_added() {
             ..Default::default()
         };
         let (records, response) =
-            create_partitions(&image, &request, &settings().limits, &mut numbers());
+            create_partitions(&image, &request, &settings().limits, &mut random_source());
         let result = response.results[0].clone();
         (
             records,
@@ -426,14 +428,14 @@ fn partitions_are_only_ever_added() {
             result.error_message.unwrap_or_default(),
         )
     };
-    assert_eq!(ask("a.b", 3).2, "Topic already has 3 partition(s).");
+    assert_eq!(call("a.b", 3).2, "Topic already has 3 partition(s).");
     assert_eq!(
-        ask("a.b", 0).2,
+        call("a.b", 0).2,
         "The topic a.b currently has 3 partition(s); 0 would not be an increase."
     );
-    assert_eq!((ask("nonex", 5).1, ask("nonex", 5).2.as_str()), (3, ""));
-    assert_eq!(ask("a.b", i32::MAX).1, ErrorCode::PolicyViolation.code());
-    let grown = apply(&image, &ask("a.b", 5).0);
+    assert_eq!((call("nonex", 5).1, call("nonex", 5).2.as_str()), (3, ""));
+    assert_eq!(call("a.b", i32::MAX).1, ErrorCode::PolicyViolation.code());
+    let grown = apply(&image, &call("a.b", 5).0);
     assert_eq!(grown.topic("a.b").unwrap().partition_count(), 5);
     assert_eq!(grown.topics.partition_count(), 5);
 }
@@ -459,11 +461,11 @@ fn alter(
         ..Default::default()
     };
     let (records, response) = incremental_alter_configs(image, &request, &settings(), false);
-    let answer = response.responses[0].clone();
+    let result = response.responses[0].clone();
     (
         apply(image, &records),
-        answer.error_code,
-        answer.error_message.unwrap_or_default(),
+        result.error_code,
+        result.error_message.unwrap_or_default(),
     )
 }
 
@@ -494,44 +496,44 @@ fn incremental_operations_change_single_keys() {
 }
 
 #[test]
-fn each_refusal_of_a_configuration_has_kafkas_code_and_text() {
+fn invalid_topic_configs_get_kafkas_errors() {
     let (image, _) = create(&cluster(1), vec![topic("a", 1, 1)]);
-    let is = |kind, name: &str, config: (&str, i8, Option<&str>), code: i16, text: &str| {
+    let check = |kind, name: &str, config: (&str, i8, Option<&str>), code: i16, text: &str| {
         let (after, got, message) = alter(&image, kind, name, config);
         assert_eq!((got, message.as_str()), (code, text));
         assert_eq!(after, image);
     };
     let retention = |value| ("retention.ms", 0, Some(value));
-    is(
+    check(
         2,
         "nope",
         retention("1"),
         3,
         "The topic 'nope' does not exist.",
     );
-    is(
+    check(
         2,
         "",
         retention("1"),
         42,
         "Default topic resources are not allowed.",
     );
-    is(77, "x", retention("1"), 42, "Unknown resource type 77");
-    is(
+    check(77, "x", retention("1"), 42, "Unknown resource type 77");
+    check(
         2,
         "a",
         ("retention.ms", 2, Some("1")),
         40,
         "Can't APPEND to key retention.ms because its type is not LIST.",
     );
-    is(
+    check(
         2,
         "a",
         ("retention.ms", 0, None),
         42,
         "Null value not supported for : retention.ms",
     );
-    is(
+    check(
         2,
         "a",
         ("foo", 0, Some("1")),
@@ -541,43 +543,43 @@ fn each_refusal_of_a_configuration_has_kafkas_code_and_text() {
 }
 
 #[test]
-fn each_refusal_of_a_broker_or_group_configuration_has_kafkas_code_and_text() {
+fn invalid_broker_and_group_configs_get_kafkas_errors() {
     let (image, _) = create(&cluster(1), vec![topic("a", 1, 1)]);
-    let is = |kind, name: &str, config: (&str, i8, Option<&str>), code: i16, text: &str| {
+    let check = |kind, name: &str, config: (&str, i8, Option<&str>), code: i16, text: &str| {
         let (after, got, message) = alter(&image, kind, name, config);
         assert_eq!((got, message.as_str()), (code, text));
         assert_eq!(after, image);
     };
     let retention = |value| ("retention.ms", 0, Some(value));
-    is(
+    check(
         4,
         "2",
         retention("1"),
         42,
         "Unexpected broker id, expected 1, but received 2",
     );
-    is(
+    check(
         4,
         "zz",
         retention("1"),
         42,
         "Node id must be an integer, but it is: zz",
     );
-    is(
+    check(
         4,
         "1",
         ("log.dirs", 0, Some("x")),
         42,
         "Cannot update these configs dynamically: [log.dirs]",
     );
-    is(
+    check(
         32,
         "g",
         ("foo", 0, Some("1")),
         40,
         "Unknown group config name: foo",
     );
-    is(
+    check(
         32,
         "g",
         ("consumer.session.timeout.ms", 0, Some("x")),
@@ -612,30 +614,30 @@ fn the_legacy_request_replaces_the_whole_configuration() {
 }
 
 #[test]
-fn a_second_live_incarnation_of_a_broker_is_refused() {
+fn a_second_live_incarnation_of_a_broker_is_rejected() {
     let image = cluster(2);
     let mut again = registration(2);
     again.incarnation_id = Uuid::from_u128(5);
     let mut sessions = Sessions::new(Duration::from_secs(9), 1);
-    sessions.heard(2, image.brokers[&2].epoch, 0, Duration::ZERO);
-    let mut ask = |request: &BrokerRegistrationRequest, second| {
-        at(&mut sessions, &image, second, |situation| {
-            register_broker(&image, request, situation)
+    sessions.record_heartbeat(2, image.brokers[&2].epoch, 0, Duration::ZERO);
+    let mut call = |request: &BrokerRegistrationRequest, second| {
+        at(&mut sessions, &image, second, |context| {
+            register_broker(&image, request, context)
         })
     };
-    let (records, response) = ask(&again, 8);
+    let (records, response) = call(&again, 8);
     assert!(records.is_empty());
     assert_eq!(
         response.error_code,
         ErrorCode::DuplicateBrokerRegistration.code()
     );
-    let (records, response) = ask(&again, 9);
+    let (records, response) = call(&again, 9);
     assert_eq!(
         (records.len(), response.broker_epoch),
         (1, image.applied.offset + 1)
     );
     again.cluster_id = String::from("other");
-    let (_, response) = ask(&again, 9);
+    let (_, response) = call(&again, 9);
     assert_eq!(response.error_code, ErrorCode::InconsistentClusterId.code());
 }
 
@@ -652,12 +654,12 @@ proptest! {
                         topics: vec![topic(&name, number, 2)],
                         ..Default::default()
                     };
-                    create_topics(&image, &request, &settings(), &mut numbers_from(&name, number)).0
+                    create_topics(&image, &request, &settings(), &mut salted_random(&name, number)).0
                 }
                 1 => {
                     let topics = vec![CreatePartitionsTopic { name, count: number, assignments: None }];
                     let request = CreatePartitionsRequest { topics, ..Default::default() };
-                    create_partitions(&image, &request, &settings().limits, &mut numbers()).0
+                    create_partitions(&image, &request, &settings().limits, &mut random_source()).0
                 }
                 2 => {
                     image = alter(&image, 2, &name, ("retention.ms", 0, Some(&number.to_string()))).0;
@@ -681,8 +683,8 @@ proptest! {
 }
 
 /// Ids must differ from step to step.
-fn numbers_from(name: &str, number: i32) -> impl FnMut() -> u64 {
-    let mut base = numbers();
+fn salted_random(name: &str, number: i32) -> impl FnMut() -> u64 {
+    let mut base = random_source();
     let salt = name
         .bytes()
         .fold(u64::from(number.unsigned_abs()), |salt, byte| {

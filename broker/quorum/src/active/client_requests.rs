@@ -36,7 +36,7 @@ impl ClientRequests {
         request: &ControlRequest,
         requester: &Requester,
         image: &ClusterImage,
-        situation: &mut ControllerContext<'_>,
+        context: &mut ControllerContext<'_>,
         random: Random<'_>,
     ) -> Outcome<ControlResponse> {
         let principal = &requester.caller.principal;
@@ -59,7 +59,7 @@ impl ClientRequests {
                 ControlResponse::ExpireDelegationToken,
             );
         }
-        let (mut records, mut response) = request.decide(image, situation, random);
+        let (mut records, mut response) = request.decide(image, context, random);
         let client_id = requester.client_id.as_deref().unwrap_or_default();
         if let Some(limit) = limits::of_client(
             &image.client_quotas,
@@ -67,7 +67,7 @@ impl ClientRequests {
             principal.parts().1,
             client_id,
         ) {
-            let (windows, now) = (self.settings.mutation_quotas, situation.now);
+            let (windows, now) = (self.settings.mutation_quotas, context.now);
             let rate = self
                 .mutations
                 .rate(limit, windows.one.saturating_mul(windows.count), now);

@@ -4,7 +4,8 @@
 //! Each request is handled against the state that earlier requests produced, so it does not wait for their
 //! commit.
 
-pub(crate) mod client_requests;
+pub(crate) mod call;
+mod client_requests;
 pub(crate) mod request;
 
 use std::collections::VecDeque;
@@ -13,9 +14,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use config::access::AccessSettings;
-use controller::broker_changes::{fail_over, stop_own_broker};
+use controller::broker_changes::{fail_over, shut_down_local_broker};
+use controller::periodic_tasks::{Duty, Upkeep};
 use controller::sessions::Sessions;
-use controller::upkeep::{Duty, Upkeep};
 use controller::{ControllerContext, ControllerSettings, Random};
 use metadata::delta::{ApplyError, MetadataDelta};
 use metadata::image::{ClusterImage, LogPosition};
@@ -24,11 +25,17 @@ use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 use raft::{Batch, Position};
 use runtime::clock;
 
+use crate::active::call::{ControllerCall, Reply};
 use crate::active::client_requests::ClientRequests;
 use crate::active::request::{ControlRequest, ControlResponse};
-use crate::driver::queue::{ControllerCall, Reply};
-use crate::link::dead_broker::BrokerIdAndEpoch;
-use crate::log::log_batches;
+use crate::log::codec;
+
+/// A broker id and the broker epoch of its heartbeats.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BrokerIdAndEpoch {
+    pub id: i32,
+    pub epoch: i64,
+}
 
 /// A response that is deferred until its records are applied.
 struct DeferredResponse {
@@ -44,7 +51,7 @@ pub(crate) struct ActiveController {
     /// The offset of the next record, and this controller's epoch.
     end: Position,
     sessions: Sessions,
-    upkeep: Upkeep,
+    periodic_tasks: Upkeep,
     clients: ClientRequests,
     deferred: VecDeque<DeferredResponse>,
 }
@@ -63,7 +70,7 @@ impl ActiveController {
             proposed: Arc::clone(image),
             end,
             sessions,
-            upkeep: Upkeep::new(settings, now),
+            periodic_tasks: Upkeep::new(settings, now),
             clients: ClientRequests::new(AccessSettings::read(
                 &settings.catalog.layers(image, settings.node_id),
             )),
@@ -77,16 +84,20 @@ impl ActiveController {
     }
 
     pub(crate) fn next_due(&self) -> Option<Duration> {
-        let upkeep = (self.proposed.brokers.len() > 1).then(|| self.upkeep.next_due());
-        upkeep.into_iter().chain(self.clients.next_due()).min()
+        let periodic_tasks =
+            (self.proposed.brokers.len() > 1).then(|| self.periodic_tasks.next_due());
+        periodic_tasks
+            .into_iter()
+            .chain(self.clients.next_due())
+            .min()
     }
 
     /// Handles a request and returns the batches to append. The response is deferred until they are applied.
     pub(crate) fn decide(
         &mut self,
-        envelope: ControllerCall,
+        call: ControllerCall,
         settings: &ControllerSettings,
-        alone: Option<Alone>,
+        sole_voter: Option<SoleVoter>,
         random: Random<'_>,
     ) -> Result<Vec<Batch>, ApplyError> {
         let ControllerCall {
@@ -94,30 +105,29 @@ impl ActiveController {
             listener,
             requester,
             reply,
-        } = envelope;
+        } = call;
         let forwarded = listener.is_some();
-        let own_leaves = matches!(&request, ControlRequest::BrokerHeartbeat(heartbeat, _)
+        let is_local_shutdown = matches!(&request, ControlRequest::BrokerHeartbeat(heartbeat, _)
             if !forwarded && heartbeat.want_shut_down);
-        let (records, response) = match alone {
-            Some(alone) if own_leaves => self.stop_own_broker(settings, alone),
+        let (records, response) = match sole_voter {
+            Some(sole_voter) if is_local_shutdown => {
+                self.shut_down_local_broker(settings, sole_voter)
+            }
             _ => {
-                let mut situation = ControllerContext {
+                let mut context = ControllerContext {
                     settings,
                     sessions: &mut self.sessions,
                     now: clock::monotonic(),
                     next_offset: self.end.offset,
                     forwarded,
-                    is_sole_controller: alone.is_some(),
+                    is_sole_controller: sole_voter.is_some(),
                 };
                 match &requester {
-                    Some(client) => self.clients.decide(
-                        &request,
-                        client,
-                        &self.proposed,
-                        &mut situation,
-                        random,
-                    ),
-                    None => request.decide(&self.proposed, &mut situation, random),
+                    Some(client) => {
+                        self.clients
+                            .decide(&request, client, &self.proposed, &mut context, random)
+                    }
+                    None => request.decide(&self.proposed, &mut context, random),
                 }
             }
         };
@@ -137,18 +147,20 @@ impl ActiveController {
 
     /// Handles the controlled shutdown of the sole controller's own broker. The broker may stop once the other
     /// brokers have fetched the leader changes.
-    fn stop_own_broker(
+    fn shut_down_local_broker(
         &self,
         settings: &ControllerSettings,
-        Alone { others_have_read }: Alone,
+        SoleVoter {
+            observers_caught_up,
+        }: SoleVoter,
     ) -> (Vec<MetadataRecord>, ControlResponse) {
-        let records = stop_own_broker(&self.proposed, settings);
-        let answer = BrokerHeartbeatResponse {
+        let records = shut_down_local_broker(&self.proposed, settings);
+        let response = BrokerHeartbeatResponse {
             is_caught_up: true,
-            should_shut_down: records.is_empty() && others_have_read,
+            should_shut_down: records.is_empty() && observers_caught_up,
             ..Default::default()
         };
-        (records, ControlResponse::BrokerHeartbeat(answer))
+        (records, ControlResponse::BrokerHeartbeat(response))
     }
 
     /// Fails over a broker whose process appears to be dead. Returns the batches to append.
@@ -178,7 +190,7 @@ impl ActiveController {
         &mut self,
         settings: &ControllerSettings,
     ) -> Result<Option<Vec<Batch>>, ApplyError> {
-        let mut situation = ControllerContext {
+        let mut context = ControllerContext {
             settings,
             sessions: &mut self.sessions,
             now: clock::monotonic(),
@@ -186,10 +198,10 @@ impl ActiveController {
             forwarded: false,
             is_sole_controller: false,
         };
-        if let Some(records) = self.clients.next_duty(&self.proposed, situation.now) {
+        if let Some(records) = self.clients.next_duty(&self.proposed, context.now) {
             return self.propose(&records).map(Some);
         }
-        let next = self.upkeep.next_duty(&self.proposed, &mut situation);
+        let next = self.periodic_tasks.next_duty(&self.proposed, &mut context);
         let Some((duty, records)) = next else {
             return Ok(None);
         };
@@ -223,7 +235,7 @@ impl ActiveController {
             .iter()
             .map(|record| record.encode(version))
             .collect();
-        let batches = log_batches::encode(&encoded, self.end, clock::now_ms());
+        let batches = codec::encode(&encoded, self.end, clock::now_ms());
         if let Some(last) = batches.last() {
             self.end = last.end();
         }
@@ -265,7 +277,7 @@ impl ActiveController {
 
 /// Marks this controller as the only voter.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Alone {
+pub(crate) struct SoleVoter {
     /// All observers have fetched up to the high watermark.
-    pub(crate) others_have_read: bool,
+    pub(crate) observers_caught_up: bool,
 }

@@ -120,7 +120,7 @@ macro_rules! declare {
             /// The outcome is unknown, or nothing was done: the controller is stopping or cannot write.
             Unavailable,
             /// Nothing was done, because this node is not the active controller.
-            Elsewhere,
+            NotController,
         }
 
         impl ControlRequest {
@@ -160,11 +160,11 @@ impl ControlRequest {
     pub fn decide(
         &self,
         image: &ClusterImage,
-        situation: &mut ControllerContext<'_>,
+        context: &mut ControllerContext<'_>,
         random: Random<'_>,
     ) -> Outcome<ControlResponse> {
         use ControlResponse as Response;
-        let settings = situation.settings;
+        let settings = context.settings;
         match self {
             Self::CreateTopics(request, _) => {
                 let created = create_topics(image, request, settings, random);
@@ -180,11 +180,11 @@ impl ControlRequest {
             }
             Self::IncrementalAlterConfigs(request, _) => {
                 let altered =
-                    incremental_alter_configs(image, request, settings, situation.forwarded);
+                    incremental_alter_configs(image, request, settings, context.forwarded);
                 map(altered, Response::IncrementalAlterConfigs)
             }
             Self::AlterConfigs(request, _) => {
-                let altered = alter_configs(image, request, settings, situation.forwarded);
+                let altered = alter_configs(image, request, settings, context.forwarded);
                 map(altered, Response::AlterConfigs)
             }
             Self::AllocateProducerIds(request, _) => {
@@ -216,11 +216,11 @@ impl ControlRequest {
                 map(unregistered, Response::UnregisterBroker)
             }
             Self::BrokerRegistration(request, _) => {
-                let registered = register_broker(image, request, situation);
+                let registered = register_broker(image, request, context);
                 map(registered, Response::BrokerRegistration)
             }
             Self::BrokerHeartbeat(request, _) => {
-                let answered = broker_heartbeat(image, request, situation);
+                let answered = broker_heartbeat(image, request, context);
                 map(answered, Response::BrokerHeartbeat)
             }
             Self::ControllerRegistration(request, _) => {

@@ -14,15 +14,15 @@ use raft::{Progress, ReplicaKey, Status, Voter};
 use crate::log::voters::uuid_of;
 
 /// The maximum number of observers in a response.
-const DESCRIBED_MAX: usize = 1_000;
+const OBSERVERS_MAX: usize = 1_000;
 
 /// As in Kafka, the request must name only the metadata partition; otherwise every partition gets an error.
-/// `own` is the leader.
+/// `leader` is the leader.
 pub(crate) fn describe_quorum(
     request: &DescribeQuorumRequest,
     image: &ClusterImage,
     status: &Status,
-    own: &Voter,
+    leader: &Voter,
     now_ms: i64,
 ) -> DescribeQuorumResponse {
     let is_valid = match request.topics.as_slice() {
@@ -34,16 +34,19 @@ pub(crate) fn describe_quorum(
     let topics = request.topics.iter().map(|topic| TopicData {
         topic_name: topic.topic_name.clone(),
         partitions: (topic.partitions.iter())
-            .map(|asked| match is_valid {
-                true => described(status, own, now_ms),
-                false => unknown(asked.partition_index),
+            .map(|requested| {
+                if is_valid {
+                    partition_data(status, leader, now_ms)
+                } else {
+                    unknown_partition(requested.partition_index)
+                }
             })
             .collect(),
     });
     let voters = status.quorum.voters.iter();
-    let nodes = voters.map(|voter| match voter.is(own.key) {
-        true if own.endpoints.is_empty() => broker_node(image, own.key.id),
-        true => node(own),
+    let nodes = voters.map(|voter| match voter.is(leader.key) {
+        true if leader.endpoints.is_empty() => broker_node(image, leader.key.id),
+        true => node(leader),
         false => node(voter),
     });
     DescribeQuorumResponse {
@@ -53,7 +56,7 @@ pub(crate) fn describe_quorum(
     }
 }
 
-fn described(status: &Status, own: &Voter, now_ms: i64) -> PartitionData {
+fn partition_data(status: &Status, leader: &Voter, now_ms: i64) -> PartitionData {
     let voters = &status.quorum.voters;
     let time = |at: Duration| {
         let ago = status.now.saturating_sub(at).as_millis();
@@ -70,38 +73,38 @@ fn described(status: &Status, own: &Voter, now_ms: i64) -> PartitionData {
         }
     };
     let voter_state = |voter: &Voter| {
-        if voter.is(own.key) {
+        if voter.is(leader.key) {
             return ReplicaState {
-                replica_id: own.key.id,
+                replica_id: leader.key.id,
                 replica_directory_id: match status.quorum.kraft_version {
                     0 => Uuid::ZERO,
-                    _ => uuid_of(own.key),
+                    _ => uuid_of(leader.key),
                 },
                 log_end_offset: status.log_end.offset,
                 last_fetch_timestamp: now_ms,
                 last_caught_up_timestamp: now_ms,
             };
         }
-        let of_voter = status.followers.iter().filter(|(key, _)| voter.is(*key));
-        let latest = of_voter.max_by_key(|(_, progress)| progress.fetched_at);
+        let voter_progress = status.followers.iter().filter(|(key, _)| voter.is(*key));
+        let latest = voter_progress.max_by_key(|(_, progress)| progress.fetched_at);
         state(voter.key, latest.map(|(_, progress)| progress))
     };
     let observers = status.followers.iter();
     let observers = observers.filter(|(key, _)| !voters.has(*key));
     PartitionData {
-        leader_id: own.key.id,
+        leader_id: leader.key.id,
         leader_epoch: status.standing.epoch,
         high_watermark: status.high_watermark.unwrap_or(-1),
         current_voters: voters.iter().map(voter_state).collect(),
         observers: observers
-            .take(DESCRIBED_MAX)
+            .take(OBSERVERS_MAX)
             .map(|(key, progress)| state(*key, Some(progress)))
             .collect(),
         ..Default::default()
     }
 }
 
-fn unknown(partition_index: i32) -> PartitionData {
+fn unknown_partition(partition_index: i32) -> PartitionData {
     let code = ErrorCode::UnknownTopicOrPartition;
     PartitionData {
         partition_index,

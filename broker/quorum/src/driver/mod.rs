@@ -1,20 +1,21 @@
 //! Drives the Raft node: persists its writes and reports their completion, applies and publishes committed
 //! records, and sends responses. Shell around `raft::Node`. It owns the committed image and, while this node
-//! leads, the active controller. `voters` handles voter changes, and `loss` recovers from lost records.
+//! leads, the active controller. `thread` runs it, `voter_handlers` handles voter changes, and
+//! `lost_records` recovers from lost records.
 
-pub(crate) mod describe_quorum;
-pub(crate) mod executor;
-pub(crate) mod figures;
-mod loss;
+mod describe_quorum;
+mod inbound_requests;
+mod lost_records;
 pub mod membarrier;
-pub mod peers;
-pub(crate) mod questions;
+mod metrics;
+pub(crate) mod peers;
 pub(crate) mod queue;
+pub mod quorum_recovery;
 pub(crate) mod rpc;
 pub mod startup;
 pub(crate) mod thread;
-pub(crate) mod voter_changes;
-mod voters;
+mod voter_changes;
+mod voter_handlers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use std::sync::mpsc::SyncSender;
 use std::time::Duration;
 
 use async_channel::Sender;
-use controller::first_features::first_records;
+use controller::initial_features::first_records;
 use controller::{ControllerSettings, Random};
 use metadata::delta::ApplyError;
 use metadata::image::LogPosition;
@@ -36,21 +37,22 @@ use raft::{
 };
 use runtime::clock;
 
-use self::voters::{Change, is_about_voters};
+use self::voter_handlers::{PendingChange, is_voter_change};
+use crate::active::call::ControllerCall;
 use crate::active::request::{ControlRequest, ControlResponse};
-use crate::active::{ActiveController, Alone};
+use crate::active::{ActiveController, BrokerIdAndEpoch, SoleVoter};
 use crate::driver::describe_quorum::describe_quorum;
+use crate::driver::inbound_requests::{InboundRequests, Routed};
 use crate::driver::peers::{Address, Peers};
-use crate::driver::questions::{InboundRequests, Routed};
-use crate::driver::queue::{ControllerCall, Event};
+use crate::driver::queue::Event;
 use crate::driver::rpc::incoming::Leader;
 use crate::driver::rpc::outgoing::{self, OutboundRequest};
-use crate::link::dead_broker::BrokerIdAndEpoch;
-use crate::log::batches::{self, BatchFault};
+
+use crate::log::batches::{self, MetadataBatchError};
 use crate::log::checkpoint::{CheckpointError, Contents};
-use crate::log::loader::{ImageUpdate, LoadFault, Loader};
-use crate::log::log_batches;
-use crate::log::metadata_log::{DIRECTORY, MetadataLog, MetadataLogError, Room};
+use crate::log::codec;
+use crate::log::loader::{ImageUpdate, LoadError, Loader};
+use crate::log::metadata_log::{DIRECTORY, MetadataLog, MetadataLogError, ReservedSpace};
 
 /// An observer counts as alive for this long after a fetch. A live one always has a fetch in flight, which
 /// waits at most half a second.
@@ -65,9 +67,9 @@ pub enum DriverError {
     #[error("a metadata record of this controller: {0}")]
     Apply(#[from] ApplyError),
     #[error(transparent)]
-    Load(#[from] LoadFault),
+    Load(#[from] LoadError),
     #[error("metadata log: {0}")]
-    Batch(#[from] BatchFault),
+    Batch(#[from] MetadataBatchError),
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
     #[error("the metadata log {DIRECTORY} is inconsistent: {0}")]
@@ -76,18 +78,18 @@ pub enum DriverError {
 
 /// Where the active controller is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ActiveAt {
-    Here,
-    Address(Address),
+pub(crate) enum ActiveLocation {
+    Local,
+    Remote(Address),
 }
 
-/// An event or command from the control thread to the observer thread, which communicates with other nodes.
+/// An event or command from the control thread to the link thread, which communicates with other nodes.
 #[derive(Debug)]
-pub enum QuorumEvent {
+pub(crate) enum QuorumEvent {
     /// The metadata is applied up to this offset.
     Applied {
         offset: i64,
-        news: Option<ImageUpdate>,
+        update: Option<ImageUpdate>,
         deleted_topics: BTreeSet<Uuid>,
     },
     /// All records that were committed when this process started are applied. Sent once.
@@ -95,26 +97,29 @@ pub enum QuorumEvent {
     /// This node can no longer apply metadata changes, although the rest of the cluster may continue.
     Failed(String),
     /// The active controller or its epoch has changed. `at` is `None` if none is known.
-    Active { at: Option<ActiveAt>, epoch: i32 },
+    Active {
+        at: Option<ActiveLocation>,
+        epoch: i32,
+    },
     /// The current voter set and `kraft.version`.
     Quorum(Quorum),
     /// Send a request to another controller. The response comes back through the queue.
-    Ask {
+    SendRequest {
         call: u64,
         address: Address,
-        question: OutboundRequest,
+        request: OutboundRequest,
     },
     /// Find out which `kraft.version` range a prospective voter supports.
     Probe { change: u64, address: Address },
 }
 
 /// The recovered state from which a driver starts.
-pub struct InitialState {
+pub(crate) struct InitialState {
     pub node: Node,
     pub log: MetadataLog,
     pub(crate) lost_records: usize,
     pub cluster_id: Arc<str>,
-    pub own: Voter,
+    pub local: Voter,
     /// The quorum as of the snapshot.
     pub quorum: Quorum,
     pub snapshot: Option<Snapshot>,
@@ -123,13 +128,13 @@ pub struct InitialState {
     pub bootstrap: Vec<MetadataRecord>,
 }
 
-pub struct RaftDriver {
+pub(crate) struct RaftDriver {
     node: Node,
     log: MetadataLog,
     /// How many records the log may have lost. Reset once the loss is recovered from.
     lost_records: usize,
     cluster_id: Arc<str>,
-    own: Voter,
+    local: Voter,
     listener: String,
     settings: ControllerSettings,
     snapshot_bytes: u64,
@@ -140,19 +145,19 @@ pub struct RaftDriver {
     active: Option<ActiveController>,
     inbound: InboundRequests,
     peers: Peers,
-    changes: BTreeMap<u64, Change>,
+    changes: BTreeMap<u64, PendingChange>,
     next_context: u64,
     /// Partly handled requests whose remainder still has to go to the active controller.
     remainders: Vec<ControllerCall>,
     bootstrap: Vec<MetadataRecord>,
     /// The disk has no room for more metadata.
-    is_short: bool,
+    is_disk_full: bool,
     /// Dropped to signal that this node no longer leads.
-    leaving: Option<SyncSender<()>>,
+    resigning: Option<SyncSender<()>>,
     /// The first high watermark that a leader has sent to this process.
     leader_watermark: Option<i64>,
     is_caught_up: bool,
-    notified_active: (Option<ActiveAt>, i32),
+    notified_active: (Option<ActiveLocation>, i32),
     events: Sender<QuorumEvent>,
 }
 
@@ -167,8 +172,8 @@ impl std::fmt::Debug for RaftDriver {
 
 impl RaftDriver {
     /// Creates the driver and loads the snapshot, if any. Controllers connect to each other on `listener`.
-    pub fn new(
-        beginning: InitialState,
+    pub(crate) fn new(
+        initial_state: InitialState,
         settings: ControllerSettings,
         snapshot_bytes: u64,
         listener: String,
@@ -179,12 +184,12 @@ impl RaftDriver {
             log,
             lost_records,
             cluster_id,
-            own,
+            local,
             quorum,
             snapshot,
             peers,
             bootstrap,
-        } = beginning;
+        } = initial_state;
         let mut driver = Self {
             loader: Loader::new(Arc::clone(&cluster_id)),
             inbound: InboundRequests::new(snapshot.clone()),
@@ -192,7 +197,7 @@ impl RaftDriver {
             log,
             lost_records,
             cluster_id,
-            own,
+            local,
             listener,
             settings,
             snapshot_bytes,
@@ -204,8 +209,8 @@ impl RaftDriver {
             next_context: 0,
             remainders: Vec::new(),
             bootstrap,
-            is_short: false,
-            leaving: None,
+            is_disk_full: false,
+            resigning: None,
             leader_watermark: None,
             is_caught_up: false,
             notified_active: (None, 0),
@@ -218,23 +223,21 @@ impl RaftDriver {
         Ok(driver)
     }
 
-    /// Sends an event to the observer thread, which may already have exited.
+    /// Sends an event to the link thread, which may already have exited.
     fn notify(&self, event: QuorumEvent) {
         drop(self.events.try_send(event));
     }
 
     pub(crate) fn next_tick(&self) -> Duration {
-        let duties = self.active.as_ref().and_then(ActiveController::next_due);
-        duties
-            .map_or(Duration::MAX, |due| due)
-            .min(self.node.next_tick())
+        let task_due = self.active.as_ref().and_then(ActiveController::next_due);
+        task_due.unwrap_or(Duration::MAX).min(self.node.next_tick())
     }
 
-    pub fn status(&self) -> raft::Status {
+    pub(crate) fn status(&self) -> raft::Status {
         self.node.status()
     }
 
-    pub async fn tick(&mut self) -> Result<(), DriverError> {
+    pub(crate) async fn tick(&mut self) -> Result<(), DriverError> {
         self.step(vec![Input::Tick]).await?;
         while let Some(active) = &mut self.active {
             let Some(batches) = active.next_duty(&self.settings)? else {
@@ -247,8 +250,8 @@ impl RaftDriver {
     }
 
     async fn handle_remainders(&mut self) -> Result<(), DriverError> {
-        while let Some(rest) = self.remainders.pop() {
-            let input = self.decide(rest, Room::Enough, &mut || 0)?;
+        while let Some(remainder) = self.remainders.pop() {
+            let input = self.decide(remainder, ReservedSpace::Enough, &mut || 0)?;
             self.step(input.into_iter().collect()).await?;
         }
         Ok(())
@@ -256,43 +259,50 @@ impl RaftDriver {
 
     /// Handles a round of events. Each request sees the effects of those before it, and their records are
     /// written together.
-    pub async fn handle(
+    pub(crate) async fn handle(
         &mut self,
         events: Vec<Event>,
         random: Random<'_>,
     ) -> Result<(), DriverError> {
-        let room = self.log.make_room().await;
-        self.note_room(room);
+        let space = self.log.preallocate().await;
+        self.log_space_change(space);
         let mut inputs = Vec::new();
         for event in events {
             match event {
-                Event::RaftResponse { call, answered } => {
-                    inputs.push(self.handle_response(call, answered));
+                Event::RaftResponse {
+                    call,
+                    raft_response,
+                } => {
+                    inputs.push(self.handle_response(call, raft_response));
                 }
                 Event::Failed { call, is_gone } => inputs.push(Input::Failed { call, is_gone }),
-                Event::BrokerGone(heard) => inputs.extend(self.fail_over(heard, room)?),
-                Event::Leave(done) => {
+                Event::BrokerDead(broker) => inputs.extend(self.fail_over(broker, space)?),
+                Event::Resign(done) => {
                     inputs.push(Input::Resign);
-                    self.leaving = Some(done);
+                    self.resigning = Some(done);
                 }
                 Event::Probed {
                     change,
                     kraft_versions,
                 } => {
                     self.step(std::mem::take(&mut inputs)).await?;
-                    self.on_probe(change, kraft_versions).await?;
+                    self.handle_probe_result(change, kraft_versions).await?;
                 }
-                Event::Asked(envelope) => match self.inbound.take(envelope, &self.cluster_id) {
-                    Routed::Refused => {}
-                    Routed::ForNode(question) => inputs.push(question),
-                    Routed::ForController(envelope) if is_about_voters(&envelope.request) => {
-                        self.step(std::mem::take(&mut inputs)).await?;
-                        self.on_voters(envelope).await?;
+                Event::Asked(controller_call) => {
+                    match self.inbound.route(controller_call, &self.cluster_id) {
+                        Routed::Rejected => {}
+                        Routed::ForNode(input) => inputs.push(input),
+                        Routed::ForController(controller_call)
+                            if is_voter_change(&controller_call.request) =>
+                        {
+                            self.step(std::mem::take(&mut inputs)).await?;
+                            self.handle_voter_change(controller_call).await?;
+                        }
+                        Routed::ForController(controller_call) => {
+                            inputs.extend(self.decide(controller_call, space, random)?);
+                        }
                     }
-                    Routed::ForController(envelope) => {
-                        inputs.extend(self.decide(envelope, room, random)?);
-                    }
-                },
+                }
             }
         }
         self.step(inputs).await?;
@@ -300,8 +310,8 @@ impl RaftDriver {
         self.take_snapshot().await
     }
 
-    fn handle_response(&mut self, call: u64, answered: outgoing::RaftResponse) -> Input {
-        let outgoing::RaftResponse { mut answer, leader } = answered;
+    fn handle_response(&mut self, call: u64, raft_response: outgoing::RaftResponse) -> Input {
+        let outgoing::RaftResponse { mut answer, leader } = raft_response;
         if let raft::Outcome::Records { high_watermark, .. } = &answer.outcome
             && *high_watermark > 0
         {
@@ -309,20 +319,21 @@ impl RaftDriver {
         }
         if let Some(id) = answer.leader {
             if let Some(address) = leader {
-                self.peers.note(id, address);
+                self.peers.learn(id, address);
             }
-            if id != self.own.key.id && self.peers.of(id, &self.quorum.voters).is_none() {
+            if id != self.local.key.id && self.peers.address(id, &self.quorum.voters).is_none() {
                 answer.leader = None; // A leader without an address cannot be followed.
             }
         }
         Input::Answered { call, answer }
     }
 
-    fn note_room(&mut self, room: Room) {
-        let is_short = room != Room::Enough;
-        match (std::mem::replace(&mut self.is_short, is_short), is_short) {
+    fn log_space_change(&mut self, space: ReservedSpace) {
+        let is_disk_full = space != ReservedSpace::Enough;
+        let was_disk_full = std::mem::replace(&mut self.is_disk_full, is_disk_full);
+        match (was_disk_full, is_disk_full) {
             (false, true) => tracing::error!(
-                "no space left for the metadata log: changes other than deletions are refused until there is"
+                "no space left for the metadata log: changes other than deletions are rejected until space is freed"
             ),
             (true, false) => tracing::info!("there is space again for the metadata log"),
             (false, false) | (true, true) => {}
@@ -333,62 +344,65 @@ impl RaftDriver {
     /// records.
     fn decide(
         &mut self,
-        envelope: ControllerCall,
-        room: Room,
+        controller_call: ControllerCall,
+        space: ReservedSpace,
         random: Random<'_>,
     ) -> Result<Option<Input>, DriverError> {
-        let alone = self.alone();
+        let sole_voter = self.sole_voter();
         let Some(active) = &mut self.active else {
-            (envelope.reply)(ControlResponse::Elsewhere);
+            (controller_call.reply)(ControlResponse::NotController);
             return Ok(None);
         };
-        if let ControlRequest::DescribeQuorum(request, _) = &envelope.request {
+        if let ControlRequest::DescribeQuorum(request, _) = &controller_call.request {
             let status = self.node.status();
             let image = self.loader.image();
-            let response = describe_quorum(request, image, &status, &self.own, clock::now_ms());
-            (envelope.reply)(ControlResponse::DescribeQuorum(response));
+            let response = describe_quorum(request, image, &status, &self.local, clock::now_ms());
+            (controller_call.reply)(ControlResponse::DescribeQuorum(response));
             return Ok(None);
         }
         let uncommitted = active.end().offset - self.applied.offset;
-        if !is_admitted(&envelope.request, room) || uncommitted > UNCOMMITTED_MAX {
-            (envelope.reply)(ControlResponse::Unavailable);
+        if !is_admitted(&controller_call.request, space) || uncommitted > UNCOMMITTED_MAX {
+            (controller_call.reply)(ControlResponse::Unavailable);
             return Ok(None);
         }
-        let batches = active.decide(envelope, &self.settings, alone, random)?;
-        let context = 0;
-        Ok((!batches.is_empty()).then_some(Input::Append { context, batches }))
+        let batches = active.decide(controller_call, &self.settings, sole_voter, random)?;
+        Ok((!batches.is_empty()).then(|| append_input(batches)))
     }
 
     fn fail_over(
         &mut self,
-        heard: BrokerIdAndEpoch,
-        room: Room,
+        broker: BrokerIdAndEpoch,
+        space: ReservedSpace,
     ) -> Result<Option<Input>, DriverError> {
-        let Some(active) = self.active.as_mut().filter(|_| room != Room::None) else {
+        let Some(active) = self
+            .active
+            .as_mut()
+            .filter(|_| space != ReservedSpace::Exhausted)
+        else {
             return Ok(None);
         };
-        let batches = active.fail_over(heard, &self.settings)?;
-        let context = 0;
-        Ok((!batches.is_empty()).then_some(Input::Append { context, batches }))
+        let batches = active.fail_over(broker, &self.settings)?;
+        Ok((!batches.is_empty()).then(|| append_input(batches)))
     }
 
     /// `Some` when no other controller could take over.
-    fn alone(&self) -> Option<Alone> {
-        if !self.quorum.voters.is_only(self.own.key) {
+    fn sole_voter(&self) -> Option<SoleVoter> {
+        if !self.quorum.voters.is_only(self.local.key) {
             return None;
         }
         let status = self.node.status();
-        let mut following = status.followers.iter().map(|(_, progress)| progress);
-        let others_have_read = following.all(|progress| {
+        let mut followers = status.followers.iter().map(|(_, progress)| progress);
+        let observers_caught_up = followers.all(|progress| {
             status.now.saturating_sub(progress.fetched_at) >= OBSERVER_TIMEOUT
                 || progress.log_end >= status.committed
         });
-        Some(Alone { others_have_read })
+        Some(SoleVoter {
+            observers_caught_up,
+        })
     }
 
     async fn append(&mut self, batches: Vec<Batch>) -> Result<(), DriverError> {
-        let context = 0;
-        self.step(vec![Input::Append { context, batches }]).await
+        self.step(vec![append_input(batches)]).await
     }
 
     // Stepping the Raft node
@@ -405,38 +419,36 @@ impl RaftDriver {
                     let voters = &self.node.status().quorum.voters;
                     match self.peers.find(to, voters) {
                         Some(address) => {
-                            let endpoints = &self.own.endpoints;
-                            let question =
+                            let endpoints = &self.local.endpoints;
+                            let request =
                                 outgoing::build_request(request, &self.cluster_id, endpoints);
-                            self.notify(QuorumEvent::Ask {
+                            self.notify(QuorumEvent::SendRequest {
                                 call,
                                 address,
-                                question,
+                                request,
                             });
                         }
                         None => failed.push(call),
                     }
                 }
-                self.take(output)?;
+                self.process_output(output)?;
             }
             if !writes.is_empty() {
                 self.log.write(&writes).await?;
                 let receipts = writes.into_iter().map(raft::Persist::persisted);
                 inputs.extend(receipts.map(Input::Persisted));
             }
-            let is_gone = false;
-            inputs.extend(
-                failed
-                    .into_iter()
-                    .map(|call| Input::Failed { call, is_gone }),
-            );
+            inputs.extend(failed.into_iter().map(|call| Input::Failed {
+                call,
+                is_gone: false,
+            }));
             let log_start = self.node.status().log_start.offset;
             for reply in replies {
                 let listener = self.inbound.listener_of(reply.context);
                 let listener = listener.unwrap_or(&self.listener);
                 let leader = reply.answer.leader.and_then(|id| self.leader(id, listener));
-                let answering = self.inbound.answer(reply, leader, &self.log, log_start);
-                answering.await;
+                let responding = self.inbound.respond(reply, leader, &self.log, log_start);
+                responding.await;
             }
         }
         self.activate_controller().await
@@ -445,21 +457,21 @@ impl RaftDriver {
     /// A leader with its address on `listener`, if that is known. Another listener may have another security protocol.
     fn leader(&self, id: i32, listener: &str) -> Option<Leader> {
         let voters = &self.quorum.voters;
-        let address = if id == self.own.key.id {
-            peers::address_of(&self.own, listener)
+        let address = if id == self.local.key.id {
+            peers::address_of(&self.local, listener)
         } else if listener.eq_ignore_ascii_case(&self.listener) {
-            self.peers.of(id, voters)
+            self.peers.address(id, voters)
         } else {
-            let of_voter = voters
+            let voter_address = voters
                 .get(id)
                 .and_then(|voter| peers::address_of(voter, listener));
-            of_voter.or_else(|| peers::registered_address(self.loader.image(), id, listener))
+            voter_address.or_else(|| peers::registered_address(self.loader.image(), id, listener))
         };
         address.map(|address| Leader { id, address })
     }
 
     /// Processes the output of a step, apart from its writes and messages.
-    fn take(&mut self, output: Output) -> Result<(), DriverError> {
+    fn process_output(&mut self, output: Output) -> Result<(), DriverError> {
         if let Some(fault) = output.fault {
             tracing::error!("rejected invalid Raft message from another controller: {fault}");
         }
@@ -470,7 +482,7 @@ impl RaftDriver {
             self.load(&snapshot)?;
             self.quorum = self.node.status().quorum;
             self.notify(QuorumEvent::Quorum(self.quorum.clone()));
-            self.inbound.offer(snapshot);
+            self.inbound.set_snapshot(snapshot);
         }
         self.apply(&output.committed)?;
         output
@@ -508,27 +520,28 @@ impl RaftDriver {
                 let reason = Some(String::from("Controller failover"));
                 let abort = MetadataRecord::from(AbortTransactionRecord { reason });
                 let record = abort.encode(self.loader.image().metadata_version());
-                let batches = log_batches::encode(&[record], status.log_end, clock::now_ms());
+                let batches = codec::encode(&[record], status.log_end, clock::now_ms());
                 return Box::pin(self.append(batches)).await;
             }
             let epoch = status.standing.epoch;
-            if !self.quorum.voters.is_only(self.own.key) {
+            if !self.quorum.voters.is_only(self.local.key) {
                 tracing::info!("this node is the active controller, epoch {epoch}");
             }
             let image = self.loader.image();
             let mut active = ActiveController::new(&self.settings, image, status.log_end);
-            let mut first = match image.features.is_empty() {
-                true => first_records(image, &self.settings, std::mem::take(&mut self.bootstrap)),
-                false => Vec::new(),
+            let mut initial_records = if image.features.is_empty() {
+                first_records(image, &self.settings, std::mem::take(&mut self.bootstrap))
+            } else {
+                Vec::new()
             };
-            first.extend(self.records_after_loss());
-            let batches = active.propose(&first)?;
+            initial_records.extend(self.records_after_loss());
+            let batches = active.propose(&initial_records)?;
             self.active = Some(active);
             if !batches.is_empty() {
                 return Box::pin(self.append(batches)).await;
             }
         }
-        self.settle_loss().await?;
+        self.clear_loss_if_recovered().await?;
         self.notify_caught_up();
         self.notify_active(status.standing);
         self.notify_resigned();
@@ -541,8 +554,8 @@ impl RaftDriver {
     }
 
     fn notify_caught_up(&mut self) {
-        let has_all = self.active.is_some() || self.has_reached_leader();
-        if !self.is_caught_up && has_all && !self.loader.image().features.is_empty() {
+        let is_up_to_date = self.active.is_some() || self.has_reached_leader();
+        if !self.is_caught_up && is_up_to_date && !self.loader.image().features.is_empty() {
             self.is_caught_up = true;
             self.notify(QuorumEvent::CaughtUp);
         }
@@ -550,10 +563,12 @@ impl RaftDriver {
 
     fn notify_active(&mut self, standing: Standing) {
         let (voters, epoch) = (&self.quorum.voters, standing.epoch);
-        let other = standing.leader.filter(|leader| *leader != self.own.key.id);
+        let other = standing
+            .leader
+            .filter(|leader| *leader != self.local.key.id);
         let at = match &self.active {
-            Some(_) => Some(ActiveAt::Here),
-            None => other.and_then(|id| self.peers.of(id, voters).map(ActiveAt::Address)),
+            Some(_) => Some(ActiveLocation::Local),
+            None => other.and_then(|id| self.peers.address(id, voters).map(ActiveLocation::Remote)),
         };
         if self.notified_active != (at.clone(), epoch) {
             self.notified_active = (at.clone(), epoch);
@@ -565,9 +580,9 @@ impl RaftDriver {
 
     fn apply(&mut self, committed: &[Batch]) -> Result<(), DriverError> {
         for batch in committed {
-            let mut news = None;
+            let mut update = None;
             for parsed in &batches::split(&batch.bytes)?.0 {
-                news = self.loader.apply(parsed)?;
+                update = self.loader.apply(parsed)?;
             }
             assert!(
                 batch.next_offset >= self.applied.offset,
@@ -583,16 +598,16 @@ impl RaftDriver {
             if batch.kraft_version.is_some() || batch.voters.is_some() {
                 self.notify(QuorumEvent::Quorum(self.quorum.clone()));
             }
-            self.notify_applied(news);
+            self.notify_applied(update);
         }
         Ok(())
     }
 
-    fn notify_applied(&mut self, news: Option<ImageUpdate>) {
+    fn notify_applied(&mut self, update: Option<ImageUpdate>) {
         let deleted_topics = self.loader.take_deleted_topics();
         self.notify(QuorumEvent::Applied {
             offset: self.applied.offset - 1,
-            news,
+            update,
             deleted_topics,
         });
     }
@@ -603,9 +618,9 @@ impl RaftDriver {
             offset: end.offset - 1,
             epoch: end.epoch,
         };
-        let news = self.loader.load(position, data, self.own.key.id)?;
+        let update = self.loader.load(position, data, self.local.key.id)?;
         self.applied = *end;
-        self.notify_applied(Some(news));
+        self.notify_applied(Some(update));
         Ok(())
     }
 
@@ -626,54 +641,62 @@ impl RaftDriver {
             end: self.applied,
             data: contents.encode(level, clock::now_ms(), epoch),
         };
-        self.inbound.offer(snapshot.clone());
+        self.inbound.set_snapshot(snapshot.clone());
         self.step(vec![Input::SnapshotTaken(snapshot)]).await
     }
 
     // Shutdown and failure
 
-    /// Completes a pending `Event::Leave` once this node no longer leads, or at once if it is the only voter.
+    /// Completes a pending `Event::Resign` once this node no longer leads, or at once if it is the only voter.
     fn notify_resigned(&mut self) {
         let role = self.node.standing().role;
         let leads = matches!(role, RoleKind::Leader | RoleKind::Resigned);
-        if !leads || self.quorum.voters.is_only(self.own.key) {
-            self.leaving = None;
+        if !leads || self.quorum.voters.is_only(self.local.key) {
+            self.resigning = None;
         }
     }
 
     /// Fails all pending requests with `Unavailable` and closes the log.
-    pub async fn close(mut self) -> Result<(), DriverError> {
-        self.refuse_all();
+    pub(crate) async fn close(mut self) -> Result<(), DriverError> {
+        self.reject_all();
         Ok(self.log.close().await?)
     }
 
     /// After an error the metadata of this node is frozen. Only a standalone node can serve with that: in a cluster it
     /// would be elected for partitions that it never learns of.
-    pub fn fail(&mut self, error: &DriverError) {
-        self.refuse_all();
+    pub(crate) fn fail(&mut self, error: &DriverError) {
+        self.reject_all();
         let mut brokers = self.loader.image().brokers.keys();
         let is_standalone = self.is_caught_up
-            && self.quorum.voters.is_only(self.own.key)
-            && brokers.all(|id| *id == self.own.key.id);
+            && self.quorum.voters.is_only(self.local.key)
+            && brokers.all(|id| *id == self.local.key.id);
         if !is_standalone {
             self.notify(QuorumEvent::Failed(error.to_string()));
         }
     }
 
-    fn refuse_all(&mut self) {
-        self.inbound.refuse_all();
+    fn reject_all(&mut self) {
+        self.inbound.reject_all();
         if let Some(mut active) = self.active.take() {
             active.fail_deferred_responses();
         }
     }
 }
 
+/// No response waits for the result of an append, so it needs no context.
+fn append_input(batches: Vec<Batch>) -> Input {
+    Input::Append {
+        context: 0,
+        batches,
+    }
+}
+
 /// Whether a request is admitted with this much disk space left for its records.
-fn is_admitted(request: &ControlRequest, room: Room) -> bool {
+fn is_admitted(request: &ControlRequest, space: ReservedSpace) -> bool {
     if matches!(request, ControlRequest::ListPartitionReassignments(..)) {
         return true;
     }
-    let is_needed = matches!(
+    let is_essential = matches!(
         request,
         ControlRequest::DeleteTopics(..)
             | ControlRequest::BrokerRegistration(..)
@@ -681,5 +704,5 @@ fn is_admitted(request: &ControlRequest, room: Room) -> bool {
             | ControlRequest::AlterPartition(..)
             | ControlRequest::ElectLeaders(..)
     );
-    room == Room::Enough || (is_needed && room == Room::Little)
+    space == ReservedSpace::Enough || (is_essential && space == ReservedSpace::Low)
 }

@@ -9,9 +9,9 @@ use raft::{Peer, Voter, VoterSet};
 use crate::driver::voter_changes::endpoint_of;
 
 /// A host and port.
-pub type Address = (String, u16);
+pub(crate) type Address = (String, u16);
 
-pub fn address_of(voter: &Voter, listener: &str) -> Option<Address> {
+pub(crate) fn address_of(voter: &Voter, listener: &str) -> Option<Address> {
     let endpoint = endpoint_of(&voter.endpoints, listener)?;
     Some((endpoint.host.clone(), endpoint.port))
 }
@@ -29,59 +29,59 @@ pub(crate) fn registered_address(
 }
 
 #[derive(Debug)]
-pub struct Peers {
-    own: i32,
+pub(crate) struct Peers {
+    local_id: i32,
     /// The listener that controllers use to connect to each other.
     listener: String,
     configured: Vec<ControllerAddress>,
     /// Leader addresses learned from responses.
-    heard: BTreeMap<i32, Address>,
+    learned: BTreeMap<i32, Address>,
     /// The round-robin counter for leader discovery.
     turn: usize,
 }
 
 impl Peers {
-    pub fn new(own: i32, listener: String, configured: Vec<ControllerAddress>) -> Self {
+    pub(crate) fn new(local_id: i32, listener: String, configured: Vec<ControllerAddress>) -> Self {
         Self {
-            own,
+            local_id,
             listener,
             configured,
-            heard: BTreeMap::new(),
+            learned: BTreeMap::new(),
             turn: 0,
         }
     }
 
-    pub fn note(&mut self, node: i32, address: Address) {
-        self.heard.insert(node, address);
+    pub(crate) fn learn(&mut self, node: i32, address: Address) {
+        self.learned.insert(node, address);
     }
 
     /// The address to send a request to, if one is known.
-    pub fn find(&mut self, peer: Peer, voters: &VoterSet) -> Option<Address> {
+    pub(crate) fn find(&mut self, peer: Peer, voters: &VoterSet) -> Option<Address> {
         match peer {
-            Peer::Node(node) => self.of(node, voters),
+            Peer::Node(node) => self.address(node, voters),
             Peer::Anyone => self.next(voters),
         }
     }
 
-    pub fn of(&self, node: i32, voters: &VoterSet) -> Option<Address> {
-        let of_log = || address_of(voters.get(node)?, &self.listener);
+    pub(crate) fn address(&self, node: i32, voters: &VoterSet) -> Option<Address> {
+        let from_log = || address_of(voters.get(node)?, &self.listener);
         let configured = || {
             let mut configured = self.configured.iter();
             let address = configured.find(|address| address.id == Some(node))?;
             Some((address.host.clone(), address.port))
         };
-        let heard = || self.heard.get(&node).cloned();
-        of_log().or_else(configured).or_else(heard)
+        let learned = || self.learned.get(&node).cloned();
+        from_log().or_else(configured).or_else(learned)
     }
 
     /// Picks the next known controller, round-robin.
     fn next(&mut self, voters: &VoterSet) -> Option<Address> {
-        let others = voters.ids().filter(|id| *id != self.own);
-        let of_log = others.filter_map(|id| self.of(id, voters));
+        let others = voters.ids().filter(|id| *id != self.local_id);
+        let from_log = others.filter_map(|id| self.address(id, voters));
         let configured = self.configured.iter();
-        let configured = configured.filter(|address| address.id != Some(self.own));
+        let configured = configured.filter(|address| address.id != Some(self.local_id));
         let configured = configured.map(|address| (address.host.clone(), address.port));
-        let mut known: Vec<Address> = of_log.chain(configured).collect();
+        let mut known: Vec<Address> = from_log.chain(configured).collect();
         known.sort_unstable();
         known.dedup();
         self.turn += 1;
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_is_where_the_log_says_and_else_where_others_do() {
+    fn addresses_come_from_the_voter_set_the_configuration_or_responses() {
         let endpoint = BrokerEndpoint {
             listener: String::from("CONTROLLER"),
             host: String::from("log"),
@@ -114,19 +114,19 @@ mod tests {
         let voters = VoterSet::new([voter(2, Uuid::ZERO, &[endpoint]), voter(3, Uuid::ZERO, &[])]);
         let addresses = vec![configured(Some(3), 3), configured(None, 9)];
         let mut peers = Peers::new(1, String::from("controller"), addresses);
-        peers.note(4, (String::from("heard"), 4));
+        peers.learn(4, (String::from("heard"), 4));
         let port = |found: Option<Address>| found.map(|(_, port)| port);
         let found = [2, 3, 4, 5].map(|id| port(peers.find(Peer::Node(id), &voters)));
         assert_eq!(found, [Some(1), Some(3), Some(4), None]);
-        let mut asked: Vec<_> = (0..3)
+        let mut ports: Vec<_> = (0..3)
             .map(|_| port(peers.find(Peer::Anyone, &voters)).unwrap())
             .collect();
-        asked.sort_unstable();
-        assert_eq!(asked, [1, 3, 9]);
+        ports.sort_unstable();
+        assert_eq!(ports, [1, 3, 9]);
     }
 
     #[test]
-    fn alone_there_is_nobody_to_ask() {
+    fn a_sole_voter_has_no_peers() {
         let mut peers = Peers::new(1, String::from("C"), vec![configured(Some(1), 1)]);
         assert_eq!(peers.find(Peer::Anyone, &VoterSet::default()), None);
     }

@@ -15,32 +15,13 @@ use host::tally::Tally;
 use runtime::clock;
 use security::principal::Requester;
 
+use crate::active::BrokerIdAndEpoch;
+use crate::active::call::{ControllerCall, Reply};
 use crate::active::request::{ControlRequest, ControlResponse};
 use crate::driver::rpc::outgoing::RaftResponse;
-use crate::link::dead_broker::BrokerIdAndEpoch;
 
 /// The capacity of the queue.
 const EVENTS_MAX: usize = 1024;
-
-pub(crate) type Reply = Box<dyn FnOnce(ControlResponse) + Send>;
-
-pub struct ControllerCall {
-    pub request: ControlRequest,
-    /// The controller listener on which it arrived. None for a request from this process.
-    pub listener: Option<Arc<str>>,
-    /// The client behind the request. `None` for a node's own requests.
-    pub requester: Option<Box<Requester>>,
-    pub reply: Reply,
-}
-
-impl std::fmt::Debug for ControllerCall {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter
-            .debug_struct("ControllerCall")
-            .field("request", &self.request.key())
-            .finish_non_exhaustive()
-    }
-}
 
 /// An input of the control thread.
 #[derive(Debug)]
@@ -49,7 +30,7 @@ pub enum Event {
     /// Another controller has responded.
     RaftResponse {
         call: u64,
-        answered: RaftResponse,
+        raft_response: RaftResponse,
     },
     /// A request to another controller has failed.
     Failed {
@@ -63,15 +44,15 @@ pub enum Event {
         kraft_versions: Option<(i16, i16)>,
     },
     /// Nothing listens at the address of this broker.
-    BrokerGone(BrokerIdAndEpoch),
+    BrokerDead(BrokerIdAndEpoch),
     /// This node is shutting down and must resign. The sender is dropped once it no longer leads.
-    Leave(SyncSender<()>),
+    Resign(SyncSender<()>),
 }
 
 impl Event {
-    pub fn refuse(self) {
-        if let Self::Asked(envelope) = self {
-            (envelope.reply)(ControlResponse::Unavailable);
+    pub(crate) fn reject(self) {
+        if let Self::Asked(call) = self {
+            (call.reply)(ControlResponse::Unavailable);
         }
     }
 }
@@ -81,7 +62,7 @@ struct Shared {
     /// The events, each with the time when it was enqueued.
     events: ArrayQueue<(Event, Duration)>,
     waker: AtomicWaker,
-    stopped: AtomicBool,
+    stopped: Arc<AtomicBool>,
     /// The id of the quorum leader, or -1.
     leader: AtomicI32,
     /// When the control thread last finished a round, in seconds of the monotonic clock.
@@ -89,9 +70,9 @@ struct Shared {
 }
 
 impl Shared {
-    fn refuse_waiting(&self) {
+    fn reject_queued(&self) {
         while let Some((event, _)) = self.events.pop() {
-            event.refuse();
+            event.reject();
         }
     }
 }
@@ -113,7 +94,7 @@ pub fn channel() -> (ControlHandle, ControlQueue) {
     let shared = Arc::new(Shared {
         events: ArrayQueue::new(EVENTS_MAX),
         waker: AtomicWaker::new(),
-        stopped: AtomicBool::new(false),
+        stopped: Arc::default(),
         leader: AtomicI32::new(-1),
         last_round: AtomicU64::new(0),
     });
@@ -137,7 +118,7 @@ impl ControlHandle {
 
     /// Enqueues a request. `reply` is called exactly once: immediately with `Unavailable` if the queue is full.
     pub fn submit(&self, request: ControlRequest, requester: Option<Box<Requester>>, reply: Reply) {
-        self.tell(Event::Asked(ControllerCall {
+        self.enqueue(Event::Asked(ControllerCall {
             request,
             listener: self.listener.clone(),
             requester,
@@ -147,17 +128,17 @@ impl ControlHandle {
 
     /// Enqueues an event, or rejects it if the queue is full or stopped. Raft retries a request whose response
     /// is dropped.
-    pub fn tell(&self, event: Event) {
+    pub(crate) fn enqueue(&self, event: Event) {
         if self.shared.stopped.load(Ordering::Acquire) {
-            return event.refuse();
+            return event.reject();
         }
-        if let Err((late, _)) = self.shared.events.push((event, clock::monotonic())) {
-            return late.refuse();
+        if let Err((rejected, _)) = self.shared.events.push((event, clock::monotonic())) {
+            return rejected.reject();
         }
         self.shared.waker.wake();
         if self.shared.stopped.load(Ordering::Acquire) {
             // The control thread stopped concurrently and may never poll the queue again.
-            self.shared.refuse_waiting();
+            self.shared.reject_queued();
         }
     }
 
@@ -176,6 +157,11 @@ impl ControlHandle {
         self.shared.stopped.load(Ordering::Acquire)
     }
 
+    /// The flag that `stop` sets, for code that cannot wait on the queue.
+    pub(crate) fn stop_flag(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.shared.stopped)
+    }
+
     pub fn stop(&self) {
         self.shared.stopped.store(true, Ordering::Release);
         self.shared.waker.wake();
@@ -183,7 +169,7 @@ impl ControlHandle {
 }
 
 impl ControlQueue {
-    pub(crate) fn note_round(&self) {
+    pub(crate) fn record_round(&self) {
         let now = clock::monotonic().as_secs();
         self.shared.last_round.store(now, Ordering::Relaxed);
     }
@@ -211,9 +197,9 @@ impl ControlQueue {
     }
 
     pub fn take(&self) -> Option<Event> {
-        let (event, came) = self.shared.events.pop()?;
+        let (event, enqueued_at) = self.shared.events.pop()?;
         Tally::ControlEvents.add(1);
-        Tally::ControlQueueMicros.add(clock::monotonic().saturating_sub(came).as_micros());
+        Tally::ControlQueueMicros.add(clock::monotonic().saturating_sub(enqueued_at).as_micros());
         Some(event)
     }
 }
@@ -222,6 +208,6 @@ impl Drop for ControlQueue {
     /// Rejects the remaining requests, so that each still gets a response.
     fn drop(&mut self) {
         self.shared.stopped.store(true, Ordering::Release);
-        self.shared.refuse_waiting();
+        self.shared.reject_queued();
     }
 }

@@ -19,17 +19,17 @@ use protocol::types::Uuid;
 use raft::{Batch, Config, Node, Quorum, RandomSource, RecoveredState, Snapshot, Voter};
 use runtime::clock;
 
-use crate::ControlOptions;
 use crate::driver::peers::Peers;
+use crate::driver::thread::ControlOptions;
 use crate::driver::{DriverError, InitialState, QuorumEvent, RaftDriver};
-use crate::format::first_quorum::{Found, NotFormatted, first_quorum};
-use crate::format::formatted::{Formatted, FormattedError};
+use crate::format::bootstrap::{BootstrapError, Formatted};
+use crate::format::initial_quorum::{Found, NotFormatted, first_quorum};
 use crate::format::meta_properties::{MetaProperties, MetaPropertiesError};
 use crate::log::batches::{self, Entry};
 use crate::log::checkpoint::Contents;
+use crate::log::disk_full::DiskFullPolicy;
 use crate::log::metadata_log::{self, MetadataLog, MetadataLogError, RecoveredLog};
 use crate::log::voters::{ControlBatches, replica_key, voter};
-use crate::log::when_full::WhenFull;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ControlError {
@@ -40,7 +40,7 @@ pub enum ControlError {
     #[error(transparent)]
     NotFormatted(#[from] NotFormatted),
     #[error(transparent)]
-    Formatted(#[from] FormattedError),
+    Formatted(#[from] BootstrapError),
     #[error(
         "this node stopped while installing a metadata snapshot; start it once to finish the installation, then retry"
     )]
@@ -61,7 +61,7 @@ impl From<MetadataLogError> for ControlError {
 
 /// The state that is recovered before the executor starts.
 #[derive(Debug)]
-pub struct Prepared {
+pub(crate) struct Prepared {
     options: ControlOptions,
     pub identity: MetaProperties,
     is_new: bool,
@@ -71,7 +71,7 @@ pub struct Prepared {
 
 impl Prepared {
     /// The topics deleted by retained batches that the snapshot covers. These batches are not replayed.
-    pub fn deleted_topics(&self) -> BTreeSet<Uuid> {
+    pub(crate) fn deleted_topics(&self) -> BTreeSet<Uuid> {
         let snapshot = self.recovered.snapshot.as_ref();
         let applied = snapshot.map_or(0, |snapshot| snapshot.end.offset);
         let batches = self.recovered.batches.iter();
@@ -99,18 +99,18 @@ impl Prepared {
             .into_iter()
             .flatten()
             .chain(records_of(self.recovered.batches.iter()));
-        let of_users = records.filter(|record| {
+        let user_records = records.filter(|record| {
             matches!(
                 record,
                 MetadataRecord::UserScramCredential(_)
                     | MetadataRecord::RemoveUserScramCredential(_)
             )
         });
-        delta::after(&empty, &of_users.collect::<Vec<_>>()).unwrap_or(empty)
+        delta::after(&empty, &user_records.collect::<Vec<_>>()).unwrap_or(empty)
     }
 
     /// This node as a voter.
-    pub fn voter(&self) -> Voter {
+    pub(crate) fn voter(&self) -> Voter {
         let identity = &self.identity;
         voter(
             identity.node_id,
@@ -121,6 +121,9 @@ impl Prepared {
 }
 
 /// Rejects a directory that belongs to another node or cluster, or that must be formatted first. Read-only.
+///
+/// # Errors
+/// The directory is rejected, or its files are unreadable.
 pub fn check_identity(settings: &Settings) -> Result<(), ControlError> {
     let cluster = &settings.cluster;
     if !cluster.has_controller {
@@ -143,7 +146,7 @@ pub fn check_identity(settings: &Settings) -> Result<(), ControlError> {
 }
 
 /// Loads or creates `meta.properties`, and recovers the metadata log.
-pub fn prepare(options: ControlOptions) -> Result<Prepared, ControlError> {
+pub(crate) fn prepare(options: ControlOptions) -> Result<Prepared, ControlError> {
     let node_id = options.settings.node_id;
     std::fs::create_dir_all(&options.data_dir)?;
     let found = MetaProperties::load(&options.data_dir)?;
@@ -168,9 +171,9 @@ pub fn prepare(options: ControlOptions) -> Result<Prepared, ControlError> {
         }
     };
     let directory = options.data_dir.join(metadata_log::DIRECTORY);
-    metadata_log::wait_until_free(&directory).map_err(MetadataLogError::Io)?;
-    let own = replica_key(node_id, identity.directory_id);
-    let recovered = metadata_log::recover(&directory, own)?;
+    metadata_log::wait_for_segment_locks(&directory).map_err(MetadataLogError::Io)?;
+    let local = replica_key(node_id, identity.directory_id);
+    let recovered = metadata_log::recover(&directory, local)?;
     if recovered.torn_bytes > 0 {
         tracing::warn!(
             bytes = recovered.torn_bytes,
@@ -229,12 +232,12 @@ fn records_of<'a>(
 }
 
 /// Creates the Raft node and its driver. No leader is known yet.
-pub fn start(
+pub(crate) fn start(
     prepared: Prepared,
     events: Sender<QuorumEvent>,
-    when_full: WhenFull,
+    disk_full_policy: DiskFullPolicy,
 ) -> Result<RaftDriver, ControlError> {
-    let own = prepared.voter();
+    let local = prepared.voter();
     let Prepared {
         options,
         identity,
@@ -245,13 +248,13 @@ pub fn start(
     let formatted = Formatted::read(&options.data_dir)?;
     let snapshot = recovered.snapshot.take();
     let found = Found {
-        own: &own,
+        own: &local,
         listener: &options.listener,
         configured: &options.configured,
         formatted: formatted.quorum,
         is_alone: is_new,
     };
-    let (configured, quorum) = quorums(found, &recovered, snapshot.as_ref())?;
+    let (configured, quorum) = recover_quorums(found, &recovered, snapshot.as_ref())?;
     let state = RecoveredState {
         vote: recovered.vote,
         snapshot: snapshot
@@ -262,7 +265,7 @@ pub fn start(
         log_start: recovered.start,
         batches: std::mem::take(&mut recovered.batches),
     };
-    let random = Box::new(Seed(random_source()));
+    let random = Box::new(RandomFn(random_source()));
     let records = Box::new(ControlBatches { configured });
     let timeouts = options.timeouts;
     let config = Config {
@@ -271,16 +274,16 @@ pub fn start(
         election_backoff_max: timeouts.election_backoff_max,
         request_timeout: timeouts.request,
         retry_backoff: timeouts.retry_backoff,
-        ..Config::new(own.clone())
+        ..Config::new(local.clone())
     };
     let node = Node::new(config, state, random, records, clock::monotonic());
     let node = node.map_err(DriverError::from)?;
-    let beginning = InitialState {
+    let initial_state = InitialState {
         node,
         lost_records: recovered.lost_records,
-        log: MetadataLog::open(&directory, recovered, when_full)?,
+        log: MetadataLog::open(&directory, recovered, disk_full_policy)?,
         cluster_id: Arc::from(identity.cluster_id.as_str()),
-        own,
+        local,
         quorum,
         snapshot,
         peers: Peers::new(
@@ -292,7 +295,7 @@ pub fn start(
     };
     let (settings, bytes) = (options.settings, options.snapshot_bytes);
     Ok(RaftDriver::new(
-        beginning,
+        initial_state,
         settings,
         bytes,
         options.listener,
@@ -302,12 +305,12 @@ pub fn start(
 
 /// Returns the initial quorum, which applies if neither log nor snapshot names voters, and the quorum as of the
 /// snapshot.
-pub(crate) fn quorums(
+pub(crate) fn recover_quorums(
     mut found: Found<'_>,
     recovered: &RecoveredLog,
     snapshot: Option<&Snapshot>,
 ) -> Result<(Quorum, Quorum), ControlError> {
-    let of_snapshot = match snapshot {
+    let snapshot_quorum = match snapshot {
         Some(snapshot) => {
             Contents::decode(&snapshot.data)
                 .map_err(DriverError::from)?
@@ -316,12 +319,13 @@ pub(crate) fn quorums(
         None => Quorum::default(),
     };
     let mut batches = recovered.batches.iter();
-    let is_named = of_snapshot.kraft_version > 0 || batches.any(|batch| batch.voters.is_some());
-    found.is_alone |= !is_named && recovered.vote.voted == Some(found.own.key);
+    let has_voter_records =
+        snapshot_quorum.kraft_version > 0 || batches.any(|batch| batch.voters.is_some());
+    found.is_alone |= !has_voter_records && recovered.vote.voted == Some(found.own.key);
     let configured = first_quorum(found)?;
-    Ok(match of_snapshot.kraft_version {
+    Ok(match snapshot_quorum.kraft_version {
         0 => (configured.clone(), configured),
-        _ => (configured, of_snapshot),
+        _ => (configured, snapshot_quorum),
     })
 }
 
@@ -339,15 +343,15 @@ fn version_4(bits: u128) -> Uuid {
     Uuid::from_u128((bits & !(0xf << 76) & !(0x3 << 62)) | (0x4 << 76) | (0x2 << 62))
 }
 
-struct Seed<F>(F);
+struct RandomFn<F>(F);
 
-impl<F> std::fmt::Debug for Seed<F> {
+impl<F> std::fmt::Debug for RandomFn<F> {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.write_str("Seed")
+        formatter.write_str("RandomFn")
     }
 }
 
-impl<F: FnMut() -> u64> RandomSource for Seed<F> {
+impl<F: FnMut() -> u64> RandomSource for RandomFn<F> {
     fn next_u64(&mut self) -> u64 {
         (self.0)()
     }

@@ -20,13 +20,14 @@ use protocol::types::Uuid;
 use raft::Voter;
 use runtime::clock;
 
-use crate::driver::executor::Poke;
+use crate::driver::metrics::QuorumMetrics;
 use crate::driver::queue::{ControlHandle, ControlQueue, Event, channel};
 use crate::driver::startup::{self, ControlError};
 use crate::driver::{DriverError, QuorumEvent, RaftDriver};
-use crate::driver::{executor, figures};
+use crate::executor;
+use crate::executor::PeriodicWaker;
 use crate::format::meta_properties::MetaProperties;
-use crate::log::when_full;
+use crate::log::disk_full::DiskFullPolicy;
 
 /// The maximum number of events that share one durable write.
 const ROUND_EVENTS_MAX: usize = 256;
@@ -64,9 +65,9 @@ pub struct Control {
 
 /// The local broker's connection to the control thread.
 #[derive(Debug)]
-pub struct OwnController {
+pub struct LocalController {
     pub(crate) handle: ControlHandle,
-    pub(crate) told: Receiver<QuorumEvent>,
+    pub(crate) events: Receiver<QuorumEvent>,
     pub(crate) identity: MetaProperties,
     /// This node as the quorum knows it.
     pub(crate) voter: Voter,
@@ -82,16 +83,16 @@ impl Control {
     ///
     /// # Errors
     /// The metadata cannot be read or written, or belongs to another node or cluster.
-    pub fn start(options: ControlOptions) -> Result<(Self, OwnController), ControlError> {
+    pub fn start(options: ControlOptions) -> Result<(Self, LocalController), ControlError> {
         let (handle, queue) = channel();
         let (sender, receiver) = mpsc::sync_channel(1);
         let for_broker = handle.clone();
         let thread = thread::Builder::new()
             .name(String::from("control"))
             .spawn(move || run(options, queue, for_broker, &sender))?;
-        let own = receiver.recv().map_err(|_| ControlError::Died)??;
+        let local = receiver.recv().map_err(|_| ControlError::Died)??;
         let thread = Some(thread);
-        Ok((Self { handle, thread }, own))
+        Ok((Self { handle, thread }, local))
     }
 
     pub fn handle(&self) -> ControlHandle {
@@ -100,9 +101,9 @@ impl Control {
 
     /// Resigns the leadership before shutdown, and waits for another controller to take over if there is one.
     pub fn leave(&self) {
-        let (done, has_left) = mpsc::sync_channel(1);
-        self.handle.tell(Event::Leave(done));
-        if has_left.recv_timeout(RESIGN_LIMIT) == Err(mpsc::RecvTimeoutError::Timeout) {
+        let (done, resigned) = mpsc::sync_channel(1);
+        self.handle.enqueue(Event::Resign(done));
+        if resigned.recv_timeout(RESIGN_LIMIT) == Err(mpsc::RecvTimeoutError::Timeout) {
             tracing::warn!("timed out waiting for another controller to take over");
         }
     }
@@ -120,70 +121,75 @@ impl Drop for Control {
     }
 }
 
-type Started = mpsc::SyncSender<Result<OwnController, ControlError>>;
+type StartupSender = mpsc::SyncSender<Result<LocalController, ControlError>>;
 
-fn run(options: ControlOptions, queue: ControlQueue, handle: ControlHandle, started: &Started) {
+fn run(
+    options: ControlOptions,
+    queue: ControlQueue,
+    handle: ControlHandle,
+    started: &StartupSender,
+) {
     // The receiver waits for this one message, so the send fails only if its thread has exited.
-    let tell = |outcome| drop(started.send(outcome));
+    let report = |outcome| drop(started.send(outcome));
     let fallback = options.fallback;
     let prepared = match startup::prepare(options) {
         Ok(prepared) => prepared,
-        Err(error) => return tell(Err(error)),
+        Err(error) => return report(Err(error)),
     };
-    let executor = match executor::make(fallback) {
+    let executor = match executor::create(fallback) {
         Ok(executor) => executor,
-        Err(cause) => return tell(Err(ControlError::Executor { cause })),
+        Err(cause) => return report(Err(ControlError::Executor { cause })),
     };
     executor.run(async move {
-        let (sender, told) = async_channel::unbounded();
-        let when_full = when_full::WhenFull::Wait(handle.clone());
-        let own = OwnController {
+        let (sender, events) = async_channel::unbounded();
+        let disk_full_policy = DiskFullPolicy::Wait(handle.stop_flag());
+        let local = LocalController {
             handle,
-            told,
+            events,
             identity: prepared.identity.clone(),
             voter: prepared.voter(),
             deleted_topics: prepared.deleted_topics(),
             stored_users: Arc::new(prepared.stored_users()),
             sockets: Vec::new(),
         };
-        let driver = startup::start(prepared, sender, when_full);
-        let poke = executor::is_glommio()
-            .then(|| Poke::start(|| {}))
+        let driver = startup::start(prepared, sender, disk_full_policy);
+        let periodic_waker = executor::is_glommio()
+            .then(|| PeriodicWaker::start(|| {}))
             .transpose();
-        match (driver, poke) {
-            (Ok(mut driver), Ok(_poke)) => {
-                tell(Ok(own));
+        match (driver, periodic_waker) {
+            (Ok(mut driver), Ok(_periodic_waker)) => {
+                report(Ok(local));
                 if let Err(error) = serve(&mut driver, &queue).await {
                     tracing::error!(%error, "metadata log failed; this node rejects all metadata changes");
                     Tally::MetadataErrors.add(1);
                     driver.fail(&error);
-                    refuse_all(&queue).await;
+                    reject_all(&queue).await;
                 } else if let Err(error) = driver.close().await {
                     tracing::error!(%error, "failed to close the metadata log");
                 }
             }
-            (Err(error), _) => tell(Err(error)),
-            (_, Err(error)) => tell(Err(error.into())),
+            (Err(error), _) => report(Err(error)),
+            (_, Err(error)) => report(Err(error.into())),
         }
     });
 }
 
 async fn serve(driver: &mut RaftDriver, queue: &ControlQueue) -> Result<(), DriverError> {
     let mut random = random_source();
-    let mut figures = figures::QuorumMetrics::default();
+    let mut metrics = QuorumMetrics::default();
     driver.tick().await?;
     loop {
         let due = driver.next_tick().saturating_sub(clock::monotonic());
         let pause = due.clamp(TICK_MIN, TICK_MAX);
         futures_lite::future::or(queue.ready(), executor::sleep(pause)).await;
-        let begun = clock::monotonic();
+        let started_at = clock::monotonic();
         let round: Vec<Event> = std::iter::from_fn(|| queue.take())
             .take(ROUND_EVENTS_MAX)
             .collect();
         if !round.is_empty() {
             driver.handle(round, &mut random).await?;
             Tally::ControlRounds.add(1);
-            Tally::ControlRoundMicros.add((clock::monotonic() - begun).as_micros());
+            Tally::ControlRoundMicros.add((clock::monotonic() - started_at).as_micros());
         } else if queue.is_stopped() {
             return Ok(());
         }
@@ -191,19 +197,19 @@ async fn serve(driver: &mut RaftDriver, queue: &ControlQueue) -> Result<(), Driv
             driver.tick().await?;
         }
         let status = driver.status();
-        queue.note_round();
+        queue.record_round();
         queue.set_leader(status.standing.leader);
-        figures.note(&status, begun);
+        metrics.update(&status, started_at);
     }
 }
 
 /// Rejects all requests until shutdown, because a log cannot be trusted after a failure. Other threads still
 /// serve reads.
-async fn refuse_all(queue: &ControlQueue) {
+async fn reject_all(queue: &ControlQueue) {
     while !queue.is_stopped() {
         queue.ready().await;
         while let Some(event) = queue.take() {
-            event.refuse();
+            event.reject();
         }
     }
 }

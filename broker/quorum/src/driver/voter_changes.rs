@@ -34,7 +34,7 @@ fn check(
 
 /// The voter to add, which must have an endpoint for `listener`. Its supported `kraft.version` range is not
 /// known yet.
-pub(crate) fn addition(
+pub(crate) fn validate_add(
     request: &AddRaftVoterRequest,
     cluster_id: &str,
     listener: &str,
@@ -68,7 +68,7 @@ pub(crate) fn endpoint_of<'a>(endpoints: &'a [Endpoint], listener: &str) -> Opti
     endpoints.find(|endpoint| endpoint.listener.eq_ignore_ascii_case(listener))
 }
 
-pub(crate) fn removal(
+pub(crate) fn validate_remove(
     request: &RemoveRaftVoterRequest,
     cluster_id: &str,
 ) -> Result<ReplicaKey, ApiError> {
@@ -78,13 +78,13 @@ pub(crate) fn removal(
 }
 
 /// The voter with the endpoints and versions that it reports.
-pub(crate) fn update(
+pub(crate) fn validate_update(
     request: &UpdateRaftVoterRequest,
     cluster_id: &str,
 ) -> Result<Voter, ErrorCode> {
     let clusters = (request.cluster_id.as_deref(), cluster_id);
     let voter = (request.voter_id, request.voter_directory_id);
-    let key = check(clusters, voter, "Update").map_err(|refusal| refusal.code)?;
+    let key = check(clusters, voter, "Update").map_err(|error| error.code)?;
     let versions = &request.kraft_version_feature;
     Ok(Voter {
         key,
@@ -103,19 +103,19 @@ pub(crate) fn update(
 }
 
 pub(crate) fn add_response(result: Result<(), ApiError>) -> AddRaftVoterResponse {
-    let refusal = result.err();
+    let error = result.err();
     AddRaftVoterResponse {
-        error_code: refusal.as_ref().map_or(0, |refusal| refusal.code.code()),
-        error_message: refusal.and_then(|refusal| refusal.message),
+        error_code: error.as_ref().map_or(0, |error| error.code.code()),
+        error_message: error.and_then(|error| error.message),
         ..Default::default()
     }
 }
 
 pub(crate) fn remove_response(result: Result<(), ApiError>) -> RemoveRaftVoterResponse {
-    let refusal = result.err();
+    let error = result.err();
     RemoveRaftVoterResponse {
-        error_code: refusal.as_ref().map_or(0, |refusal| refusal.code.code()),
-        error_message: refusal.and_then(|refusal| refusal.message),
+        error_code: error.as_ref().map_or(0, |error| error.code.code()),
+        error_message: error.and_then(|error| error.message),
         ..Default::default()
     }
 }
@@ -136,7 +136,7 @@ pub(crate) fn update_response(
 }
 
 /// Maps a failed voter change to Kafka's error code and message.
-pub(crate) fn refusal(error: &ChangeError, operation: &str, voters: &VoterSet) -> ApiError {
+pub(crate) fn api_error(error: &ChangeError, operation: &str, voters: &VoterSet) -> ApiError {
     let text = |key: ReplicaKey| {
         let directory = uuid_of(key);
         format!("ReplicaKey(id={}, directoryId={directory})", key.id)

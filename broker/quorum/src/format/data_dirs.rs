@@ -9,23 +9,23 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::format::formatted::BOOTSTRAP;
+use crate::format::bootstrap::BOOTSTRAP;
 use crate::format::meta_properties::{MetaProperties, MetaPropertiesError};
 use crate::log::checkpoint;
-use crate::log::metadata_log::{DIRECTORY, FORMATTED};
+use crate::log::metadata_log::{BOOTSTRAP_SNAPSHOT, DIRECTORY};
 
 /// Files that Apache Kafka leaves in a data directory, and Millrace does not.
-const OF_KAFKA: [&str; 4] = [
+const KAFKA_FILES: [&str; 4] = [
     "recovery-point-offset-checkpoint",
     "log-start-offset-checkpoint",
     "replication-offset-checkpoint",
     ".kafka_cleanshutdown",
 ];
 /// The first file that Millrace creates in a data directory.
-const MARK: &str = "format.version";
+const FORMAT_MARKER: &str = "format.version";
 /// Files that Millrace creates in a directory that it serves from. An operator creates an empty `inventory` to
 /// confirm that the partitions are permanently lost.
-const OF_MILLRACE: [&str; 2] = ["journal-0", "inventory"];
+const MILLRACE_FILES: [&str; 2] = ["journal-0", "inventory"];
 
 /// Why startup rejects its directories.
 #[derive(Debug, thiserror::Error)]
@@ -48,20 +48,20 @@ pub enum DataDirsError {
     },
     #[error(
         "{} has no metadata log, but {} has one: metadata.log.dir has changed. Move {DIRECTORY} and meta.properties to \
-         the new place, or set metadata.log.dir as it was", metadata.display(), data.display()
+         the new location, or set metadata.log.dir as it was", metadata.display(), data.display()
     )]
     Moved { data: PathBuf, metadata: PathBuf },
     #[error(
-        "{} has a metadata log, but {} has never been a data directory: is a disk not mounted? When its records are gone \
-         for good, make an empty file `inventory` there, and the topics begin again without them",
+        "{} has a metadata log, but {} has never been a data directory: is a disk not mounted? When its records are \
+         permanently lost, create an empty file `inventory` there, and the topics begin again without them",
         metadata.display(), data.display()
     )]
     NoData { data: PathBuf, metadata: PathBuf },
     #[error(
-        "{} belongs to other metadata than {} has (directory.id in their meta.properties): are two disks exchanged? If \
+        "{} belongs to other metadata than {} has (directory.id in their meta.properties): were two disks swapped? If \
          they do belong together, remove {}/meta.properties", data.display(), metadata.display(), data.display()
     )]
-    Exchanged { data: PathBuf, metadata: PathBuf },
+    Swapped { data: PathBuf, metadata: PathBuf },
     #[error("{}: {source}", path.display())]
     Io { path: PathBuf, source: io::Error },
     #[error("{}: {source}", path.display())]
@@ -73,54 +73,54 @@ pub enum DataDirsError {
 
 /// Which implementation wrote a directory's metadata log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum MetadataOf {
+enum MetadataWriter {
     /// There is none, or it is empty.
     #[default]
-    Nobody,
+    Absent,
     Millrace,
     Kafka,
 }
 
 /// The result of inspecting a directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Found {
+struct Inspection {
     /// One of its partitions, if there are any.
     partition: Option<String>,
-    metadata: MetadataOf,
+    metadata: MetadataWriter,
     /// A Millrace startup has at least begun with this directory.
     is_marked: bool,
     /// Millrace has served from it.
-    is_ours: bool,
+    has_served: bool,
     /// It contains files that only Apache Kafka writes.
-    is_kafkas: bool,
+    has_kafka_files: bool,
 }
 
 /// Why `validate` rejects the directories.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Rejection {
-    KafkasData,
-    KafkasMetadata,
+    KafkaData,
+    KafkaMetadata,
     NoMetadata { partition: String },
     Moved,
     NoData,
 }
 
 /// Decides whether the broker may start. `metadata` is `None` if the metadata log is in the data directory.
-fn validate(data: &Found, metadata: Option<&Found>) -> Result<(), Rejection> {
-    if data.is_kafkas && !data.is_ours {
-        return Err(Rejection::KafkasData);
+fn validate(data: &Inspection, metadata: Option<&Inspection>) -> Result<(), Rejection> {
+    if data.has_kafka_files && !data.has_served {
+        return Err(Rejection::KafkaData);
     }
     match metadata.unwrap_or(data).metadata {
-        MetadataOf::Kafka => return Err(Rejection::KafkasMetadata),
-        MetadataOf::Millrace if metadata.is_some() && !data.is_marked => {
+        MetadataWriter::Kafka => return Err(Rejection::KafkaMetadata),
+        MetadataWriter::Millrace if metadata.is_some() && !data.is_marked => {
             return Err(Rejection::NoData);
         }
-        MetadataOf::Millrace => return Ok(()),
-        MetadataOf::Nobody => {}
+        MetadataWriter::Millrace => return Ok(()),
+        MetadataWriter::Absent => {}
     }
     match &data.partition {
-        _ if data.is_kafkas => Err(Rejection::KafkasData),
-        _ if data.metadata == MetadataOf::Millrace => Err(Rejection::Moved),
+        _ if data.has_kafka_files => Err(Rejection::KafkaData),
+        _ if data.metadata == MetadataWriter::Millrace => Err(Rejection::Moved),
         Some(partition) => Err(Rejection::NoMetadata {
             partition: partition.clone(),
         }),
@@ -140,18 +140,21 @@ pub fn check(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
             source,
         })
     };
-    let of_data = found(data)?;
-    let of_metadata = match is_same(data, metadata) {
-        true => None,
-        false => Some(found(metadata)?),
+    let data_state = found(data)?;
+    let metadata_state = if is_same(data, metadata) {
+        None
+    } else {
+        Some(found(metadata)?)
     };
     let (data, metadata) = (data.to_owned(), metadata.to_owned());
-    match validate(&of_data, of_metadata.as_ref()) {
+    match validate(&data_state, metadata_state.as_ref()) {
         // A data directory that has never served adopts any metadata.
-        Ok(()) if of_metadata.is_some() && of_data.is_ours => check_identity(&data, &metadata),
+        Ok(()) if metadata_state.is_some() && data_state.has_served => {
+            check_identity(&data, &metadata)
+        }
         Ok(()) => Ok(()),
-        Err(Rejection::KafkasData) => Err(DataDirsError::Kafka { path: data }),
-        Err(Rejection::KafkasMetadata) => Err(DataDirsError::Kafka { path: metadata }),
+        Err(Rejection::KafkaData) => Err(DataDirsError::Kafka { path: data }),
+        Err(Rejection::KafkaMetadata) => Err(DataDirsError::Kafka { path: metadata }),
         Err(Rejection::NoMetadata { partition }) => Err(DataDirsError::NoMetadata {
             data,
             partition,
@@ -170,23 +173,28 @@ pub fn check(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
 pub fn check_joining(data: &Path) -> Result<(), DataDirsError> {
     let path = data.to_owned();
     match inspect(data) {
-        Ok(found) if found.is_kafkas && !found.is_ours => Err(DataDirsError::Kafka { path }),
+        Ok(found) if found.has_kafka_files && !found.has_served => {
+            Err(DataDirsError::Kafka { path })
+        }
         Ok(_) => Ok(()),
         Err(source) => Err(DataDirsError::Io { path, source }),
     }
 }
 
 /// Rejects an additional log directory that holds Millrace partitions when there is no metadata log. Read-only.
-pub fn check_known(further: &Path, metadata: &Path) -> Result<(), DataDirsError> {
-    let partition = inspect(further)
+///
+/// # Errors
+/// The directory has partitions, and there is no metadata log.
+pub fn check_known(additional: &Path, metadata: &Path) -> Result<(), DataDirsError> {
+    let partition = inspect(additional)
         .ok()
-        .filter(|found| found.is_ours)
+        .filter(|found| found.has_served)
         .and_then(|found| found.partition);
     match partition
-        .filter(|_| inspect(metadata).is_ok_and(|found| found.metadata == MetadataOf::Nobody))
+        .filter(|_| inspect(metadata).is_ok_and(|found| found.metadata == MetadataWriter::Absent))
     {
         Some(partition) => Err(DataDirsError::NoMetadata {
-            data: further.to_owned(),
+            data: additional.to_owned(),
             partition,
             metadata: metadata.to_owned(),
         }),
@@ -204,8 +212,10 @@ pub fn is_same(one: &Path, other: &Path) -> bool {
 /// `meta.properties`.
 fn check_identity(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
     match (identity(data)?, identity(metadata)?) {
-        (Some(here), Some(there)) if here.directory_id != there.directory_id => {
-            Err(DataDirsError::Exchanged {
+        (Some(data_identity), Some(metadata_identity))
+            if data_identity.directory_id != metadata_identity.directory_id =>
+        {
+            Err(DataDirsError::Swapped {
                 data: data.to_owned(),
                 metadata: metadata.to_owned(),
             })
@@ -221,11 +231,13 @@ fn check_identity(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
 /// A file cannot be read or written.
 pub fn tie(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
     match identity(metadata)? {
-        Some(there) if identity(data)?.as_ref() != Some(&there) => {
-            there.store(data).map_err(|source| DataDirsError::Identity {
-                path: data.to_owned(),
-                source,
-            })
+        Some(metadata_identity) if identity(data)?.as_ref() != Some(&metadata_identity) => {
+            metadata_identity
+                .store(data)
+                .map_err(|source| DataDirsError::Identity {
+                    path: data.to_owned(),
+                    source,
+                })
         }
         _ => Ok(()),
     }
@@ -238,13 +250,13 @@ fn identity(path: &Path) -> Result<Option<MetaProperties>, DataDirsError> {
     })
 }
 
-fn inspect(path: &Path) -> io::Result<Found> {
+fn inspect(path: &Path) -> io::Result<Inspection> {
     let has = |name: &&str| path.join(name).exists();
-    let mut found = Found {
-        is_marked: has(&MARK) || OF_MILLRACE.iter().any(has),
-        is_ours: OF_MILLRACE.iter().any(has),
-        is_kafkas: OF_KAFKA.iter().any(has),
-        ..Found::default()
+    let mut found = Inspection {
+        is_marked: has(&FORMAT_MARKER) || MILLRACE_FILES.iter().any(has),
+        has_served: MILLRACE_FILES.iter().any(has),
+        has_kafka_files: KAFKA_FILES.iter().any(has),
+        ..Inspection::default()
     };
     let entries = match fs::read_dir(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(found),
@@ -254,12 +266,12 @@ fn inspect(path: &Path) -> io::Result<Found> {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
         if name == DIRECTORY {
-            found.metadata = metadata_of(&entry.path())?;
-            found.is_kafkas |= found.metadata == MetadataOf::Kafka;
+            found.metadata = metadata_writer(&entry.path())?;
+            found.has_kafka_files |= found.metadata == MetadataWriter::Kafka;
         } else if found.partition.is_none() && is_partition(&entry.path(), &name) {
             let metadata = fs::read_to_string(entry.path().join("partition.metadata"));
             // Millrace's file has a third line with a checksum.
-            found.is_kafkas |= metadata.is_ok_and(|text| text.lines().count() == 2);
+            found.has_kafka_files |= metadata.is_ok_and(|text| text.lines().count() == 2);
             found.partition = Some(name);
         }
     }
@@ -282,23 +294,24 @@ fn is_partition(path: &Path, name: &str) -> bool {
         })
 }
 
-fn metadata_of(directory: &Path) -> io::Result<MetadataOf> {
+fn metadata_writer(directory: &Path) -> io::Result<MetadataWriter> {
     // Only Millrace writes `votedNode`.
     let vote = fs::read_to_string(directory.join("quorum-state")).unwrap_or_default();
-    let is_kafkas = vote.contains("\"leaderEpoch\"") && !vote.contains("\"votedNode\"");
-    if is_kafkas || directory.join("partition.metadata").exists() {
-        return Ok(MetadataOf::Kafka);
+    let has_kafka_files = vote.contains("\"leaderEpoch\"") && !vote.contains("\"votedNode\"");
+    if has_kafka_files || directory.join("partition.metadata").exists() {
+        return Ok(MetadataWriter::Kafka);
     }
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
         let has_entries = name.ends_with(".log") && entry.metadata()?.len() > 0;
-        let is_snapshot = checkpoint::parse_name(&name).is_some_and(|end| end != FORMATTED);
+        let is_snapshot =
+            checkpoint::parse_name(&name).is_some_and(|end| end != BOOTSTRAP_SNAPSHOT);
         if has_entries || is_snapshot {
-            return Ok(MetadataOf::Millrace);
+            return Ok(MetadataWriter::Millrace);
         }
     }
-    Ok(MetadataOf::Nobody)
+    Ok(MetadataWriter::Absent)
 }
 
 /// Removes group and other permissions from the metadata, which holds SCRAM keys and dynamically configured
@@ -324,8 +337,8 @@ mod tests {
 
     use super::*;
 
-    const KAFKAS_VOTE: &str = r#"{"leaderId":1,"leaderEpoch":2,"votedId":-1,"data_version":1}"#;
-    const OUR_VOTE: &str = r#"{"leaderId":-1,"leaderEpoch":2,"votedId":1,"votedNode":"7"}"#;
+    const KAFKA_VOTE: &str = r#"{"leaderId":1,"leaderEpoch":2,"votedId":-1,"data_version":1}"#;
+    const MILLRACE_VOTE: &str = r#"{"leaderId":-1,"leaderEpoch":2,"votedId":1,"votedNode":"7"}"#;
 
     fn put(dir: &Path, files: &[(&str, &str)]) {
         for (name, text) in files {
@@ -360,7 +373,7 @@ mod tests {
     fn fill_metadata(dir: &Path) {
         let log = format!("{DIRECTORY}/00000000000000000000.log");
         let vote = format!("{DIRECTORY}/quorum-state");
-        put(dir, &[(&log, "entries"), (&vote, OUR_VOTE)]);
+        put(dir, &[(&log, "entries"), (&vote, MILLRACE_VOTE)]);
     }
 
     fn paths_below(dir: &Path) -> Vec<PathBuf> {
@@ -377,40 +390,40 @@ mod tests {
     }
 
     #[test]
-    fn kafkas_directories_are_refused_by_name_and_untouched() {
-        let kafkas = "version: 0\ntopic_id: rsFvfFTmQ0Kk2fPBXGkG5A";
+    fn kafka_directories_are_rejected_and_left_unchanged() {
+        let kafka_metadata = "version: 0\ntopic_id: rsFvfFTmQ0Kk2fPBXGkG5A";
         let vote = format!("{DIRECTORY}/quorum-state");
         for files in [
             vec![
-                ("orders-0/partition.metadata", kafkas),
+                ("orders-0/partition.metadata", kafka_metadata),
                 ("orders-0/0.log", ""),
             ],
             vec![("recovery-point-offset-checkpoint", "0\n0\n")],
-            vec![(vote.as_str(), KAFKAS_VOTE)],
+            vec![(vote.as_str(), KAFKA_VOTE)],
             // An older Millrace release has already tried to start on it.
-            vec![("format.version", ""), (vote.as_str(), KAFKAS_VOTE)],
+            vec![("format.version", ""), (vote.as_str(), KAFKA_VOTE)],
         ] {
             let folder = tempfile::tempdir().unwrap();
-            let (dir, elsewhere) = (folder.path().join("kafka"), folder.path().join("none"));
+            let (dir, missing_dir) = (folder.path().join("kafka"), folder.path().join("none"));
             put(&dir, &[("meta.properties", &identity_text(1))]);
             put(&dir, &files);
             let before = paths_below(folder.path());
             let checked = [
                 check(&dir, &dir),
-                check(&dir, &elsewhere),
+                check(&dir, &missing_dir),
                 check_joining(&dir),
             ];
-            for refused in checked {
-                let refused = refused.unwrap_err().to_string();
-                assert!(refused.contains("Apache Kafka"), "{refused}");
-                assert!(refused.contains("MirrorMaker"), "{refused}");
+            for rejected in checked {
+                let rejected = rejected.unwrap_err().to_string();
+                assert!(rejected.contains("Apache Kafka"), "{rejected}");
+                assert!(rejected.contains("MirrorMaker"), "{rejected}");
             }
             assert_eq!(paths_below(folder.path()), before);
         }
     }
 
     #[test]
-    fn a_directory_that_kafkas_tool_has_formatted_and_nobody_used_is_taken() {
+    fn an_unused_directory_formatted_by_kafka_is_accepted() {
         let folder = tempfile::tempdir().unwrap();
         let identity = identity_text(1);
         let files = [
@@ -454,7 +467,7 @@ mod tests {
     }
 
     #[test]
-    fn exchanged_disks_are_found_by_their_ids() {
+    fn swapped_disks_are_detected_by_directory_id() {
         let folder = tempfile::tempdir().unwrap();
         let at = |name: &str| folder.path().join(name);
         for (data, metadata, id) in [("d1", "m1", 1), ("d2", "m2", 2)] {
@@ -465,15 +478,15 @@ mod tests {
             tie(&at(data), &at(metadata)).unwrap();
             check(&at(data), &at(metadata)).unwrap();
         }
-        let exchanged = check(&at("d1"), &at("m2")).unwrap_err();
+        let swapped = check(&at("d1"), &at("m2")).unwrap_err();
         assert!(
-            matches!(exchanged, DataDirsError::Exchanged { .. }),
-            "{exchanged}"
+            matches!(swapped, DataDirsError::Swapped { .. }),
+            "{swapped}"
         );
     }
 
     #[test]
-    fn two_paths_of_one_directory_are_one() {
+    fn a_symlink_is_the_same_directory() {
         let folder = tempfile::tempdir().unwrap();
         let (data, link) = (folder.path().join("data"), folder.path().join("link"));
         fill(&data, true);

@@ -44,6 +44,8 @@ impl MetaProperties {
         }
     }
 
+    /// # Errors
+    /// The file cannot be written.
     pub fn store(&self, data_dir: &Path) -> Result<(), MetaPropertiesError> {
         Ok(durable_file::replace(
             data_dir,
@@ -52,7 +54,10 @@ impl MetaProperties {
         )?)
     }
 
-    /// Whether a node with this id, and this cluster if one is configured, may use the directory.
+    /// Checks that a node with this id, and this cluster if one is configured, may use the directory.
+    ///
+    /// # Errors
+    /// The directory belongs to another node or cluster.
     pub fn check(&self, node_id: i32, cluster_id: Option<&str>) -> Result<(), MetaPropertiesError> {
         if self.node_id != node_id {
             let found = self.node_id;
@@ -126,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_of_another_node_or_cluster_is_refused() {
+    fn a_directory_of_another_node_or_cluster_is_rejected() {
         let directory = tempfile::tempdir().unwrap();
         assert!(MetaProperties::load(directory.path()).unwrap().is_none());
         let own = MetaProperties {

@@ -1,8 +1,12 @@
 //! Formats data directories and checks their identity: `meta.properties`, the initial voters and the bootstrap records.
 //! Pure and shell; each file says which.
 
+pub mod bootstrap;
 pub mod data_dirs;
-pub mod first_quorum;
-pub mod formatted;
+pub mod initial_quorum;
 pub mod meta_properties;
-pub mod survivor;
+
+// Temporary: the former paths.
+pub use self::bootstrap as formatted;
+pub use self::initial_quorum as first_quorum;
+pub use crate::driver::quorum_recovery as survivor;

@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
+use crate::driver::queue::ControlHandle;
+use crate::driver::thread::Control;
 use crate::link::metadata_thread::MetadataThread;
 use crate::link::{JoinError, Observer};
-use crate::{Control, ControlHandle};
 
 #[derive(Debug)]
 pub struct ClusterLink {
@@ -27,9 +28,9 @@ impl ClusterLink {
     /// must stop instead.
     ///
     /// # Errors
-    /// As [`Observer::serve`].
-    pub fn serve(&self, is_to_stop: impl FnMut() -> bool) -> Result<bool, JoinError> {
-        self.observer.serve(is_to_stop)
+    /// The link thread has died.
+    pub fn serve(&self, should_stop: impl FnMut() -> bool) -> Result<bool, JoinError> {
+        self.observer.serve(should_stop)
     }
 
     /// Performs a controlled shutdown: moves partition leadership away, then resigns as quorum leader if

@@ -20,9 +20,10 @@ use security::SharedSecurity;
 use security::principal::Requester;
 
 use super::ObserverOptions;
-use super::follower::LeaderAddress;
-use crate::driver::queue::{ControlHandle, Reply};
-use crate::{ControlRequest, ControlResponse, ControllerApi};
+use super::observer::LeaderAddress;
+use crate::active::call::Reply;
+use crate::active::request::{ControlRequest, ControlResponse, ControllerApi};
+use crate::driver::queue::ControlHandle;
 
 /// The backoff before an unreachable controller is tried again.
 pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(200);
@@ -32,17 +33,17 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CallError {
     #[error("cannot resolve {host}: {source}")]
-    Name { host: String, source: io::Error },
+    Resolve { host: String, source: io::Error },
     #[error("the address of controller {0} is not known")]
-    Unknown(i32),
+    UnknownAddress(i32),
     #[error("{0}")]
     Security(String),
     #[error(transparent)]
     Connection(#[from] ConnectionError),
     #[error("no response from {address} within {} s", REQUEST_TIMEOUT.as_secs())]
-    Late { address: SocketAddr },
+    Timeout { address: SocketAddr },
     #[error("another controller is active now")]
-    Elsewhere,
+    NotController,
     #[error("the controller of this node cannot write or is shutting down")]
     Unavailable,
 }
@@ -50,8 +51,8 @@ pub(super) enum CallError {
 impl CallError {
     /// Whether this is a TLS or authentication error, which persists until settings or certificates change.
     pub(super) fn is_security_error(&self) -> bool {
-        let is_of_tls = matches!(self, Self::Connection(ConnectionError::Io { source, .. }) if source.kind() == io::ErrorKind::Other);
-        is_of_tls
+        let is_tls_error = matches!(self, Self::Connection(ConnectionError::Io { source, .. }) if source.kind() == io::ErrorKind::Other);
+        is_tls_error
             || matches!(
                 self,
                 Self::Security(_) | Self::Connection(ConnectionError::Login { .. })
@@ -59,7 +60,7 @@ impl CallError {
     }
 
     /// Whether the connection was refused: the host is up, and the process has exited.
-    pub(super) fn is_refusal(&self) -> bool {
+    pub(super) fn is_connection_refused(&self) -> bool {
         let refused = io::ErrorKind::ConnectionRefused;
         matches!(self, Self::Connection(ConnectionError::Connect { source, .. }) if source.kind() == refused)
     }
@@ -69,47 +70,47 @@ impl CallError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ControllerLocation {
     /// In this process.
-    Here,
+    Local,
     /// A resolved address, with its host name.
-    At(String, SocketAddr),
-    Named(String, u16),
+    Resolved(String, SocketAddr),
+    Unresolved(String, u16),
 }
 
 /// A channel to a controller, either in this process or remote.
 #[derive(Debug)]
-pub(super) struct Link {
+pub(super) struct ControllerChannel {
     location: ControllerLocation,
-    way: Way,
+    transport: Transport,
 }
 
 #[derive(Debug)]
-pub(super) enum Way {
-    Own(ControlHandle),
+pub(super) enum Transport {
+    Local(ControlHandle),
     Remote(Box<Connection>),
 }
 
-impl Link {
+impl ControllerChannel {
     pub(super) fn location(&self) -> ControllerLocation {
         self.location.clone()
     }
 
-    pub(super) fn way(&mut self) -> &mut Way {
-        &mut self.way
+    pub(super) fn transport(&mut self) -> &mut Transport {
+        &mut self.transport
     }
 
     /// Sends a request whose response is expected promptly.
-    pub(super) async fn ask<R: ControllerApi + Clone>(
+    pub(super) async fn send<R: ControllerApi + Clone>(
         &mut self,
         request: &R,
     ) -> Result<R::Response, CallError> {
-        match &mut self.way {
-            Way::Remote(connection) => call(connection, request).await,
-            Way::Own(controller) => {
+        match &mut self.transport {
+            Transport::Remote(connection) => call(connection, request).await,
+            Transport::Local(controller) => {
                 let newest = R::KEY.versions().max;
                 let request = request.clone().into_control(newest);
                 let response = submit(controller, request, None).await;
-                if response == ControlResponse::Elsewhere {
-                    return Err(CallError::Elsewhere);
+                if response == ControlResponse::NotController {
+                    return Err(CallError::NotController);
                 }
                 R::answer(response).ok_or(CallError::Unavailable)
             }
@@ -123,9 +124,12 @@ pub(super) async fn submit(
     request: ControlRequest,
     requester: Option<Box<Requester>>,
 ) -> ControlResponse {
-    let (reply, answer) = response_channel();
+    let (reply, receiver) = response_channel();
     controller.submit(request, requester, reply);
-    answer.recv().await.unwrap_or(ControlResponse::Unavailable)
+    receiver
+        .recv()
+        .await
+        .unwrap_or(ControlResponse::Unavailable)
 }
 
 /// Like [`submit`], for a request from another node. `controller` is the handle of the listener on which it
@@ -138,9 +142,9 @@ pub(super) async fn submit_for_node(
 }
 
 fn response_channel() -> (Reply, Receiver<ControlResponse>) {
-    let (sender, answer) = async_channel::bounded(1);
+    let (sender, receiver) = async_channel::bounded(1);
     let reply = move |response| drop(sender.try_send(response));
-    (Box::new(reply), answer)
+    (Box::new(reply), receiver)
 }
 
 #[derive(Debug)]
@@ -151,7 +155,7 @@ pub(super) struct Controllers {
     configured: Vec<ControllerAddress>,
     next: Cell<usize>,
     /// The controller of this process.
-    own: Option<ControlHandle>,
+    local: Option<ControlHandle>,
     active: RefCell<Option<ControllerLocation>>,
     /// The active controller's epoch, as known to the local Raft node.
     pub(super) epoch: Cell<i32>,
@@ -159,15 +163,15 @@ pub(super) struct Controllers {
 }
 
 impl Controllers {
-    /// `options` must name at least one controller unless `own` is given.
-    pub(super) fn new(ring: Ring, options: &ObserverOptions, own: Option<ControlHandle>) -> Self {
+    /// `options` must name at least one controller unless `local` is given.
+    pub(super) fn new(ring: Ring, options: &ObserverOptions, local: Option<ControlHandle>) -> Self {
         Self {
             ring,
             client_id: format!("millrace-{}", options.node_id),
             security: Arc::clone(&options.security),
             configured: options.cluster.controllers.clone(),
             next: Cell::new(0),
-            own,
+            local,
             active: RefCell::default(),
             epoch: Cell::default(),
             changed: Event::default(),
@@ -176,10 +180,10 @@ impl Controllers {
 
     /// The time since the local control thread last finished a round. `None` if there is no local controller or
     /// it is the active one.
-    pub(super) fn own_stall(&self) -> Option<Duration> {
-        let is_active_here = *self.active.borrow() == Some(ControllerLocation::Here);
-        let own = self.own.as_ref().filter(|_| !is_active_here)?;
-        Some(own.since_last_round())
+    pub(super) fn local_stall(&self) -> Option<Duration> {
+        let is_active_locally = *self.active.borrow() == Some(ControllerLocation::Local);
+        let local = self.local.as_ref().filter(|_| !is_active_locally)?;
+        Some(local.since_last_round())
     }
 
     /// Connects to the next configured controller, round-robin.
@@ -197,7 +201,7 @@ impl Controllers {
         }
         let mut voters = self.configured.iter();
         let voter = voters.find(|voter| voter.id == Some(leader.id));
-        let voter = voter.ok_or(CallError::Unknown(leader.id))?;
+        let voter = voter.ok_or(CallError::UnknownAddress(leader.id))?;
         self.connect(&voter.host, voter.port).await
     }
 
@@ -205,19 +209,19 @@ impl Controllers {
         let addresses = resolve(host, port).await;
         let addresses = addresses.map_err(|source| {
             let host = host.to_owned();
-            CallError::Name { host, source }
+            CallError::Resolve { host, source }
         })?;
-        let mut refused = CallError::Name {
+        let mut last_error = CallError::Resolve {
             host: host.to_owned(),
             source: io::ErrorKind::NotFound.into(),
         };
         for address in addresses {
             match self.open(host, address).await {
                 Ok(connection) => return Ok(connection),
-                Err(error) => refused = error,
+                Err(error) => last_error = error,
             }
         }
-        Err(refused)
+        Err(last_error)
     }
 
     async fn open(&self, host: &str, address: SocketAddr) -> Result<Connection, CallError> {
@@ -234,55 +238,60 @@ impl Controllers {
             &security,
         );
         let opened = tasks::timeout(REQUEST_TIMEOUT, Box::pin(opening)).await;
-        Ok(opened.map_err(|_| CallError::Late { address })??)
+        Ok(opened.map_err(|_| CallError::Timeout { address })??)
     }
 
-    pub(super) fn note_active(&self, location: Option<ControllerLocation>) {
+    pub(super) fn set_active(&self, location: Option<ControllerLocation>) {
         if *self.active.borrow() != location {
             self.active.replace(location);
             self.changed.notify();
         }
     }
 
-    /// Waits until there is an active controller and returns a link to it, reusing `link` if it still leads
+    /// Waits until there is an active controller and returns a link to it, reusing `channel` if it still leads
     /// there.
     pub(super) async fn active<'a>(
         &self,
-        link: &'a mut Option<Link>,
-    ) -> Result<&'a mut Link, CallError> {
+        channel: &'a mut Option<ControllerChannel>,
+    ) -> Result<&'a mut ControllerChannel, CallError> {
         self.changed.until(|| self.active.borrow().is_some()).await;
         let active = self.active.borrow().clone();
-        let kept = link.take();
-        let kept = kept.filter(|link| Some(&link.location) == active.as_ref());
+        let kept = channel.take();
+        let kept = kept.filter(|channel| Some(&channel.location) == active.as_ref());
         let found = match (kept, active) {
             (Some(kept), _) => kept,
             (None, Some(location)) => {
                 let moved = async {
-                    self.moved_from(&location).await;
-                    Err(CallError::Elsewhere)
+                    self.changed_from(&location).await;
+                    Err(CallError::NotController)
                 };
-                let way = future::or(self.open_way(&location), moved).await?;
-                Link { location, way }
+                let transport = future::or(self.open_transport(&location), moved).await?;
+                ControllerChannel {
+                    location,
+                    transport,
+                }
             }
-            (None, None) => return Err(CallError::Unknown(-1)),
+            (None, None) => return Err(CallError::UnknownAddress(-1)),
         };
-        Ok(link.insert(found))
+        Ok(channel.insert(found))
     }
 
-    async fn open_way(&self, location: &ControllerLocation) -> Result<Way, CallError> {
+    async fn open_transport(&self, location: &ControllerLocation) -> Result<Transport, CallError> {
         Ok(match location {
-            ControllerLocation::Here => Way::Own(self.own.clone().ok_or(CallError::Elsewhere)?),
-            ControllerLocation::At(host, address) => {
-                Way::Remote(Box::new(self.open(host, *address).await?))
+            ControllerLocation::Local => {
+                Transport::Local(self.local.clone().ok_or(CallError::NotController)?)
             }
-            ControllerLocation::Named(host, port) => {
-                Way::Remote(Box::new(self.connect(host, *port).await?))
+            ControllerLocation::Resolved(host, address) => {
+                Transport::Remote(Box::new(self.open(host, *address).await?))
+            }
+            ControllerLocation::Unresolved(host, port) => {
+                Transport::Remote(Box::new(self.connect(host, *port).await?))
             }
         })
     }
 
     /// Resolves when a controller other than the one at `location` is active.
-    pub(super) async fn moved_from(&self, location: &ControllerLocation) {
+    pub(super) async fn changed_from(&self, location: &ControllerLocation) {
         let has_moved = || {
             let active = self.active.borrow();
             active.as_ref().is_some_and(|active| active != location)
@@ -298,10 +307,10 @@ pub(super) async fn call<R: Request>(
 ) -> Result<R::Response, CallError> {
     let address = connection.address();
     let before = connection.traffic();
-    let answered = tasks::timeout(REQUEST_TIMEOUT, Box::pin(connection.call(request))).await;
+    let result = tasks::timeout(REQUEST_TIMEOUT, Box::pin(connection.call(request))).await;
     Tally::QuorumRequests.add(1);
-    Tally::QuorumResponses.add(matches!(answered, Ok(Ok(_))));
+    Tally::QuorumResponses.add(matches!(result, Ok(Ok(_))));
     Tally::QuorumBytesOut.add(connection.traffic().0 - before.0);
     Tally::QuorumBytesIn.add(connection.traffic().1 - before.1);
-    Ok(answered.map_err(|_| CallError::Late { address })??)
+    Ok(result.map_err(|_| CallError::Timeout { address })??)
 }

@@ -16,29 +16,24 @@ use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_registration_request::Feature;
 
 use crate::driver::peers::Address;
-use crate::{ControlHandle, Event};
+use crate::driver::queue::{ControlHandle, Event};
+// Temporarily `pub`, for the former path.
+pub use crate::active::BrokerIdAndEpoch;
 
 const SETTING: &str = "millrace.fast.failure.detection.enable";
 /// The feature that a broker registers to opt out of probes. It has only level 0, which every controller
 /// accepts.
 const NO_PROBES: &str = "millrace.no.probes";
 
-const TRIES: u32 = 10;
+const ATTEMPTS: u32 = 10;
 /// Consecutive refusals required. A single one may come from a broker that is restarting.
 const REFUSALS: u32 = 2;
-const BETWEEN_TRIES: Duration = Duration::from_millis(200);
-const CONNECT_LIMIT: Duration = Duration::from_secs(1);
+const ATTEMPT_INTERVAL: Duration = Duration::from_millis(200);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum number of concurrent probes. Further brokers are left to the session timeout.
 const PROBES_MAX: u32 = 16;
 
 static PROBES_IN_FLIGHT: AtomicU32 = AtomicU32::new(0);
-
-/// A broker id and the broker epoch of its heartbeats.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BrokerIdAndEpoch {
-    pub id: i32,
-    pub epoch: i64,
-}
 
 /// What fast failure detection may do on this node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -85,10 +80,10 @@ pub fn is_enabled(settings: &Settings) -> bool {
 /// Whether the client listeners, or the controller listeners, are all proxied. One direct listener is enough,
 /// because a probe requires every listener of the group to refuse.
 fn is_proxied(settings: &Settings) -> bool {
-    [false, true].into_iter().any(|of_controller| {
+    [false, true].into_iter().any(|is_controller| {
         let listeners = settings.listeners.iter();
         let mut probed = listeners
-            .filter(|listener| listener.controller == of_controller)
+            .filter(|listener| listener.controller == is_controller)
             .peekable();
         probed.peek().is_some() && !probed.any(is_advertised_directly)
     })
@@ -102,24 +97,38 @@ fn is_advertised_directly(listener: &Listener) -> bool {
         && resolve().map_or(true, |mut addresses| addresses.any(is_local))
 }
 
-/// Probes a broker whose heartbeat connection has closed. `own` is the id of this controller.
-pub fn probe_broker(control: &ControlHandle, image: &ClusterImage, own: i32, broker: &BrokerImage) {
+/// Probes a broker whose heartbeat connection has closed. `local_id` is the id of this controller.
+pub fn probe_broker(
+    control: &ControlHandle,
+    image: &ClusterImage,
+    local_id: i32,
+    broker: &BrokerImage,
+) {
     let endpoints = broker.endpoints.iter();
     let addresses = endpoints.map(|endpoint| (endpoint.host.clone(), endpoint.port));
     start_probe(
         control,
         broker,
         addresses.collect(),
-        controller_addresses(image, own),
+        controller_addresses(image, local_id),
     );
 }
 
 /// Probes the combined nodes at their controller addresses, which the quorum is known to reach. A newly active
 /// controller has had no heartbeats yet, and the previous leader is likely to be dead.
-pub(crate) fn probe_controllers(control: &ControlHandle, image: &ClusterImage, own: i32) {
-    for broker in image.brokers.values().filter(|broker| broker.id != own) {
+pub(crate) fn probe_controllers(control: &ControlHandle, image: &ClusterImage, local_id: i32) {
+    for broker in image
+        .brokers
+        .values()
+        .filter(|broker| broker.id != local_id)
+    {
         let addresses = controller_addresses(image, broker.id);
-        start_probe(control, broker, addresses, controller_addresses(image, own));
+        start_probe(
+            control,
+            broker,
+            addresses,
+            controller_addresses(image, local_id),
+        );
     }
 }
 
@@ -133,19 +142,19 @@ fn controller_addresses(image: &ClusterImage, id: i32) -> Vec<Address> {
         .collect()
 }
 
-/// Starts a probe. The broker's process listens on `addresses` while it is alive; `own_addresses` are this
+/// Starts a probe. The broker's process listens on `addresses` while it is alive; `local_addresses` are this
 /// controller's.
 fn start_probe(
     control: &ControlHandle,
     broker: &BrokerImage,
     addresses: Vec<Address>,
-    own_addresses: Vec<Address>,
+    local_addresses: Vec<Address>,
 ) {
-    let wants_none = broker
+    let has_opted_out = broker
         .features
         .iter()
         .any(|feature| feature.name == NO_PROBES);
-    if addresses.is_empty() || broker.fenced || wants_none {
+    if addresses.is_empty() || broker.fenced || has_opted_out {
         return;
     }
     if PROBES_IN_FLIGHT.fetch_add(1, Ordering::Relaxed) >= PROBES_MAX {
@@ -153,36 +162,36 @@ fn start_probe(
         return;
     }
     let control = control.clone();
-    let heard = BrokerIdAndEpoch {
+    let registration = BrokerIdAndEpoch {
         id: broker.id,
         epoch: broker.epoch,
     };
     let probe = move || {
-        if is_dead(&addresses, &own_addresses) {
+        if is_dead(&addresses, &local_addresses) {
             tracing::warn!(
                 "broker {} is dead: its listeners refuse connections",
-                heard.id
+                registration.id
             );
-            control.tell(Event::BrokerGone(heard)); // If the queue is full, the session timeout applies.
+            control.enqueue(Event::BrokerDead(registration)); // If the queue is full, the session timeout applies.
         }
         PROBES_IN_FLIGHT.fetch_sub(1, Ordering::Relaxed);
     };
     let thread = std::thread::Builder::new().name(String::from("dead-broker"));
     if let Err(error) = thread.spawn(probe) {
         PROBES_IN_FLIGHT.fetch_sub(1, Ordering::Relaxed);
-        tracing::debug!(%error, "failed to start the probe of broker {}", heard.id);
+        tracing::debug!(%error, "failed to start the probe of broker {}", registration.id);
     }
 }
 
 /// Probes repeatedly, because a killed process may still listen briefly after its connections have closed.
-fn is_dead(addresses: &[Address], own_addresses: &[Address]) -> bool {
+fn is_dead(addresses: &[Address], local_addresses: &[Address]) -> bool {
     let mut refusals = 0;
-    for turn in 0..TRIES {
-        if turn > 0 {
+    for attempt in 0..ATTEMPTS {
+        if attempt > 0 {
             #[expect(clippy::disallowed_methods, reason = "a thread of its own")]
-            std::thread::sleep(BETWEEN_TRIES);
+            std::thread::sleep(ATTEMPT_INTERVAL);
         }
-        let is_refused = all_refuse(addresses) && !all_refuse(own_addresses);
+        let is_refused = all_refuse(addresses) && !all_refuse(local_addresses);
         refusals = if is_refused { refusals + 1 } else { 0 };
         if refusals == REFUSALS {
             return true;
@@ -201,7 +210,7 @@ fn refuses(host: &str, port: u16) -> io::Result<bool> {
     let mut any = false;
     for address in (host, port).to_socket_addrs()? {
         any = true;
-        match TcpStream::connect_timeout(&address, CONNECT_LIMIT) {
+        match TcpStream::connect_timeout(&address, CONNECT_TIMEOUT) {
             Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {}
             Ok(_) | Err(_) => return Ok(false),
         }
@@ -210,10 +219,10 @@ fn refuses(host: &str, port: u16) -> io::Result<bool> {
 }
 
 /// Builds the shutdown heartbeat that the dead broker did not get to send.
-pub fn last_heartbeat(heard: BrokerIdAndEpoch) -> BrokerHeartbeatRequest {
+pub fn last_heartbeat(registration: BrokerIdAndEpoch) -> BrokerHeartbeatRequest {
     BrokerHeartbeatRequest {
-        broker_id: heard.id,
-        broker_epoch: heard.epoch,
+        broker_id: registration.id,
+        broker_epoch: registration.epoch,
         current_metadata_offset: -1,
         want_fence: true,
         want_shut_down: true,
@@ -236,10 +245,10 @@ mod tests {
     #[test]
     fn a_refusal_counts_only_while_the_controller_itself_is_reachable() {
         let (broker_socket, broker) = listen();
-        let (own_socket, own) = listen();
+        let (own_socket, local_id) = listen();
         drop(broker_socket);
-        assert!(is_dead(&broker, &own));
+        assert!(is_dead(&broker, &local_id));
         drop(own_socket);
-        assert!(!is_dead(&broker, &own));
+        assert!(!is_dead(&broker, &local_id));
     }
 }

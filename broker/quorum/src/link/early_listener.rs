@@ -40,8 +40,8 @@ use security::{ListenerSecurity, audit};
 use tls::Handshake;
 
 use super::controllers::submit_for_node;
-use super::view::View;
-use crate::ControllerApi;
+use super::state::LinkState;
+use crate::active::request::ControllerApi;
 use crate::driver::queue::ControlHandle;
 
 /// Requests between controllers are a few hundred bytes long.
@@ -61,7 +61,7 @@ const SERVED: [ApiKey; 8] = [
 ];
 
 /// The timeout for the TLS handshake and SASL authentication.
-const ADMISSION_LIMIT: Duration = Duration::from_secs(5);
+const AUTHENTICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Limits the log lines per second about failed authentications and evictions.
 static FAILURE_LINES: LineLimit = LineLimit::new(10);
@@ -69,7 +69,7 @@ static FAILURE_LINES: LineLimit = LineLimit::new(10);
 pub(super) struct EarlyListener {
     pub(super) ring: Ring,
     pub(super) controller: ControlHandle,
-    pub(super) view: Weak<View>,
+    pub(super) state: Weak<LinkState>,
     /// The SCRAM credentials to use until the metadata is loaded.
     pub(super) stored_users: Arc<ClusterImage>,
     pub(super) security: ListenerSecurity,
@@ -82,13 +82,13 @@ struct Peer {
     session: Session,
     caller: Caller,
     /// It has made an authorized request.
-    is_node: Rc<Cell<bool>>,
+    is_authorized: Rc<Cell<bool>>,
 }
 
 /// A connection as the acceptor sees it. Dropping it closes the connection.
 struct Accepted {
     address: IpAddr,
-    is_node: Rc<Cell<bool>>,
+    is_authorized: Rc<Cell<bool>>,
     task: Task<Option<()>>,
 }
 
@@ -97,7 +97,7 @@ struct Accepted {
 fn connection_to_evict(connections: &[Accepted]) -> Option<usize> {
     let all = connections.iter().enumerate();
     let mut groups = BTreeMap::new();
-    for (index, accepted) in all.filter(|(_, accepted)| !accepted.is_node.get()) {
+    for (index, accepted) in all.filter(|(_, accepted)| !accepted.is_authorized.get()) {
         let (size, _oldest) = groups.entry(accepted.address).or_insert((0_usize, index));
         *size += 1;
     }
@@ -133,11 +133,12 @@ impl EarlyListener {
                 };
                 drop(connections.remove(index));
             }
-            let (address, is_node) = (remote.ip(), Rc::new(Cell::new(false)));
-            let task = tasks::spawn(Rc::clone(&self).run(socket, address, Rc::clone(&is_node)));
+            let (address, is_authorized) = (remote.ip(), Rc::new(Cell::new(false)));
+            let task =
+                tasks::spawn(Rc::clone(&self).run(socket, address, Rc::clone(&is_authorized)));
             connections.push(Accepted {
                 address,
-                is_node,
+                is_authorized,
                 task,
             });
         }
@@ -148,41 +149,41 @@ impl EarlyListener {
         self: Rc<Self>,
         socket: Socket,
         address: IpAddr,
-        is_node: Rc<Cell<bool>>,
+        is_authorized: Rc<Cell<bool>>,
     ) -> Option<()> {
         drop(socket.set_nodelay()); // A failure only adds latency.
         let mut peer = Peer {
             wire: Wire::clear(self.ring.clone(), socket),
             session: Session::new(),
             caller: Caller::new(Principal::anonymous(), address),
-            is_node,
+            is_authorized,
         };
-        tasks::timeout(ADMISSION_LIMIT, Box::pin(self.admit(&mut peer)))
+        tasks::timeout(AUTHENTICATION_TIMEOUT, Box::pin(self.admit(&mut peer)))
             .await
             .ok()??;
         loop {
-            self.take_request(&mut peer).await?;
+            self.handle_request(&mut peer).await?;
         }
     }
 
     async fn admit(&self, peer: &mut Peer) -> Option<()> {
         if let Some(server) = &self.security.tls {
             let handshake = Box::new(Handshake::server(Arc::clone(&server.config)).ok()?);
-            let shown = peer.wire.secure(handshake).await.ok()?;
+            let certificate = peer.wire.secure(handshake).await.ok()?;
             if self.security.logins.is_none() {
-                peer.caller.principal = server.user_of(shown.as_deref())?;
+                peer.caller.principal = server.user_of(certificate.as_deref())?;
             }
         }
         while self.security.logins.is_some() && !peer.session.is_open() {
-            self.take_request(peer).await?;
+            self.handle_request(peer).await?;
         }
         Some(())
     }
 
-    async fn take_request(&self, peer: &mut Peer) -> Option<()> {
+    async fn handle_request(&self, peer: &mut Peer) -> Option<()> {
         let frame = peer.wire.incoming.frame(REQUEST_BYTES_MAX).await.ok()?;
         let reply = match self.authenticate(peer, &frame).await? {
-            Step::Serve => self.answer(frame, peer).await?,
+            Step::Serve => self.respond(frame, peer).await?,
             Step::Reply(reply) => reply,
             Step::Welcome(reply, principal) => {
                 peer.caller.principal = principal;
@@ -230,15 +231,15 @@ impl EarlyListener {
 
     /// The metadata, once it is known.
     fn image(&self) -> Option<Arc<ClusterImage>> {
-        self.view
+        self.state
             .upgrade()
-            .filter(|view| view.is_caught_up())
-            .map(|view| view.image())
+            .filter(|state| state.is_caught_up())
+            .map(|state| state.image())
     }
 
     /// Whether the caller is authorized for `ClusterAction`. As in Kafka, only super users are until the ACLs
     /// are loaded.
-    fn is_node(&self, caller: &Caller, key: ApiKey) -> bool {
+    fn is_authorized(&self, caller: &Caller, key: ApiKey) -> bool {
         let Some(authorizer) = &self.access.authorizer else {
             return true;
         };
@@ -257,7 +258,7 @@ impl EarlyListener {
         rule.allows()
     }
 
-    async fn answer(&self, frame: Bytes, peer: &Peer) -> Option<Bytes> {
+    async fn respond(&self, frame: Bytes, peer: &Peer) -> Option<Bytes> {
         let mut reader = Reader::new(frame);
         let header = RequestHeader::decode(&mut reader).ok()?;
         let key = ApiKey::from_code(header.api_key)?;
@@ -274,18 +275,18 @@ impl EarlyListener {
             let served = versions(ErrorCode::None);
             return Some(framed::<ApiVersionsRequest>(&header, &served));
         }
-        if !self.is_node(&peer.caller, key) {
+        if !self.is_authorized(&peer.caller, key) {
             return None;
         }
-        peer.is_node.set(true);
-        macro_rules! ask_if_served {
+        peer.is_authorized.set(true);
+        macro_rules! submit_if_served {
             ($($request:ty),*) => {
                 $(if key == <$request>::KEY {
-                    return self.ask::<$request>(&header, reader).await;
+                    return self.submit::<$request>(&header, reader).await;
                 })*
             };
         }
-        ask_if_served!(
+        submit_if_served!(
             FetchRequest,
             FetchSnapshotRequest,
             VoteRequest,
@@ -295,7 +296,7 @@ impl EarlyListener {
         None
     }
 
-    async fn ask<R: ControllerApi>(
+    async fn submit<R: ControllerApi>(
         &self,
         header: &RequestHeader,
         mut reader: Reader,

@@ -12,13 +12,13 @@ use protocol::messages::envelope_response::EnvelopeResponse;
 use security::principal::Requester;
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum EnvelopeFault {
+pub(super) enum EnvelopeError {
     #[error("it is not the active controller")]
     NotController,
     #[error("the request failed: {}", .0.map_or("an unknown error", ErrorCode::name))]
-    Refused(Option<ErrorCode>),
+    Rejected(Option<ErrorCode>),
     #[error("malformed response: {0}")]
-    Unreadable(#[from] DecodeError),
+    Malformed(#[from] DecodeError),
 }
 
 pub(super) fn wrap<R: Request>(
@@ -56,11 +56,11 @@ pub(super) fn wrap<R: Request>(
 pub(super) fn unwrap<R: Request>(
     response: EnvelopeResponse,
     version: i16,
-) -> Result<R::Response, EnvelopeFault> {
+) -> Result<R::Response, EnvelopeError> {
     match ErrorCode::from_code(response.error_code) {
         Some(ErrorCode::None) => {}
-        Some(ErrorCode::NotController) => return Err(EnvelopeFault::NotController),
-        other => return Err(EnvelopeFault::Refused(other)),
+        Some(ErrorCode::NotController) => return Err(EnvelopeError::NotController),
+        other => return Err(EnvelopeError::Rejected(other)),
     }
     let mut reader = Reader::new(response.response_data.unwrap_or_default());
     ResponseHeader::decode(&mut reader, R::KEY, version)?;
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_arrives_with_its_header_and_its_answer_comes_back() {
+    fn request_and_response_round_trip() {
         let topic = CreatableTopic {
             name: String::from("orders"),
             ..CreatableTopic::default()
@@ -110,16 +110,16 @@ mod tests {
         let mut writer = Writer::new();
         let header = ResponseHeader { correlation_id: 0 };
         header.encode(&mut writer, CreateTopicsRequest::KEY, 7);
-        let answer = CreateTopicsResponse::default();
-        answer.encode(&mut writer, 7);
+        let response = CreateTopicsResponse::default();
+        response.encode(&mut writer, 7);
         let envelope = |error: ErrorCode| EnvelopeResponse {
             response_data: Some(writer.as_slice().to_vec().into()),
             error_code: error.code(),
         };
         let read = unwrap::<CreateTopicsRequest>(envelope(ErrorCode::None), 7);
-        assert_eq!(read.unwrap(), answer);
+        assert_eq!(read.unwrap(), response);
         let moved = unwrap::<CreateTopicsRequest>(envelope(ErrorCode::NotController), 7);
-        assert!(matches!(moved, Err(EnvelopeFault::NotController)));
+        assert!(matches!(moved, Err(EnvelopeError::NotController)));
         let empty = EnvelopeResponse::default();
         assert!(unwrap::<CreateTopicsRequest>(empty, 7).is_err());
     }

@@ -17,27 +17,28 @@ use protocol::messages::describe_quorum_request::{
 use runtime::{clock, tasks};
 use security::principal::Requester;
 
-use super::controllers::{CallError, Link, RETRY_BACKOFF, Way, submit};
-use super::envelope::{self, EnvelopeFault};
-use super::view::View;
-use crate::active::request::for_each_controller_api;
-use crate::driver::queue::{ControlQueue, ControllerCall, Event, Reply};
-use crate::{ControlRequest, ControlResponse};
+use super::controllers::{CallError, ControllerChannel, RETRY_BACKOFF, Transport, submit};
+use super::envelope::{self, EnvelopeError};
+use super::state::LinkState;
+
+use crate::active::call::{ControllerCall, Reply};
+use crate::active::request::{ControlRequest, ControlResponse, for_each_controller_api};
+use crate::driver::queue::{ControlQueue, Event};
 
 /// The number of client requests in flight, each on its own connection. The broker's own requests have as many
 /// again, so that an ISR change never waits behind admin requests.
 const IN_FLIGHT_MAX: usize = 8;
-const TIME_LIMIT: Duration = Duration::from_secs(60);
-const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, thiserror::Error)]
 enum ForwardError {
     #[error(transparent)]
     Call(#[from] CallError),
     #[error(transparent)]
-    Envelope(#[from] EnvelopeFault),
+    Envelope(#[from] EnvelopeError),
     #[error("another controller is active")]
-    Moved,
+    ControllerChanged,
 }
 
 impl From<ConnectionError> for ForwardError {
@@ -56,7 +57,7 @@ struct ForwardedRequest {
 }
 
 impl ForwardedRequest {
-    fn answer(&mut self, response: ControlResponse) {
+    fn respond(&mut self, response: ControlResponse) {
         if let Some(reply) = self.reply.take() {
             reply(response);
         }
@@ -65,19 +66,21 @@ impl ForwardedRequest {
 
 impl Drop for ForwardedRequest {
     fn drop(&mut self) {
-        self.answer(ControlResponse::Unavailable);
+        self.respond(ControlResponse::Unavailable);
     }
 }
 
 /// Forwards requests until the queue is stopped, then fails those still in flight.
-pub(super) async fn run(view: Rc<View>, queue: ControlQueue) {
+pub(super) async fn run(state: Rc<LinkState>, queue: ControlQueue) {
     // The shards limit the number of queued requests.
-    let (of_clients, client_requests): (Sender<ForwardedRequest>, _) = async_channel::unbounded();
-    let (of_broker, broker_requests): (Sender<ForwardedRequest>, _) = async_channel::unbounded();
+    let (client_sender, client_requests): (Sender<ForwardedRequest>, _) =
+        async_channel::unbounded();
+    let (broker_sender, broker_requests): (Sender<ForwardedRequest>, _) =
+        async_channel::unbounded();
     let queues = [client_requests, broker_requests].into_iter();
     let workers = queues.flat_map(|requests| std::iter::repeat_n(requests, IN_FLIGHT_MAX));
     let workers: Vec<_> = workers
-        .map(|requests| tasks::spawn(work(Rc::clone(&view), requests)))
+        .map(|requests| tasks::spawn(work(Rc::clone(&state), requests)))
         .collect();
     while !queue.is_stopped() {
         queue.ready().await;
@@ -91,18 +94,18 @@ pub(super) async fn run(view: Rc<View>, queue: ControlQueue) {
             else {
                 continue; // The other events are for the control thread.
             };
-            let to_do = if requester.is_some() {
-                &of_clients
+            let sender = if requester.is_some() {
+                &client_sender
             } else {
-                &of_broker
+                &broker_sender
             };
             let forwarded = ForwardedRequest {
                 request,
                 requester,
-                deadline: clock::monotonic() + TIME_LIMIT,
+                deadline: clock::monotonic() + RETRY_TIMEOUT,
                 reply: Some(reply),
             };
-            drop(to_do.send(forwarded).await);
+            drop(sender.send(forwarded).await);
         }
     }
     for worker in workers {
@@ -110,40 +113,40 @@ pub(super) async fn run(view: Rc<View>, queue: ControlQueue) {
     }
 }
 
-async fn work(view: Rc<View>, requests: Receiver<ForwardedRequest>) {
-    let mut link = None;
+async fn work(state: Rc<LinkState>, requests: Receiver<ForwardedRequest>) {
+    let mut channel = None;
     while let Ok(mut forwarded) = requests.recv().await {
-        let forwarding = forward(&view, &mut link, &forwarded);
+        let forwarding = forward(&state, &mut channel, &forwarded);
         match tasks::until(forwarded.deadline, forwarding).await {
-            Ok(response) => forwarded.answer(response),
+            Ok(response) => forwarded.respond(response),
             Err(_) => {
                 let api = forwarded.request.key();
                 tracing::warn!(
                     "{api} request timed out after a minute without a response from the controller"
                 );
-                link = None;
+                channel = None;
             }
         }
     }
 }
 
 async fn forward(
-    view: &View,
-    link: &mut Option<Link>,
+    state: &LinkState,
+    channel: &mut Option<ControllerChannel>,
     forwarded: &ForwardedRequest,
 ) -> ControlResponse {
     let request = &forwarded.request;
     loop {
-        match attempt(view, link, forwarded).await {
+        match attempt(state, channel, forwarded).await {
             Ok(response) => return response,
-            Err(ForwardError::Envelope(EnvelopeFault::Refused(code))) => {
-                let (api, fault) = (request.key(), EnvelopeFault::Refused(code));
-                tracing::warn!("failed to forward {api} to the controller: {fault}");
+            Err(ForwardError::Envelope(EnvelopeError::Rejected(code))) => {
+                let (api, cause) = (request.key(), EnvelopeError::Rejected(code));
+                tracing::warn!("failed to forward {api} to the controller: {cause}");
                 return ControlResponse::Unavailable;
             }
             Err(error) => {
                 tracing::debug!("retrying {}: {error}", request.key());
-                *link = None;
+                *channel = None;
                 tasks::sleep(RETRY_BACKOFF).await;
             }
         }
@@ -151,31 +154,35 @@ async fn forward(
 }
 
 async fn attempt(
-    view: &View,
-    link: &mut Option<Link>,
+    state: &LinkState,
+    channel: &mut Option<ControllerChannel>,
     ForwardedRequest {
         request, requester, ..
     }: &ForwardedRequest,
 ) -> Result<ControlResponse, ForwardError> {
-    let active = view.controllers.active(link).await?;
+    let active = state.controllers.active(channel).await?;
     let location = active.location();
     let moved = async {
-        view.controllers.moved_from(&location).await;
-        Err(ForwardError::Moved)
+        state.controllers.changed_from(&location).await;
+        Err(ForwardError::ControllerChanged)
     };
-    let asking = async {
-        match active.way() {
-            Way::Remote(connection) => ask(connection, request, requester.as_deref()).await,
-            Way::Own(controller) => {
+    let sending = async {
+        match active.transport() {
+            Transport::Remote(connection) => {
+                send_remote(connection, request, requester.as_deref()).await
+            }
+            Transport::Local(controller) => {
                 let response = submit(controller, request.clone(), requester.clone()).await;
-                let is_here = response != ControlResponse::Elsewhere;
-                is_here.then_some(response).ok_or(ForwardError::Moved)
+                let is_active = response != ControlResponse::NotController;
+                is_active
+                    .then_some(response)
+                    .ok_or(ForwardError::ControllerChanged)
             }
         }
     };
-    let response = future::or(asking, moved).await?;
+    let response = future::or(sending, moved).await?;
     if is_not_controller(&response) {
-        return Err(ForwardError::Moved);
+        return Err(ForwardError::ControllerChanged);
     }
     let is_change = !matches!(
         request,
@@ -185,9 +192,9 @@ async fn attempt(
     );
     if is_change {
         // The change has been made, so the response is sent even if catching up times out.
-        let caught_up = tasks::timeout(CATCH_UP_LIMIT, catch_up(view, active)).await;
+        let caught_up = tasks::timeout(CATCH_UP_TIMEOUT, catch_up(state, active)).await;
         if caught_up != Ok(true) {
-            *link = None; // A late response may still arrive on it.
+            *channel = None; // A late response may still arrive on it.
         }
     }
     Ok(response)
@@ -210,14 +217,14 @@ fn is_not_controller(response: &ControlResponse) -> bool {
 
 /// Waits until this broker has applied up to the controller's current high watermark. Returns false if that is
 /// unavailable.
-async fn catch_up(view: &View, active: &mut Link) -> bool {
+async fn catch_up(state: &LinkState, active: &mut ControllerChannel) -> bool {
     let request = DescribeQuorumRequest {
         topics: vec![TopicData {
             topic_name: METADATA_TOPIC.to_owned(),
             partitions: vec![PartitionData { partition_index: 0 }],
         }],
     };
-    let Ok(quorum) = active.ask(&request).await else {
+    let Ok(quorum) = active.send(&request).await else {
         return false;
     };
     let partition = quorum
@@ -225,7 +232,8 @@ async fn catch_up(view: &View, active: &mut Link) -> bool {
         .first()
         .and_then(|topic| topic.partitions.first());
     if let Some(partition) = partition {
-        view.applied(partition.high_watermark.saturating_sub(1))
+        state
+            .applied(partition.high_watermark.saturating_sub(1))
             .await;
     }
     true
@@ -233,7 +241,7 @@ async fn catch_up(view: &View, active: &mut Link) -> bool {
 
 macro_rules! send_by_api {
     ($($api:ident($request:ty),)*) => {
-        async fn ask(
+        async fn send_remote(
             connection: &mut Connection,
             request: &ControlRequest,
             requester: Option<&Requester>,
@@ -263,6 +271,6 @@ async fn send_as<R: Request>(
         return Ok(Box::pin(connection.call_up_to(request, version)).await?);
     };
     let envelope = envelope::wrap(request, version, requester);
-    let answer = Box::pin(connection.call(&envelope)).await?;
-    Ok(envelope::unwrap::<R>(answer, version)?)
+    let response = Box::pin(connection.call(&envelope)).await?;
+    Ok(envelope::unwrap::<R>(response, version)?)
 }

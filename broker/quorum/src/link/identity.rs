@@ -15,22 +15,25 @@ use super::requirements::NOT_AUTHORIZED;
 use crate::driver::startup::random_id;
 use crate::format::meta_properties::MetaProperties;
 
-const CONTROLLERS: i8 = 2;
+const CONTROLLER_ENDPOINT_TYPE: i8 = 2;
 
 /// Gets the cluster id from a controller, retrying until one responds.
-pub(super) async fn cluster_id(controllers: &Controllers, mut tell: impl FnMut(String)) -> String {
+pub(super) async fn cluster_id(
+    controllers: &Controllers,
+    mut report: impl FnMut(String),
+) -> String {
     loop {
         match request_cluster_id(controllers).await {
             Ok(Ok(id)) => return id,
-            Ok(Err(code)) => tell(format!(
+            Ok(Err(code)) => report(format!(
                 "failed to get the cluster id from a controller: {code}"
             )),
             Err(CallError::Connection(ConnectionError::NoVersion(_))) => {
-                tell(
+                report(
                     "failed to get the cluster id from a controller: it is still starting, or older than Kafka 3.7".to_owned(),
                 );
             }
-            Err(error) => tell(format!("no response from any controller yet: {error}")),
+            Err(error) => report(format!("no response from any controller yet: {error}")),
         }
         runtime::tasks::sleep(RETRY_BACKOFF).await;
     }
@@ -40,13 +43,13 @@ async fn request_cluster_id(
     controllers: &Controllers,
 ) -> Result<Result<String, &'static str>, CallError> {
     let request = DescribeClusterRequest {
-        endpoint_type: CONTROLLERS,
+        endpoint_type: CONTROLLER_ENDPOINT_TYPE,
         ..DescribeClusterRequest::default()
     };
     let mut connection = controllers.any().await?;
-    let answer = call(&mut connection, &request).await?;
-    Ok(match ErrorCode::from_code(answer.error_code) {
-        Some(ErrorCode::None) => Ok(answer.cluster_id),
+    let response = call(&mut connection, &request).await?;
+    Ok(match ErrorCode::from_code(response.error_code) {
+        Some(ErrorCode::None) => Ok(response.cluster_id),
         Some(ErrorCode::ClusterAuthorizationFailed) => Err(NOT_AUTHORIZED),
         code => Err(code.map_or("an unknown error", ErrorCode::name)),
     })
@@ -63,8 +66,8 @@ pub(super) fn identify(
         if identity.cluster_id != cluster_id {
             return Err(JoinError::OtherCluster {
                 directory: data_dir.to_owned(),
-                own: identity.cluster_id,
-                theirs: cluster_id.to_owned(),
+                local: identity.cluster_id,
+                remote: cluster_id.to_owned(),
             });
         }
         return Ok(identity);
@@ -84,7 +87,11 @@ pub(super) fn store_if_new(data_dir: &Path, identity: &MetaProperties) -> Result
     Ok(())
 }
 
-fn claim(data_dir: &Path, node_id: i32, cluster_id: &str) -> Result<MetaProperties, JoinError> {
+fn load_or_create(
+    data_dir: &Path,
+    node_id: i32,
+    cluster_id: &str,
+) -> Result<MetaProperties, JoinError> {
     let identity = identify(data_dir, node_id, cluster_id)?;
     store_if_new(data_dir, &identity)?;
     Ok(identity)
@@ -92,10 +99,10 @@ fn claim(data_dir: &Path, node_id: i32, cluster_id: &str) -> Result<MetaProperti
 
 /// Loads or assigns the id of each log directory. An additional directory that belongs to another node goes
 /// offline.
-pub(super) fn claim_all(dirs: &LogDirs, own: &MetaProperties) {
-    dirs[0].id.get_or_init(|| own.directory_id);
+pub(super) fn assign_directory_ids(dirs: &LogDirs, primary: &MetaProperties) {
+    dirs[0].id.get_or_init(|| primary.directory_id);
     for dir in dirs[1..].iter().filter(|dir| !dir.is_offline()) {
-        match claim(&dir.path, own.node_id, &own.cluster_id) {
+        match load_or_create(&dir.path, primary.node_id, &primary.cluster_id) {
             Ok(found) if ids(dirs, |_| true).contains(&found.directory_id) => {
                 dir.take_offline("another log directory has the same directory.id")
             }
@@ -112,12 +119,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unused_directory_becomes_the_nodes_and_another_clusters_is_refused() {
+    fn an_unused_directory_gets_an_identity_and_a_foreign_one_is_rejected() {
         let folder = tempfile::tempdir().unwrap();
-        let claimed = claim(folder.path(), 2, "ours").unwrap();
-        assert_eq!(claim(folder.path(), 2, "ours").unwrap(), claimed);
-        assert!(claim(folder.path(), 3, "ours").is_err());
-        let other = claim(folder.path(), 2, "theirs").unwrap_err().to_string();
+        let claimed = load_or_create(folder.path(), 2, "ours").unwrap();
+        assert_eq!(load_or_create(folder.path(), 2, "ours").unwrap(), claimed);
+        assert!(load_or_create(folder.path(), 3, "ours").is_err());
+        let other = load_or_create(folder.path(), 2, "theirs")
+            .unwrap_err()
+            .to_string();
         assert!(other.contains("belongs to cluster ours"), "{other}");
     }
 }

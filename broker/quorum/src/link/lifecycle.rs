@@ -15,9 +15,9 @@ use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
 use runtime::{clock, tasks};
 
 use super::JoinError;
-use super::controllers::{CallError, Link, RETRY_BACKOFF};
+use super::controllers::{CallError, ControllerChannel, RETRY_BACKOFF};
 use super::requirements::NOT_AUTHORIZED;
-use super::view::{TaskKind, View};
+use super::state::{LinkState, TaskKind};
 
 /// The heartbeat interval while this broker waits for a state change.
 const FAST_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
@@ -31,35 +31,35 @@ const LAST_BROKER_HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(300);
 #[derive(Debug)]
 pub(super) enum LifecycleCommand {
     /// Ask to be unfenced, in order to lead partitions and serve clients.
-    Serve(SyncSender<()>),
+    Unfence(SyncSender<()>),
     /// Close the early listeners, because the shards have taken over.
-    HandOver,
+    CloseEarlyListeners,
     /// Ask for a controlled shutdown, which moves all leadership away.
-    Leave(SyncSender<()>),
+    ControlledShutdown(SyncSender<()>),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Phase {
     Starting,
     Serving,
-    Leaving,
+    ShuttingDown,
 }
 
 /// Sends the registration until a controller accepts it, and returns the broker epoch.
 pub(super) async fn register(
-    view: &View,
+    state: &LinkState,
     request: &BrokerRegistrationRequest,
 ) -> Result<i64, JoinError> {
-    let mut link = None;
+    let mut channel = None;
     loop {
-        let result = match view.controllers.active(&mut link).await {
-            Ok(link) => link.ask(request).await,
+        let result = match state.controllers.active(&mut channel).await {
+            Ok(channel) => channel.send(request).await,
             Err(error) => Err(error),
         };
         let reason = match result {
             Ok(response) => match ErrorCode::from_code(response.error_code) {
                 Some(ErrorCode::None) => {
-                    view.clear_error(TaskKind::Register);
+                    state.clear_error(TaskKind::Register);
                     return Ok(response.broker_epoch);
                 }
                 Some(ErrorCode::DuplicateBrokerRegistration) => {
@@ -73,77 +73,81 @@ pub(super) async fn register(
                     code @ (ErrorCode::InconsistentClusterId
                     | ErrorCode::InvalidRegistration
                     | ErrorCode::UnsupportedVersion),
-                ) => return Err(JoinError::Refused { code }),
+                ) => return Err(JoinError::Rejected { code }),
                 Some(ErrorCode::ClusterAuthorizationFailed) => NOT_AUTHORIZED.to_owned(),
                 Some(code) => code.name().to_owned(),
                 None => format!("error code {}", response.error_code),
             },
             Err(error) => {
-                link = None;
+                channel = None;
                 // Until its shards serve, a controller supports only the Raft APIs.
                 let is_starting =
                     matches!(error, CallError::Connection(ConnectionError::NoVersion(_)));
-                match is_starting {
-                    true => String::from("the active controller is still starting"),
-                    false => error.to_string(),
+                if is_starting {
+                    String::from("the active controller is still starting")
+                } else {
+                    error.to_string()
                 }
             }
         };
-        let obstacle = format!("this broker is not registered yet: {reason}");
-        view.report_error(TaskKind::Register, obstacle);
+        let failure = format!("this broker is not registered yet: {reason}");
+        state.report_error(TaskKind::Register, failure);
         tasks::sleep(RETRY_BACKOFF).await;
     }
 }
 
 /// Sends heartbeats until the controlled shutdown ends or the command channel closes.
-pub(super) async fn keep_alive(
-    view: Rc<View>,
+pub(super) async fn send_heartbeats(
+    state: Rc<LinkState>,
     dirs: LogDirs,
     epoch: i64,
     interval: Duration,
     commands: Receiver<LifecycleCommand>,
 ) {
-    let (mut link, mut phase) = (None, Phase::Starting);
+    let (mut channel, mut phase) = (None, Phase::Starting);
     let mut waiting: Option<SyncSender<()>> = None;
     let mut last_success_at = clock::monotonic();
     loop {
-        view.log_own_controller_stall();
-        let request = heartbeat(&view, &dirs, epoch, phase);
-        let silence_max = match phase == Phase::Leaving && is_last(&view) {
-            true => LAST_BROKER_HEARTBEAT_TIMEOUT,
-            false => HEARTBEAT_TIMEOUT,
+        state.log_local_controller_stall();
+        let request = heartbeat(&state, &dirs, epoch, phase);
+        let timeout = if phase == Phase::ShuttingDown && is_last_unfenced(&state) {
+            LAST_BROKER_HEARTBEAT_TIMEOUT
+        } else {
+            HEARTBEAT_TIMEOUT
         };
-        let sent = tasks::timeout(silence_max, send(&view, &mut link, &request)).await;
+        let sent = tasks::timeout(timeout, send(&state, &mut channel, &request)).await;
         let sent = sent.unwrap_or_else(|_| Err("there is no active controller".to_owned()));
         if sent.is_ok() {
             last_success_at = clock::monotonic();
-        } else if phase == Phase::Leaving && clock::monotonic() > last_success_at + silence_max {
+        } else if phase == Phase::ShuttingDown && clock::monotonic() > last_success_at + timeout {
             return;
         }
         let pause = match sent {
-            Ok(response) if is_reached(&view, epoch, phase, &response) => {
+            Ok(response) if has_reached_phase(&state, epoch, phase, &response) => {
                 if let Some(waiting) = waiting.take() {
                     let _ = waiting.send(()); // The caller may have stopped waiting.
                 }
-                if phase == Phase::Leaving {
+                if phase == Phase::ShuttingDown {
                     return;
                 }
                 interval
             }
-            Ok(_) if view.is_lost() => interval,
+            Ok(_) if state.should_be_fenced() => interval,
             Ok(_) => FAST_HEARTBEAT_INTERVAL,
             Err(reason) => {
-                link = None;
-                let obstacle = format!("broker heartbeat failed: {reason}");
-                view.report_error(TaskKind::Heartbeat, obstacle);
+                channel = None;
+                let failure = format!("broker heartbeat failed: {reason}");
+                state.report_error(TaskKind::Heartbeat, failure);
                 RETRY_BACKOFF
             }
         };
         let timer = async {
             let soon = async {
-                match pause == FAST_HEARTBEAT_INTERVAL {
-                    true => view.moved_on().await, // The awaited change may have arrived.
-                    false => future::pending().await,
+                if pause == FAST_HEARTBEAT_INTERVAL {
+                    // The awaited change may have arrived.
+                    state.next_applied().await
+                } else {
+                    future::pending().await
                 }
             };
             future::or(tasks::sleep(pause), soon).await;
@@ -151,13 +155,13 @@ pub(super) async fn keep_alive(
         };
         match future::or(async { Some(commands.recv().await) }, timer).await {
             None => {}
-            Some(Ok(LifecycleCommand::Serve(done))) => {
-                view.publisher.flow(&view.image());
+            Some(Ok(LifecycleCommand::Unfence(done))) => {
+                state.publisher.start_publishing(&state.image());
                 (phase, waiting) = (Phase::Serving, Some(done));
             }
-            Some(Ok(LifecycleCommand::HandOver)) => view.close_early_listeners(),
-            Some(Ok(LifecycleCommand::Leave(done))) => {
-                (phase, waiting) = (Phase::Leaving, Some(done))
+            Some(Ok(LifecycleCommand::CloseEarlyListeners)) => state.close_early_listeners(),
+            Some(Ok(LifecycleCommand::ControlledShutdown(done))) => {
+                (phase, waiting) = (Phase::ShuttingDown, Some(done))
             }
             Some(Err(_)) => return,
         }
@@ -166,54 +170,62 @@ pub(super) async fn keep_alive(
 
 /// Handles the commands on a controller-only node, which has no broker registration and completes them
 /// immediately.
-pub(super) async fn grant(view: Rc<View>, commands: Receiver<LifecycleCommand>) {
+pub(super) async fn handle_commands(state: Rc<LinkState>, commands: Receiver<LifecycleCommand>) {
     while let Ok(command) = commands.recv().await {
         match command {
-            LifecycleCommand::Serve(done) => {
-                view.publisher.flow(&view.image());
+            LifecycleCommand::Unfence(done) => {
+                state.publisher.start_publishing(&state.image());
                 let _ = done.send(()); // The caller may have stopped waiting.
             }
-            LifecycleCommand::HandOver => view.close_early_listeners(),
-            LifecycleCommand::Leave(_) => {} // It leads no partitions.
+            LifecycleCommand::CloseEarlyListeners => state.close_early_listeners(),
+            LifecycleCommand::ControlledShutdown(_) => {} // It leads no partitions.
         }
     }
 }
 
 /// Whether all other brokers are fenced.
-fn is_last(view: &View) -> bool {
-    let (image, own) = (view.image(), view.identity.node_id);
-    let mut others = image.brokers.values().filter(|broker| broker.id != own);
+fn is_last_unfenced(state: &LinkState) -> bool {
+    let (image, local_id) = (state.image(), state.identity.node_id);
+    let mut others = image
+        .brokers
+        .values()
+        .filter(|broker| broker.id != local_id);
     others.all(|broker| broker.fenced)
 }
 
-fn heartbeat(view: &View, dirs: &LogDirs, epoch: i64, phase: Phase) -> BrokerHeartbeatRequest {
-    let (image, cordoned) = (view.image(), ids(dirs, LogDir::is_cordoned));
-    let was_told = image
+fn heartbeat(
+    state: &LinkState,
+    dirs: &LogDirs,
+    epoch: i64,
+    phase: Phase,
+) -> BrokerHeartbeatRequest {
+    let (image, cordoned) = (state.image(), ids(dirs, LogDir::is_cordoned));
+    let has_reported = image
         .brokers
-        .get(&view.identity.node_id)
+        .get(&state.identity.node_id)
         .is_some_and(|broker| broker.cordoned_log_dirs.is_some());
     BrokerHeartbeatRequest {
-        broker_id: view.identity.node_id,
+        broker_id: state.identity.node_id,
         broker_epoch: epoch,
-        current_metadata_offset: view.applied_offset(),
-        want_fence: phase == Phase::Starting || view.is_lost(),
-        want_shut_down: phase == Phase::Leaving,
+        current_metadata_offset: state.applied_offset(),
+        want_fence: phase == Phase::Starting || state.should_be_fenced(),
+        want_shut_down: phase == Phase::ShuttingDown,
         offline_log_dirs: ids(dirs, LogDir::is_offline),
-        cordoned_log_dirs: (was_told || !cordoned.is_empty()).then_some(cordoned),
+        cordoned_log_dirs: (has_reported || !cordoned.is_empty()).then_some(cordoned),
     }
 }
 
 async fn send(
-    view: &View,
-    link: &mut Option<Link>,
+    state: &LinkState,
+    channel: &mut Option<ControllerChannel>,
     request: &BrokerHeartbeatRequest,
 ) -> Result<BrokerHeartbeatResponse, String> {
-    let in_words = |error: CallError| error.to_string();
-    let link = view.controllers.active(link).await.map_err(in_words)?;
-    let response = link.ask(request).await.map_err(in_words)?;
+    let to_text = |error: CallError| error.to_string();
+    let channel = state.controllers.active(channel).await.map_err(to_text)?;
+    let response = channel.send(request).await.map_err(to_text)?;
     match ErrorCode::from_code(response.error_code) {
         Some(ErrorCode::None) => {
-            if view.clear_error(TaskKind::Heartbeat) {
+            if state.clear_error(TaskKind::Heartbeat) {
                 tracing::info!("broker heartbeats succeed again");
             }
             Ok(response)
@@ -232,15 +244,20 @@ async fn send(
 
 /// Whether the broker has reached the state that `phase` asks for. When serving, the local image must also show
 /// it as unfenced, so that its first `Metadata` responses include it.
-fn is_reached(view: &View, epoch: i64, phase: Phase, response: &BrokerHeartbeatResponse) -> bool {
+fn has_reached_phase(
+    state: &LinkState,
+    epoch: i64,
+    phase: Phase,
+    response: &BrokerHeartbeatResponse,
+) -> bool {
     match phase {
         Phase::Starting => response.is_caught_up,
         Phase::Serving => {
-            let image = view.image();
-            let broker = image.brokers.get(&view.identity.node_id);
+            let image = state.image();
+            let broker = image.brokers.get(&state.identity.node_id);
             !response.is_fenced
                 && broker.is_some_and(|broker| broker.epoch == epoch && !broker.fenced)
         }
-        Phase::Leaving => response.should_shut_down,
+        Phase::ShuttingDown => response.should_shut_down,
     }
 }

@@ -7,11 +7,11 @@ use std::thread::JoinHandle;
 use metadata::image::ClusterImage;
 use protocol::types::Uuid;
 
-use crate::ControlHandle;
+use crate::driver::queue::ControlHandle;
 
 /// The metadata at startup.
 #[derive(Debug)]
-pub struct FirstState {
+pub(crate) struct InitialMetadata {
     pub image: Arc<ClusterImage>,
     pub deleted_topics: BTreeSet<Uuid>,
 }
@@ -20,12 +20,16 @@ pub struct FirstState {
 #[derive(Debug)]
 pub struct MetadataThread {
     handle: ControlHandle,
-    first: FirstState,
+    first: InitialMetadata,
     thread: Option<JoinHandle<()>>,
 }
 
 impl MetadataThread {
-    pub fn new(handle: ControlHandle, first: FirstState, thread: JoinHandle<()>) -> Self {
+    pub(crate) fn new(
+        handle: ControlHandle,
+        first: InitialMetadata,
+        thread: JoinHandle<()>,
+    ) -> Self {
         Self {
             handle,
             first,

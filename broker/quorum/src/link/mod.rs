@@ -1,10 +1,10 @@
-//! The broker's side of cluster membership. The observer thread, which has its own small ring, follows the
-//! metadata, keeps the broker registered and forwards requests to the active controller. This module starts and
-//! stops the thread. Shell.
+//! A node's side of cluster membership. The link thread (named `observer`), which has its own small ring, follows
+//! the metadata, keeps the broker registered and forwards requests to the active controller. This module starts
+//! and stops the thread. Shell.
 //!
 //! If this process has a controller, the thread gets the metadata from it and sends its Raft requests.
-//! Otherwise it fetches the log from the quorum and stores nothing, so each startup reads the leader's snapshot
-//! and the records after it.
+//! Otherwise it fetches the log as a KRaft observer and stores nothing, so each startup reads the leader's
+//! snapshot and the records after it.
 
 mod clean_shutdown;
 pub mod cluster_link;
@@ -12,22 +12,22 @@ mod controllers;
 pub mod dead_broker;
 mod early_listener;
 mod envelope;
-mod follow;
-mod follower;
+mod fetch_loop;
 mod forward;
 mod identity;
 pub mod incarnation;
 mod lifecycle;
+mod local_controller;
+mod lost_replicas;
 pub(crate) mod metadata_thread;
-mod moved_replicas;
-mod own;
-pub(crate) mod own_registration;
+mod observer;
 mod publisher;
+pub(crate) mod registration;
 mod requirements;
+mod state;
 #[cfg(test)]
 mod tests;
-mod view;
-mod voter_upkeep;
+mod voter_updates;
 
 use std::io;
 use std::path::PathBuf;
@@ -50,21 +50,21 @@ use runtime::ring::{Ring, RingError, RingOptions};
 use runtime::tasks;
 use security::SharedSecurity;
 
-use self::controllers::{CallError, Controllers, RETRY_BACKOFF, Way, call};
+use self::controllers::{CallError, Controllers, RETRY_BACKOFF, Transport, call};
 use self::early_listener::EarlyListener;
-use self::follower::{Follower, Replica};
 use self::lifecycle::LifecycleCommand;
+use self::observer::{MetadataObserver, ReplicaIdentity};
 pub use self::publisher::Publish;
 use self::publisher::Publisher;
-use self::requirements::Unmet;
-use self::view::{RecurringError, View};
-use crate::OwnController;
+use self::requirements::UnmetRequirement;
+use self::state::{LinkState, RecurringError};
 use crate::driver::queue::{ControlQueue, channel};
 use crate::driver::startup::random_id;
+use crate::driver::thread::LocalController;
 use crate::format::meta_properties::MetaPropertiesError;
 use crate::link::dead_broker::Detection;
-use crate::link::metadata_thread::{FirstState, MetadataThread};
-use crate::link::own_registration::{broker_registration, controller_registration};
+use crate::link::metadata_thread::{InitialMetadata, MetadataThread};
+use crate::link::registration::{broker_registration, controller_registration};
 
 /// How often a waiting caller checks for shutdown.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -72,19 +72,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
     #[error(transparent)]
-    Unmet(#[from] Unmet),
+    UnmetRequirement(#[from] UnmetRequirement),
     #[error("the controller rejected this broker's registration: {}", .code.name())]
-    Refused { code: ErrorCode },
+    Rejected { code: ErrorCode },
     #[error("this broker has not joined its cluster within {seconds} s: {reason}")]
-    Late { seconds: u64, reason: String },
+    Timeout { seconds: u64, reason: String },
     #[error(
-        "{} belongs to cluster {own}, and the controllers are of cluster {theirs}: set the addresses of its own \
+        "{} belongs to cluster {local}, and the controllers are of cluster {remote}: set the addresses of its own \
          controllers, or give this broker an empty directory (log.dirs)", directory.display()
     )]
     OtherCluster {
         directory: PathBuf,
-        own: String,
-        theirs: String,
+        local: String,
+        remote: String,
     },
     #[error(transparent)]
     MetaProperties(#[from] MetaPropertiesError),
@@ -118,12 +118,12 @@ pub struct ObserverOptions {
 
 /// The result of joining the cluster.
 struct Joined {
-    first: FirstState,
+    first: InitialMetadata,
     /// The broker epoch. A controller-only node has none.
     epoch: Option<i64>,
 }
 
-/// A handle to the running observer thread.
+/// A handle to the running link thread.
 #[derive(Debug)]
 pub struct Observer {
     pub(super) metadata: MetadataThread,
@@ -134,16 +134,16 @@ pub struct Observer {
 
 impl Observer {
     /// Joins the cluster. Returns once the shards have the first image, which includes this broker's
-    /// registration, or with `None` on shutdown. `own` is this process's controller, if any. `publish` is
-    /// called on the observer thread.
+    /// registration, or with `None` on shutdown. `local` is this process's controller, if any. `publish` is
+    /// called on the link thread.
     ///
     /// # Errors
     /// The cluster rejects this broker, or requires something that it does not support.
     pub fn start(
         options: ObserverOptions,
-        own: Option<OwnController>,
+        local: Option<LocalController>,
         publish: Publish,
-        is_to_stop: impl FnMut() -> bool,
+        should_stop: impl FnMut() -> bool,
     ) -> Result<Option<Self>, JoinError> {
         let dirs = Arc::clone(&options.dirs);
         let (handle, queue) = channel();
@@ -158,13 +158,13 @@ impl Observer {
                 };
                 let source = Source {
                     options,
-                    own,
+                    local,
                     publish,
                 };
-                let body = run(ring.clone(), source, (queue, command_receiver), started);
+                let body = run(ring.clone(), source, queue, command_receiver, started);
                 tasks::block_on(&ring, body);
             })?;
-        match wait_for(&joined, is_to_stop) {
+        match wait_for(&joined, should_stop) {
             Ok(Some(Ok(Joined { first, epoch }))) => Ok(Some(Self {
                 metadata: MetadataThread::new(handle, first, thread),
                 epoch,
@@ -182,8 +182,8 @@ impl Observer {
     ///
     /// # Errors
     /// The thread has died.
-    pub fn serve(&self, is_to_stop: impl FnMut() -> bool) -> Result<bool, JoinError> {
-        let served = wait_for(&self.send_command(LifecycleCommand::Serve), is_to_stop);
+    pub fn serve(&self, should_stop: impl FnMut() -> bool) -> Result<bool, JoinError> {
+        let served = wait_for(&self.send_command(LifecycleCommand::Unfence), should_stop);
         served
             .map(|done| done.is_some())
             .map_err(|Died| JoinError::Died)
@@ -198,17 +198,20 @@ impl Observer {
     /// controllers.
     pub fn hand_over(&self) {
         // If the thread has exited, there is nothing to hand over.
-        drop(self.commands.try_send(LifecycleCommand::HandOver));
+        drop(
+            self.commands
+                .try_send(LifecycleCommand::CloseEarlyListeners),
+        );
     }
 
-    /// Requests a controlled shutdown, and waits up to `limit` for leadership to move to other brokers.
-    pub fn leave(&self, limit: Duration) {
+    /// Requests a controlled shutdown, and waits up to `timeout` for leadership to move to other brokers.
+    pub fn leave(&self, timeout: Duration) {
         if self.epoch.is_none() {
             return;
         }
         match self
-            .send_command(LifecycleCommand::Leave)
-            .recv_timeout(limit)
+            .send_command(LifecycleCommand::ControlledShutdown)
+            .recv_timeout(timeout)
         {
             Ok(()) => tracing::info!("controlled shutdown completed"),
             Err(_) => tracing::warn!(
@@ -244,13 +247,13 @@ struct Died;
 
 fn wait_for<T>(
     receiver: &Receiver<T>,
-    mut is_to_stop: impl FnMut() -> bool,
+    mut should_stop: impl FnMut() -> bool,
 ) -> Result<Option<T>, Died> {
     loop {
         match receiver.recv_timeout(POLL_INTERVAL) {
             Ok(value) => return Ok(Some(value)),
             Err(RecvTimeoutError::Disconnected) => return Err(Died),
-            Err(RecvTimeoutError::Timeout) if is_to_stop() => return Ok(None),
+            Err(RecvTimeoutError::Timeout) if should_stop() => return Ok(None),
             Err(RecvTimeoutError::Timeout) => {}
         }
     }
@@ -259,35 +262,36 @@ fn wait_for<T>(
 /// Where the metadata comes from, and where it goes.
 struct Source {
     options: ObserverOptions,
-    own: Option<OwnController>,
+    local: Option<LocalController>,
     publish: Publish,
 }
 
-/// The body of the observer thread.
+/// The body of the link thread.
 async fn run(
     ring: Ring,
     source: Source,
-    (queue, commands): (ControlQueue, async_channel::Receiver<LifecycleCommand>),
+    queue: ControlQueue,
+    commands: async_channel::Receiver<LifecycleCommand>,
     started: SyncSender<Result<Joined, JoinError>>,
 ) {
     let dirs = Arc::clone(&source.options.dirs);
     let interval = source.options.cluster.heartbeat_interval;
-    let (view, following) = match join(ring, source).await {
-        Ok((view, mut following, joined)) => {
-            let of_view = Rc::clone(&view);
-            following.push(match joined.epoch {
-                Some(epoch) => tasks::spawn(lifecycle::keep_alive(
-                    of_view, dirs, epoch, interval, commands,
+    let (state, running) = match join(ring, source).await {
+        Ok((state, mut running, joined)) => {
+            let task_state = Rc::clone(&state);
+            running.push(match joined.epoch {
+                Some(epoch) => tasks::spawn(lifecycle::send_heartbeats(
+                    task_state, dirs, epoch, interval, commands,
                 )),
-                None => tasks::spawn(lifecycle::grant(of_view, commands)),
+                None => tasks::spawn(lifecycle::handle_commands(task_state, commands)),
             });
             drop(started.send(Ok(joined))); // The caller may have stopped waiting.
-            (view, following)
+            (state, running)
         }
         Err(error) => return drop(started.send(Err(error))),
     };
-    forward::run(view, queue).await;
-    for task in following {
+    forward::run(state, queue).await;
+    for task in running {
         task.cancel().await;
     }
 }
@@ -296,100 +300,103 @@ async fn run(
 async fn join(
     ring: Ring,
     source: Source,
-) -> Result<(Rc<View>, Vec<tasks::Task<()>>, Joined), JoinError> {
+) -> Result<(Rc<LinkState>, Vec<tasks::Task<()>>, Joined), JoinError> {
     let Source {
         options,
-        own,
+        local,
         publish,
     } = source;
-    let limit = options.cluster.registration_timeout;
-    let late = |reason| {
-        let seconds = limit.as_secs();
-        JoinError::Late { seconds, reason }
+    let timeout = options.cluster.registration_timeout;
+    let timed_out = |reason| {
+        let seconds = timeout.as_secs();
+        JoinError::Timeout { seconds, reason }
     };
     let publisher = Publisher::new(
         publish,
         options.fatal.clone(),
         options.access.authorizer.is_some(),
     );
-    let (view, following) = match own {
-        Some(own) => begin_with_own(&ring, &options, own, publisher),
+    let (state, running) = match local {
+        Some(local) => start_with_local_controller(&ring, &options, local, publisher),
         None => {
             let controllers = Controllers::new(ring, &options, None);
-            let mut obstacle = RecurringError::default();
-            let asking = identity::cluster_id(&controllers, |text| obstacle.tell(text));
-            let cluster_id = tasks::timeout(limit, asking).await;
-            let cluster_id = cluster_id.map_err(|_| late(obstacle.text))?;
+            let mut failure = RecurringError::default();
+            let requesting = identity::cluster_id(&controllers, |text| failure.report(text));
+            let cluster_id = tasks::timeout(timeout, requesting).await;
+            let cluster_id = cluster_id.map_err(|_| timed_out(failure.text))?;
             let identity = identity::identify(&options.data_dir, options.node_id, &cluster_id)?;
-            let replica = Replica {
+            let replica = ReplicaIdentity {
                 cluster_id: cluster_id.into(),
                 node_id: identity.node_id,
                 directory_id: identity.directory_id,
             };
-            let view = Rc::new(View::new(controllers, identity, publisher));
-            let following = follow::run(Rc::clone(&view), Follower::new(replica));
-            (view, vec![tasks::spawn(following)])
+            let state = Rc::new(LinkState::new(controllers, identity, publisher));
+            let running = fetch_loop::run(Rc::clone(&state), MetadataObserver::new(replica));
+            (state, vec![tasks::spawn(running)])
         }
     };
-    let epoch = match options.cluster.has_broker {
-        true => {
-            let registered = tasks::timeout(limit, register(&view, &options)).await;
-            Some(registered.map_err(|_| late(view.task_errors()))??)
+    let epoch = if options.cluster.has_broker {
+        let registered = tasks::timeout(timeout, register(&state, &options)).await;
+        Some(registered.map_err(|_| timed_out(state.task_errors()))??)
+    } else {
+        state.caught_up().await;
+        if options.access.authorizer.is_none() {
+            requirements::check_acls(&state.image())?;
         }
-        false => {
-            view.caught_up().await;
-            if options.access.authorizer.is_none() {
-                requirements::check_acls(&view.image())?;
-            }
-            None
-        }
+        None
     };
-    let image = view.image();
-    view.publisher.begin(&image);
-    let deleted_topics = view.take_deleted_topics();
-    let first = FirstState {
+    let image = state.image();
+    state.publisher.publish_initial(&image);
+    let deleted_topics = state.take_deleted_topics();
+    let first = InitialMetadata {
         image,
         deleted_topics,
     };
-    Ok((view, following, Joined { first, epoch }))
+    Ok((state, running, Joined { first, epoch }))
 }
 
 /// Starts the tasks of a node that gets the metadata from its own controller.
-fn begin_with_own(
+fn start_with_local_controller(
     ring: &Ring,
     options: &ObserverOptions,
-    own: OwnController,
+    local: LocalController,
     publisher: Publisher,
-) -> (Rc<View>, Vec<tasks::Task<()>>) {
-    let OwnController {
+) -> (Rc<LinkState>, Vec<tasks::Task<()>>) {
+    let LocalController {
         handle,
-        told,
+        events,
         identity,
         voter,
         deleted_topics,
         stored_users,
         sockets,
-    } = own;
+    } = local;
 
     let controllers = Controllers::new(ring.clone(), options, Some(handle.clone()));
     let node_id = identity.node_id;
-    let view = Rc::new(View::new(controllers, identity, publisher));
-    view.note_applied(-1, None, deleted_topics);
+    let state = Rc::new(LinkState::new(controllers, identity, publisher));
+    state.record_applied(-1, None, deleted_topics);
     let early = sockets.into_iter().map(|(index, name, socket)| {
         let listener = EarlyListener {
             ring: ring.clone(),
             controller: handle.for_listener(&name),
-            view: Rc::downgrade(&view),
+            state: Rc::downgrade(&state),
             stored_users: Arc::clone(&stored_users),
             security: options.security.load().listeners[index].clone(),
             access: options.access.clone(),
         };
         tasks::spawn(Rc::new(listener).serve(socket))
     });
-    view.keep_early_listeners(early.collect());
+    state.keep_early_listeners(early.collect());
     let (quorum, quorums) = async_channel::unbounded();
-    let following = own::follow(Rc::clone(&view), handle, told, quorum, options.detection);
-    let mut tasks = vec![tasks::spawn(following)];
+    let running = local_controller::process_events(
+        Rc::clone(&state),
+        handle,
+        events,
+        quorum,
+        options.detection,
+    );
+    let mut tasks = vec![tasks::spawn(running)];
     if !options.controllers.is_empty() {
         let incarnation_id = random_id(&mut random_source());
         let registration = controller_registration(node_id, incarnation_id, &options.controllers);
@@ -398,66 +405,71 @@ fn begin_with_own(
         let may_join = move |image: &ClusterImage| {
             joins && (!has_broker || image.brokers.contains_key(&node_id))
         };
-        let staying =
-            own::maintain_registration(Rc::clone(&view), registration, voter, may_join, quorums);
-        tasks.push(tasks::spawn(staying));
+        let maintaining = local_controller::maintain_registration(
+            Rc::clone(&state),
+            registration,
+            voter,
+            may_join,
+            quorums,
+        );
+        tasks.push(tasks::spawn(maintaining));
     }
-    (view, tasks)
+    (state, tasks)
 }
 
 /// Checks the cluster's requirements and registers this broker. Returns the broker epoch once the image has the
 /// registration.
-async fn register(view: &View, options: &ObserverOptions) -> Result<i64, JoinError> {
-    view.caught_up().await;
+async fn register(state: &LinkState, options: &ObserverOptions) -> Result<i64, JoinError> {
+    state.caught_up().await;
     let node_id = options.node_id;
-    requirements::check(&view.image(), node_id, &options.listener)?;
+    requirements::check(&state.image(), node_id, &options.listener)?;
     if options.access.authorizer.is_none() {
-        requirements::check_acls(&view.image())?;
+        requirements::check_acls(&state.image())?;
         // Only warn, because the authorizer is enabled and disabled by a rolling restart.
-        if controller_has_authorizer(view).await {
+        if controller_has_authorizer(state).await {
             tracing::warn!(
                 "the active controller has an authorizer and this broker has none, so it allows every request; \
                  set authorizer.class.name on all nodes before adding ACLs"
             );
         }
     }
-    identity::store_if_new(&options.data_dir, &view.identity)?;
-    identity::claim_all(&options.dirs, &view.identity);
+    identity::store_if_new(&options.data_dir, &state.identity)?;
+    identity::assign_directory_ids(&options.dirs, &state.identity);
     let online = ids(&options.dirs, |dir| !dir.is_offline());
     let has_lost = online.len() == options.dirs.len()
-        && moved_replicas::has_lost_records(&view.image(), node_id, &online);
-    let former_epoch = clean_shutdown::read(&options.dirs).filter(|_| !has_lost);
+        && lost_replicas::has_lost_records(&state.image(), node_id, &online);
+    let previous_epoch = clean_shutdown::read(&options.dirs).filter(|_| !has_lost);
     let mut request = broker_registration(
-        &view.identity,
+        &state.identity,
         random_id(&mut random_source()),
         &options.endpoints,
         options.rack.clone(),
-        former_epoch,
+        previous_epoch,
     );
     request.log_dirs = online;
     request.features.extend(options.detection.feature());
-    let epoch = lifecycle::register(view, &request).await?;
+    let epoch = lifecycle::register(state, &request).await?;
     clean_shutdown::remove(&options.dirs)?;
-    view.publisher.note_registration(node_id, epoch);
-    view.registered(node_id, epoch).await;
+    state.publisher.set_registration(node_id, epoch);
+    state.registered(node_id, epoch).await;
     Ok(epoch)
 }
 
-async fn controller_has_authorizer(view: &View) -> bool {
-    let question = requirements::authorizer_probe();
-    let mut link = None;
+async fn controller_has_authorizer(state: &LinkState) -> bool {
+    let request = requirements::authorizer_probe();
+    let mut channel = None;
     loop {
-        let answered = match view.controllers.active(&mut link).await {
-            Ok(link) => match link.way() {
-                Way::Remote(connection) => call(connection, &question).await,
-                Way::Own(_) => return false, // It shares this broker's configuration.
+        let result = match state.controllers.active(&mut channel).await {
+            Ok(channel) => match channel.transport() {
+                Transport::Remote(connection) => call(connection, &request).await,
+                Transport::Local(_) => return false, // It shares this broker's configuration.
             },
             Err(error) => Err(error),
         };
-        match answered {
-            Ok(answer) => return requirements::has_authorizer(answer.error_code),
+        match result {
+            Ok(response) => return requirements::has_authorizer(response.error_code),
             Err(CallError::Connection(ConnectionError::NoVersion(_))) => return false,
-            Err(_) => link = None,
+            Err(_) => channel = None,
         }
         tasks::sleep(RETRY_BACKOFF).await;
     }

@@ -14,7 +14,7 @@ use super::incarnation::successor_epoch;
 use super::requirements::check_acls;
 use crate::log::loader::ImageUpdate;
 
-/// Called with each new image, on the observer thread.
+/// Called with each new image, on the link thread.
 pub type Publish = Box<dyn Fn(Arc<ClusterImage>, Arc<ImageChange>) + Send>;
 
 pub(super) struct Publisher {
@@ -22,7 +22,7 @@ pub(super) struct Publisher {
     /// The last published image.
     published: RefCell<Option<Arc<ClusterImage>>>,
     /// The shards are serving, so changes are published as they arrive.
-    flows: Cell<bool>,
+    is_publishing: Cell<bool>,
     /// The node id and the broker epoch of this process, once it has registered.
     registration: Cell<Option<(i32, i64)>>,
     has_authorizer: bool,
@@ -32,7 +32,7 @@ pub(super) struct Publisher {
 impl std::fmt::Debug for Publisher {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Publisher")
-            .field("flows", &self.flows)
+            .field("is_publishing", &self.is_publishing)
             .finish_non_exhaustive()
     }
 }
@@ -42,34 +42,34 @@ impl Publisher {
         Self {
             publish,
             published: RefCell::default(),
-            flows: Cell::new(false),
+            is_publishing: Cell::new(false),
             registration: Cell::new(None),
             has_authorizer,
             fatal,
         }
     }
 
-    pub(super) fn note_registration(&self, node_id: i32, epoch: i64) {
+    pub(super) fn set_registration(&self, node_id: i32, epoch: i64) {
         self.registration.set(Some((node_id, epoch)));
     }
 
-    pub(super) fn begin(&self, image: &Arc<ClusterImage>) {
+    pub(super) fn publish_initial(&self, image: &Arc<ClusterImage>) {
         self.publish_image(image, ImageChange::initial(image));
     }
 
     /// Starts continuous publishing, beginning with the changes since the first image.
-    pub(super) fn flow(&self, image: &Arc<ClusterImage>) {
+    pub(super) fn start_publishing(&self, image: &Arc<ClusterImage>) {
         let published = self.published.borrow().clone();
         if let Some(published) = published
-            && !self.flows.replace(true)
+            && !self.is_publishing.replace(true)
         {
             self.publish_image(image, change_between(&published, image));
         }
     }
 
-    pub(super) fn take(&self, news: ImageUpdate) {
-        if self.flows.get() {
-            self.publish_image(&news.image, news.change);
+    pub(super) fn publish_update(&self, update: ImageUpdate) {
+        if self.is_publishing.get() {
+            self.publish_image(&update.image, update.change);
         }
     }
 

@@ -9,20 +9,20 @@ pub(super) const NOT_AUTHORIZED: &str =
     "CLUSTER_AUTHORIZATION_FAILED: add the user of this node to super.users of the others";
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unmet {
+pub enum UnmetRequirement {
     #[error(
-        "the cluster has metadata.version {level}, and this version of Millrace knows {known} and older ones: join with a \
+        "the cluster has metadata.version {level}, and this version of Millrace knows {supported_max} and older ones: join with a \
          newer Millrace"
     )]
-    MetadataVersion { level: i16, known: i16 },
+    MetadataVersion { level: i16, supported_max: i16 },
     #[error(
-        "the cluster has {name} at level {level}, which this version of Millrace knows up to {known}. Downgrade it first, \
-         if it is unused: kafka-features --bootstrap-server HOST:PORT downgrade --feature {name}={known}"
+        "the cluster has {name} at level {level}, which this version of Millrace knows up to {supported_max}. Downgrade it first, \
+         if it is unused: kafka-features --bootstrap-server HOST:PORT downgrade --feature {name}={supported_max}"
     )]
     Feature {
         name: String,
         level: i16,
-        known: i16,
+        supported_max: i16,
     },
     #[error(
         "the cluster uses authorization (it has ACLs), and this node has no authorizer, so it would allow every request: set \
@@ -31,28 +31,40 @@ pub enum Unmet {
     AccessControl,
     #[error(
         "broker {broker} has no listener {listener}, which is this broker's inter-broker listener: set inter.broker.listener.name \
-         to a name that it has ({theirs}), and add a listener of that name"
+         to a name that it has ({available}), and add a listener of that name"
     )]
     Listener {
         broker: i32,
         listener: String,
-        theirs: String,
+        available: String,
     },
 }
 
 /// Checks the finalized features, and that every unfenced broker has `listener`, the inter-broker listener.
-pub(super) fn check(image: &ClusterImage, node_id: i32, listener: &str) -> Result<(), Unmet> {
+pub(super) fn check(
+    image: &ClusterImage,
+    node_id: i32,
+    listener: &str,
+) -> Result<(), UnmetRequirement> {
     // metadata.version first: a newer cluster is likely to have newer features too
     let mut features: Vec<_> = image.features.iter().collect();
     features.sort_by_key(|(name, _)| &***name != METADATA_VERSION);
     for (name, level) in features {
         let supported = SUPPORTED.iter().find(|feature| *feature.name == **name);
-        let known = supported.map_or(0, |feature| feature.max);
-        if *level > known {
+        let supported_max = supported.map_or(0, |feature| feature.max);
+        if *level > supported_max {
             let (name, level) = (name.to_string(), *level);
-            return Err(match name == METADATA_VERSION {
-                true => Unmet::MetadataVersion { level, known },
-                false => Unmet::Feature { name, level, known },
+            return Err(if name == METADATA_VERSION {
+                UnmetRequirement::MetadataVersion {
+                    level,
+                    supported_max,
+                }
+            } else {
+                UnmetRequirement::Feature {
+                    name,
+                    level,
+                    supported_max,
+                }
             });
         }
     }
@@ -60,14 +72,14 @@ pub(super) fn check(image: &ClusterImage, node_id: i32, listener: &str) -> Resul
     let others = image.brokers.values().filter(|broker| broker.id != node_id);
     for broker in others {
         if !broker.fenced && broker.endpoint(listener).is_none() {
-            let theirs = broker
+            let available = broker
                 .endpoints
                 .iter()
                 .map(|endpoint| endpoint.listener.as_str());
-            return Err(Unmet::Listener {
+            return Err(UnmetRequirement::Listener {
                 broker: broker.id,
                 listener: listener.to_owned(),
-                theirs: theirs.collect::<Vec<_>>().join(", "),
+                available: available.collect::<Vec<_>>().join(", "),
             });
         }
     }
@@ -75,10 +87,11 @@ pub(super) fn check(image: &ClusterImage, node_id: i32, listener: &str) -> Resul
 }
 
 /// Fails if the cluster has ACLs. Call this on a node without an authorizer.
-pub(super) fn check_acls(image: &ClusterImage) -> Result<(), Unmet> {
-    match image.acls.len() {
-        0 => Ok(()),
-        _ => Err(Unmet::AccessControl),
+pub(super) fn check_acls(image: &ClusterImage) -> Result<(), UnmetRequirement> {
+    if image.acls.is_empty() {
+        Ok(())
+    } else {
+        Err(UnmetRequirement::AccessControl)
     }
 }
 
@@ -113,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_missing_is_named_with_the_way_on() {
+    fn errors_name_the_requirement_and_the_remedy() {
         let image = cluster(2);
         assert_eq!(check(&image, 1, "PLAINTEXT"), Ok(()));
         let listener = check(&image, 1, "INTERNAL").unwrap_err().to_string();
@@ -145,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn an_authorizer_answers_and_none_is_disabled() {
+    fn security_disabled_means_no_authorizer() {
         let check = |code: ErrorCode| has_authorizer(code.code());
         assert!(check(ErrorCode::None));
         assert!(check(ErrorCode::ClusterAuthorizationFailed));

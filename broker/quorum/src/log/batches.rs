@@ -9,13 +9,13 @@ use protocol::records::{
     check_crc,
 };
 
-use crate::log::voters::note_control;
+use crate::log::voters::apply_control_record;
 
 /// Controllers write batches of at most 8 MiB.
 const BATCH_BYTES_MAX: usize = 16 << 20;
 
 #[derive(Debug, thiserror::Error)]
-pub enum BatchFault {
+pub enum MetadataBatchError {
     #[error(transparent)]
     Batch(#[from] BatchError),
     #[error("a batch of {0} bytes")]
@@ -29,14 +29,14 @@ pub enum BatchFault {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum EntryFault {
+pub enum EntryError {
     #[error("a record that cannot be read")]
     Frame,
     #[error(transparent)]
     Record(#[from] RecordError),
 }
 
-impl From<DecodeError> for EntryFault {
+impl From<DecodeError> for EntryError {
     fn from(error: DecodeError) -> Self {
         Self::Record(error.into())
     }
@@ -44,7 +44,7 @@ impl From<DecodeError> for EntryFault {
 
 /// A validated batch, which is applied atomically.
 #[derive(Debug, Clone)]
-pub struct Batch {
+pub(crate) struct Batch {
     pub base_offset: i64,
     pub next_offset: i64,
     pub epoch: i32,
@@ -53,10 +53,10 @@ pub struct Batch {
 }
 
 /// Converts the batches in `records` to Raft batches, extracting any voter set and `kraft.version`.
-pub(crate) fn for_quorum(records: &Bytes) -> Result<Vec<raft::Batch>, BatchFault> {
-    let mut found = Vec::new();
+pub(crate) fn to_raft_batches(records: &Bytes) -> Result<Vec<raft::Batch>, MetadataBatchError> {
+    let mut raft_batches = Vec::new();
     for (_, header, bytes) in &mut BatchIter::new(records) {
-        let batch = checked(&header, bytes, records)?;
+        let batch = validate(&header, bytes, records)?;
         let mut quorum = raft::Quorum::default();
         let (mut has_version, mut has_voters) = (false, false);
         if batch.is_control {
@@ -64,15 +64,16 @@ pub(crate) fn for_quorum(records: &Bytes) -> Result<Vec<raft::Batch>, BatchFault
                 let control = record
                     .ok()
                     .and_then(|record| ControlRecord::from_record(&record).ok());
-                let Some(control) = control.ok_or(BatchFault::Control)? else {
+                let Some(control) = control.ok_or(MetadataBatchError::Control)? else {
                     continue;
                 };
-                note_control(&mut quorum, &control).map_err(|_| BatchFault::Control)?;
+                apply_control_record(&mut quorum, &control)
+                    .map_err(|_| MetadataBatchError::Control)?;
                 has_version |= matches!(control, ControlRecord::KraftVersion { .. });
                 has_voters |= matches!(control, ControlRecord::KraftVoters { .. });
             }
         }
-        found.push(raft::Batch {
+        raft_batches.push(raft::Batch {
             base_offset: batch.base_offset,
             next_offset: batch.next_offset,
             epoch: batch.epoch,
@@ -81,7 +82,7 @@ pub(crate) fn for_quorum(records: &Bytes) -> Result<Vec<raft::Batch>, BatchFault
             bytes: records.slice_ref(bytes),
         });
     }
-    Ok(found)
+    Ok(raft_batches)
 }
 
 /// One record.
@@ -90,65 +91,69 @@ pub(crate) fn for_quorum(records: &Bytes) -> Result<Vec<raft::Batch>, BatchFault
     clippy::large_enum_variant,
     reason = "one at a time, and the large one is the usual one"
 )]
-pub enum Entry {
+pub(crate) enum Entry {
     Record(MetadataRecord),
     KraftVersion(i16),
     SnapshotFooter,
     /// A control record that only the Raft layer uses.
-    Nothing,
+    RaftControl,
 }
 
 /// Returns the complete batches at the start of `records` and their size in bytes. The remainder is a partial
 /// batch.
-pub(crate) fn split(records: &Bytes) -> Result<(Vec<Batch>, usize), BatchFault> {
+pub(crate) fn split(records: &Bytes) -> Result<(Vec<Batch>, usize), MetadataBatchError> {
     let mut batches = Vec::new();
     let mut iter = BatchIter::new(records);
     for (_, header, bytes) in &mut iter {
-        batches.push(checked(&header, bytes, records)?);
+        batches.push(validate(&header, bytes, records)?);
     }
     let rest = records.get(iter.position()..).unwrap_or_default();
     if rest.len() >= BATCH_HEADER_BYTES {
         let bytes = BatchHeader::parse(rest)?.size_bytes();
         if bytes > BATCH_BYTES_MAX {
-            return Err(BatchFault::Size(bytes));
+            return Err(MetadataBatchError::Size(bytes));
         }
     }
     Ok((batches, iter.position()))
 }
 
-fn checked(header: &BatchHeader, bytes: &[u8], all: &Bytes) -> Result<Batch, BatchFault> {
+fn validate(
+    header: &BatchHeader,
+    bytes: &[u8],
+    records_bytes: &Bytes,
+) -> Result<Batch, MetadataBatchError> {
     if bytes.len() > BATCH_BYTES_MAX {
-        return Err(BatchFault::Size(bytes.len()));
+        return Err(MetadataBatchError::Size(bytes.len()));
     }
     check_crc(bytes, header)?;
     if header.compression()? != Compression::None {
-        return Err(BatchFault::Compressed);
+        return Err(MetadataBatchError::Compressed);
     }
     let offsets = i64::from(header.last_offset_delta) + 1;
     let records = header.records_count;
     if offsets < 1 || offsets != i64::from(records) || header.base_offset < 0 {
-        return Err(BatchFault::Count { records, offsets });
+        return Err(MetadataBatchError::Count { records, offsets });
     }
     Ok(Batch {
         base_offset: header.base_offset,
         next_offset: header.base_offset.saturating_add(offsets),
         epoch: header.partition_leader_epoch,
         is_control: header.is_control(),
-        payload: all.slice_ref(bytes.get(BATCH_HEADER_BYTES..).unwrap_or_default()),
+        payload: records_bytes.slice_ref(bytes.get(BATCH_HEADER_BYTES..).unwrap_or_default()),
     })
 }
 
 impl Batch {
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.payload.len()
     }
 
     /// Yields one entry or error for each offset of the batch.
-    pub fn entries(&self) -> impl Iterator<Item = Result<Entry, EntryFault>> + '_ {
+    pub(crate) fn entries(&self) -> impl Iterator<Item = Result<Entry, EntryError>> + '_ {
         let mut records = RecordIter::new(&self.payload);
         (self.base_offset..self.next_offset).map(move |_| {
             let record = records.next().and_then(Result::ok);
-            let record = record.ok_or(EntryFault::Frame)?;
+            let record = record.ok_or(EntryError::Frame)?;
             if !self.is_control {
                 let value = self.payload.slice_ref(record.value.unwrap_or_default());
                 return Ok(Entry::Record(MetadataRecord::decode(value)?));
@@ -158,7 +163,7 @@ impl Batch {
                     Entry::KraftVersion(kraft_version)
                 }
                 Some(ControlRecord::SnapshotFooter) => Entry::SnapshotFooter,
-                Some(_) | None => Entry::Nothing,
+                Some(_) | None => Entry::RaftControl,
             })
         })
     }
@@ -175,7 +180,7 @@ pub(crate) mod tests {
     use super::*;
 
     /// A record frame with a type and no message.
-    pub(crate) fn bare(key: u32) -> Bytes {
+    pub(crate) fn empty_record(key: u32) -> Bytes {
         let mut writer = Writer::new();
         for varint in [1, key, 0, 0] {
             writer.unsigned_varint(varint);
@@ -197,13 +202,13 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn batches_are_split_and_a_part_of_one_is_left() {
+    fn split_leaves_a_partial_batch() {
         let no_op = MetadataRecord::from(NoOpRecord::default()).encode(30);
-        let one = batch(4, 1, &[no_op.clone(), bare(23)]);
+        let one = batch(4, 1, &[no_op.clone(), empty_record(23)]);
         let two = batch(6, 1, &[no_op]);
-        let all = Bytes::from([one.clone(), two].concat());
-        let (batches, used) = split(&all).unwrap();
-        assert_eq!((batches.len(), used), (2, all.len()));
+        let records_bytes = Bytes::from([one.clone(), two].concat());
+        let (batches, used) = split(&records_bytes).unwrap();
+        assert_eq!((batches.len(), used), (2, records_bytes.len()));
         assert_eq!((batches[0].next_offset, batches[1].base_offset), (6, 6));
         let entries: Vec<_> = batches[0].entries().map(Result::unwrap).collect();
         let expected = [
@@ -211,23 +216,23 @@ pub(crate) mod tests {
             BeginTransactionRecord::default().into(),
         ];
         assert_eq!(entries, expected.map(Entry::Record));
-        let (batches, used) = split(&all.slice(..all.len() - 1)).unwrap();
+        let (batches, used) = split(&records_bytes.slice(..records_bytes.len() - 1)).unwrap();
         assert_eq!((batches.len(), used), (1, one.len()));
     }
 
     #[test]
-    fn a_record_of_a_later_release_is_a_fault_and_not_skipped() {
-        let (batches, _) = split(&batch(0, 1, &[bare(99)])).unwrap();
-        let fault = batches[0].entries().next().unwrap().unwrap_err();
-        assert!(fault.to_string().contains("type 99"), "{fault}");
+    fn an_unknown_record_type_is_an_error() {
+        let (batches, _) = split(&batch(0, 1, &[empty_record(99)])).unwrap();
+        let error = batches[0].entries().next().unwrap().unwrap_err();
+        assert!(error.to_string().contains("type 99"), "{error}");
     }
 
     proptest! {
         #[test]
-        fn damaged_bytes_give_faults_and_never_more_entries_than_offsets(
+        fn corrupt_bytes_never_yield_more_entries_than_offsets(
             at in 0_usize..200, byte: u8, cut in 0_usize..200,
         ) {
-            let whole = batch(0, 1, &[bare(18), bare(20), bare(24)]);
+            let whole = batch(0, 1, &[empty_record(18), empty_record(20), empty_record(24)]);
             let mut bytes = [whole.clone(), whole].concat();
             let (at, cut) = (at % bytes.len(), cut % bytes.len());
             bytes[at] = byte;

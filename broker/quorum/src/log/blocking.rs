@@ -4,8 +4,10 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
+use crate::executor;
+
 pub(crate) async fn run<R: Send + 'static>(work: impl FnOnce() -> R + Send + 'static) -> R {
-    if !crate::driver::executor::is_glommio() {
+    if !executor::is_glommio() {
         return work(); // Blocking is harmless: the thread has no other task.
     }
     let caught = || catch_unwind(AssertUnwindSafe(work));
@@ -20,13 +22,12 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::driver::executor;
 
     #[test]
-    fn a_panic_in_a_blocking_call_reaches_the_task_that_waits_for_it() {
+    fn a_panic_in_a_blocking_call_reaches_the_waiting_task() {
         let (sender, receiver) = std::sync::mpsc::channel();
         let thread = std::thread::spawn(move || {
-            let executor = executor::make(Default::default()).unwrap();
+            let executor = executor::create(Default::default()).unwrap();
             let outcome = catch_unwind(AssertUnwindSafe(|| {
                 executor.run(run(|| assert_eq!(1, 2, "meant to fail")));
             }));

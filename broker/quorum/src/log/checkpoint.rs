@@ -8,22 +8,22 @@ use protocol::records::{
 };
 use raft::{Position, Quorum};
 
-use crate::log::voters::{note_control, quorum_records};
+use crate::log::voters::{apply_control_record, quorum_records};
 
 const BATCH_RECORDS: usize = 1_000;
 
 #[derive(Debug, thiserror::Error)]
 pub enum CheckpointError {
     #[error("metadata snapshot is corrupt at byte {position}")]
-    Damaged { position: usize },
+    Corrupt { position: usize },
     #[error("metadata snapshot has no footer: it was not finished")]
-    Unfinished,
+    MissingFooter,
     #[error("metadata snapshot: {0}")]
     Record(#[from] RecordError),
 }
 
 /// The file name of the snapshot that covers the log before `end`.
-pub fn file_name(end: Position) -> String {
+pub(crate) fn file_name(end: Position) -> String {
     format!("{:020}-{:010}.checkpoint", end.offset, end.epoch)
 }
 
@@ -45,7 +45,7 @@ pub struct Contents {
 
 impl Contents {
     /// Encodes a snapshot. `metadata_version` is the image's finalized level.
-    pub fn encode(&self, metadata_version: i16, timestamp: i64, epoch: i32) -> Bytes {
+    pub(crate) fn encode(&self, metadata_version: i16, timestamp: i64, epoch: i32) -> Bytes {
         let options = |base_offset: usize| BatchOptions {
             base_offset: i64::try_from(base_offset).unwrap_or(i64::MAX),
             partition_leader_epoch: epoch,
@@ -79,21 +79,24 @@ impl Contents {
         Bytes::from(bytes)
     }
 
+    /// # Errors
+    /// The snapshot is corrupt, lacks its footer or has a record that this release cannot read.
     pub fn decode(bytes: &Bytes) -> Result<Self, CheckpointError> {
         let mut contents = Self::default();
         let mut finished = false;
         let mut batches = BatchIter::new(bytes);
         for (position, header, batch) in &mut batches {
-            let damaged = || CheckpointError::Damaged { position };
-            check_crc(batch, &header).map_err(|_| damaged())?;
+            let corrupt = || CheckpointError::Corrupt { position };
+            check_crc(batch, &header).map_err(|_| corrupt())?;
             let payload = batch.get(BATCH_HEADER_BYTES..).unwrap_or_default();
             for record in RecordIter::new(payload) {
-                let record = record.map_err(|_| damaged())?;
+                let record = record.map_err(|_| corrupt())?;
                 if header.is_control() {
-                    let control = ControlRecord::from_record(&record).map_err(|_| damaged())?;
+                    let control = ControlRecord::from_record(&record).map_err(|_| corrupt())?;
                     finished = control == Some(ControlRecord::SnapshotFooter);
                     if let Some(control) = control {
-                        note_control(&mut contents.quorum, &control).map_err(|_| damaged())?;
+                        apply_control_record(&mut contents.quorum, &control)
+                            .map_err(|_| corrupt())?;
                     }
                 } else {
                     let value = bytes.slice_ref(record.value.unwrap_or_default());
@@ -102,14 +105,14 @@ impl Contents {
             }
         }
         if batches.position() < bytes.len() {
-            return Err(CheckpointError::Damaged {
+            return Err(CheckpointError::Corrupt {
                 position: batches.position(),
             });
         }
         if finished {
             Ok(contents)
         } else {
-            Err(CheckpointError::Unfinished)
+            Err(CheckpointError::MissingFooter)
         }
     }
 }
@@ -127,20 +130,20 @@ mod tests {
     use crate::log::voters::voter;
 
     #[test]
-    fn a_snapshot_returns_as_it_was_written_and_a_cut_one_is_refused() {
+    fn a_snapshot_round_trips_and_a_truncated_one_is_rejected() {
         let voters = VoterSet::new([voter(1, Uuid::from_u128(9), &[])]);
-        let of_log = Quorum {
+        let dynamic = Quorum {
             kraft_version: 1,
             voters: Arc::new(voters),
         };
-        for quorum in [Quorum::default(), of_log] {
+        for quorum in [Quorum::default(), dynamic] {
             let records = image_records(&cluster(3));
             let contents = Contents { records, quorum };
             let bytes = contents.encode(30, 5, 2);
             assert_eq!(Contents::decode(&bytes).unwrap(), contents);
             for length in [0, 1, 70, bytes.len() / 2, bytes.len() - 1] {
-                let cut = Contents::decode(&bytes.slice(..length));
-                assert!(cut.is_err(), "cut at {length}");
+                let truncated = Contents::decode(&bytes.slice(..length));
+                assert!(truncated.is_err(), "cut at {length}");
             }
         }
     }

@@ -13,33 +13,33 @@ use metadata::records::MetadataRecord;
 use metadata::transactions::MetadataTransactions;
 use protocol::types::Uuid;
 
-use crate::log::batches::{self, Batch, BatchFault, Entry, EntryFault};
+use crate::log::batches::{self, Batch, Entry, EntryError, MetadataBatchError};
 
 /// The limit on an open transaction. Controllers use transactions for the few bootstrap records of a cluster.
 const TRANSACTION_BYTES_MAX: usize = 32 << 20;
 
 #[derive(Debug, thiserror::Error)]
-pub enum LoadFault {
+pub enum LoadError {
     #[error("metadata record at offset {offset}: {source}")]
-    Entry { offset: i64, source: EntryFault },
+    Entry { offset: i64, source: EntryError },
     #[error("metadata record at offset {offset}: {source}")]
     Apply { offset: i64, source: ApplyError },
     #[error("an open metadata transaction exceeds the size limit")]
-    Endless,
+    TransactionTooLarge,
     #[error("metadata snapshot: {0}")]
-    Snapshot(#[from] BatchFault),
+    Snapshot(#[from] MetadataBatchError),
     #[error("metadata snapshot: it is not complete")]
-    Unfinished,
+    IncompleteSnapshot,
     #[error(
-        "metadata snapshot: this broker was registered and is not in it. It is that of another cluster, or somebody has \
-         unregistered this broker: a restart registers it again"
+        "metadata snapshot: this broker was registered and is not in it. Either the snapshot is from another cluster, or \
+         this broker was unregistered; a restart registers it again"
     )]
-    Foreign,
+    MissingRegistration,
 }
 
 /// A new image for the shards.
 #[derive(Debug, Clone)]
-pub struct ImageUpdate {
+pub(crate) struct ImageUpdate {
     pub image: Arc<ClusterImage>,
     pub change: ImageChange,
 }
@@ -49,12 +49,12 @@ pub(crate) struct Loader {
     image: Arc<ClusterImage>,
     transactions: MetadataTransactions,
     /// The changes of the open transaction.
-    draft: Option<Draft>,
+    pending: Option<PendingChanges>,
     deleted_topics: BTreeSet<Uuid>,
 }
 
 #[derive(Debug)]
-struct Draft {
+struct PendingChanges {
     delta: MetadataDelta,
     /// It contains changes that must be published to the shards.
     has_changes: bool,
@@ -66,7 +66,7 @@ impl Loader {
         Self {
             image: Arc::new(ClusterImage::empty(cluster_id)),
             transactions: MetadataTransactions::default(),
-            draft: None,
+            pending: None,
             deleted_topics: BTreeSet::new(),
         }
     }
@@ -88,27 +88,27 @@ impl Loader {
 
     /// Discards the open transaction, so that the log can be read again from the image's position.
     pub(crate) fn rewind(&mut self) {
-        self.draft = None;
+        self.pending = None;
         self.transactions = MetadataTransactions::default();
     }
 
-    pub(crate) fn apply(&mut self, batch: &Batch) -> Result<Option<ImageUpdate>, LoadFault> {
-        let Draft {
+    pub(crate) fn apply(&mut self, batch: &Batch) -> Result<Option<ImageUpdate>, LoadError> {
+        let PendingChanges {
             mut delta,
             mut has_changes,
             mut bytes,
-        } = self.draft.take().unwrap_or_else(|| Draft {
+        } = self.pending.take().unwrap_or_else(|| PendingChanges {
             delta: MetadataDelta::new(&self.image),
             has_changes: false,
             bytes: 0,
         });
         bytes += batch.bytes();
         if bytes > TRANSACTION_BYTES_MAX {
-            return Err(LoadFault::Endless);
+            return Err(LoadError::TransactionTooLarge);
         }
         let epoch = batch.epoch;
         for (offset, entry) in (batch.base_offset..).zip(batch.entries()) {
-            let entry = entry.map_err(|source| LoadFault::Entry { offset, source })?;
+            let entry = entry.map_err(|source| LoadError::Entry { offset, source })?;
             let position = LogPosition { offset, epoch };
             has_changes |= is_change(&entry);
             match entry {
@@ -117,17 +117,17 @@ impl Loader {
                         self.deleted_topics.insert(removed.topic_id);
                     }
                     let applied = self.transactions.apply(&mut delta, record, position);
-                    applied.map_err(|source| LoadFault::Apply { offset, source })?;
+                    applied.map_err(|source| LoadError::Apply { offset, source })?;
                 }
                 Entry::KraftVersion(level) => {
                     delta.set_kraft_version(level);
                     delta.skip_to(position);
                 }
-                Entry::SnapshotFooter | Entry::Nothing => delta.skip_to(position),
+                Entry::SnapshotFooter | Entry::RaftControl => delta.skip_to(position),
             }
         }
         if self.transactions.is_open() {
-            self.draft = Some(Draft {
+            self.pending = Some(PendingChanges {
                 delta,
                 has_changes,
                 bytes,
@@ -147,33 +147,34 @@ impl Loader {
         position: LogPosition,
         snapshot: &Bytes,
         node_id: i32,
-    ) -> Result<ImageUpdate, LoadFault> {
+    ) -> Result<ImageUpdate, LoadError> {
         let (batches, used) = batches::split(snapshot)?;
         let empty = ClusterImage::empty(Arc::clone(&self.image.cluster_id));
         let mut delta = MetadataDelta::new(&empty);
-        let mut is_whole = false;
+        let mut is_complete = false;
         for batch in &batches {
             for (offset, entry) in (batch.base_offset..).zip(batch.entries()) {
-                let entry = entry.map_err(|source| LoadFault::Entry { offset, source })?;
-                is_whole = entry == Entry::SnapshotFooter;
+                let entry = entry.map_err(|source| LoadError::Entry { offset, source })?;
+                is_complete = entry == Entry::SnapshotFooter;
                 match entry {
                     Entry::Record(record) => {
                         let applied = delta.apply(&record, position);
-                        applied.map_err(|source| LoadFault::Apply { offset, source })?;
+                        applied.map_err(|source| LoadError::Apply { offset, source })?;
                     }
                     Entry::KraftVersion(level) => delta.set_kraft_version(level),
-                    Entry::SnapshotFooter | Entry::Nothing => {}
+                    Entry::SnapshotFooter | Entry::RaftControl => {}
                 }
             }
         }
-        if !is_whole || used != snapshot.len() {
-            return Err(LoadFault::Unfinished);
+        if !is_complete || used != snapshot.len() {
+            return Err(LoadError::IncompleteSnapshot);
         }
         delta.skip_to(position);
         let image = Arc::new(delta.finish().0);
-        let epoch_in = |image: &ClusterImage| image.brokers.get(&node_id).map(|own| own.epoch);
+        let epoch_in =
+            |image: &ClusterImage| image.brokers.get(&node_id).map(|broker| broker.epoch);
         if epoch_in(&image) < epoch_in(&self.image) {
-            return Err(LoadFault::Foreign);
+            return Err(LoadError::MissingRegistration);
         }
         self.rewind();
         let change = change_between(&self.image, &image);
@@ -188,7 +189,7 @@ fn is_change(entry: &Entry) -> bool {
     match entry {
         Entry::Record(record) => !matches!(record, MetadataRecord::NoOp(_)),
         Entry::KraftVersion(_) => true,
-        Entry::SnapshotFooter | Entry::Nothing => false,
+        Entry::SnapshotFooter | Entry::RaftControl => false,
     }
 }
 
@@ -201,7 +202,7 @@ pub(crate) mod tests {
 
     use super::*;
     use crate::log::batches::split;
-    use crate::log::batches::tests::{bare, batch};
+    use crate::log::batches::tests::{batch, empty_record};
     use crate::log::checkpoint::Contents;
 
     const BEGIN: u32 = 23;
@@ -226,22 +227,22 @@ pub(crate) mod tests {
     }
 
     /// Applies batches one after the other, each with these records.
-    fn apply(loader: &mut Loader, log: &[Vec<Bytes>]) -> Result<Vec<ImageUpdate>, LoadFault> {
+    fn apply(loader: &mut Loader, log: &[Vec<Bytes>]) -> Result<Vec<ImageUpdate>, LoadError> {
         let mut offset = loader.image.applied.offset + 1;
-        let mut news = Vec::new();
+        let mut updates = Vec::new();
         for values in log {
             let (batches, _) = split(&batch(offset, 1, values)).unwrap();
-            news.extend(loader.apply(&batches[0])?);
+            updates.extend(loader.apply(&batches[0])?);
             offset = batches[0].next_offset;
         }
-        Ok(news)
+        Ok(updates)
     }
 
     #[test]
-    fn a_transaction_is_seen_whole_at_its_end_or_never() {
+    fn a_transaction_is_applied_atomically() {
         let mut loader = Loader::new("c".into());
         apply(&mut loader, &[vec![level("a", 1)]]).unwrap();
-        let begun = [vec![level("a", 2), bare(BEGIN), level("b", 1)]];
+        let begun = [vec![level("a", 2), empty_record(BEGIN), level("b", 1)]];
         assert!(apply(&mut loader, &begun).unwrap().is_empty());
         assert_eq!(
             (loader.image.feature("a"), loader.image.applied.offset),
@@ -250,46 +251,54 @@ pub(crate) mod tests {
         // After an error, the log is read again from before the failed batch.
         loader.rewind();
         let log = [
-            vec![bare(BEGIN), level("b", 2)],
-            vec![level("c", 1), bare(ABORT), level("d", 1)],
-            vec![bare(BEGIN)],
-            vec![level("e", 1), bare(END)],
+            vec![empty_record(BEGIN), level("b", 2)],
+            vec![level("c", 1), empty_record(ABORT), level("d", 1)],
+            vec![empty_record(BEGIN)],
+            vec![level("e", 1), empty_record(END)],
         ];
-        let news = apply(&mut loader, &log).unwrap();
-        assert_eq!(news.len(), 2);
+        let updates = apply(&mut loader, &log).unwrap();
+        assert_eq!(updates.len(), 2);
         let level_of = |name| loader.image.feature(name);
         assert_eq!(["a", "b", "c", "d", "e"].map(level_of), [1, 0, 0, 1, 1]);
-        for wrong in [vec![bare(END)], vec![bare(ABORT)], vec![bare(BEGIN); 2]] {
+        for wrong in [
+            vec![empty_record(END)],
+            vec![empty_record(ABORT)],
+            vec![empty_record(BEGIN); 2],
+        ] {
             assert!(apply(&mut loader, &[wrong]).is_err());
             loader.rewind();
         }
     }
 
     #[test]
-    fn a_transaction_that_does_not_end_is_given_up() {
+    fn an_oversized_transaction_is_rejected() {
         let mut loader = Loader::new("c".into());
         let name = "x".repeat(30_000);
         let log = vec![vec![level(&name, 1); 40]; 30];
-        assert!(apply(&mut loader, &[vec![bare(BEGIN)]]).unwrap().is_empty());
-        let endless = apply(&mut loader, &log);
-        assert!(matches!(endless, Err(LoadFault::Endless)));
+        assert!(
+            apply(&mut loader, &[vec![empty_record(BEGIN)]])
+                .unwrap()
+                .is_empty()
+        );
+        let too_large = apply(&mut loader, &log);
+        assert!(matches!(too_large, Err(LoadError::TransactionTooLarge)));
         loader.rewind();
         assert!(apply(&mut loader, &log).is_ok());
     }
 
     #[test]
-    fn records_that_say_nothing_move_the_position_and_tell_nobody() {
+    fn no_op_records_advance_the_position_without_an_update() {
         let mut loader = Loader::new("c".into());
         let no_op = MetadataRecord::from(NoOpRecord::default()).encode(30);
-        let news = apply(&mut loader, &[vec![no_op.clone()], vec![no_op]]).unwrap();
-        assert_eq!((news.len(), loader.image.applied.offset), (0, 1));
+        let updates = apply(&mut loader, &[vec![no_op.clone()], vec![no_op]]).unwrap();
+        assert_eq!((updates.len(), loader.image.applied.offset), (0, 1));
     }
 
     #[test]
-    fn a_fault_in_a_batch_leaves_the_image_before_it() {
+    fn an_invalid_batch_leaves_the_image_unchanged() {
         let mut loader = Loader::new("c".into());
         apply(&mut loader, &[vec![level("a", 1)]]).unwrap();
-        assert!(apply(&mut loader, &[vec![level("a", 2), bare(99)]]).is_err());
+        assert!(apply(&mut loader, &[vec![level("a", 2), empty_record(99)]]).is_err());
         assert_eq!(
             (loader.image.feature("a"), loader.image.applied.offset),
             (1, 0)
@@ -297,7 +306,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_snapshot_takes_the_place_of_the_image_and_half_a_one_does_not() {
+    fn only_a_complete_snapshot_replaces_the_image() {
         let expected = cluster(3);
         let snapshot = snapshot_of(&expected);
         let mut loader = Loader::new(Arc::clone(&expected.cluster_id));
@@ -310,13 +319,13 @@ pub(crate) mod tests {
             assert!(half.is_err(), "cut at {length}");
             assert_eq!(loader.image.applied, LogPosition::START);
         }
-        let news = loader.load(position, &snapshot, 1).unwrap();
-        assert_eq!(news.image.brokers, expected.brokers);
+        let updates = loader.load(position, &snapshot, 1).unwrap();
+        assert_eq!(updates.image.brokers, expected.brokers);
         assert_eq!(loader.image.applied, position);
         // A recreated cluster has the same id but none of the topics.
-        let anew = snapshot_of(&ClusterImage::empty("c".into()));
-        let foreign = loader.load(position, &anew, 1);
-        assert!(matches!(foreign, Err(LoadFault::Foreign)));
+        let recreated = snapshot_of(&ClusterImage::empty("c".into()));
+        let foreign = loader.load(position, &recreated, 1);
+        assert!(matches!(foreign, Err(LoadError::MissingRegistration)));
         assert_eq!(loader.image.brokers, expected.brokers);
     }
 }

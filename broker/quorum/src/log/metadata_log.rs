@@ -1,6 +1,6 @@
 //! The quorum's storage: `__cluster_metadata-0/` with its segments, snapshots and vote. Shell; the formats are
-//! in `log_batches`, `checkpoint` and `quorum_state`. Every write is durable when it returns. A write failure
-//! is fatal unless the disk is full (see `when_full`). Space is preallocated, so that a full disk is detected
+//! in `codec`, `checkpoint` and `quorum_state`. Every write is durable when it returns. A write failure
+//! is fatal unless the disk is full (see `disk_full`). Space is preallocated, so that a full disk is detected
 //! while there is still room to record deletions.
 
 use std::fs::{self, File};
@@ -17,21 +17,21 @@ use storage::log::is_full;
 
 use crate::log::blocking;
 use crate::log::checkpoint;
-use crate::log::log_batches::{self, DecodedLog, LogError};
-use crate::log::log_index::LogIndex;
-use crate::log::log_markers::{self, RECORDS_LOST};
-use crate::log::log_reader;
+use crate::log::codec::{self, DecodedLog, LogError};
+use crate::log::disk_full::DiskFullPolicy;
+use crate::log::index::LogIndex;
+use crate::log::markers::{self, RECORDS_LOST};
 use crate::log::quorum_state::{self, QuorumStateError};
-use crate::log::when_full::WhenFull;
+use crate::log::reader;
 
 pub const DIRECTORY: &str = "__cluster_metadata-0";
 /// The position of the snapshot written by formatting. It holds the initial voters and covers no records.
-pub(crate) const FORMATTED: Position = Position {
+pub(crate) const BOOTSTRAP_SNAPSHOT: Position = Position {
     epoch: 0,
     offset: 0,
 };
 /// Bytes preallocated after the end of the log.
-const ROOM_BYTES: u64 = 1 << 20;
+const PREALLOCATED_BYTES: u64 = 1 << 20;
 /// The minimum size of a record in a batch.
 const RECORD_BYTES_MIN: usize = 7;
 
@@ -40,7 +40,7 @@ pub enum MetadataLogError {
     #[error("metadata log: {0}")]
     Io(#[from] io::Error),
     #[error("{DIRECTORY}/{file}: {source}")]
-    Damaged { file: String, source: LogError },
+    Corrupt { file: String, source: LogError },
     #[error("metadata log {DIRECTORY} ends at offset {end}, but the next segment is {file}")]
     MissingSegment { end: i64, file: String },
     #[error(
@@ -55,7 +55,7 @@ pub enum MetadataLogError {
 
 /// The state of the log at startup.
 #[derive(Debug)]
-pub struct RecoveredLog {
+pub(crate) struct RecoveredLog {
     pub(crate) vote: Vote,
     pub snapshot: Option<Snapshot>,
     /// Where `batches` begin: at the start of the log or at the end of a snapshot.
@@ -71,19 +71,19 @@ pub struct RecoveredLog {
 
 /// How much preallocated space is left.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Room {
+pub(crate) enum ReservedSpace {
     Enough,
     /// The disk is full. The remaining space is kept for deletions.
-    Little,
-    None,
+    Low,
+    Exhausted,
 }
 
-impl Room {
-    fn of(left: u64) -> Self {
-        match left {
-            left if left >= ROOM_BYTES / 2 => Self::Enough,
-            left if left >= ROOM_BYTES / 8 => Self::Little,
-            _ => Self::None,
+impl ReservedSpace {
+    fn of(remaining: u64) -> Self {
+        match remaining {
+            remaining if remaining >= PREALLOCATED_BYTES / 2 => Self::Enough,
+            remaining if remaining >= PREALLOCATED_BYTES / 8 => Self::Low,
+            _ => Self::Exhausted,
         }
     }
 }
@@ -113,9 +113,12 @@ impl Segment {
 }
 
 /// Reads the log, truncates a torn tail, and creates the first segment if there is none.
-pub fn recover(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog, MetadataLogError> {
+pub(crate) fn recover(
+    directory: &Path,
+    local: ReplicaKey,
+) -> Result<RecoveredLog, MetadataLogError> {
     fs::create_dir_all(directory)?;
-    let mut found = read(directory, own)?;
+    let mut found = read(directory, local)?;
     if found.segments.is_empty() {
         let first = found.start.offset;
         fs::write(segment_path(directory, first), [])?;
@@ -129,11 +132,11 @@ pub fn recover(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog, Metada
 }
 
 /// Reads the log without modifying it.
-pub fn read(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog, MetadataLogError> {
-    let vote = quorum_state::load(directory, own)?;
+pub(crate) fn read(directory: &Path, local: ReplicaKey) -> Result<RecoveredLog, MetadataLogError> {
+    let vote = quorum_state::load(directory, local)?;
     let names = file_names(directory)?;
     let ends = names.iter().filter_map(|name| checkpoint::parse_name(name));
-    let mut snapshots: Vec<Position> = ends.filter(|end| *end != FORMATTED).collect();
+    let mut snapshots: Vec<Position> = ends.filter(|end| *end != BOOTSTRAP_SNAPSHOT).collect();
     snapshots.sort_unstable_by_key(|end| end.offset);
     let snapshot = match snapshots.last() {
         Some(end) => {
@@ -142,10 +145,10 @@ pub fn read(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog, MetadataL
         }
         None => None,
     };
-    let mut firsts: Vec<i64> = names.iter().filter_map(|name| first_offset(name)).collect();
-    firsts.sort_unstable();
-    let behind_snapshot = snapshot.as_ref().map_or(0, |snapshot| snapshot.end.offset);
-    let log_first = firsts.first().copied().unwrap_or(behind_snapshot);
+    let mut base_offsets: Vec<i64> = names.iter().filter_map(|name| first_offset(name)).collect();
+    base_offsets.sort_unstable();
+    let snapshot_end = snapshot.as_ref().map_or(0, |snapshot| snapshot.end.offset);
+    let log_first = base_offsets.first().copied().unwrap_or(snapshot_end);
     let mut found = RecoveredLog {
         vote,
         snapshot,
@@ -156,7 +159,7 @@ pub fn read(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog, MetadataL
         segments: Vec::new(),
         index: LogIndex::default(),
     };
-    for first in firsts {
+    for first in base_offsets {
         let end = found
             .batches
             .last()
@@ -180,10 +183,10 @@ pub fn read(directory: &Path, own: ReplicaKey) -> Result<RecoveredLog, MetadataL
 /// Computes [`RecoveredLog::lost_records`]. Fails if records are certainly lost, unless the operator has
 /// accepted that.
 fn lost_records(directory: &Path, end: i64, torn_bytes: usize) -> Result<usize, MetadataLogError> {
-    if log_markers::has_loss(directory)? {
+    if markers::has_loss_marker(directory)? {
         return Ok(LOST_RECORDS_MAX);
     }
-    match log_markers::closed_at(directory)? {
+    match markers::closed_at(directory)? {
         Some(closed_at) if end < closed_at => Err(MetadataLogError::CorruptTail { end, closed_at }),
         Some(_) | None => Ok(torn_bytes.div_ceil(RECORD_BYTES_MIN)),
     }
@@ -192,8 +195,8 @@ fn lost_records(directory: &Path, end: i64, torn_bytes: usize) -> Result<usize, 
 /// The first position from which the log's epochs are known: offset 0, or else the end of the first snapshot
 /// that the log reaches back to.
 fn start_of(first: i64, snapshots: &[Position]) -> Position {
-    let behind = snapshots.iter().find(|end| end.offset >= first);
-    match behind {
+    let covered = snapshots.iter().find(|end| end.offset >= first);
+    match covered {
         Some(end) if first > 0 => *end,
         _ => Position {
             epoch: 0,
@@ -206,11 +209,11 @@ impl RecoveredLog {
     fn add_segment(&mut self, directory: &Path, first: i64) -> Result<(), MetadataLogError> {
         let path = segment_path(directory, first);
         let log = Bytes::from(fs::read(&path)?);
-        let decoded = log_batches::decode(&log, first);
+        let decoded = codec::decode(&log, first);
         let DecodedLog {
             batches,
             valid_bytes,
-        } = decoded.map_err(|source| MetadataLogError::Damaged {
+        } = decoded.map_err(|source| MetadataLogError::Corrupt {
             file: segment_name(first),
             source,
         })?;
@@ -252,7 +255,7 @@ fn truncate_file(path: &Path, length: usize) -> io::Result<()> {
 }
 
 #[derive(Debug)]
-pub struct MetadataLog {
+pub(crate) struct MetadataLog {
     directory: PathBuf,
     file: Arc<File>,
     /// Sorted by offset; never empty.
@@ -264,7 +267,7 @@ pub struct MetadataLog {
     end: i64,
     /// Bytes appended since the last snapshot.
     appended_bytes: u64,
-    when_full: WhenFull,
+    disk_full_policy: DiskFullPolicy,
 }
 
 impl MetadataLog {
@@ -272,11 +275,11 @@ impl MetadataLog {
     pub(crate) fn open(
         directory: &Path,
         recovered: RecoveredLog,
-        when_full: WhenFull,
+        disk_full_policy: DiskFullPolicy,
     ) -> Result<Self, MetadataLogError> {
-        log_markers::mark_open(directory)?;
+        markers::mark_open(directory)?;
         let segments = recovered.segments;
-        let last = last_of(&segments);
+        let last = active_segment(&segments);
         let end = recovered.batches.last();
         Ok(Self {
             directory: directory.to_owned(),
@@ -286,7 +289,7 @@ impl MetadataLog {
             end: end.map_or(last.first, |batch| batch.next_offset),
             appended_bytes: last.length as u64,
             segments,
-            when_full,
+            disk_full_policy,
         })
     }
 
@@ -297,26 +300,26 @@ impl MetadataLog {
     /// Reads complete batches from `offset`: at least one, and as many as fit in `bytes_max`.
     pub(crate) async fn read(&self, offset: i64, bytes_max: usize) -> io::Result<Bytes> {
         let end = self.end;
-        let place = self.index.entry_before(offset);
-        let Some(place) = place.filter(|_| offset < end) else {
+        let entry = self.index.entry_before(offset);
+        let Some(entry) = entry.filter(|_| offset < end) else {
             return Ok(Bytes::new());
         };
-        let path = segment_path(&self.directory, place.segment);
-        let last = last_of(&self.segments);
-        let end_position = if place.segment == last.first {
+        let path = segment_path(&self.directory, entry.segment);
+        let last = active_segment(&self.segments);
+        let end_position = if entry.segment == last.first {
             last.length as u64
         } else {
             u64::MAX
         };
-        let positions = place.position..end_position;
-        blocking::run(move || log_reader::read(&path, &positions, &(offset..end), bytes_max)).await
+        let positions = entry.position..end_position;
+        blocking::run(move || reader::read(&path, &positions, &(offset..end), bytes_max)).await
     }
 
     /// Preallocates space if little is left, and returns how much is available.
-    pub(crate) async fn make_room(&mut self) -> Room {
-        let length = last_of(&self.segments).length as u64;
-        let wanted = length + ROOM_BYTES;
-        if Room::of(self.reserved.saturating_sub(length)) != Room::Enough {
+    pub(crate) async fn preallocate(&mut self) -> ReservedSpace {
+        let length = active_segment(&self.segments).length as u64;
+        let wanted = length + PREALLOCATED_BYTES;
+        if ReservedSpace::of(self.reserved.saturating_sub(length)) != ReservedSpace::Enough {
             let file = Arc::clone(&self.file);
             match blocking::run(move || host::reserve(&file, wanted)).await {
                 Ok(()) => self.reserved = wanted,
@@ -325,7 +328,7 @@ impl MetadataLog {
                 Err(_) => self.reserved = u64::MAX,
             }
         }
-        Room::of(self.reserved.saturating_sub(length))
+        ReservedSpace::of(self.reserved.saturating_sub(length))
     }
 
     /// Makes the writes durable, in order. Consecutive appends are combined into one write.
@@ -339,7 +342,7 @@ impl MetadataLog {
             }
             if let Some(vote) = write.vote() {
                 let directory = self.directory.clone();
-                self.when_full
+                self.disk_full_policy
                     .run(move || quorum_state::store(&directory, vote))
                     .await?;
             }
@@ -365,11 +368,11 @@ impl MetadataLog {
         self.end = last.next_offset;
         let parts: Vec<&[u8]> = batches.iter().map(|batch| &*batch.bytes).collect();
         let bytes = parts.concat();
-        let (count, Segment { first, length }) = (bytes.len(), last_of(&self.segments));
+        let (count, Segment { first, length }) = (bytes.len(), active_segment(&self.segments));
         let position = length as u64;
         self.index.add(first, position, &bytes);
         let file = Arc::clone(&self.file);
-        self.when_full
+        self.disk_full_policy
             .run(move || file.write_all_at(&bytes, position))
             .await?;
         if let Some(segment) = self.segments.last_mut() {
@@ -383,24 +386,24 @@ impl MetadataLog {
     async fn store_snapshot(&mut self, snapshot: &Snapshot) -> Result<(), MetadataLogError> {
         let (directory, data) = (self.directory.clone(), snapshot.data.clone());
         let name = checkpoint::file_name(snapshot.end);
-        self.when_full
+        self.disk_full_policy
             .run(move || durable_file::replace(&directory, &name, &data))
             .await?;
         self.appended_bytes = 0;
-        let Segment { first, length } = last_of(&self.segments);
+        let Segment { first, length } = active_segment(&self.segments);
         if first < self.end {
             let path = segment_path(&self.directory, first);
-            self.when_full
+            self.disk_full_policy
                 .run(move || truncate_file(&path, length))
                 .await?;
-            self.begin_segment(self.end).await?;
+            self.roll_segment(self.end).await?;
         }
         Ok(())
     }
 
-    async fn begin_segment(&mut self, first: i64) -> Result<(), MetadataLogError> {
+    async fn roll_segment(&mut self, first: i64) -> Result<(), MetadataLogError> {
         let (directory, path) = (self.directory.clone(), segment_path(&self.directory, first));
-        let opened = self.when_full.run(move || {
+        let opened = self.disk_full_policy.run(move || {
             fs::write(&path, [])?;
             durable_file::sync_directory(&directory)?;
             open_segment(&path)
@@ -415,31 +418,31 @@ impl MetadataLog {
     /// there.
     async fn truncate(&mut self, offset: i64) -> Result<(), MetadataLogError> {
         let is_within = (self.segments[0].first..=self.end).contains(&offset);
-        let place = self.index.truncate(offset).filter(|_| is_within);
-        let (kept, gone): (Vec<Segment>, Vec<Segment>) = (self.segments.iter())
-            .partition(|segment| place.is_some_and(|place| segment.first <= place.segment));
-        let was_open = last_of(&self.segments).first;
+        let entry = self.index.truncate(offset).filter(|_| is_within);
+        let (kept, removed): (Vec<Segment>, Vec<Segment>) = (self.segments.iter())
+            .partition(|segment| entry.is_some_and(|entry| segment.first <= entry.segment));
+        let previous_active = active_segment(&self.segments).first;
         self.segments = kept;
         self.end = offset;
         let directory = self.directory.clone();
         blocking::run(move || {
             // Delete the newest segment first, so that a crash leaves no gap.
-            for segment in gone.iter().rev() {
+            for segment in removed.iter().rev() {
                 fs::remove_file(segment_path(&directory, segment.first))?;
             }
             durable_file::sync_directory(&directory)
         })
         .await?;
-        let Some(place) = place else {
-            return self.begin_segment(offset).await;
+        let Some(entry) = entry else {
+            return self.roll_segment(offset).await;
         };
-        let path = segment_path(&self.directory, place.segment);
-        let position = usize::try_from(place.position).unwrap_or(usize::MAX);
-        let length = self.when_full.run({
+        let path = segment_path(&self.directory, entry.segment);
+        let position = usize::try_from(entry.position).unwrap_or(usize::MAX);
+        let length = self.disk_full_policy.run({
             let path = path.clone();
             move || {
                 let log = fs::read(&path)?;
-                let length = position + log_reader::length_before(&log[position..], offset);
+                let length = position + reader::length_before(&log[position..], offset);
                 truncate_file(&path, length).map(|()| length)
             }
         });
@@ -447,7 +450,7 @@ impl MetadataLog {
         if let Some(segment) = self.segments.last_mut() {
             segment.length = length;
         }
-        if place.segment != was_open {
+        if entry.segment != previous_active {
             self.file = open_segment(&path)?; // Reopening the active segment would block on its lock.
         }
         self.reserved = 0;
@@ -457,12 +460,12 @@ impl MetadataLog {
     /// Removes the segments that hold nothing from `offset` on, and the snapshots that end before it.
     async fn compact(&mut self, offset: i64) -> Result<(), MetadataLogError> {
         let needed = self.segments.iter().skip(1);
-        let gone = needed.take_while(|next| next.first <= offset).count();
-        let gone: Vec<Segment> = self.segments.drain(..gone).collect();
-        self.index.forget_before(self.segments[0].first);
+        let removed = needed.take_while(|next| next.first <= offset).count();
+        let removed: Vec<Segment> = self.segments.drain(..removed).collect();
+        self.index.remove_before(self.segments[0].first);
         let directory = self.directory.clone();
         Ok(blocking::run(move || {
-            for segment in gone {
+            for segment in removed {
                 fs::remove_file(segment_path(&directory, segment.first))?;
             }
             for name in file_names(&directory)? {
@@ -478,24 +481,24 @@ impl MetadataLog {
     /// Removes the `records-lost` marker once the quorum has recovered from the loss.
     pub(crate) async fn clear_loss(&self) -> Result<(), MetadataLogError> {
         let directory = self.directory.clone();
-        Ok(blocking::run(move || log_markers::clear_loss(&directory)).await?)
+        Ok(blocking::run(move || markers::clear_loss(&directory)).await?)
     }
 
     /// Trims the active segment to its batches, as other tools expect, and marks the shutdown as clean.
     pub(crate) async fn close(self) -> Result<(), MetadataLogError> {
-        let Segment { first, length } = last_of(&self.segments);
+        let Segment { first, length } = active_segment(&self.segments);
         let path = segment_path(&self.directory, first);
         drop(self.file);
         let (directory, end) = (self.directory, self.end);
         let close = move || {
             truncate_file(&path, length)?;
-            log_markers::mark_closed(&directory, end)
+            markers::mark_closed(&directory, end)
         };
         Ok(blocking::run(close).await?)
     }
 }
 
-fn last_of(segments: &[Segment]) -> Segment {
+fn active_segment(segments: &[Segment]) -> Segment {
     segments[segments.len() - 1]
 }
 
@@ -510,7 +513,7 @@ fn open_segment(path: &Path) -> io::Result<Arc<File>> {
 }
 
 /// Waits for the segment locks at startup, before reading: a killed process may still have a write in flight.
-pub(crate) fn wait_until_free(directory: &Path) -> io::Result<()> {
+pub(crate) fn wait_for_segment_locks(directory: &Path) -> io::Result<()> {
     let Ok(names) = file_names(directory) else {
         return Ok(()); // First startup: there is no log yet.
     };
@@ -525,7 +528,7 @@ mod tests {
     use raft::DirectoryId;
 
     use super::*;
-    use crate::driver::executor;
+    use crate::executor;
 
     const NODE: ReplicaKey = ReplicaKey {
         id: 1,
@@ -534,7 +537,7 @@ mod tests {
 
     fn batch(offset: i64) -> Batch {
         let record = Bytes::from(format!("record {offset}"));
-        log_batches::encode(&[record], Position { epoch: 1, offset }, 0).remove(0)
+        codec::encode(&[record], Position { epoch: 1, offset }, 0).remove(0)
     }
 
     /// The log's batches after a restart, as their offsets.
@@ -544,34 +547,43 @@ mod tests {
     }
 
     #[test]
-    fn a_log_goes_on_behind_what_was_cut_in_any_of_its_segments() {
-        for cut_at in 0..6 {
+    fn appends_continue_after_truncation_in_any_segment() {
+        for truncate_at in 0..6 {
             let directory = tempfile::tempdir().unwrap();
             let path = directory.path();
             let recovered = recover(path, NODE).unwrap();
-            executor::make(Default::default()).unwrap().run(async {
-                let mut log = MetadataLog::open(path, recovered, WhenFull::Fail).unwrap();
+            executor::create(Default::default()).unwrap().run(async {
+                let mut log = MetadataLog::open(path, recovered, DiskFullPolicy::Fail).unwrap();
                 for first in [0, 3] {
                     let batches = [batch(first), batch(first + 1), batch(first + 2)];
                     log.append(&batches).await.unwrap();
                     if first == 0 {
-                        log.begin_segment(3).await.unwrap();
+                        log.roll_segment(3).await.unwrap();
                     }
                 }
-                log.truncate(cut_at).await.unwrap();
-                log.append(&[batch(cut_at)]).await.unwrap();
+                log.truncate(truncate_at).await.unwrap();
+                log.append(&[batch(truncate_at)]).await.unwrap();
                 log.close().await.unwrap();
             });
-            assert_eq!(found(path), (0..=cut_at).collect::<Vec<i64>>());
+            assert_eq!(found(path), (0..=truncate_at).collect::<Vec<i64>>());
         }
     }
 
     #[test]
-    fn the_last_of_the_room_is_for_deletions() {
-        assert_eq!(Room::of(ROOM_BYTES), Room::Enough);
-        assert_eq!(Room::of(ROOM_BYTES / 2), Room::Enough);
-        assert_eq!(Room::of(ROOM_BYTES / 2 - 1), Room::Little);
-        assert_eq!(Room::of(ROOM_BYTES / 8 - 1), Room::None);
-        assert_eq!(Room::of(0), Room::None);
+    fn the_last_reserved_space_is_kept_for_deletions() {
+        assert_eq!(ReservedSpace::of(PREALLOCATED_BYTES), ReservedSpace::Enough);
+        assert_eq!(
+            ReservedSpace::of(PREALLOCATED_BYTES / 2),
+            ReservedSpace::Enough
+        );
+        assert_eq!(
+            ReservedSpace::of(PREALLOCATED_BYTES / 2 - 1),
+            ReservedSpace::Low
+        );
+        assert_eq!(
+            ReservedSpace::of(PREALLOCATED_BYTES / 8 - 1),
+            ReservedSpace::Exhausted
+        );
+        assert_eq!(ReservedSpace::of(0), ReservedSpace::Exhausted);
     }
 }

@@ -1,15 +1,19 @@
 //! The metadata log on disk: its segments, snapshots and vote, and the images that are loaded from it. Pure and shell;
 //! each file says which.
 
-pub mod batches;
-pub(crate) mod blocking;
+pub(crate) mod batches;
+mod blocking;
 pub mod checkpoint;
+pub mod codec;
+mod index;
 pub(crate) mod loader;
-pub mod log_batches;
-pub(crate) mod log_index;
-pub(crate) mod log_markers;
-pub(crate) mod log_reader;
+pub(crate) mod markers;
 pub mod metadata_log;
 pub mod quorum_state;
+mod reader;
 pub mod voters;
-pub(crate) mod when_full;
+
+// Temporary: the former path.
+pub use self::codec as log_batches;
+
+pub(crate) mod disk_full;

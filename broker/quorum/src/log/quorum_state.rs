@@ -12,7 +12,7 @@ use storage::durable_file;
 use crate::log::voters::{replica_key, uuid_of};
 
 const FILE: &str = "quorum-state";
-const NOBODY: i64 = -1;
+const NO_NODE: i64 = -1;
 const NONE: &str = "none";
 
 #[derive(Debug, thiserror::Error)]
@@ -22,29 +22,32 @@ pub enum QuorumStateError {
     #[error("{FILE} has no usable {key}")]
     Malformed { key: &'static str },
     #[error("{FILE} is corrupt: checksum mismatch")]
-    Damaged,
+    Corrupt,
 }
 
-/// Loads the vote. `own` is this node: older releases recorded only that the node had voted, always for itself.
-pub fn load(directory: &Path, own: ReplicaKey) -> Result<Vote, QuorumStateError> {
+/// Loads the vote. `local` is this node: older releases recorded only that the node had voted, always for itself.
+pub(crate) fn load(directory: &Path, local: ReplicaKey) -> Result<Vote, QuorumStateError> {
     match fs::read_to_string(directory.join(FILE)) {
-        Ok(text) => parse(&text, own),
+        Ok(text) => parse(&text, local),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vote::default()),
         Err(error) => Err(error.into()),
     }
 }
 
 /// Checks that the file, if present, is valid.
+///
+/// # Errors
+/// The file is unreadable, malformed or corrupt.
 pub fn check(directory: &Path) -> Result<(), QuorumStateError> {
     load(directory, replica_key(-1, Uuid::ZERO)).map(|_| ())
 }
 
-pub fn store(directory: &Path, vote: Vote) -> io::Result<()> {
+pub(crate) fn store(directory: &Path, vote: Vote) -> io::Result<()> {
     durable_file::replace(directory, FILE, text(vote).as_bytes())
 }
 
 fn text(vote: Vote) -> String {
-    let id = vote.voted.map_or(NOBODY, |key| i64::from(key.id));
+    let id = vote.voted.map_or(NO_NODE, |key| i64::from(key.id));
     let directory = vote.voted.map_or(Uuid::ZERO, uuid_of);
     // `votedNode` lets an older release read the file after a downgrade.
     let node = vote.voted.map(|key| (key.directory.0 >> 64).to_string());
@@ -54,25 +57,25 @@ fn text(vote: Vote) -> String {
          \"votedNode\":\"{node}\",\"data_version\":1",
         vote.epoch
     );
-    format!("{fields}{}", end_of(&fields))
+    format!("{fields}{}", checksum_suffix(&fields))
 }
 
 const CHECKSUM: &str = ",\"checksum\":";
 
 /// The checksum field and closing brace that follow `fields`.
-fn end_of(fields: &str) -> String {
+fn checksum_suffix(fields: &str) -> String {
     format!("{CHECKSUM}\"{:08x}\"}}", crc32c::crc32c(fields.as_bytes()))
 }
 
 /// Whether the checksum is wrong. Files of older releases have none.
 fn is_corrupt(text: &str) -> bool {
     let end = text.find(CHECKSUM).map(|at| text.split_at(at));
-    end.is_some_and(|(fields, end)| end != end_of(fields))
+    end.is_some_and(|(fields, end)| end != checksum_suffix(fields))
 }
 
-fn parse(text: &str, own: ReplicaKey) -> Result<Vote, QuorumStateError> {
+fn parse(text: &str, local: ReplicaKey) -> Result<Vote, QuorumStateError> {
     if is_corrupt(text) {
-        return Err(QuorumStateError::Damaged);
+        return Err(QuorumStateError::Corrupt);
     }
     let field = |key: &'static str| {
         let start = text
@@ -89,7 +92,7 @@ fn parse(text: &str, own: ReplicaKey) -> Result<Vote, QuorumStateError> {
     let has_voted = field("votedNode").ok_or_else(|| malformed("votedNode"))? != NONE;
     let voted = match field("votedDirectoryId") {
         _ if !has_voted => None,
-        None => Some(own),
+        None => Some(local),
         Some(directory) => {
             let directory = directory.parse().ok();
             let directory = directory.ok_or_else(|| malformed("votedDirectoryId"))?;
@@ -104,26 +107,26 @@ fn parse(text: &str, own: ReplicaKey) -> Result<Vote, QuorumStateError> {
 mod tests {
     use super::*;
 
-    fn own() -> ReplicaKey {
+    fn local() -> ReplicaKey {
         replica_key(1, Uuid::from_u128((12 << 64) + 5))
     }
 
     #[test]
-    fn epoch_and_vote_return_as_they_were_stored() {
+    fn epoch_and_vote_round_trip() {
         let directory = tempfile::tempdir().unwrap();
-        assert_eq!(load(directory.path(), own()).unwrap(), Vote::default());
+        assert_eq!(load(directory.path(), local()).unwrap(), Vote::default());
         for voted in [None, Some(replica_key(2, Uuid::from_u128(u128::MAX)))] {
             let vote = Vote { epoch: 7, voted };
             store(directory.path(), vote).unwrap();
-            assert_eq!(load(directory.path(), own()).unwrap(), vote);
+            assert_eq!(load(directory.path(), local()).unwrap(), vote);
         }
     }
 
     #[test]
-    fn a_changed_digit_is_no_other_epoch_or_vote() {
+    fn a_flipped_bit_is_detected() {
         let vote = Vote {
             epoch: 47,
-            voted: Some(own()),
+            voted: Some(local()),
         };
         let written = text(vote);
         let fields = written.find(CHECKSUM).unwrap();
@@ -131,29 +134,29 @@ mod tests {
             let mut changed = written.clone().into_bytes();
             changed[at] ^= 1;
             let changed = String::from_utf8(changed).unwrap();
-            assert!(parse(&changed, own()).is_err(), "{changed}");
+            assert!(parse(&changed, local()).is_err(), "{changed}");
         }
     }
 
     #[test]
-    fn the_vote_of_a_former_version_was_for_this_node() {
-        let former =
+    fn a_legacy_vote_is_for_the_local_node() {
+        let legacy =
             r#"{"leaderId":-1,"leaderEpoch":47,"votedId":1,"votedNode":"12","data_version":1}"#;
-        let vote = parse(former, own()).unwrap();
-        assert_eq!((vote.epoch, vote.voted), (47, Some(own())));
-        let nobody = former.replace("\"12\"", "\"none\"");
-        assert_eq!(parse(&nobody, own()).unwrap().voted, None);
+        let vote = parse(legacy, local()).unwrap();
+        assert_eq!((vote.epoch, vote.voted), (47, Some(local())));
+        let no_vote = legacy.replace("\"12\"", "\"none\"");
+        assert_eq!(parse(&no_vote, local()).unwrap().voted, None);
     }
 
     #[test]
-    fn a_damaged_file_is_refused_rather_than_a_vote_forgotten() {
+    fn a_malformed_file_is_rejected() {
         for text in [
             "",
             "{}",
             "{\"leaderEpoch\":x,\"votedNode\":\"none\"}",
             "{\"leaderEpoch\":4}",
         ] {
-            assert!(parse(text, own()).is_err(), "{text}");
+            assert!(parse(text, local()).is_err(), "{text}");
         }
     }
 }

@@ -102,7 +102,10 @@ pub(crate) fn quorum_records(quorum: &Quorum) -> Vec<ControlRecord> {
 }
 
 /// Applies a control record to `quorum`.
-pub(crate) fn note_control(quorum: &mut Quorum, record: &ControlRecord) -> Result<(), DecodeError> {
+pub(crate) fn apply_control_record(
+    quorum: &mut Quorum,
+    record: &ControlRecord,
+) -> Result<(), DecodeError> {
     match record {
         ControlRecord::KraftVersion { kraft_version } => quorum.kraft_version = *kraft_version,
         ControlRecord::KraftVoters { value } => quorum.voters = Arc::new(decode_voters(value)?),
@@ -169,7 +172,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn voters_return_from_their_record() {
+    fn voters_round_trip() {
         let controller = BrokerEndpoint {
             listener: String::from("CONTROLLER"),
             host: String::from("box"),
@@ -186,7 +189,7 @@ mod tests {
         };
         let mut read = Quorum::default();
         for record in quorum_records(&quorum) {
-            note_control(&mut read, &record).unwrap();
+            apply_control_record(&mut read, &record).unwrap();
         }
         assert_eq!(read, quorum);
         assert!(quorum_records(&Quorum::default()).is_empty());

@@ -31,22 +31,22 @@ const TOPIC_IDS_FROM_VERSION: i16 = 13;
 const WAIT_MAX: Duration = Duration::from_secs(30);
 /// The size limit of a response, whatever the request allows. A larger batch is still sent whole.
 const RESPONSE_BYTES_MAX: i32 = 1 << 20;
-const NOBODY: i32 = -1;
+const NO_NODE: i32 = -1;
 
-/// The size limit of a response whose request allows `wanted` bytes.
-pub(crate) fn bytes_max(wanted: i32) -> usize {
-    usize::try_from(wanted.min(RESPONSE_BYTES_MAX)).unwrap_or(0)
+/// The size limit of a response whose request allows `requested` bytes.
+pub(crate) fn bytes_max(requested: i32) -> usize {
+    usize::try_from(requested.min(RESPONSE_BYTES_MAX)).unwrap_or(0)
 }
 
-fn check_cluster(given: Option<&str>, own: &str) -> Result<(), ErrorCode> {
+fn check_cluster(given: Option<&str>, expected: &str) -> Result<(), ErrorCode> {
     match given {
-        Some(given) if given != own => Err(ErrorCode::InconsistentClusterId),
+        Some(given) if given != expected => Err(ErrorCode::InconsistentClusterId),
         Some(_) | None => Ok(()),
     }
 }
 
 /// Returns the request's only partition, which must be the metadata partition.
-fn only<'a, T, P>(
+fn metadata_partition<'a, T, P>(
     topics: &'a [T],
     name: impl Fn(&T) -> &str,
     partitions: impl Fn(&'a T) -> &'a [P],
@@ -62,7 +62,7 @@ fn only<'a, T, P>(
 }
 
 /// The voter that the request is addressed to, if it names one.
-fn meant(voter_id: i32, directory: Uuid) -> Option<ReplicaKey> {
+fn addressed_voter(voter_id: i32, directory: Uuid) -> Option<ReplicaKey> {
     (voter_id >= 0).then(|| replica_key(voter_id, directory))
 }
 
@@ -75,7 +75,7 @@ pub(crate) struct Leader {
 }
 
 fn id_of(leader: Option<&Leader>) -> i32 {
-    leader.map_or(NOBODY, |leader| leader.id)
+    leader.map_or(NO_NODE, |leader| leader.id)
 }
 
 /// Builds the `NodeEndpoint` list of a response type from the leader.
@@ -93,19 +93,19 @@ macro_rules! endpoints {
 }
 
 fn error_of(outcome: &Outcome) -> i16 {
-    let refused = if let Outcome::Refused(refusal) = outcome {
+    let code = if let Outcome::Refused(refusal) = outcome {
         code_of(*refusal)
     } else {
         ErrorCode::None
     };
-    refused.code()
+    code.code()
 }
 
 /// # Errors
 /// The top-level error code for the response.
 pub(crate) fn vote(request: &VoteRequest, cluster_id: &str) -> Result<Request, ErrorCode> {
     check_cluster(request.cluster_id.as_deref(), cluster_id)?;
-    let partition_request = only(
+    let partition_request = metadata_partition(
         &request.topics,
         |topic| &topic.topic_name,
         |topic| &topic.partitions,
@@ -117,7 +117,7 @@ pub(crate) fn vote(request: &VoteRequest, cluster_id: &str) -> Result<Request, E
             partition_request.replica_id,
             partition_request.replica_directory_id,
         ),
-        voter: meant(request.voter_id, partition_request.voter_directory_id),
+        voter: addressed_voter(request.voter_id, partition_request.voter_directory_id),
         log_end: Position {
             epoch: partition_request.last_offset_epoch,
             offset: partition_request.last_offset,
@@ -151,7 +151,7 @@ pub(crate) fn begin_epoch(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(request.cluster_id.as_deref(), cluster_id)?;
-    let partition_request = only(
+    let partition_request = metadata_partition(
         &request.topics,
         |topic| &topic.topic_name,
         |topic| &topic.partitions,
@@ -160,7 +160,7 @@ pub(crate) fn begin_epoch(
     Ok(Request::BeginEpoch {
         epoch: partition_request.leader_epoch,
         leader: partition_request.leader_id,
-        voter: meant(request.voter_id, partition_request.voter_directory_id),
+        voter: addressed_voter(request.voter_id, partition_request.voter_directory_id),
     })
 }
 
@@ -191,7 +191,7 @@ pub(crate) fn end_epoch(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(request.cluster_id.as_deref(), cluster_id)?;
-    let partition_request = only(
+    let partition_request = metadata_partition(
         &request.topics,
         |topic| &topic.topic_name,
         |topic| &topic.partitions,
@@ -316,7 +316,7 @@ pub(crate) fn fetch_snapshot(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(request.cluster_id.as_deref(), cluster_id)?;
-    let partition_request = only(
+    let partition_request = metadata_partition(
         &request.topics,
         |topic| &topic.name,
         |topic| &topic.partitions,

@@ -18,14 +18,14 @@ use protocol::types::Uuid;
 use raft::{Answer, Endpoint, Outcome, Position, ReplicaKey, Request};
 
 use crate::driver::rpc::refusal_of;
-use crate::log::batches::{self, BatchFault};
+use crate::log::batches::{self, MetadataBatchError};
 use crate::log::voters::uuid_of;
 
 const RESPONSE_BYTES: i32 = 1 << 20;
 
 /// An outbound Raft request.
 #[derive(Clone, Debug, PartialEq)]
-pub enum OutboundRequest {
+pub(crate) enum OutboundRequest {
     Vote(VoteRequest),
     BeginEpoch(BeginQuorumEpochRequest),
     EndEpoch(EndQuorumEpochRequest),
@@ -43,13 +43,13 @@ pub struct RaftResponse {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ResponseError {
     #[error("the response has no metadata partition")]
-    Nothing,
+    MissingPartition,
     #[error("the request failed with error {0}")]
-    Refused(i16),
+    TopLevel(i16),
     #[error(transparent)]
-    Batch(#[from] BatchFault),
+    Batch(#[from] MetadataBatchError),
     #[error("the response has a negative offset, epoch or size")]
-    Number,
+    NegativeValue,
 }
 
 /// Builds the `LeaderEndpoint` list of a request type from this node's endpoints.
@@ -79,7 +79,7 @@ pub(crate) fn build_request(
             leader,
             voter,
         } => {
-            let (voter_id, voter_directory_id) = meant(voter);
+            let (voter_id, voter_directory_id) = voter_fields(voter);
             let partition = begin_quorum_epoch_request::PartitionData {
                 partition_index: 0,
                 voter_directory_id,
@@ -157,12 +157,12 @@ fn end_epoch(
     }
 }
 
-fn meant(voter: Option<ReplicaKey>) -> (i32, Uuid) {
+fn voter_fields(voter: Option<ReplicaKey>) -> (i32, Uuid) {
     voter.map_or((-1, Uuid::ZERO), |voter| (voter.id, uuid_of(voter)))
 }
 
 fn vote(request: &raft::VoteRequest, cluster_id: Option<String>) -> VoteRequest {
-    let (voter_id, voter_directory_id) = meant(request.voter);
+    let (voter_id, voter_directory_id) = voter_fields(request.voter);
     let partition = vote_request::PartitionData {
         partition_index: 0,
         replica_epoch: request.epoch,
@@ -212,18 +212,22 @@ fn fetch(request: &raft::FetchRequest, cluster_id: Option<String>) -> FetchReque
 }
 
 /// The error code, leader and epoch that every response carries.
-struct Standing {
+struct ResponseStatus {
     error: i16,
     leader: i32,
     epoch: i32,
 }
 
-fn answered(standing: &Standing, outcome: Outcome, leader: Option<(String, u16)>) -> RaftResponse {
-    let Standing {
+fn raft_response(
+    status: &ResponseStatus,
+    outcome: Outcome,
+    leader: Option<(String, u16)>,
+) -> RaftResponse {
+    let ResponseStatus {
         error,
         leader: id,
         epoch,
-    } = *standing;
+    } = *status;
     let outcome = refusal_of(error).map_or(outcome, Outcome::Refused);
     let answer = Answer {
         epoch,
@@ -233,29 +237,29 @@ fn answered(standing: &Standing, outcome: Outcome, leader: Option<(String, u16)>
     RaftResponse { answer, leader }
 }
 
-fn accept(error: i16) -> Result<(), ResponseError> {
+fn check_top_level_error(error: i16) -> Result<(), ResponseError> {
     match error {
         0 => Ok(()),
-        error => Err(ResponseError::Refused(error)),
+        error => Err(ResponseError::TopLevel(error)),
     }
 }
 
 /// Parses a `Vote`, `BeginQuorumEpoch` or `EndQuorumEpoch` response, which all have the same shape.
 macro_rules! parse_epoch_response {
     ($response:expr, |$partition:ident| $outcome:expr) => {{
-        accept($response.error_code)?;
+        check_top_level_error($response.error_code)?;
         let topic = $response.topics.first();
         let $partition = topic.and_then(|topic| topic.partitions.first());
-        let $partition = $partition.ok_or(ResponseError::Nothing)?;
-        let standing = Standing {
+        let $partition = $partition.ok_or(ResponseError::MissingPartition)?;
+        let status = ResponseStatus {
             error: $partition.error_code,
             leader: $partition.leader_id,
             epoch: $partition.leader_epoch,
         };
         let mut nodes = $response.node_endpoints.iter();
-        let leader = nodes.find(|node| node.node_id == standing.leader);
+        let leader = nodes.find(|node| node.node_id == status.leader);
         let leader = leader.map(|node| (node.host.clone(), node.port));
-        Ok(answered(&standing, $outcome, leader))
+        Ok(raft_response(&status, $outcome, leader))
     }};
 }
 
@@ -282,17 +286,17 @@ pub(crate) fn parse_fetch_response(
     response: FetchResponse,
     from: i64,
 ) -> Result<RaftResponse, ResponseError> {
-    accept(response.error_code)?;
+    check_top_level_error(response.error_code)?;
     let topic = response.responses.into_iter().next();
     let data = topic.and_then(|topic| topic.partitions.into_iter().next());
-    let data = data.ok_or(ResponseError::Nothing)?;
-    let standing = Standing {
+    let data = data.ok_or(ResponseError::MissingPartition)?;
+    let status = ResponseStatus {
         error: data.error_code,
         leader: data.current_leader.leader_id,
         epoch: data.current_leader.leader_epoch,
     };
     let mut nodes = response.node_endpoints.iter();
-    let leader = nodes.find(|node| node.node_id == standing.leader);
+    let leader = nodes.find(|node| node.node_id == status.leader);
     let leader = leader.and_then(|node| Some((node.host.clone(), u16::try_from(node.port).ok()?)));
     let (diverging, snapshot) = (&data.diverging_epoch, &data.snapshot_id);
     let outcome = if diverging.epoch >= 0 {
@@ -303,34 +307,36 @@ pub(crate) fn parse_fetch_response(
         Outcome::Records {
             high_watermark: data.high_watermark,
             from,
-            batches: batches::for_quorum(&data.records.unwrap_or_default())?,
+            batches: batches::to_raft_batches(&data.records.unwrap_or_default())?,
         }
     };
-    Ok(answered(&standing, outcome, leader))
+    Ok(raft_response(&status, outcome, leader))
 }
 
 fn position(epoch: i32, offset: i64) -> Result<Position, ResponseError> {
     let is_possible = epoch >= 0 && offset >= 0;
     let position = Position { epoch, offset };
-    is_possible.then_some(position).ok_or(ResponseError::Number)
+    is_possible
+        .then_some(position)
+        .ok_or(ResponseError::NegativeValue)
 }
 
 pub(crate) fn parse_fetch_snapshot_response(
     response: FetchSnapshotResponse,
 ) -> Result<RaftResponse, ResponseError> {
-    accept(response.error_code)?;
+    check_top_level_error(response.error_code)?;
     let topic = response.topics.into_iter().next();
     let part = topic.and_then(|topic| topic.partitions.into_iter().next());
-    let part = part.ok_or(ResponseError::Nothing)?;
-    let standing = Standing {
+    let part = part.ok_or(ResponseError::MissingPartition)?;
+    let status = ResponseStatus {
         error: part.error_code,
         leader: part.current_leader.leader_id,
         epoch: part.current_leader.leader_epoch,
     };
     let mut nodes = response.node_endpoints.iter();
-    let leader = nodes.find(|node| node.node_id == standing.leader);
+    let leader = nodes.find(|node| node.node_id == status.leader);
     let leader = leader.map(|node| (node.host.clone(), node.port));
-    let number = |number: i64| usize::try_from(number).map_err(|_| ResponseError::Number);
+    let number = |number: i64| usize::try_from(number).map_err(|_| ResponseError::NegativeValue);
     let outcome = match refusal_of(part.error_code) {
         Some(refusal) => Outcome::Refused(refusal),
         None => Outcome::SnapshotPart {
@@ -340,5 +346,5 @@ pub(crate) fn parse_fetch_snapshot_response(
             bytes: Bytes::clone(&part.unaligned_records),
         },
     };
-    Ok(answered(&standing, outcome, leader))
+    Ok(raft_response(&status, outcome, leader))
 }

@@ -1,5 +1,5 @@
-//! Tests the observer against leaders that follow the protocol and leaders that violate it.
+//! Tests the link against controllers that follow the protocol and controllers that violate it.
 
-mod follower;
-mod joining;
-mod stand_in;
+mod lifecycle;
+mod mock_controller;
+mod observer;

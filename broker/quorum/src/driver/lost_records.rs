@@ -18,15 +18,15 @@ impl RaftDriver {
     }
 
     /// Clears the loss marker once those records are committed, or this node has caught up with another leader.
-    pub(super) async fn settle_loss(&mut self) -> Result<(), DriverError> {
+    pub(super) async fn clear_loss_if_recovered(&mut self) -> Result<(), DriverError> {
         if self.lost_records == 0 {
             return Ok(());
         }
-        let is_settled = match &self.active {
+        let is_recovered = match &self.active {
             Some(active) => self.applied.offset >= active.end().offset,
             None => self.has_reached_leader(),
         };
-        if is_settled {
+        if is_recovered {
             self.log.clear_loss().await?;
             self.lost_records = 0;
         }

@@ -57,57 +57,57 @@ const SERVED: [ApiKey; 9] = [
 
 /// A fault that replaces one response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Trick {
-    HangUp,
+pub(super) enum InjectedFault {
+    Disconnect,
     /// Bytes that are not a valid message.
-    Rubbish,
+    Garbage,
     /// `NOT_CONTROLLER`, and `UNKNOWN_SERVER_ERROR` where that does not exist.
-    Refuse,
+    Reject,
 }
 
-type Asked = (Bytes, Sender<Option<Bytes>>);
+type Exchange = (Bytes, Sender<Option<Bytes>>);
 
 /// A mock controller on its own port. Its threads end with the test process.
-pub(super) struct StandIn {
+pub(super) struct MockController {
     pub(super) port: u16,
-    tricks: Sender<(ApiKey, Trick)>,
+    faults: Sender<(ApiKey, InjectedFault)>,
     seen: Receiver<ApiKey>,
 }
 
-impl StandIn {
+impl MockController {
     pub(super) fn start(features: &[(&str, i16)]) -> Self {
         let listener = bind().unwrap();
         let port = listener.local_addr().unwrap().port();
-        let (tricks, to_play) = mpsc::channel();
-        let (sees, seen) = mpsc::channel();
-        let (asks, asked) = mpsc::channel::<Asked>();
+        let (faults, injected) = mpsc::channel();
+        let (seen_sender, seen) = mpsc::channel();
+        let (requests, received) = mpsc::channel::<Exchange>();
         let mut controller = Controller::new(features);
         thread::spawn(move || {
-            let mut tricks: BTreeMap<ApiKey, VecDeque<Trick>> = BTreeMap::new();
-            for (frame, reply) in asked {
-                for (key, trick) in to_play.try_iter() {
-                    tricks.entry(key).or_default().push_back(trick);
+            let mut faults: BTreeMap<ApiKey, VecDeque<InjectedFault>> = BTreeMap::new();
+            for (frame, reply) in received {
+                for (key, fault) in injected.try_iter() {
+                    faults.entry(key).or_default().push_back(fault);
                 }
                 let mut reader = Reader::new(frame);
                 let header = RequestHeader::decode(&mut reader).unwrap();
                 let key = ApiKey::from_code(header.api_key).unwrap();
-                let trick = tricks.get_mut(&key).and_then(VecDeque::pop_front);
-                let _ = sees.send(key);
-                drop(reply.send(controller.answer(&header, &mut reader, trick)));
+                let fault = faults.get_mut(&key).and_then(VecDeque::pop_front);
+                let _ = seen_sender.send(key);
+                drop(reply.send(controller.handle(&header, &mut reader, fault)));
             }
         });
         thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
-                let asks = asks.clone();
-                thread::spawn(move || serve(stream, &asks));
+                let requests = requests.clone();
+                thread::spawn(move || serve(stream, &requests));
             }
         });
-        Self { port, tricks, seen }
+        Self { port, faults, seen }
     }
 
-    pub(super) fn play(&self, key: ApiKey, tricks: &[Trick]) {
-        for trick in tricks {
-            self.tricks.send((key, *trick)).unwrap();
+    pub(super) fn inject(&self, key: ApiKey, faults: &[InjectedFault]) {
+        for fault in faults {
+            self.faults.send((key, *fault)).unwrap();
         }
     }
 
@@ -128,19 +128,19 @@ fn bind() -> io::Result<TcpListener> {
 }
 
 /// Serves a connection until either side closes it.
-fn serve(mut stream: TcpStream, asks: &Sender<Asked>) -> Option<()> {
+fn serve(mut stream: TcpStream, requests: &Sender<Exchange>) -> Option<()> {
     loop {
         let mut length = [0; 4];
         stream.read_exact(&mut length).ok()?;
         let mut frame = vec![0; usize::try_from(u32::from_be_bytes(length)).ok()?];
         stream.read_exact(&mut frame).ok()?;
-        let (reply, answered) = mpsc::channel();
-        asks.send((frame.into(), reply)).ok()?;
-        let answer = answered.recv().ok()??;
-        thread::park_timeout(Duration::from_millis(2)); // a fetch waits, if not as long
-        let length = u32::try_from(answer.len()).ok()?;
+        let (reply, responses) = mpsc::channel();
+        requests.send((frame.into(), reply)).ok()?;
+        let response = responses.recv().ok()??;
+        thread::park_timeout(Duration::from_millis(2)); // Imitates the wait of a fetch.
+        let length = u32::try_from(response.len()).ok()?;
         stream.write_all(&length.to_be_bytes()).ok()?;
-        stream.write_all(&answer).ok()?;
+        stream.write_all(&response).ok()?;
     }
 }
 
@@ -177,20 +177,20 @@ impl Controller {
 
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "whatever else a broker asks for is a mistake"
+        reason = "any other request is a test failure"
     )]
-    fn answer(
+    fn handle(
         &mut self,
         header: &RequestHeader,
         reader: &mut Reader,
-        trick: Option<Trick>,
+        fault: Option<InjectedFault>,
     ) -> Option<Bytes> {
-        let refused = match trick {
+        let error_code = match fault {
             None => ErrorCode::None.code(),
-            Some(Trick::Refuse) if header.api_key == ApiKey::Fetch.code() => -1,
-            Some(Trick::Refuse) => ErrorCode::NotController.code(),
-            Some(Trick::HangUp) => return None,
-            Some(Trick::Rubbish) => {
+            Some(InjectedFault::Reject) if header.api_key == ApiKey::Fetch.code() => -1,
+            Some(InjectedFault::Reject) => ErrorCode::NotController.code(),
+            Some(InjectedFault::Disconnect) => return None,
+            Some(InjectedFault::Garbage) => {
                 let mut writer = Writer::new();
                 writer.i32(header.correlation_id);
                 writer.raw(&[0x7f; 40]);
@@ -203,7 +203,7 @@ impl Controller {
             ApiKey::DescribeCluster => {
                 let response = DescribeClusterResponse {
                     cluster_id: String::from("c"),
-                    error_code: refused,
+                    error_code,
                     ..Default::default()
                 };
                 respond::<DescribeClusterRequest>(header, &response)
@@ -217,16 +217,16 @@ impl Controller {
             }
             ApiKey::Fetch => {
                 let request = FetchRequest::decode(reader, version).unwrap();
-                respond::<FetchRequest>(header, &self.fetch(&request, refused))
+                respond::<FetchRequest>(header, &self.fetch(&request, error_code))
             }
             ApiKey::BrokerRegistration => {
                 let request = BrokerRegistrationRequest::decode(reader, version).unwrap();
-                let response = self.register(&request, refused);
+                let response = self.register(&request, error_code);
                 respond::<BrokerRegistrationRequest>(header, &response)
             }
             ApiKey::BrokerHeartbeat => {
                 let request = BrokerHeartbeatRequest::decode(reader, version).unwrap();
-                let response = self.heartbeat(&request, refused);
+                let response = self.heartbeat(&request, error_code);
                 respond::<BrokerHeartbeatRequest>(header, &response)
             }
             ApiKey::DescribeQuorum => {
@@ -235,12 +235,13 @@ impl Controller {
             ApiKey::Envelope => {
                 let request = EnvelopeRequest::decode(reader, version).unwrap();
                 let response = EnvelopeResponse {
-                    response_data: (refused == 0).then(|| self.create_topics(request.request_data)),
-                    error_code: refused,
+                    response_data: (error_code == 0)
+                        .then(|| self.create_topics(request.request_data)),
+                    error_code,
                 };
                 respond::<EnvelopeRequest>(header, &response)
             }
-            other => panic!("a broker asks for {other}"),
+            other => panic!("unexpected {other} request"),
         })
     }
 
@@ -361,10 +362,10 @@ fn versions() -> ApiVersionsResponse {
 
 fn respond<R: Request>(header: &RequestHeader, response: &R::Response) -> Bytes {
     let mut writer = Writer::new();
-    let own = ResponseHeader {
+    let response_header = ResponseHeader {
         correlation_id: header.correlation_id,
     };
-    own.encode(&mut writer, R::KEY, header.api_version);
+    response_header.encode(&mut writer, R::KEY, header.api_version);
     response.encode(&mut writer, header.api_version);
     writer.freeze()
 }

@@ -14,9 +14,9 @@ use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 
 use crate::fixtures::settings;
-use crate::tests::lab::Lab;
+use crate::periodic_tasks::Upkeep;
+use crate::tests::harness::Harness;
 use crate::unregister_broker::unregister_broker;
-use crate::upkeep::Upkeep;
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -51,48 +51,48 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..80)
 }
 
-fn run(lab: &mut Lab, upkeep: &mut Upkeep, step: Step) {
+fn run(harness: &mut Harness, periodic_tasks: &mut Upkeep, step: Step) {
     match step {
-        Step::Heartbeat(id, fence, stop) => drop(lab.heartbeat(id, (fence, stop))),
-        Step::Register(id, was_clean) => drop(lab.register(id, was_clean)),
-        Step::Wait(seconds) => lab.second += seconds / 20,
+        Step::Heartbeat(id, fence, stop) => drop(harness.heartbeat(id, (fence, stop))),
+        Step::Register(id, was_clean) => drop(harness.register(id, was_clean)),
+        Step::Wait(seconds) => harness.second += seconds / 20,
         Step::Upkeep => {
             while let Some((_, records)) =
-                lab.ask(|image, situation| upkeep.next_duty(image, situation))
+                harness.call(|image, context| periodic_tasks.next_duty(image, context))
             {
-                lab.write(&records);
+                harness.write(&records);
             }
         }
-        Step::Restart(was_clean) => drop(lab.restart(was_clean)),
+        Step::Restart(was_clean) => drop(harness.restart(was_clean)),
         Step::Alter(index, mut isr) => {
-            let leader = lab.partition(index).leader;
+            let leader = harness.partition(index).leader;
             if leader == NO_LEADER {
                 return;
             }
-            let replicas = lab.partition(index).replicas.clone();
-            isr.retain(|id| *id != leader && replicas.contains(id) && lab.image.is_active(*id));
+            let replicas = harness.partition(index).replicas.clone();
+            isr.retain(|id| *id != leader && replicas.contains(id) && harness.image.is_active(*id));
             isr.push(leader);
-            let answer = lab.alter(index, &isr);
-            let is_active = lab.image.is_active(leader);
+            let result = harness.alter(index, &isr);
+            let is_active = harness.image.is_active(leader);
             assert!(
-                [0, 108].contains(&answer.error_code) || !is_active,
-                "{answer:?}"
+                [0, 108].contains(&result.error_code) || !is_active,
+                "{result:?}"
             );
         }
-        Step::Elect(index, kind) => drop(lab.elect(index, kind)),
-        Step::Reassign(index, replicas) => drop(lab.reassign(index, replicas.as_deref())),
+        Step::Elect(index, kind) => drop(harness.elect(index, kind)),
+        Step::Reassign(index, replicas) => drop(harness.reassign(index, replicas.as_deref())),
         Step::Unregister(id) => {
             let request = protocol::messages::unregister_broker_request::UnregisterBrokerRequest {
                 broker_id: id,
             };
-            let records = unregister_broker(&lab.image, &request, &settings()).0;
-            lab.write(&records);
+            let records = unregister_broker(&harness.image, &request, &settings()).0;
+            harness.write(&records);
         }
     }
 }
 
 #[derive(Clone, Debug)]
-struct Life {
+struct History {
     steps: Vec<Step>,
     /// The `metadata.version` level, from Kafka 3.3 on.
     level: i16,
@@ -101,10 +101,10 @@ struct Life {
     min_isr: i32,
 }
 
-fn lives() -> impl Strategy<Value = Life> {
+fn histories() -> impl Strategy<Value = History> {
     let levels = prop::sample::select(vec![7_i16, 12, 17, 23, 30]);
-    let life = (steps(), levels, any::<bool>(), any::<bool>(), 1..3);
-    life.prop_map(|(steps, level, has_elr, unclean, min_isr)| Life {
+    let history = (steps(), levels, any::<bool>(), any::<bool>(), 1..3);
+    history.prop_map(|(steps, level, has_elr, unclean, min_isr)| History {
         steps,
         level,
         has_elr: has_elr && level >= 23,
@@ -113,19 +113,19 @@ fn lives() -> impl Strategy<Value = Life> {
     })
 }
 
-fn live(life: Life) -> Lab {
-    let (unclean, min_isr) = (life.unclean.to_string(), life.min_isr.to_string());
+fn run_history(history: History) -> Harness {
+    let (unclean, min_isr) = (history.unclean.to_string(), history.min_isr.to_string());
     let configs = [
         ("unclean.leader.election.enable", unclean.as_str()),
         ("min.insync.replicas", min_isr.as_str()),
     ];
-    let mut lab = Lab::at_levels(life.level, i16::from(life.has_elr));
-    lab.create("t", &[&[1, 2, 3], &[4, 5], &[1]], &configs);
-    let mut upkeep = Upkeep::new(&settings(), Duration::ZERO);
-    for step in life.steps {
-        run(&mut lab, &mut upkeep, step);
+    let mut harness = Harness::at_levels(history.level, i16::from(history.has_elr));
+    harness.create("t", &[&[1, 2, 3], &[4, 5], &[1]], &configs);
+    let mut periodic_tasks = Upkeep::new(&settings(), Duration::ZERO);
+    for step in history.steps {
+        run(&mut harness, &mut periodic_tasks, step);
     }
-    lab
+    harness
 }
 
 /// The records of a snapshot, as they are written.
@@ -139,8 +139,8 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(500))]
 
     #[test]
-    fn whatever_happens_to_brokers_partitions_stay_whole(life in lives()) {
-        let image = live(life).image;
+    fn partition_invariants_hold_over_any_history(history in histories()) {
+        let image = run_history(history).image;
         let empty = ClusterImage::empty(Arc::clone(&image.cluster_id));
         let mut rebuilt = MetadataDelta::new(&empty);
         for record in snapshot(&image) {
@@ -151,20 +151,27 @@ proptest! {
     }
 }
 
-/// For each life its records and what became of the partitions, then the same for its snapshot.
+/// Writes the records and resulting partitions of each history, then the same for its snapshot.
 #[test]
 #[ignore = "scripts/test-metadata-records has Apache Kafka's controller read the file that this writes"]
-fn lives_for_kafka_to_read() {
+fn write_histories_for_kafka() {
     let mut text = String::new();
     let mut runner = TestRunner::deterministic();
     for _ in 0..1_000 {
-        let lab = live(lives().new_tree(&mut runner).unwrap().current());
-        for records in [&lab.written, &snapshot(&lab.image)] {
+        let harness = run_history(histories().new_tree(&mut runner).unwrap().current());
+        for records in [&harness.written, &snapshot(&harness.image)] {
             text.push_str("cluster\n");
             for record in records {
                 writeln!(text, "record {}", hexadecimal(record)).unwrap();
             }
-            for (index, partition) in lab.image.topic("t").unwrap().partitions.iter().enumerate() {
+            for (index, partition) in harness
+                .image
+                .topic("t")
+                .unwrap()
+                .partitions
+                .iter()
+                .enumerate()
+            {
                 writeln!(text, "partition {index} {}", state(partition)).unwrap();
             }
         }

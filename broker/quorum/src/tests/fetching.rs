@@ -17,12 +17,14 @@ use protocol::messages::fetch_snapshot_request::{
 use protocol::records::{BatchIter, ControlRecord, records_of};
 use protocol::types::Uuid;
 
+use crate::active::request::{ControlRequest, ControlResponse};
+use crate::driver::startup::ControlError;
+use crate::driver::thread::ControlOptions;
 use crate::log::checkpoint::Contents;
-use crate::log::voters::note_control;
-use crate::tests::{Running, ask, create, metadata_files, options, start_with};
-use crate::{ControlError, ControlOptions, ControlRequest, ControlResponse};
+use crate::log::voters::apply_control_record;
+use crate::tests::{Running, create, metadata_files, options, send, start_with};
 
-fn of_cluster(data_dir: &Path, port: u16) -> ControlOptions {
+fn cluster_options(data_dir: &Path, port: u16) -> ControlOptions {
     let controller = BrokerEndpoint {
         listener: String::from("CONTROLLER"),
         host: String::from("localhost"),
@@ -84,7 +86,7 @@ fn partition_of(response: ControlResponse) -> PartitionData {
 }
 
 fn fetch(control: &Running, at: Position) -> PartitionData {
-    partition_of(ask(control, request(at, 0)))
+    partition_of(send(control, request(at, 0)))
 }
 
 /// Fetches to the end of the log, like a node that does not know the epoch yet.
@@ -128,7 +130,7 @@ fn control_records(log: &[u8]) -> Vec<ControlRecord> {
 fn voter_ports(records: &[ControlRecord]) -> Vec<u16> {
     let mut quorum = raft::Quorum::default();
     for record in records {
-        note_control(&mut quorum, record).unwrap();
+        apply_control_record(&mut quorum, record).unwrap();
     }
     assert_eq!(quorum.voters.len(), 1);
     let voter = quorum.voters.get(1).unwrap();
@@ -140,9 +142,9 @@ fn voter_ports(records: &[ControlRecord]) -> Vec<u16> {
 }
 
 #[test]
-fn a_follower_gets_the_log_as_it_lies_on_the_disk() {
+fn a_follower_gets_the_bytes_of_the_segment() {
     let directory = tempfile::tempdir().unwrap();
-    let (control, _published) = start_with(of_cluster(directory.path(), 9093)).unwrap();
+    let (control, _published) = start_with(cluster_options(directory.path(), 9093)).unwrap();
     create(&control, vec![topic("a", 3, 1), topic("b", 1, 1)]);
     let (at, log) = follow(&control, START);
     assert_eq!(at.offset, at.high_watermark);
@@ -157,11 +159,11 @@ fn a_follower_gets_the_log_as_it_lies_on_the_disk() {
 }
 
 #[test]
-fn each_start_has_an_epoch_of_its_own_and_says_who_the_quorum_is_only_when_that_changed() {
+fn each_startup_bumps_the_epoch_and_writes_the_voters_only_if_changed() {
     let directory = tempfile::tempdir().unwrap();
     let (mut at, mut epochs) = (START, Vec::new());
     for (port, is_new) in [(9093, true), (9093, false), (9094, true), (9094, false)] {
-        let (control, _published) = start_with(of_cluster(directory.path(), port)).unwrap();
+        let (control, _published) = start_with(cluster_options(directory.path(), port)).unwrap();
         let (reached, log) = follow(&control, at);
         assert!(reached.high_watermark > at.high_watermark);
         let records = control_records(&log);
@@ -180,13 +182,13 @@ fn each_start_has_an_epoch_of_its_own_and_says_who_the_quorum_is_only_when_that_
 }
 
 #[test]
-fn a_directory_of_a_broker_alone_becomes_the_first_node_of_a_cluster() {
+fn a_standalone_broker_becomes_the_first_node_of_a_cluster() {
     let directory = tempfile::tempdir().unwrap();
     let (control, _published) = start_with(options(directory.path())).unwrap();
     create(&control, vec![topic("a", 3, 1)]);
     assert_eq!(control_records(&follow(&control, START).1).len(), 1);
     control.stop();
-    let (control, _published) = start_with(of_cluster(directory.path(), 9093)).unwrap();
+    let (control, _published) = start_with(cluster_options(directory.path(), 9093)).unwrap();
     assert!(control.first_image().topic("a").is_some());
     assert_eq!(control.first_image().feature("kraft.version"), 1);
     let records = control_records(&follow(&control, START).1);
@@ -202,27 +204,27 @@ fn a_log_that_names_its_voters_needs_no_formatting_to_find_others() {
         host: String::from("localhost"),
         port,
     };
-    let with_others = |of_cluster: ControlOptions| ControlOptions {
+    let with_others = |cluster_options: ControlOptions| ControlOptions {
         configured: vec![server(9093), server(9193)],
-        ..of_cluster
+        ..cluster_options
     };
     let (control, _published) = start_with(options(directory.path())).unwrap();
     control.stop();
-    let led_alone = start_with(with_others(of_cluster(directory.path(), 9093)));
+    let led_alone = start_with(with_others(cluster_options(directory.path(), 9093)));
     assert!(matches!(led_alone, Err(ControlError::NotFormatted(_))));
-    let (control, _published) = start_with(of_cluster(directory.path(), 9093)).unwrap();
+    let (control, _published) = start_with(cluster_options(directory.path(), 9093)).unwrap();
     control.stop();
     let (control, _published) =
-        start_with(with_others(of_cluster(directory.path(), 9093))).unwrap();
+        start_with(with_others(cluster_options(directory.path(), 9093))).unwrap();
     control.stop();
 }
 
 #[test]
-fn a_fetch_waits_for_what_comes_next_and_no_longer_than_it_wants() {
+fn a_fetch_waits_for_new_records_up_to_its_max_wait() {
     let directory = tempfile::tempdir().unwrap();
-    let (control, _published) = start_with(of_cluster(directory.path(), 9093)).unwrap();
+    let (control, _published) = start_with(cluster_options(directory.path(), 9093)).unwrap();
     let (at, _) = follow(&control, START);
-    let idle = partition_of(ask(&control, request(at, 50)));
+    let idle = partition_of(send(&control, request(at, 50)));
     assert!(idle.records.unwrap_or_default().is_empty());
     let (sender, receiver) = mpsc::channel();
     let reply = move |response| drop(sender.send(response));
@@ -236,9 +238,9 @@ fn a_fetch_waits_for_what_comes_next_and_no_longer_than_it_wants() {
 }
 
 #[test]
-fn a_new_follower_gets_the_snapshot_and_then_the_log_behind_it() {
+fn a_new_follower_gets_the_snapshot_and_then_the_log() {
     let directory = tempfile::tempdir().unwrap();
-    let mut small = of_cluster(directory.path(), 9093);
+    let mut small = cluster_options(directory.path(), 9093);
     small.snapshot_bytes = 4096;
     let (control, _published) = start_with(small).unwrap();
     for round in 0..60 {
@@ -250,7 +252,7 @@ fn a_new_follower_gets_the_snapshot_and_then_the_log_behind_it() {
     assert!(id.end_offset > 0);
     let mut snapshot = Vec::new();
     loop {
-        let asked = PartitionSnapshot {
+        let requested = PartitionSnapshot {
             current_leader_epoch: at.leader_epoch,
             snapshot_id: SnapshotId {
                 end_offset: id.end_offset,
@@ -263,15 +265,15 @@ fn a_new_follower_gets_the_snapshot_and_then_the_log_behind_it() {
             max_bytes: 1000,
             topics: vec![TopicSnapshot {
                 name: METADATA_TOPIC.to_owned(),
-                partitions: vec![asked],
+                partitions: vec![requested],
             }],
             ..Default::default()
         };
-        let answer = ask(&control, ControlRequest::FetchSnapshot(request, 1));
-        let ControlResponse::FetchSnapshot(answer) = answer else {
-            panic!("{answer:?}")
+        let response = send(&control, ControlRequest::FetchSnapshot(request, 1));
+        let ControlResponse::FetchSnapshot(response) = response else {
+            panic!("{response:?}")
         };
-        let partition = &answer.topics[0].partitions[0];
+        let partition = &response.topics[0].partitions[0];
         assert_eq!(partition.error_code, 0);
         snapshot.extend_from_slice(&partition.unaligned_records);
         if i64::try_from(snapshot.len()).unwrap() == partition.size {

@@ -5,25 +5,26 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use storage::log::is_full;
 
-use crate::driver::queue::ControlHandle;
+use crate::executor;
 use crate::log::blocking;
 
-const RETRY: Duration = Duration::from_millis(200);
+const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
-pub enum WhenFull {
+pub(crate) enum DiskFullPolicy {
     Fail,
-    /// Retry until there is space or the control thread is stopped.
-    Wait(ControlHandle),
+    /// Retry until there is space or this stop flag is set.
+    Wait(Arc<AtomicBool>),
 }
 
-impl WhenFull {
+impl DiskFullPolicy {
     /// Runs `write`, which must be safe to retry from the beginning after a failure at any point.
-    pub async fn run<R: Send + 'static>(
+    pub(crate) async fn run<R: Send + 'static>(
         &self,
         write: impl Fn() -> io::Result<R> + Send + Sync + 'static,
     ) -> io::Result<R> {
@@ -32,16 +33,16 @@ impl WhenFull {
         loop {
             let write = Arc::clone(&write);
             let written = blocking::run(move || write()).await;
-            let waits = matches!(self, Self::Wait(control) if !control.is_stopped());
+            let waits = matches!(self, Self::Wait(stopped) if !stopped.load(Ordering::Acquire));
             if !waits || !written.as_ref().is_err_and(is_full) {
                 return written;
             }
             if !std::mem::replace(&mut has_logged, true) {
                 tracing::error!(
-                    "no space left for the metadata log: this controller waits until there is"
+                    "no space left for the metadata log: this controller waits until space is freed"
                 );
             }
-            crate::driver::executor::sleep(RETRY).await;
+            executor::sleep(RETRY_BACKOFF).await;
         }
     }
 }
@@ -49,28 +50,28 @@ impl WhenFull {
 #[cfg(test)]
 mod tests {
     use std::io::ErrorKind::{Other, StorageFull};
-    use std::sync::atomic::{AtomicBool, Ordering};
 
     use super::*;
-    use crate::channel;
-    use crate::driver::executor;
 
     fn fails_once(kind: io::ErrorKind) -> impl Fn() -> io::Result<()> {
         let has_failed = AtomicBool::new(false);
-        move || match has_failed.swap(true, Ordering::Relaxed) {
-            true => Ok(()),
-            false => Err(kind.into()),
+        move || {
+            if has_failed.swap(true, Ordering::Relaxed) {
+                Ok(())
+            } else {
+                Err(kind.into())
+            }
         }
     }
 
     #[test]
-    fn a_write_waits_for_space_until_the_stop_and_for_nothing_else() {
-        let (control, _queue) = channel();
-        let waiting = WhenFull::Wait(control.clone());
-        executor::make(Default::default()).unwrap().run(async {
+    fn only_a_full_disk_is_retried_and_only_until_shutdown() {
+        let stopped = Arc::new(AtomicBool::new(false));
+        let waiting = DiskFullPolicy::Wait(Arc::clone(&stopped));
+        executor::create(Default::default()).unwrap().run(async {
             waiting.run(fails_once(StorageFull)).await.unwrap();
             waiting.run(fails_once(Other)).await.unwrap_err();
-            control.stop();
+            stopped.store(true, Ordering::Release);
             waiting.run(fails_once(StorageFull)).await.unwrap_err();
         });
     }

@@ -39,19 +39,19 @@ impl LogIndex {
 
     /// The last entry at or before `offset`, from which a reader scans forward.
     pub(crate) fn entry_before(&self, offset: i64) -> Option<IndexEntry> {
-        let behind = self.entries.partition_point(|place| place.offset <= offset);
-        behind.checked_sub(1).map(|index| self.entries[index])
+        let after = self.entries.partition_point(|entry| entry.offset <= offset);
+        after.checked_sub(1).map(|index| self.entries[index])
     }
 
     /// Removes the entries from `offset` on, and returns the last remaining one.
     pub(crate) fn truncate(&mut self, offset: i64) -> Option<IndexEntry> {
-        self.entries.retain(|place| place.offset < offset);
+        self.entries.retain(|entry| entry.offset < offset);
         self.entries.last().copied()
     }
 
     /// Removes the entries of the segments before the one with base offset `first`.
-    pub(crate) fn forget_before(&mut self, first: i64) {
-        self.entries.retain(|place| place.segment >= first);
+    pub(crate) fn remove_before(&mut self, first: i64) {
+        self.entries.retain(|entry| entry.segment >= first);
     }
 }
 
@@ -82,8 +82,8 @@ mod tests {
         }
         assert!(index.entries.len() < 10);
         for offset in 0..100 {
-            let place = index.entry_before(offset).unwrap();
-            assert!(place.offset <= offset && offset - place.offset <= 16);
+            let entry = index.entry_before(offset).unwrap();
+            assert!(entry.offset <= offset && offset - entry.offset <= 16);
         }
         index.add(100, 0, &batch(100, 5));
         assert_eq!(index.entry_before(100).unwrap().segment, 100);

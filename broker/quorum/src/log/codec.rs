@@ -5,7 +5,7 @@ use bytes::Bytes;
 use protocol::records::{BatchBuilder, BatchHeader, BatchOptions, check_crc};
 use raft::{Batch, Position};
 
-use crate::log::batches::{self, BatchFault};
+use crate::log::batches::{self, MetadataBatchError};
 
 /// The maximum number of records in a batch, which keeps it well below the size limit.
 const BATCH_RECORDS_MAX: usize = 10_000;
@@ -14,14 +14,17 @@ const BATCH_RECORDS_MAX: usize = 10_000;
 pub enum LogError {
     #[error("metadata log is corrupt at byte {position}: a valid batch follows at byte {next}")]
     CorruptMiddle { position: usize, next: usize },
-    #[error("metadata log has offset {found} at byte {position} instead of {expected}")]
+    #[error("metadata log has offset {decoded_batches} at byte {position} instead of {expected}")]
     OffsetGap {
         position: usize,
         expected: i64,
-        found: i64,
+        decoded_batches: i64,
     },
     #[error("metadata log has an invalid batch at byte {position}: {source}")]
-    Foreign { position: usize, source: BatchFault },
+    InvalidBatch {
+        position: usize,
+        source: MetadataBatchError,
+    },
 }
 
 /// What a log file holds.
@@ -33,9 +36,9 @@ pub struct DecodedLog {
 }
 
 /// Encodes records as the batches that a leader appends at `end`.
-pub fn encode(records: &[Bytes], end: Position, timestamp: i64) -> Vec<Batch> {
+pub(crate) fn encode(records: &[Bytes], end: Position, timestamp: i64) -> Vec<Batch> {
     let mut base_offset = end.offset;
-    let of_chunk = |chunk: &[Bytes]| {
+    let to_batch = |chunk: &[Bytes]| {
         let mut builder = BatchBuilder::new(BatchOptions {
             base_offset,
             partition_leader_epoch: end.epoch,
@@ -56,15 +59,18 @@ pub fn encode(records: &[Bytes], end: Position, timestamp: i64) -> Vec<Batch> {
         base_offset = batch.next_offset;
         batch
     };
-    records.chunks(BATCH_RECORDS_MAX).map(of_chunk).collect()
+    records.chunks(BATCH_RECORDS_MAX).map(to_batch).collect()
 }
 
 /// Reads a log file that begins at offset `expected`.
+///
+/// # Errors
+/// A batch is invalid, corrupt or out of sequence. A torn write at the end is not an error.
 pub fn decode(log: &Bytes, mut expected: i64) -> Result<DecodedLog, LogError> {
-    let mut found = Vec::new();
+    let mut decoded_batches = Vec::new();
     let mut position = 0;
     while position < log.len() {
-        let Some(header) = whole_batch(&log[position..]) else {
+        let Some(header) = complete_batch(&log[position..]) else {
             check_torn_tail(log, position, expected)?;
             break;
         };
@@ -72,22 +78,23 @@ pub fn decode(log: &Bytes, mut expected: i64) -> Result<DecodedLog, LogError> {
             return Err(LogError::OffsetGap {
                 position,
                 expected,
-                found: header.base_offset,
+                decoded_batches: header.base_offset,
             });
         }
         let bytes = log.slice(position..position + header.size_bytes());
-        let batch = batches::for_quorum(&bytes);
-        found.extend(batch.map_err(|source| LogError::Foreign { position, source })?);
+        let batch = batches::to_raft_batches(&bytes);
+        decoded_batches
+            .extend(batch.map_err(|source| LogError::InvalidBatch { position, source })?);
         expected = header.next_offset();
         position += header.size_bytes();
     }
     Ok(DecodedLog {
-        batches: found,
+        batches: decoded_batches,
         valid_bytes: position,
     })
 }
 
-fn whole_batch(bytes: &[u8]) -> Option<BatchHeader> {
+fn complete_batch(bytes: &[u8]) -> Option<BatchHeader> {
     let header = BatchHeader::parse(bytes).ok()?;
     let batch = bytes.get(..header.size_bytes())?;
     check_crc(batch, &header).is_ok().then_some(header)
@@ -97,7 +104,7 @@ fn whole_batch(bytes: &[u8]) -> Option<BatchHeader> {
 /// corruption.
 fn check_torn_tail(log: &Bytes, position: usize, expected: i64) -> Result<(), LogError> {
     let later = |start: &usize| {
-        whole_batch(&log[*start..]).is_some_and(|header| header.base_offset > expected)
+        complete_batch(&log[*start..]).is_some_and(|header| header.base_offset > expected)
     };
     match (position + 1..log.len()).find(later) {
         Some(next) => Err(LogError::CorruptMiddle { position, next }),
@@ -126,12 +133,12 @@ mod tests {
                         partition_leader_epoch: end.epoch,
                         ..BatchOptions::default()
                     };
-                    let office = ControlRecord::LeaderChange {
+                    let leader_change = ControlRecord::LeaderChange {
                         leader_id: 1,
                         voters: vec![1],
                         granting_voters: vec![1],
                     };
-                    log.extend_from_slice(&office.to_batch(1_000, options));
+                    log.extend_from_slice(&leader_change.to_batch(1_000, options));
                     end.offset += 1;
                 }
                 let records: Vec<Bytes> = records.into_iter().map(Bytes::from).collect();
@@ -146,7 +153,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_cut_log_keeps_its_whole_batches((first, log) in log(), cut in any::<prop::sample::Index>()) {
+        fn a_torn_log_keeps_its_complete_batches((first, log) in log(), cut in any::<prop::sample::Index>()) {
             let whole = decode(&Bytes::from(log.clone()), first).unwrap();
             prop_assert_eq!(whole.valid_bytes, log.len());
             let length = cut.index(log.len());
@@ -162,7 +169,7 @@ mod tests {
         /// As in every batch, the checksum does not cover the leader epoch. The Raft node itself rejects an
         /// impossible one.
         #[test]
-        fn damage_before_the_last_batch_is_refused((first, mut log) in log(), at in any::<prop::sample::Index>()) {
+        fn corruption_before_the_last_batch_is_rejected((first, mut log) in log(), at in any::<prop::sample::Index>()) {
             let starts: Vec<usize> = BatchIter::new(&log).map(|batch| batch.0).collect();
             let last = starts[starts.len() - 1];
             prop_assume!(last > 0);

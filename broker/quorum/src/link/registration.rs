@@ -12,13 +12,13 @@ use protocol::types::Uuid;
 
 use crate::format::meta_properties::MetaProperties;
 
-/// `former_epoch` is the broker epoch of the previous incarnation, if it shut down cleanly.
+/// `previous_epoch` is the broker epoch of the previous incarnation, if it shut down cleanly.
 pub(crate) fn broker_registration(
     identity: &MetaProperties,
     incarnation_id: Uuid,
     endpoints: &[BrokerEndpoint],
     rack: Option<String>,
-    former_epoch: Option<i64>,
+    previous_epoch: Option<i64>,
 ) -> BrokerRegistrationRequest {
     let listener = |endpoint: &BrokerEndpoint| Listener {
         name: endpoint.listener.clone(),
@@ -39,7 +39,7 @@ pub(crate) fn broker_registration(
         features: features::SUPPORTED.iter().map(feature).collect(),
         rack,
         log_dirs: vec![identity.directory_id],
-        previous_broker_epoch: former_epoch.unwrap_or(-1),
+        previous_broker_epoch: previous_epoch.unwrap_or(-1),
         ..Default::default()
     }
 }

@@ -1,5 +1,5 @@
 //! Whether a broker came back without a disk that held replicas. It then registers as after an unclean shutdown, and
-//! `disks::healing` replicates them again. Pure.
+//! the broker's `disks::healing` replicates them again. Pure.
 
 use host::log_dir::withdrawn_id;
 use metadata::image::ClusterImage;
@@ -8,11 +8,11 @@ use protocol::types::Uuid;
 
 /// Whether an in-sync or eligible replica of a replicated partition is assigned to a directory that this broker
 /// no longer has.
-pub(super) fn has_lost_records(image: &ClusterImage, node_id: i32, own: &[Uuid]) -> bool {
+pub(super) fn has_lost_records(image: &ClusterImage, node_id: i32, online: &[Uuid]) -> bool {
     let is_gone = |directory: Uuid| {
         ![MIGRATING, UNASSIGNED, LOST].contains(&directory)
-            && !own.contains(&directory)
-            && !own.contains(&withdrawn_id(directory))
+            && !online.contains(&directory)
+            && !online.contains(&withdrawn_id(directory))
     };
     let mut partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
     partitions.any(|partition| {

@@ -1,4 +1,4 @@
-//! The state shared by the observer thread's tasks: the applied metadata, and any errors in following it.
+//! The state shared by the link thread's tasks: the applied metadata, and any errors in following it.
 //! Shell.
 
 use std::cell::{Cell, RefCell};
@@ -13,50 +13,50 @@ use runtime::event::Event;
 use runtime::tasks::Task;
 
 use super::controllers::Controllers;
-use super::follower::Follower;
+use super::observer::MetadataObserver;
 use super::publisher::Publisher;
 use crate::format::meta_properties::MetaProperties;
 use crate::log::loader::ImageUpdate;
 
 /// A broker that cannot read the metadata for this long asks to be fenced.
-const TROUBLE_LIMIT: Duration = Duration::from_secs(5);
+const UNREADABLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The same for a broker whose own controller is blocked.
-const STALL_LIMIT: Duration = Duration::from_secs(10);
+const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The minimum interval between warnings about a task's recurring error.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The tasks of the observer thread.
+/// The tasks of the link thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum TaskKind {
-    Follow,
+    Fetch,
     Register,
     Heartbeat,
-    OwnController,
+    LocalController,
 }
 
 /// A recurring error with rate-limited logging. Its text may differ for each controller that is tried.
 #[derive(Debug, Default)]
 pub(super) struct RecurringError {
     pub(super) text: String,
-    told_at: Option<Duration>,
+    logged_at: Option<Duration>,
 }
 
 impl RecurringError {
-    pub(super) fn tell(&mut self, text: String) {
+    pub(super) fn report(&mut self, text: String) {
         let now = clock::monotonic();
         let is_due = |at| now.saturating_sub(at) > LOG_INTERVAL;
-        if text != self.text && self.told_at.is_none_or(is_due) {
+        if text != self.text && self.logged_at.is_none_or(is_due) {
             tracing::warn!("{text}");
-            self.told_at = Some(now);
+            self.logged_at = Some(now);
         }
         self.text = text;
     }
 }
 
 #[derive(Debug)]
-pub(super) struct View {
+pub(super) struct LinkState {
     pub(super) controllers: Controllers,
     pub(super) identity: MetaProperties,
     pub(super) publisher: Publisher,
@@ -68,12 +68,12 @@ pub(super) struct View {
     changed: Event,
     /// The early listeners' tasks, which run until the shards accept connections.
     early_listeners: RefCell<Vec<Task<()>>>,
-    trouble_since: Cell<Option<Duration>>,
+    unreadable_since: Cell<Option<Duration>>,
     /// The current error of each task.
     task_errors: RefCell<BTreeMap<TaskKind, RecurringError>>,
 }
 
-impl View {
+impl LinkState {
     pub(super) fn new(
         controllers: Controllers,
         identity: MetaProperties,
@@ -90,47 +90,49 @@ impl View {
             deleted_topics: RefCell::new(Some(BTreeSet::new())),
             changed: Event::default(),
             early_listeners: RefCell::default(),
-            trouble_since: Cell::new(None),
+            unreadable_since: Cell::new(None),
             task_errors: RefCell::default(),
         }
     }
 
     /// Records what the local controller has applied, and publishes any new image.
-    pub(super) fn note_applied(
+    pub(super) fn record_applied(
         &self,
         offset: i64,
-        news: Option<ImageUpdate>,
+        update: Option<ImageUpdate>,
         deleted: BTreeSet<Uuid>,
     ) {
-        self.note_deleted(deleted);
+        self.record_deleted(deleted);
         self.applied_offset.set(offset);
-        if let Some(news) = news {
-            self.image.replace(Arc::clone(&news.image));
-            self.publisher.take(news);
+        if let Some(update) = update {
+            self.image.replace(Arc::clone(&update.image));
+            self.publisher.publish_update(update);
         }
         self.changed.notify();
     }
 
-    pub(super) fn note_caught_up(&self) {
+    pub(super) fn set_caught_up(&self) {
         self.is_caught_up.set(true);
         self.changed.notify();
     }
 
-    fn note_deleted(&self, deleted: BTreeSet<Uuid>) {
+    fn record_deleted(&self, deleted: BTreeSet<Uuid>) {
         if let Some(noted) = self.deleted_topics.borrow_mut().as_mut() {
             noted.extend(deleted);
         }
     }
 
-    /// Records the follower's state after a response from the leader, and publishes the new images.
-    pub(super) fn note(&self, follower: &mut Follower, news: Vec<ImageUpdate>) {
-        self.note_deleted(follower.take_deleted_topics());
-        self.image.replace(Arc::clone(follower.loader().image()));
-        self.applied_offset.set(follower.applied_offset());
-        self.trouble_since.set(None);
+    /// Records the observer's state after a response from the leader, and publishes the new images.
+    pub(super) fn record_fetch(&self, observer: &mut MetadataObserver, updates: Vec<ImageUpdate>) {
+        self.record_deleted(observer.take_deleted_topics());
+        self.image.replace(Arc::clone(observer.loader().image()));
+        self.applied_offset.set(observer.applied_offset());
+        self.unreadable_since.set(None);
         self.is_caught_up
-            .set(self.is_caught_up.get() || follower.is_caught_up());
-        news.into_iter().for_each(|news| self.publisher.take(news));
+            .set(self.is_caught_up.get() || observer.is_caught_up());
+        for update in updates {
+            self.publisher.publish_update(update);
+        }
         self.changed.notify();
     }
 
@@ -143,28 +145,28 @@ impl View {
         self.early_listeners.take();
     }
 
-    pub(super) fn note_trouble(&self) {
-        if self.trouble_since.get().is_none() {
-            self.trouble_since.set(Some(clock::monotonic()));
+    pub(super) fn record_unreadable(&self) {
+        if self.unreadable_since.get().is_none() {
+            self.unreadable_since.set(Some(clock::monotonic()));
         }
     }
 
     /// The metadata has been unreadable for so long that this broker should not lead.
-    pub(super) fn is_lost(&self) -> bool {
-        let is_long = |since| clock::monotonic().saturating_sub(since) > TROUBLE_LIMIT;
-        self.trouble_since.get().is_some_and(is_long) || self.is_own_controller_stalled()
+    pub(super) fn should_be_fenced(&self) -> bool {
+        let is_long = |since| clock::monotonic().saturating_sub(since) > UNREADABLE_TIMEOUT;
+        self.unreadable_since.get().is_some_and(is_long) || self.is_local_controller_stalled()
     }
 
-    fn is_own_controller_stalled(&self) -> bool {
-        let stall = self.controllers.own_stall();
-        stall.is_some_and(|stall| stall > STALL_LIMIT)
+    fn is_local_controller_stalled(&self) -> bool {
+        let stall = self.controllers.local_stall();
+        stall.is_some_and(|stall| stall > STALL_TIMEOUT)
     }
 
-    pub(super) fn log_own_controller_stall(&self) {
-        if self.is_own_controller_stalled() {
+    pub(super) fn log_local_controller_stall(&self) {
+        if self.is_local_controller_stalled() {
             let text = "the metadata log of this node is blocked, so its broker asks to be fenced; check the disk";
-            self.report_error(TaskKind::OwnController, text.to_owned());
-        } else if self.clear_error(TaskKind::OwnController) {
+            self.report_error(TaskKind::LocalController, text.to_owned());
+        } else if self.clear_error(TaskKind::LocalController) {
             tracing::info!("the metadata log of this node is no longer blocked");
         }
     }
@@ -197,7 +199,7 @@ impl View {
     }
 
     /// Resolves when the applied offset changes.
-    pub(super) async fn moved_on(&self) {
+    pub(super) async fn next_applied(&self) {
         let before = self.applied_offset.get();
         self.changed
             .until(|| self.applied_offset.get() != before)
@@ -219,7 +221,7 @@ impl View {
     /// Records a task's error and logs it, subject to the rate limit.
     pub(super) fn report_error(&self, task_kind: TaskKind, text: String) {
         let mut task_errors = self.task_errors.borrow_mut();
-        task_errors.entry(task_kind).or_default().tell(text);
+        task_errors.entry(task_kind).or_default().report(text);
     }
 
     /// Clears a task's error, and returns whether it had one.

@@ -14,31 +14,31 @@ use metadata::image::{ClusterImage, LogPosition};
 use protocol::records::BatchHeader;
 use raft::{Batch, ControlRecord, ControlRecords as _, Position, Quorum, Vote, Voter, VoterSet};
 
-use crate::ControlOptions;
 use crate::active::ActiveController;
 use crate::driver::DriverError;
-use crate::driver::executor;
-use crate::driver::startup::{ControlError, quorums};
-use crate::format::first_quorum::Found;
-use crate::format::formatted::Formatted;
+use crate::driver::startup::{ControlError, recover_quorums};
+use crate::driver::thread::ControlOptions;
+use crate::executor;
+use crate::format::bootstrap::Formatted;
+use crate::format::initial_quorum::Found;
 use crate::format::meta_properties::{MetaProperties, MetaPropertiesError};
 use crate::log::batches;
+use crate::log::disk_full::DiskFullPolicy;
 use crate::log::loader::Loader;
-use crate::log::log_markers;
+use crate::log::markers;
 use crate::log::metadata_log::{self, MetadataLog, MetadataLogError, RecoveredLog};
 use crate::log::quorum_state;
 use crate::log::voters::{ControlBatches, voter};
-use crate::log::when_full::WhenFull;
 
 /// How far the epoch jumps. The other voters may have held elections unknown to this node, whose epochs must
 /// not be reused.
-const EPOCHS_AHEAD: i32 = 1_000;
+pub(crate) const EPOCHS_AHEAD: i32 = 1_000;
 
 #[derive(Debug)]
 pub struct Survivor {
     options: ControlOptions,
     directory: PathBuf,
-    own: Voter,
+    local: Voter,
     pub identity: MetaProperties,
     pub voters: Arc<VoterSet>,
     /// The end offset and epoch of its log.
@@ -57,13 +57,13 @@ impl Survivor {
             key: "directory.id",
         };
         let identity = MetaProperties::load(&options.data_dir)?.ok_or(missing)?;
-        let own = voter(
+        let local = voter(
             identity.node_id,
             identity.directory_id,
             &options.controllers,
         );
         let directory = options.data_dir.join(metadata_log::DIRECTORY);
-        let log = metadata_log::read(&directory, own.key)?;
+        let log = metadata_log::read(&directory, local.key)?;
         let last = log.batches.last();
         let end = last.map_or(log.start, Batch::end);
         if log
@@ -74,25 +74,25 @@ impl Survivor {
             return Err(ControlError::HalfInstalled);
         }
         let found = Found {
-            own: &own,
+            own: &local,
             listener: &options.listener,
             configured: &options.configured,
             formatted: Formatted::read(&options.data_dir)?.quorum,
             is_alone: false,
         };
-        let (_, of_snapshot) = quorums(found, &log, log.snapshot.as_ref())?;
-        let later = log
+        let (_, snapshot_quorum) = recover_quorums(found, &log, log.snapshot.as_ref())?;
+        let latest_voters = log
             .batches
             .iter()
             .rev()
             .find_map(|batch| batch.voters.clone());
         let header = last.and_then(|batch| BatchHeader::parse(&batch.bytes).ok());
         Ok(Self {
-            voters: later.unwrap_or(of_snapshot.voters),
+            voters: latest_voters.unwrap_or(snapshot_quorum.voters),
             end,
             written_at: header.map(|header| header.max_timestamp),
             directory,
-            own,
+            local,
             identity,
             options,
         })
@@ -100,7 +100,7 @@ impl Survivor {
 
     /// Whether this node is already the only voter.
     pub fn is_alone(&self) -> bool {
-        self.voters.is_only(self.own.key)
+        self.voters.is_only(self.local.key)
     }
 
     /// Makes this node the only voter. At the next startup it becomes leader and commits its whole log.
@@ -108,28 +108,28 @@ impl Survivor {
     /// # Errors
     /// The log cannot be written.
     pub fn lead_alone(self) -> Result<(), ControlError> {
-        log_markers::mark_loss(&self.directory).map_err(MetadataLogError::Io)?;
-        let recovered = metadata_log::recover(&self.directory, self.own.key)?;
+        markers::mark_loss(&self.directory).map_err(MetadataLogError::Io)?;
+        let recovered = metadata_log::recover(&self.directory, self.local.key)?;
         let epoch = recovered.vote.epoch.saturating_add(EPOCHS_AHEAD);
         let election = self.election(epoch);
         let mut batches = self.fence_other_voters(&recovered, election.end())?;
         batches.insert(0, election);
-        let voted = Some(self.own.key);
+        let voted = Some(self.local.key);
         // Store the vote first: the log's epoch must never exceed the vote's.
         let stored = quorum_state::store(&self.directory, Vote { epoch, voted });
         stored.map_err(MetadataLogError::Io)?;
-        let executor =
-            executor::make(Default::default()).map_err(|cause| ControlError::Executor { cause })?;
+        let executor = executor::create(Default::default())
+            .map_err(|cause| ControlError::Executor { cause })?;
         executor.run(async {
-            let mut log = MetadataLog::open(&self.directory, recovered, WhenFull::Fail)?;
+            let mut log = MetadataLog::open(&self.directory, recovered, DiskFullPolicy::Fail)?;
             log.append(&batches).await?;
             Ok(log.close().await?)
         })
     }
 
     fn election(&self, epoch: i32) -> Batch {
-        let (id, base_offset) = (self.own.key.id, self.end.offset);
-        let voters = Arc::new(VoterSet::new([self.own.clone()]));
+        let (id, base_offset) = (self.local.key.id, self.end.offset);
+        let voters = Arc::new(VoterSet::new([self.local.clone()]));
         let records = [
             ControlRecord::LeaderChange {
                 leader: id,
@@ -139,7 +139,7 @@ impl Survivor {
             ControlRecord::KraftVersion(1),
             ControlRecord::Voters(Arc::clone(&voters)),
         ];
-        let mut of_quorum = ControlBatches {
+        let mut encoder = ControlBatches {
             configured: Quorum::default(),
         };
         Batch {
@@ -148,7 +148,7 @@ impl Survivor {
             epoch,
             kraft_version: Some(1),
             voters: Some(voters),
-            bytes: of_quorum.batch(base_offset, epoch, &records),
+            bytes: encoder.batch(base_offset, epoch, &records),
         }
     }
 
@@ -168,7 +168,7 @@ impl Survivor {
             let records = fence_broker(controller.proposed(), id, settings);
             written.extend(controller.propose(&records)?);
         }
-        for id in self.voters.ids().filter(|id| *id != self.own.key.id) {
+        for id in self.voters.ids().filter(|id| *id != self.local.key.id) {
             let records = revoke_eligibility(controller.proposed(), id, settings);
             written.extend(controller.propose(&records)?);
         }
@@ -184,7 +184,7 @@ impl Survivor {
                 offset: offset - 1,
                 epoch,
             };
-            loader.load(position, &snapshot.data, self.own.key.id)?;
+            loader.load(position, &snapshot.data, self.local.key.id)?;
             applied = offset;
         }
         for batch in log
@@ -197,72 +197,5 @@ impl Survivor {
             }
         }
         Ok(Arc::clone(loader.image()))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::path::Path;
-
-    use controller::fixtures::topic;
-    use metadata::image::BrokerEndpoint;
-    use protocol::types::Uuid;
-
-    use super::*;
-    use crate::tests::{create, metadata_files, options, start_with};
-
-    fn of_three(data_dir: &Path) -> ControlOptions {
-        let controller = BrokerEndpoint {
-            listener: String::from("CONTROLLER"),
-            host: String::from("localhost"),
-            port: 9093,
-            security_protocol: 0,
-        };
-        ControlOptions {
-            controllers: vec![controller],
-            ..options(data_dir)
-        }
-    }
-
-    #[test]
-    fn one_of_three_goes_on_alone_with_what_it_has() {
-        let directory = tempfile::tempdir().unwrap();
-        let identity = MetaProperties {
-            cluster_id: String::from("c"),
-            node_id: 1,
-            directory_id: Uuid::from_u128(7_000),
-        };
-        let voters = [1, 2, 3].map(|id| voter(id, Uuid::from_u128(7_000), &[]));
-        let quorum = Some(Quorum {
-            kraft_version: 1,
-            voters: Arc::new(VoterSet::new(voters)),
-        });
-        let records = Vec::new();
-        let formatted = Formatted { quorum, records };
-        formatted.write(directory.path()).unwrap();
-        identity.store(directory.path()).unwrap();
-
-        let before = metadata_files(directory.path(), "");
-        let left = Survivor::find(of_three(directory.path())).unwrap();
-        assert_eq!((left.voters.len(), left.end.offset), (3, 0));
-        assert_eq!(
-            metadata_files(directory.path(), ""),
-            before,
-            "it only reads"
-        );
-        left.lead_alone().unwrap();
-        let left = Survivor::find(of_three(directory.path())).unwrap();
-        assert!(left.is_alone());
-        assert_eq!(
-            left.end,
-            Position {
-                epoch: EPOCHS_AHEAD,
-                offset: 3
-            }
-        );
-
-        let (control, _published) = start_with(of_three(directory.path())).unwrap();
-        create(&control, vec![topic("a", 1, 1)]);
-        control.stop();
     }
 }

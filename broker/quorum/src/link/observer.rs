@@ -1,4 +1,5 @@
-//! Follows the metadata log of a remote controller: builds the next request and processes its response. Pure.
+//! The KRaft observer of a broker-only node: builds the next fetch of the metadata log and processes its response.
+//! Pure.
 //!
 //! Only committed batches are applied. Uncommitted ones wait in a bounded tail, which can be truncated. Applied
 //! records are never rolled back: a response that contradicts them, or breaks any other rule, is rejected with
@@ -16,12 +17,13 @@ use protocol::messages::fetch_snapshot_request::{
     FetchSnapshotRequest, PartitionSnapshot, SnapshotId, TopicSnapshot,
 };
 use protocol::messages::fetch_snapshot_response::{
-    FetchSnapshotResponse, PartitionSnapshot as SnapshotPart,
+    FetchSnapshotResponse, PartitionSnapshot as SnapshotChunk,
 };
 use protocol::types::Uuid;
+use raft::Position;
 
-use crate::log::batches::{self, Batch, BatchFault};
-use crate::log::loader::{ImageUpdate, LoadFault, Loader};
+use crate::log::batches::{self, Batch, MetadataBatchError};
+use crate::log::loader::{ImageUpdate, LoadError, Loader};
 
 const WAIT_MS: i32 = 500;
 const RESPONSE_BYTES: i32 = 1 << 20;
@@ -32,38 +34,41 @@ const SNAPSHOT_BYTES_MAX: usize = 1 << 30;
 
 /// Why a response is rejected.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Fault {
+pub(super) enum FetchError {
     #[error("the request failed: {}", .0.map_or("an unknown error", ErrorCode::name))]
-    Refused(Option<ErrorCode>),
+    Rejected(Option<ErrorCode>),
     #[error("the response has no metadata partition")]
-    Nothing,
-    #[error("its leader epoch {theirs} is older than the current epoch {ours}")]
-    Behind { theirs: i32, ours: i32 },
+    MissingPartition,
+    #[error("its leader epoch {received} is older than the current epoch {current}")]
+    StaleEpoch { received: i32, current: i32 },
     #[error("it names {other} as leader of epoch {epoch}, which {leader} leads")]
     TwoLeaders { epoch: i32, leader: i32, other: i32 },
     #[error(
         "its metadata log ends before offset {applied}, which was committed: it has lost records, or is that of another \
          cluster. This broker keeps its current metadata; restart it if the controllers are correct"
     )]
-    Denied { applied: i64 },
+    CommittedRecordsMissing { applied: i64 },
     #[error("received records at offset {found}, expected offset {expected}")]
     Gap { found: i64, expected: i64 },
     #[error(transparent)]
-    Batch(#[from] BatchFault),
+    Batch(#[from] MetadataBatchError),
     #[error(transparent)]
-    Load(#[from] LoadFault),
+    Load(#[from] LoadError),
     #[error("received an unexpected chunk of a metadata snapshot, or the snapshot is too large")]
     Snapshot,
 }
 
-impl Fault {
+impl FetchError {
     /// Whether the log's content is invalid or unavailable, so that neither a retry nor another leader will
     /// help.
     pub(super) fn is_content_error(&self) -> bool {
         match self {
-            Self::Refused(_) | Self::Nothing | Self::Behind { .. } | Self::Snapshot => false,
+            Self::Rejected(_)
+            | Self::MissingPartition
+            | Self::StaleEpoch { .. }
+            | Self::Snapshot => false,
             Self::TwoLeaders { .. }
-            | Self::Denied { .. }
+            | Self::CommittedRecordsMissing { .. }
             | Self::Gap { .. }
             | Self::Batch(_)
             | Self::Load(_) => true,
@@ -73,7 +78,7 @@ impl Fault {
 
 /// The identity with which this broker fetches.
 #[derive(Debug, Clone)]
-pub(super) struct Replica {
+pub(super) struct ReplicaIdentity {
     pub(super) cluster_id: Arc<str>,
     pub(super) node_id: i32,
     pub(super) directory_id: Uuid,
@@ -97,13 +102,13 @@ pub(super) struct LeaderAddress {
 #[derive(Debug)]
 pub(super) enum Step {
     /// The leader responded.
-    Took {
-        news: Vec<ImageUpdate>,
+    Fetched {
+        updates: Vec<ImageUpdate>,
         /// More data may be available immediately.
         has_more: bool,
     },
     /// The node is not the leader. Holds the leader, if known.
-    Elsewhere(Option<LeaderAddress>),
+    NotLeader(Option<LeaderAddress>),
 }
 
 /// A snapshot that is being fetched.
@@ -114,14 +119,14 @@ struct Download {
 }
 
 #[derive(Debug)]
-pub(super) struct Follower {
-    replica: Replica,
+pub(super) struct MetadataObserver {
+    replica: ReplicaIdentity,
     loader: Loader,
     /// The highest leader epoch seen.
     epoch: i32,
     leader: Option<i32>,
     /// The base offset of the next batch to apply, and the epoch of the last applied batch.
-    applied: (i64, i32),
+    applied: Position,
     tail: VecDeque<Batch>,
     high_watermark: i64,
     /// The leader's latest high watermark, which may be beyond the fetched log.
@@ -130,20 +135,20 @@ pub(super) struct Follower {
 }
 
 /// The error code, leader and epoch of a response.
-struct Standing {
+struct ResponseStatus {
     error: i16,
     leader_id: i32,
     epoch: i32,
 }
 
-impl Follower {
-    pub(super) fn new(replica: Replica) -> Self {
+impl MetadataObserver {
+    pub(super) fn new(replica: ReplicaIdentity) -> Self {
         Self {
             loader: Loader::new(Arc::clone(&replica.cluster_id)),
             replica,
             epoch: 0,
             leader: None,
-            applied: (0, 0),
+            applied: Position::default(),
             tail: VecDeque::new(),
             high_watermark: -1,
             leader_watermark: -1,
@@ -162,22 +167,22 @@ impl Follower {
 
     /// The offset of the last record that is applied.
     pub(super) fn applied_offset(&self) -> i64 {
-        self.applied.0 - 1
+        self.applied.offset - 1
     }
 
     /// Whether the log is applied up to the high watermark of the leader's last response.
     pub(super) fn is_caught_up(&self) -> bool {
         self.leader_watermark > 0
-            && self.applied.0 >= self.leader_watermark
+            && self.applied.offset >= self.leader_watermark
             && !self.loader.image().features.is_empty()
     }
 
-    fn end(&self) -> (i64, i32) {
+    fn end(&self) -> Position {
         let last = self.tail.back();
-        last.map_or(self.applied, |batch| (batch.next_offset, batch.epoch))
+        last.map_or(self.applied, end_of)
     }
 
-    pub(super) fn question(&self) -> OutboundRequest {
+    pub(super) fn next_request(&self) -> OutboundRequest {
         match &self.download {
             Some(download) => OutboundRequest::Snapshot(self.fetch_snapshot_request(download)),
             None => OutboundRequest::Records(self.fetch_request()),
@@ -185,12 +190,12 @@ impl Follower {
     }
 
     fn fetch_request(&self) -> FetchRequest {
-        let (fetch_offset, last_fetched_epoch) = self.end();
+        let end = self.end();
         let partition = FetchPartition {
             partition: 0,
             current_leader_epoch: self.epoch,
-            fetch_offset,
-            last_fetched_epoch,
+            fetch_offset: end.offset,
+            last_fetched_epoch: end.epoch,
             replica_directory_id: self.replica.directory_id,
             high_watermark: self.high_watermark,
             ..FetchPartition::default()
@@ -235,12 +240,12 @@ impl Follower {
     pub(super) fn process_fetch_response(
         &mut self,
         response: FetchResponse,
-    ) -> Result<Step, Fault> {
-        accept(response.error_code)?;
+    ) -> Result<Step, FetchError> {
+        check_top_level_error(response.error_code)?;
         let topic = response.responses.into_iter().next();
         let data = topic.and_then(|topic| topic.partitions.into_iter().next());
-        let data = data.ok_or(Fault::Nothing)?;
-        let standing = Standing {
+        let data = data.ok_or(FetchError::MissingPartition)?;
+        let status = ResponseStatus {
             error: data.error_code,
             leader_id: data.current_leader.leader_id,
             epoch: data.current_leader.leader_epoch,
@@ -250,27 +255,27 @@ impl Follower {
             let found = all.find(|node| node.node_id == leader)?;
             Some((found.host.clone(), u16::try_from(found.port).ok()?))
         };
-        if let Some(elsewhere) = self.follow(&standing, address)? {
-            return Ok(elsewhere);
+        if let Some(not_leader) = self.update_leader(&status, address)? {
+            return Ok(not_leader);
         }
-        let taken = self.take_data(&data);
-        if taken.is_err() {
+        let result = self.process_partition(&data);
+        if result.is_err() {
             self.rewind();
         }
-        taken
+        result
     }
 
     /// Updates the epoch and leader from a response. Returns `Some` if the responding node is not the leader.
-    fn follow(
+    fn update_leader(
         &mut self,
-        standing: &Standing,
+        status: &ResponseStatus,
         address: impl Fn(i32) -> Option<(String, u16)>,
-    ) -> Result<Option<Step>, Fault> {
-        let Standing {
+    ) -> Result<Option<Step>, FetchError> {
+        let ResponseStatus {
             error,
             leader_id,
             epoch,
-        } = *standing;
+        } = *status;
         let error = ErrorCode::from_code(error);
         let is_about_leader = matches!(
             error,
@@ -282,25 +287,25 @@ impl Follower {
             )
         );
         if !is_about_leader {
-            return Err(Fault::Refused(error));
+            return Err(FetchError::Rejected(error));
         }
         if epoch < self.epoch {
-            let (theirs, ours) = (epoch, self.epoch);
-            return Err(Fault::Behind { theirs, ours });
+            let (received, current) = (epoch, self.epoch);
+            return Err(FetchError::StaleEpoch { received, current });
         }
-        let told = (leader_id >= 0).then_some(leader_id);
+        let named_leader = (leader_id >= 0).then_some(leader_id);
         if epoch > self.epoch {
-            (self.epoch, self.leader) = (epoch, told);
-        } else if let (Some(leader), Some(other)) = (self.leader, told)
+            (self.epoch, self.leader) = (epoch, named_leader);
+        } else if let (Some(leader), Some(other)) = (self.leader, named_leader)
             && leader != other
         {
-            return Err(Fault::TwoLeaders {
+            return Err(FetchError::TwoLeaders {
                 epoch,
                 leader,
                 other,
             });
         }
-        self.leader = self.leader.or(told);
+        self.leader = self.leader.or(named_leader);
         if error == Some(ErrorCode::None) {
             return Ok(None);
         }
@@ -308,19 +313,19 @@ impl Follower {
             id,
             address: address(id),
         });
-        Ok(Some(Step::Elsewhere(leader)))
+        Ok(Some(Step::NotLeader(leader)))
     }
 
-    fn take_data(&mut self, data: &PartitionData) -> Result<Step, Fault> {
+    fn process_partition(&mut self, data: &PartitionData) -> Result<Step, FetchError> {
         self.leader_watermark = data.high_watermark;
         let (diverging, snapshot) = (&data.diverging_epoch, &data.snapshot_id);
         if diverging.epoch >= 0 {
             self.truncate(diverging.epoch, diverging.end_offset)?;
-            return Ok(nothing_yet());
+            return Ok(empty_fetch());
         }
         if snapshot.end_offset >= 0 && snapshot.epoch >= 0 {
-            if snapshot.end_offset <= self.applied.0 {
-                return Err(self.denied());
+            if snapshot.end_offset <= self.applied.offset {
+                return Err(self.committed_records_missing());
             }
             self.tail.clear();
             let (end_offset, epoch) = (snapshot.end_offset, snapshot.epoch);
@@ -328,9 +333,9 @@ impl Follower {
                 id: SnapshotId { end_offset, epoch },
                 bytes: BytesMut::new(),
             });
-            let news = Vec::new();
-            return Ok(Step::Took {
-                news,
+            let updates = Vec::new();
+            return Ok(Step::Fetched {
+                updates,
                 has_more: true,
             });
         }
@@ -339,44 +344,47 @@ impl Follower {
             self.append(records)?;
         }
         let end = self.end();
-        self.high_watermark = self.high_watermark.max(data.high_watermark.min(end.0));
-        let news = self.apply_committed()?;
+        self.high_watermark = self.high_watermark.max(data.high_watermark.min(end.offset));
+        let updates = self.apply_committed()?;
         let has_more = end != before;
-        Ok(Step::Took { news, has_more })
+        Ok(Step::Fetched { updates, has_more })
     }
 
     /// Truncates the uncommitted batches that diverge from the leader's log.
-    fn truncate(&mut self, epoch: i32, end_offset: i64) -> Result<(), Fault> {
-        let (applied, applied_epoch) = self.applied;
-        if end_offset < applied || epoch < applied_epoch {
-            return Err(self.denied());
+    fn truncate(&mut self, epoch: i32, end_offset: i64) -> Result<(), FetchError> {
+        if end_offset < self.applied.offset || epoch < self.applied.epoch {
+            return Err(self.committed_records_missing());
         }
-        let is_theirs = |batch: &Batch| batch.epoch <= epoch && batch.next_offset <= end_offset;
+        let matches_leader =
+            |batch: &Batch| batch.epoch <= epoch && batch.next_offset <= end_offset;
         let kept = self
             .tail
             .iter()
-            .take_while(|batch| is_theirs(batch))
+            .take_while(|batch| matches_leader(batch))
             .count();
         self.tail.truncate(kept);
         Ok(())
     }
 
-    fn denied(&self) -> Fault {
+    fn committed_records_missing(&self) -> FetchError {
         let applied = self.applied_offset();
-        Fault::Denied { applied }
+        FetchError::CommittedRecordsMissing { applied }
     }
 
-    fn append(&mut self, records: &Bytes) -> Result<(), Fault> {
-        let waiting: usize = self.tail.iter().map(Batch::bytes).sum();
-        if waiting >= TAIL_BYTES_MAX {
+    fn append(&mut self, records: &Bytes) -> Result<(), FetchError> {
+        let tail_bytes: usize = self.tail.iter().map(Batch::bytes).sum();
+        if tail_bytes >= TAIL_BYTES_MAX {
             return Ok(()); // Drop the records until more of the tail is committed.
         }
         let (batches, _) = batches::split(records)?;
         for batch in batches {
-            let (expected, last_epoch) = self.end();
+            let Position {
+                offset: expected,
+                epoch: last_epoch,
+            } = self.end();
             let found = batch.base_offset;
             if found != expected || batch.epoch < last_epoch {
-                return Err(Fault::Gap { found, expected });
+                return Err(FetchError::Gap { found, expected });
             }
             if batch.epoch > self.epoch {
                 break; // The batch is from an epoch later than this leader's.
@@ -386,81 +394,87 @@ impl Follower {
         Ok(())
     }
 
-    fn apply_committed(&mut self) -> Result<Vec<ImageUpdate>, Fault> {
-        let mut news = Vec::new();
+    fn apply_committed(&mut self) -> Result<Vec<ImageUpdate>, FetchError> {
+        let mut updates = Vec::new();
         while let Some(batch) = self.tail.front()
             && batch.next_offset <= self.high_watermark
         {
             match self.loader.apply(batch) {
-                Ok(more) => news.extend(more),
+                Ok(more) => updates.extend(more),
                 // Publish the batches before the bad one. The next fetch starts with it and reports the error.
-                Err(_) if !news.is_empty() => {
+                Err(_) if !updates.is_empty() => {
                     self.rewind();
-                    return Ok(news);
+                    return Ok(updates);
                 }
-                Err(fault) => return Err(fault.into()),
+                Err(cause) => return Err(cause.into()),
             }
-            self.applied = (batch.next_offset, batch.epoch);
+            self.applied = end_of(batch);
             self.tail.pop_front();
         }
-        Ok(news)
+        Ok(updates)
     }
 
     /// Rewinds to the image's position, so that everything after it is fetched again.
     fn rewind(&mut self) {
         self.loader.rewind();
         let LogPosition { offset, epoch } = self.loader.image().applied;
-        self.applied = (offset + 1, epoch.max(0));
+        self.applied = Position {
+            offset: offset + 1,
+            epoch: epoch.max(0),
+        };
         self.tail.clear();
         self.download = None;
     }
 
-    pub(super) fn take_snapshot(&mut self, response: FetchSnapshotResponse) -> Result<Step, Fault> {
-        let taken = self.take_part(response);
-        if taken.is_err() {
+    pub(super) fn process_snapshot_response(
+        &mut self,
+        response: FetchSnapshotResponse,
+    ) -> Result<Step, FetchError> {
+        let result = self.process_chunk(response);
+        if result.is_err() {
             self.download = None;
         }
-        taken
+        result
     }
 
-    fn take_part(&mut self, response: FetchSnapshotResponse) -> Result<Step, Fault> {
-        accept(response.error_code)?;
+    fn process_chunk(&mut self, response: FetchSnapshotResponse) -> Result<Step, FetchError> {
+        check_top_level_error(response.error_code)?;
         let topic = response.topics.into_iter().next();
-        let part = topic.and_then(|topic| topic.partitions.into_iter().next());
-        let part = part.ok_or(Fault::Nothing)?;
-        let standing = Standing {
-            error: part.error_code,
-            leader_id: part.current_leader.leader_id,
-            epoch: part.current_leader.leader_epoch,
+        let chunk = topic.and_then(|topic| topic.partitions.into_iter().next());
+        let chunk = chunk.ok_or(FetchError::MissingPartition)?;
+        let status = ResponseStatus {
+            error: chunk.error_code,
+            leader_id: chunk.current_leader.leader_id,
+            epoch: chunk.current_leader.leader_epoch,
         };
         let address = |leader| {
             let mut all = response.node_endpoints.iter();
             let found = all.find(|node| node.node_id == leader)?;
             Some((found.host.clone(), found.port))
         };
-        if let Some(elsewhere) = self.follow(&standing, address)? {
+        if let Some(not_leader) = self.update_leader(&status, address)? {
             self.download = None;
-            return Ok(elsewhere);
+            return Ok(not_leader);
         }
-        self.add_part(&part)
+        self.append_chunk(&chunk)
     }
 
-    fn add_part(&mut self, part: &SnapshotPart) -> Result<Step, Fault> {
-        let download = self.download.as_mut().ok_or(Fault::Snapshot)?;
-        let size = usize::try_from(part.size).ok();
+    fn append_chunk(&mut self, chunk: &SnapshotChunk) -> Result<Step, FetchError> {
+        let download = self.download.as_mut().ok_or(FetchError::Snapshot)?;
+        let size = usize::try_from(chunk.size).ok();
         let size = size.filter(|size| *size <= SNAPSHOT_BYTES_MAX);
-        let size = size.ok_or(Fault::Snapshot)?;
-        let id = (part.snapshot_id.end_offset, part.snapshot_id.epoch);
-        let bytes = &part.unaligned_records;
+        let size = size.ok_or(FetchError::Snapshot)?;
+        let id = (chunk.snapshot_id.end_offset, chunk.snapshot_id.epoch);
+        let bytes = &chunk.unaligned_records;
         let is_next = id == (download.id.end_offset, download.id.epoch)
-            && usize::try_from(part.position) == Ok(download.bytes.len())
+            && usize::try_from(chunk.position) == Ok(download.bytes.len())
             && !bytes.is_empty()
             && bytes.len() <= size.saturating_sub(download.bytes.len());
         if !is_next {
-            return Err(Fault::Snapshot);
+            return Err(FetchError::Snapshot);
         }
         download.bytes.extend_from_slice(bytes);
-        let mut news = Vec::new();
+        let mut updates = Vec::new();
         if download.bytes.len() == size {
             let (end_offset, epoch) = id;
             let position = LogPosition {
@@ -469,27 +483,37 @@ impl Follower {
             };
             let whole = std::mem::take(&mut download.bytes).freeze();
             self.download = None;
-            news.push(self.loader.load(position, &whole, self.replica.node_id)?);
-            self.applied = (end_offset, epoch);
+            updates.push(self.loader.load(position, &whole, self.replica.node_id)?);
+            self.applied = Position {
+                offset: end_offset,
+                epoch,
+            };
             self.high_watermark = self.high_watermark.max(end_offset);
         }
-        Ok(Step::Took {
-            news,
+        Ok(Step::Fetched {
+            updates,
             has_more: true,
         })
     }
 }
 
-fn accept(error: i16) -> Result<(), Fault> {
-    match ErrorCode::from_code(error) {
-        Some(ErrorCode::None) => Ok(()),
-        refused => Err(Fault::Refused(refused)),
+fn end_of(batch: &Batch) -> Position {
+    Position {
+        offset: batch.next_offset,
+        epoch: batch.epoch,
     }
 }
 
-fn nothing_yet() -> Step {
-    Step::Took {
-        news: Vec::new(),
+fn check_top_level_error(error: i16) -> Result<(), FetchError> {
+    match ErrorCode::from_code(error) {
+        Some(ErrorCode::None) => Ok(()),
+        code => Err(FetchError::Rejected(code)),
+    }
+}
+
+fn empty_fetch() -> Step {
+    Step::Fetched {
+        updates: Vec::new(),
         has_more: false,
     }
 }

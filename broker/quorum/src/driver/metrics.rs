@@ -10,13 +10,13 @@ use runtime::clock;
 pub(crate) struct QuorumMetrics {
     log_end: Option<i64>,
     /// An uncommitted log end offset and the time of its append, for measuring commit latency.
-    awaited: Option<(i64, Duration)>,
+    uncommitted: Option<(i64, Duration)>,
     leaderless_since: Option<Duration>,
 }
 
 impl QuorumMetrics {
-    /// Updates the metrics after a round of the control thread that started at `begun`.
-    pub(crate) fn note(&mut self, status: &Status, begun: Duration) {
+    /// Updates the metrics after a round of the control thread that started at `round_start`.
+    pub(crate) fn update(&mut self, status: &Status, round_start: Duration) {
         let (standing, end) = (status.standing, status.log_end.offset);
         let since = |time| clock::monotonic().saturating_sub(time).as_micros();
         Tally::QuorumRole.set(standing.role as u8);
@@ -25,30 +25,30 @@ impl QuorumMetrics {
         Tally::QuorumEpoch.set(standing.epoch);
         Tally::QuorumCommitted.set(status.committed);
         Tally::QuorumLogEnd.set(end);
-        if let grown @ 1.. = end - self.log_end.replace(end).unwrap_or(end) {
-            let way = if standing.role == RoleKind::Leader {
+        if let appended @ 1.. = end - self.log_end.replace(end).unwrap_or(end) {
+            let counter = if standing.role == RoleKind::Leader {
                 Tally::QuorumAppended
             } else {
                 Tally::QuorumFetched
             };
-            way.add(grown);
-            self.awaited.get_or_insert((end, begun));
+            counter.add(appended);
+            self.uncommitted.get_or_insert((end, round_start));
         }
         if let Some((_, time)) = self
-            .awaited
+            .uncommitted
             .take_if(|(offset, _)| (*offset).min(end) <= status.committed)
         {
             Tally::QuorumCommits.add(1);
             Tally::QuorumCommitMicros.add(since(time));
         }
         Tally::QuorumBehindMicros.set(
-            self.awaited
+            self.uncommitted
                 .map_or(0, |(_, appended_at)| since(appended_at)),
         );
         Tally::QuorumElectionMicrosMax.raise(self.leaderless_since.map_or(0, since));
         self.leaderless_since = standing
             .leader
             .is_none()
-            .then(|| self.leaderless_since.unwrap_or(begun));
+            .then(|| self.leaderless_since.unwrap_or(round_start));
     }
 }

@@ -1,4 +1,4 @@
-//! Tracks inbound Raft requests until they are answered, and holds the latest snapshot for `FetchSnapshot`.
+//! Tracks inbound Raft requests until they get a response, and holds the latest snapshot for `FetchSnapshot`.
 //! Shell: it sends the responses.
 
 use std::collections::BTreeMap;
@@ -13,13 +13,13 @@ use protocol::messages::fetch_snapshot_response::FetchSnapshotResponse;
 use protocol::messages::vote_response::VoteResponse;
 use raft::{Input, Outcome, Snapshot};
 
+use crate::active::call::{ControllerCall, Reply};
 use crate::active::request::{ControlRequest, ControlResponse};
-use crate::driver::queue::{ControllerCall, Reply};
 use crate::driver::rpc::incoming::{self, Leader};
 use crate::log::metadata_log::MetadataLog;
 
 /// The API of a pending request, with the parameters needed to build its response.
-enum Kind {
+enum RequestKind {
     Vote,
     BeginEpoch,
     EndEpoch,
@@ -32,18 +32,18 @@ pub(crate) enum Routed {
     ForNode(Input),
     ForController(ControllerCall),
     /// The request was invalid, and an error response has been sent.
-    Refused,
+    Rejected,
 }
 
-struct Open {
-    kind: Kind,
+struct PendingRequest {
+    kind: RequestKind,
     listener: Option<Arc<str>>,
     reply: Reply,
 }
 
 pub(crate) struct InboundRequests {
     next: u64,
-    open: BTreeMap<u64, Open>,
+    pending: BTreeMap<u64, PendingRequest>,
     snapshot: Option<Snapshot>,
 }
 
@@ -51,64 +51,67 @@ impl InboundRequests {
     pub(crate) fn new(snapshot: Option<Snapshot>) -> Self {
         Self {
             next: 0,
-            open: BTreeMap::new(),
+            pending: BTreeMap::new(),
             snapshot,
         }
     }
 
     /// Replaces the snapshot that is served to other nodes.
-    pub(crate) fn offer(&mut self, snapshot: Snapshot) {
+    pub(crate) fn set_snapshot(&mut self, snapshot: Snapshot) {
         self.snapshot = Some(snapshot);
     }
 
     /// Converts a Raft request to an input for the Raft node. Any other request is routed to the controller.
-    pub(crate) fn take(&mut self, envelope: ControllerCall, cluster_id: &str) -> Routed {
-        let (asked, kind) = if let ControlRequest::Vote(request, _) = &envelope.request {
-            (incoming::vote(request, cluster_id), Kind::Vote)
-        } else if let ControlRequest::BeginQuorumEpoch(request, _) = &envelope.request {
-            let asked = incoming::begin_epoch(request, cluster_id);
-            (asked, Kind::BeginEpoch)
-        } else if let ControlRequest::EndQuorumEpoch(request, _) = &envelope.request {
-            (incoming::end_epoch(request, cluster_id), Kind::EndEpoch)
-        } else if let ControlRequest::Fetch(request, version) = &envelope.request {
+    pub(crate) fn route(&mut self, call: ControllerCall, cluster_id: &str) -> Routed {
+        let (parsed, kind) = if let ControlRequest::Vote(request, _) = &call.request {
+            (incoming::vote(request, cluster_id), RequestKind::Vote)
+        } else if let ControlRequest::BeginQuorumEpoch(request, _) = &call.request {
+            let parsed = incoming::begin_epoch(request, cluster_id);
+            (parsed, RequestKind::BeginEpoch)
+        } else if let ControlRequest::EndQuorumEpoch(request, _) = &call.request {
+            (
+                incoming::end_epoch(request, cluster_id),
+                RequestKind::EndEpoch,
+            )
+        } else if let ControlRequest::Fetch(request, version) = &call.request {
             let bytes_max = incoming::bytes_max(request.max_bytes);
-            let asked = incoming::fetch(request, *version, cluster_id);
-            (asked, Kind::Fetch { bytes_max })
-        } else if let ControlRequest::FetchSnapshot(request, _) = &envelope.request {
+            let parsed = incoming::fetch(request, *version, cluster_id);
+            (parsed, RequestKind::Fetch { bytes_max })
+        } else if let ControlRequest::FetchSnapshot(request, _) = &call.request {
             let bytes_max = incoming::bytes_max(request.max_bytes);
-            let asked = incoming::fetch_snapshot(request, cluster_id);
-            (asked, Kind::FetchSnapshot { bytes_max })
+            let parsed = incoming::fetch_snapshot(request, cluster_id);
+            (parsed, RequestKind::FetchSnapshot { bytes_max })
         } else {
-            return Routed::ForController(envelope);
+            return Routed::ForController(call);
         };
-        match asked {
+        match parsed {
             Ok(request) => {
                 self.next += 1;
                 let context = self.next;
-                let open = Open {
+                let pending = PendingRequest {
                     kind,
-                    listener: envelope.listener,
-                    reply: envelope.reply,
+                    listener: call.listener,
+                    reply: call.reply,
                 };
-                self.open.insert(context, open);
+                self.pending.insert(context, pending);
                 Routed::ForNode(Input::Asked { context, request })
             }
             Err(code) => {
-                let (api, name) = (envelope.request.key(), code.name());
+                let (api, name) = (call.request.key(), code.name());
                 tracing::warn!("rejected {api} request for the metadata log: {name}");
-                (envelope.reply)(refusal(&kind, code));
-                Routed::Refused
+                (call.reply)(error_response(&kind, code));
+                Routed::Rejected
             }
         }
     }
 
     /// The controller listener on which a pending request arrived.
     pub(crate) fn listener_of(&self, context: u64) -> Option<&str> {
-        self.open.get(&context)?.listener.as_deref()
+        self.pending.get(&context)?.listener.as_deref()
     }
 
     /// Sends the Raft node's response, adding the requested log or snapshot data.
-    pub(crate) async fn answer(
+    pub(crate) async fn respond(
         &mut self,
         reply: raft::Reply,
         leader: Option<Leader>,
@@ -117,18 +120,20 @@ impl InboundRequests {
     ) {
         let leader = leader.as_ref();
         let raft::Reply { context, answer } = reply;
-        let Some(Open { kind, reply, .. }) = self.open.remove(&context) else {
+        let Some(PendingRequest { kind, reply, .. }) = self.pending.remove(&context) else {
             return;
         };
         reply(match kind {
-            Kind::Vote => ControlResponse::Vote(incoming::build_vote_response(&answer, leader)),
-            Kind::BeginEpoch => ControlResponse::BeginQuorumEpoch(
+            RequestKind::Vote => {
+                ControlResponse::Vote(incoming::build_vote_response(&answer, leader))
+            }
+            RequestKind::BeginEpoch => ControlResponse::BeginQuorumEpoch(
                 incoming::build_begin_epoch_response(&answer, leader),
             ),
-            Kind::EndEpoch => {
+            RequestKind::EndEpoch => {
                 ControlResponse::EndQuorumEpoch(incoming::build_end_epoch_response(&answer, leader))
             }
-            Kind::Fetch { bytes_max } => {
+            RequestKind::Fetch { bytes_max } => {
                 let records = match &answer.outcome {
                     Outcome::Records { from, .. } => log.read(*from, bytes_max).await,
                     Outcome::Refused(_)
@@ -150,7 +155,7 @@ impl InboundRequests {
                     }
                 }
             }
-            Kind::FetchSnapshot { bytes_max } => {
+            RequestKind::FetchSnapshot { bytes_max } => {
                 let newest = self.snapshot.as_ref().filter(|newest| {
                     matches!(&answer.outcome, Outcome::SnapshotPart { snapshot, .. } if *snapshot == newest.end)
                 });
@@ -163,36 +168,38 @@ impl InboundRequests {
     }
 
     /// Fails all pending requests, which closes their connections. This node no longer serves the quorum.
-    pub(crate) fn refuse_all(&mut self) {
-        for Open { reply, .. } in std::mem::take(&mut self.open).into_values() {
+    pub(crate) fn reject_all(&mut self) {
+        for PendingRequest { reply, .. } in std::mem::take(&mut self.pending).into_values() {
             reply(ControlResponse::Unavailable);
         }
     }
 }
 
 /// Builds a response with a top-level error.
-fn refusal(kind: &Kind, code: ErrorCode) -> ControlResponse {
+fn error_response(kind: &RequestKind, code: ErrorCode) -> ControlResponse {
     let error_code = code.code();
     match kind {
-        Kind::Vote => ControlResponse::Vote(VoteResponse {
+        RequestKind::Vote => ControlResponse::Vote(VoteResponse {
             error_code,
             ..Default::default()
         }),
-        Kind::BeginEpoch => ControlResponse::BeginQuorumEpoch(BeginQuorumEpochResponse {
+        RequestKind::BeginEpoch => ControlResponse::BeginQuorumEpoch(BeginQuorumEpochResponse {
             error_code,
             ..Default::default()
         }),
-        Kind::EndEpoch => ControlResponse::EndQuorumEpoch(EndQuorumEpochResponse {
+        RequestKind::EndEpoch => ControlResponse::EndQuorumEpoch(EndQuorumEpochResponse {
             error_code,
             ..Default::default()
         }),
-        Kind::Fetch { .. } => ControlResponse::Fetch(FetchResponse {
+        RequestKind::Fetch { .. } => ControlResponse::Fetch(FetchResponse {
             error_code,
             ..Default::default()
         }),
-        Kind::FetchSnapshot { .. } => ControlResponse::FetchSnapshot(FetchSnapshotResponse {
-            error_code,
-            ..Default::default()
-        }),
+        RequestKind::FetchSnapshot { .. } => {
+            ControlResponse::FetchSnapshot(FetchSnapshotResponse {
+                error_code,
+                ..Default::default()
+            })
+        }
     }
 }

@@ -1,5 +1,8 @@
 //! Tests the control thread on real directories: startup, restarts, crashes and corruption.
 
+mod fetching;
+mod quorum_recovery;
+
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
@@ -14,21 +17,20 @@ use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsReques
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use protocol::messages::delete_topics_request::DeleteTopicsRequest;
 
+use crate::active::call::Reply;
+use crate::active::request::{ControlRequest, ControlResponse, ControllerApi as _};
 use crate::driver::QuorumEvent;
-use crate::driver::queue::Reply;
-use crate::driver::startup::random_id;
-use crate::link::own_registration::{broker_registration, controller_registration};
-use crate::log::log_markers;
+use crate::driver::queue::ControlHandle;
+use crate::driver::startup::{ControlError, random_id};
+use crate::driver::thread::{Control, ControlOptions};
+use crate::link::registration::{broker_registration, controller_registration};
+use crate::log::markers;
 use crate::log::metadata_log;
-use crate::{
-    Control, ControlError, ControlHandle, ControlOptions, ControlRequest, ControlResponse,
-    ControllerApi as _,
-};
 
 /// The images that a control thread publishes, starting with the one that has its broker's registration.
-pub(crate) type Published = mpsc::Receiver<Arc<ClusterImage>>;
+type Published = mpsc::Receiver<Arc<ClusterImage>>;
 
-pub(crate) fn options(data_dir: &Path) -> ControlOptions {
+fn options(data_dir: &Path) -> ControlOptions {
     let second = Duration::from_secs(1);
     ControlOptions {
         data_dir: data_dir.to_owned(),
@@ -50,36 +52,37 @@ pub(crate) fn options(data_dir: &Path) -> ControlOptions {
 }
 
 /// A control thread with a broker that only registers.
-pub(crate) struct Running {
+struct Running {
     control: Control,
     first: Arc<ClusterImage>,
 }
 
 impl Running {
-    pub(crate) fn first_image(&self) -> &Arc<ClusterImage> {
+    fn first_image(&self) -> &Arc<ClusterImage> {
         &self.first
     }
 
-    pub(crate) fn submit(&self, request: ControlRequest, reply: Reply) {
+    fn submit(&self, request: ControlRequest, reply: Reply) {
         self.control.handle().submit(request, None, reply);
     }
 
-    pub(crate) fn stop(self) {
+    fn stop(self) {
         drop(self.control);
     }
 }
 
-pub(crate) fn start_with(options: ControlOptions) -> Result<(Running, Published), ControlError> {
+fn start_with(options: ControlOptions) -> Result<(Running, Published), ControlError> {
     let controllers = options.controllers.clone();
-    let (control, own) = Control::start(options)?;
+    let (control, local) = Control::start(options)?;
     let (sender, published) = mpsc::channel();
     std::thread::spawn(move || {
-        while let Ok(told) = own.told.recv_blocking() {
+        while let Ok(event) = local.events.recv_blocking() {
             if let QuorumEvent::Applied {
-                news: Some(news), ..
-            } = told
+                update: Some(update),
+                ..
+            } = event
             {
-                drop(sender.send(news.image));
+                drop(sender.send(update.image));
             }
         }
     });
@@ -90,53 +93,55 @@ pub(crate) fn start_with(options: ControlOptions) -> Result<(Running, Published)
         security_protocol: 0,
     };
     let incarnation_id = random_id(&mut random_source());
-    let request = broker_registration(&own.identity, incarnation_id, &[endpoint], None, None);
+    let request = broker_registration(&local.identity, incarnation_id, &[endpoint], None, None);
     if !controllers.is_empty() {
         let request = controller_registration(1, incarnation_id, &controllers);
-        answer_of(&control.handle(), &request.into_control(0));
+        send_until_active(&control.handle(), &request.into_control(0));
     }
-    let answer = answer_of(&control.handle(), &request.into_control(4));
-    assert!(matches!(answer, ControlResponse::BrokerRegistration(it) if it.error_code == 0));
+    let result = send_until_active(&control.handle(), &request.into_control(4));
+    assert!(
+        matches!(result, ControlResponse::BrokerRegistration(response) if response.error_code == 0)
+    );
     let is_registered = |image: &Arc<ClusterImage>| {
-        let own = image.brokers.get(&1);
-        own.is_some_and(|broker| broker.incarnation_id == incarnation_id)
+        let broker = image.brokers.get(&1);
+        broker.is_some_and(|broker| broker.incarnation_id == incarnation_id)
     };
     let first = published.iter().find(is_registered).unwrap();
     Ok((Running { control, first }, published))
 }
 
-pub(crate) fn start(data_dir: &Path) -> (Running, Published) {
+fn start(data_dir: &Path) -> (Running, Published) {
     start_with(options(data_dir)).unwrap()
 }
 
 /// Retries a request until this node is the active controller.
-fn answer_of(handle: &ControlHandle, request: &ControlRequest) -> ControlResponse {
+fn send_until_active(handle: &ControlHandle, request: &ControlRequest) -> ControlResponse {
     loop {
         let (sender, receiver) = mpsc::channel();
         let reply = move |response| drop(sender.send(response));
         handle.submit(request.clone(), None, Box::new(reply));
-        let answer = receiver.recv_timeout(Duration::from_secs(10));
-        let answer = answer.expect("every request is answered");
-        if answer != ControlResponse::Elsewhere {
-            return answer;
+        let result = receiver.recv_timeout(Duration::from_secs(10));
+        let result = result.expect("every request gets a response");
+        if result != ControlResponse::NotController {
+            return result;
         }
         std::thread::yield_now();
     }
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "each is made for one call")]
-pub(crate) fn ask(running: &Running, request: ControlRequest) -> ControlResponse {
-    answer_of(&running.control.handle(), &request)
+fn send(running: &Running, request: ControlRequest) -> ControlResponse {
+    send_until_active(&running.control.handle(), &request)
 }
 
-pub(crate) fn create(control: &Running, topics: Vec<CreatableTopic>) {
+fn create(control: &Running, topics: Vec<CreatableTopic>) {
     let request = CreateTopicsRequest {
         topics,
         ..Default::default()
     };
-    let answer = ask(control, ControlRequest::CreateTopics(request, 7));
-    let ControlResponse::CreateTopics(response) = answer else {
-        panic!("{answer:?}")
+    let result = send(control, ControlRequest::CreateTopics(request, 7));
+    let ControlResponse::CreateTopics(response) = result else {
+        panic!("{result:?}")
     };
     assert!(
         response.topics.iter().all(|topic| topic.error_code == 0),
@@ -153,7 +158,7 @@ fn newest(running: &Running, published: &Published) -> Arc<ClusterImage> {
         topic_names: vec![String::from("the-last")],
         ..Default::default()
     };
-    ask(running, ControlRequest::DeleteTopics(delete, 5));
+    send(running, ControlRequest::DeleteTopics(delete, 5));
     published
         .iter()
         .find(|image| !has_last(image))
@@ -189,7 +194,7 @@ fn copy_directory(from: &Path, to: &Path) {
     }
 }
 
-pub(crate) fn metadata_files(data_dir: &Path, suffix: &str) -> Vec<String> {
+fn metadata_files(data_dir: &Path, suffix: &str) -> Vec<String> {
     let directory = data_dir.join(metadata_log::DIRECTORY);
     let names = fs::read_dir(directory).unwrap();
     let mut names: Vec<String> = names
@@ -200,7 +205,7 @@ pub(crate) fn metadata_files(data_dir: &Path, suffix: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_first_start_makes_a_cluster_with_this_broker_in_it() {
+fn the_first_startup_creates_a_cluster_with_this_broker() {
     let directory = tempfile::tempdir().unwrap();
     let (control, _published) = start(directory.path());
     let image = control.first_image();
@@ -214,7 +219,7 @@ fn a_first_start_makes_a_cluster_with_this_broker_in_it() {
 }
 
 #[test]
-fn what_was_acknowledged_is_there_after_a_restart() {
+fn acknowledged_changes_survive_a_restart() {
     let directory = tempfile::tempdir().unwrap();
     let (control, published) = start(directory.path());
     create(&control, vec![topic("a", 3, 1), topic("b", 1, 1)]);
@@ -222,7 +227,7 @@ fn what_was_acknowledged_is_there_after_a_restart() {
         topic_names: vec![String::from("b")],
         ..Default::default()
     };
-    let ControlResponse::DeleteTopics(_) = ask(&control, ControlRequest::DeleteTopics(delete, 5))
+    let ControlResponse::DeleteTopics(_) = send(&control, ControlRequest::DeleteTopics(delete, 5))
     else {
         panic!("deleted")
     };
@@ -231,8 +236,8 @@ fn what_was_acknowledged_is_there_after_a_restart() {
         broker_id: 1,
         broker_epoch: epoch,
     };
-    let answer = ask(&control, ControlRequest::AllocateProducerIds(allocate, 0));
-    let ControlResponse::AllocateProducerIds(block) = answer else {
+    let result = send(&control, ControlRequest::AllocateProducerIds(allocate, 0));
+    let ControlResponse::AllocateProducerIds(block) = result else {
         panic!("allocated")
     };
     assert_eq!((block.producer_id_start, block.producer_id_len), (0, 1000));
@@ -274,7 +279,7 @@ fn a_crash_at_any_point_keeps_what_was_acknowledged() {
 }
 
 #[test]
-fn many_requests_at_once_are_all_answered_in_their_order() {
+fn concurrent_requests_get_responses_in_order() {
     let directory = tempfile::tempdir().unwrap();
     let (control, published) = start(directory.path());
     let (sender, receiver) = mpsc::channel();
@@ -301,7 +306,7 @@ fn many_requests_at_once_are_all_answered_in_their_order() {
 }
 
 #[test]
-fn a_snapshot_takes_the_place_of_the_log_behind_it() {
+fn a_snapshot_replaces_the_log_that_it_covers() {
     let directory = tempfile::tempdir().unwrap();
     let mut small = options(directory.path());
     small.snapshot_bytes = 4096;
@@ -326,7 +331,7 @@ fn a_snapshot_takes_the_place_of_the_log_behind_it() {
 }
 
 #[test]
-fn a_log_that_is_damaged_in_its_middle_is_refused() {
+fn corruption_in_the_middle_of_the_log_is_rejected() {
     let directory = tempfile::tempdir().unwrap();
     let (control, _published) = start(directory.path());
     create(&control, vec![topic("a", 3, 1)]);
@@ -337,14 +342,14 @@ fn a_log_that_is_damaged_in_its_middle_is_refused() {
     let mut bytes = fs::read(&path).unwrap();
     bytes[100] ^= 1;
     fs::write(&path, bytes).unwrap();
-    let refusal = start_with(options(directory.path()))
+    let error = start_with(options(directory.path()))
         .err()
         .map(|error| error.to_string());
-    assert!(refusal.is_some_and(|text| text.contains("corrupt at byte")));
+    assert!(error.is_some_and(|text| text.contains("corrupt at byte")));
 }
 
 #[test]
-fn a_bad_tail_is_refused_after_a_clean_shutdown_and_truncated_after_a_crash() {
+fn a_bad_tail_is_rejected_after_a_clean_shutdown_and_truncated_after_a_crash() {
     let directory = tempfile::tempdir().unwrap();
     let (control, _published) = start(directory.path());
     create(&control, vec![topic("a", 3, 1)]);
@@ -356,10 +361,10 @@ fn a_bad_tail_is_refused_after_a_clean_shutdown_and_truncated_after_a_crash() {
     bytes.truncate(bytes.len() - 3);
     bytes.resize(bytes.len().next_multiple_of(4096), 0);
     fs::write(&path, bytes).unwrap();
-    let refusal = start_with(options(directory.path())).err().unwrap();
-    assert!(refusal.to_string().contains("is corrupt"), "{refusal}");
+    let error = start_with(options(directory.path())).err().unwrap();
+    assert!(error.to_string().contains("is corrupt"), "{error}");
     // as after a crash
-    log_markers::mark_open(path.parent().unwrap()).unwrap();
+    markers::mark_open(path.parent().unwrap()).unwrap();
     let (control, _published) = start(directory.path());
     let image = control.first_image();
     assert!(image.next_producer_id > 0);
@@ -377,7 +382,7 @@ fn a_bad_tail_is_refused_after_a_clean_shutdown_and_truncated_after_a_crash() {
 }
 
 #[test]
-fn a_directory_of_another_node_is_refused() {
+fn a_directory_of_another_node_is_rejected() {
     let directory = tempfile::tempdir().unwrap();
     start(directory.path()).0.stop();
     let mut other = options(directory.path());
@@ -402,20 +407,20 @@ fn a_commit_takes_no_longer_than_the_disk_does() {
             std::io::Write::write_all(&mut plain, &[1; 4096]).unwrap();
             plain.sync_data().unwrap();
         }
-        let of_disk = runtime::clock::monotonic() - begin;
+        let disk_time = runtime::clock::monotonic() - begin;
         let begin = runtime::clock::monotonic();
         for write in 0..WRITES {
             create(&control, vec![topic(&format!("t{attempt}-{write}"), 1, 1)]);
         }
-        let of_commits = runtime::clock::monotonic() - begin;
-        of_commits < of_disk * 3 + Duration::from_millis(2) * WRITES
+        let commit_time = runtime::clock::monotonic() - begin;
+        commit_time < disk_time * 3 + Duration::from_millis(2) * WRITES
     });
     control.stop();
     assert!(is_prompt, "each commit waits for more than the disk");
 }
 
 #[test]
-fn a_request_after_the_end_is_answered() {
+fn a_request_after_shutdown_gets_a_response() {
     let directory = tempfile::tempdir().unwrap();
     let (control, _published) = start(directory.path());
     let handle = control.control.handle();

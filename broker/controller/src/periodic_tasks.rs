@@ -23,8 +23,8 @@ pub enum Duty {
 
 #[derive(Debug)]
 pub struct Upkeep {
-    balance_every: Option<Duration>,
-    elect_every: Duration,
+    balance_interval: Option<Duration>,
+    election_interval: Duration,
     check_sessions_at: Duration,
     balance_at: Duration,
     elect_at: Duration,
@@ -36,15 +36,15 @@ impl Upkeep {
         let number = |name: &str| value(name).and_then(|text| text.parse::<u64>().ok());
         let is_balanced = value("auto.leader.rebalance.enable") != Some("false");
         let seconds = number("leader.imbalance.check.interval.seconds").unwrap_or(300);
-        let balance_every = is_balanced.then(|| Duration::from_secs(seconds));
+        let balance_interval = is_balanced.then(|| Duration::from_secs(seconds));
         let millis = number("unclean.leader.election.interval.ms").unwrap_or(300_000);
-        let elect_every = Duration::from_millis(millis);
+        let election_interval = Duration::from_millis(millis);
         Self {
-            balance_every,
-            elect_every,
+            balance_interval,
+            election_interval,
             check_sessions_at: now,
-            balance_at: balance_every.map_or(Duration::MAX, |every| now + every),
-            elect_at: now + elect_every,
+            balance_at: balance_interval.map_or(Duration::MAX, |interval| now + interval),
+            elect_at: now + election_interval,
         }
     }
 
@@ -59,12 +59,12 @@ impl Upkeep {
     pub fn next_duty(
         &mut self,
         image: &ClusterImage,
-        situation: &mut ControllerContext<'_>,
+        context: &mut ControllerContext<'_>,
     ) -> Option<(Duty, Vec<MetadataRecord>)> {
-        let (now, settings) = (situation.now, situation.settings);
+        let (now, settings) = (context.now, context.settings);
         if now >= self.check_sessions_at {
-            while let Some((id, epoch)) = situation.sessions.expired(now) {
-                situation.sessions.ended(id);
+            while let Some((id, epoch)) = context.sessions.expired(now) {
+                context.sessions.ended(id);
                 let records = if image.is_registered(id, epoch) {
                     fence_broker(image, id, settings)
                 } else {
@@ -74,13 +74,13 @@ impl Upkeep {
                     return Some((Duty::FenceBroker(id), records));
                 }
             }
-            self.check_sessions_at = now + situation.sessions.check_interval();
+            self.check_sessions_at = now + context.sessions.check_interval();
         }
         if now >= self.balance_at {
             let records = balance_leaders(image, settings, ELECTIONS_MAX);
             if records.len() < ELECTIONS_MAX {
-                let every = self.balance_every;
-                self.balance_at = every.map_or(Duration::MAX, |every| now + every);
+                let interval = self.balance_interval;
+                self.balance_at = interval.map_or(Duration::MAX, |interval| now + interval);
             }
             if !records.is_empty() {
                 return Some((Duty::BalanceLeaders, records));
@@ -89,7 +89,7 @@ impl Upkeep {
         if now >= self.elect_at {
             let records = elect_unclean_leaders(image, settings, ELECTIONS_MAX);
             if records.len() < ELECTIONS_MAX {
-                self.elect_at = now + self.elect_every;
+                self.elect_at = now + self.election_interval;
             }
             if !records.is_empty() {
                 return Some((Duty::ElectUncleanLeaders, records));

@@ -8,7 +8,7 @@ use metadata::records::{ELIGIBLE_LEADERS, MetadataRecord};
 use protocol::releases::{NAMES, OLDEST, level_of};
 
 use crate::ControllerSettings;
-use crate::features::{ELR, SUPPORTED, SupportedFeature, level_record, safety_records};
+use crate::features::{ELR, SUPPORTED, SupportedFeature, elr_config_records, level_record};
 
 /// The feature options of `storage format`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -36,15 +36,15 @@ impl SupportedFeature {
 /// # Errors
 /// Kafka's message for an unknown feature or level, or an invalid combination.
 pub fn first_levels(chosen: &Chosen<'_>) -> Result<Vec<MetadataRecord>, String> {
-    let mut wanted: BTreeMap<&str, i16> = BTreeMap::new();
-    wanted.extend(
+    let mut requested: BTreeMap<&str, i16> = BTreeMap::new();
+    requested.extend(
         chosen
             .levels
             .iter()
             .map(|(name, level)| (name.as_str(), *level)),
     );
     let newest = OLDEST - 1 + i16::try_from(NAMES.len()).unwrap_or(0);
-    let metadata_version = match (wanted.remove(METADATA_VERSION), chosen.release) {
+    let metadata_version = match (requested.remove(METADATA_VERSION), chosen.release) {
         (Some(_), Some(_)) => {
             let text =
                 "Use --release-version instead of --feature metadata.version=X to avoid ambiguity.";
@@ -57,7 +57,7 @@ pub fn first_levels(chosen: &Chosen<'_>) -> Result<Vec<MetadataRecord>, String> 
         (None, Some(release)) => level_of(release)?,
         (None, None) => newest,
     };
-    if let Some(level) = wanted.remove(KRAFT_VERSION) {
+    if let Some(level) = requested.remove(KRAFT_VERSION) {
         check_kraft_version(level, chosen.has_dynamic_quorum)?;
     }
     let mut records = vec![level_record(METADATA_VERSION, metadata_version)];
@@ -66,7 +66,7 @@ pub fn first_levels(chosen: &Chosen<'_>) -> Result<Vec<MetadataRecord>, String> 
     others.sort_unstable_by_key(|feature| feature.name);
     for feature in &others {
         let name = feature.name;
-        let level = wanted.remove(name);
+        let level = requested.remove(name);
         let level = level.unwrap_or_else(|| feature.level_at(metadata_version));
         if !(feature.min..=feature.max).contains(&level) {
             return Err(format!("No feature:{name} with feature level {level}"));
@@ -81,7 +81,7 @@ pub fn first_levels(chosen: &Chosen<'_>) -> Result<Vec<MetadataRecord>, String> 
         }
     }
     // An unknown feature is accepted only at level 0.
-    match wanted.into_iter().find(|(_, level)| *level != 0) {
+    match requested.into_iter().find(|(_, level)| *level != 0) {
         Some((name, _)) => {
             let names: Vec<_> = others.iter().map(|feature| feature.name).collect();
             let names = names.join(", ");
@@ -125,7 +125,7 @@ pub fn first_records(
     }
     let has_elr = |record: &MetadataRecord| matches!(record, MetadataRecord::FeatureLevel(level) if level.name == ELR && level.feature_level > 0);
     if records.iter().any(has_elr) {
-        records.extend(safety_records(image, settings));
+        records.extend(elr_config_records(image, settings));
     }
     records
 }
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_release_brings_its_levels() {
+    fn a_release_determines_the_default_levels() {
         let newest = "metadata.version=30 eligible.leader.replicas.version=1 group.version=1 share.version=1 streams.version=1 transaction.version=2";
         assert_eq!(of_release("4.3").unwrap(), newest);
         assert_eq!(of_release("4.3.7").unwrap(), newest);
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn single_levels_are_chosen_where_they_go_together() {
+    fn individual_levels_must_be_compatible() {
         let off = chosen(
             &[("group.version", 0), (ELR, 0), ("share.version", 0)],
             true,
@@ -208,12 +208,12 @@ mod tests {
                 ("transaction.version".to_owned(), 2)
             ]
         );
-        let refused = |one, dynamic| chosen(&[one], dynamic).unwrap_err();
-        assert!(refused(("nope", 1), true).starts_with("Unsupported feature: nope."));
-        assert!(refused(("group.version", 7), true).ends_with("feature level 7"));
-        assert!(refused((METADATA_VERSION, 6), true).ends_with("feature level 6"));
-        assert!(refused((KRAFT_VERSION, 0), true).starts_with("Cannot set kraft.version to 0"));
-        assert!(refused((KRAFT_VERSION, 1), false).starts_with("Cannot set kraft.version to 1"));
+        let rejected = |one, dynamic| chosen(&[one], dynamic).unwrap_err();
+        assert!(rejected(("nope", 1), true).starts_with("Unsupported feature: nope."));
+        assert!(rejected(("group.version", 7), true).ends_with("feature level 7"));
+        assert!(rejected((METADATA_VERSION, 6), true).ends_with("feature level 6"));
+        assert!(rejected((KRAFT_VERSION, 0), true).starts_with("Cannot set kraft.version to 0"));
+        assert!(rejected((KRAFT_VERSION, 1), false).starts_with("Cannot set kraft.version to 1"));
         assert!(
             chosen(&[(KRAFT_VERSION, 1)], true).is_ok()
                 && chosen(&[(KRAFT_VERSION, 0)], false).is_ok()

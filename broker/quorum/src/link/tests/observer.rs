@@ -1,4 +1,4 @@
-//! Tests the follower against valid and hostile leader responses.
+//! Tests the observer against valid and hostile leader responses.
 
 use std::sync::Arc;
 
@@ -15,14 +15,16 @@ use protocol::messages::fetch_snapshot_response as snapshot;
 use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
 use protocol::types::Uuid;
 
-use super::super::follower::{Fault, Follower, LeaderAddress, OutboundRequest, Replica, Step};
-use crate::log::batches::tests::{bare, batch};
+use super::super::observer::{
+    FetchError, LeaderAddress, MetadataObserver, OutboundRequest, ReplicaIdentity, Step,
+};
+use crate::log::batches::tests::{batch, empty_record};
 use crate::log::loader::tests::snapshot_of;
 
 const LEADER: i32 = 7;
 
-fn follower() -> Follower {
-    Follower::new(Replica {
+fn observer() -> MetadataObserver {
+    MetadataObserver::new(ReplicaIdentity {
         cluster_id: Arc::from("c"),
         node_id: 2,
         directory_id: Uuid::from_u128(5),
@@ -51,7 +53,7 @@ fn data(high_watermark: i64, records: &[Bytes]) -> PartitionData {
     }
 }
 
-fn answer(data: PartitionData) -> FetchResponse {
+fn response_with(data: PartitionData) -> FetchResponse {
     FetchResponse {
         responses: vec![FetchableTopicResponse {
             partitions: vec![data],
@@ -62,38 +64,38 @@ fn answer(data: PartitionData) -> FetchResponse {
 }
 
 /// The next fetch's offset, last fetched epoch and current leader epoch.
-fn asks_for(follower: &Follower) -> (i64, i32, i32) {
-    let OutboundRequest::Records(request) = follower.question() else {
-        panic!("{:?}", follower.question())
+fn fetch_position(observer: &MetadataObserver) -> (i64, i32, i32) {
+    let OutboundRequest::Records(request) = observer.next_request() else {
+        panic!("{:?}", observer.next_request())
     };
-    let asked = &request.topics[0].partitions[0];
+    let partition = &request.topics[0].partitions[0];
     (
-        asked.fetch_offset,
-        asked.last_fetched_epoch,
-        asked.current_leader_epoch,
+        partition.fetch_offset,
+        partition.last_fetched_epoch,
+        partition.current_leader_epoch,
     )
 }
 
-fn level_of(follower: &Follower) -> i16 {
-    follower.loader().image().feature("a")
+fn level_of(observer: &MetadataObserver) -> i16 {
+    observer.loader().image().feature("a")
 }
 
 /// At offset 2, with a record of epoch 3 at 1 applied.
-fn following() -> Follower {
-    let mut follower = follower();
+fn caught_up_observer() -> MetadataObserver {
+    let mut observer = observer();
     let log = [batch(0, 1, &[level(1)]), batch(1, 3, &[level(2)])];
-    let step = follower
-        .process_fetch_response(answer(data(2, &log)))
+    let step = observer
+        .process_fetch_response(response_with(data(2, &log)))
         .unwrap();
-    assert!(matches!(step, Step::Took { news, has_more: true } if news.len() == 2));
-    follower
+    assert!(matches!(step, Step::Fetched { updates, has_more: true } if updates.len() == 2));
+    observer
 }
 
 #[test]
-fn the_leader_is_found_by_asking_anybody() {
-    let mut follower = follower();
-    assert_eq!(asks_for(&follower), (0, 0, 0));
-    let mut fenced = answer(PartitionData {
+fn any_controller_names_the_leader() {
+    let mut observer = observer();
+    assert_eq!(fetch_position(&observer), (0, 0, 0));
+    let mut fenced = response_with(PartitionData {
         error_code: ErrorCode::FencedLeaderEpoch.code(),
         ..data(-1, &[])
     });
@@ -103,70 +105,73 @@ fn the_leader_is_found_by_asking_anybody() {
         port: 9093,
         rack: None,
     }];
-    let step = follower.process_fetch_response(fenced).unwrap();
+    let step = observer.process_fetch_response(fenced).unwrap();
     let expected = LeaderAddress {
         id: LEADER,
         address: Some((String::from("h"), 9093)),
     };
-    assert!(matches!(step, Step::Elsewhere(Some(leader)) if leader == expected));
-    assert_eq!(asks_for(&follower), (0, 0, 3));
+    assert!(matches!(step, Step::NotLeader(Some(leader)) if leader == expected));
+    assert_eq!(fetch_position(&observer), (0, 0, 3));
 }
 
 #[test]
-fn only_what_is_committed_is_applied_and_in_whole_batches() {
-    let mut follower = follower();
+fn only_fully_committed_batches_are_applied() {
+    let mut observer = observer();
     let log = [batch(0, 3, &[level(1)]), batch(1, 3, &[level(2), level(3)])];
-    follower
-        .process_fetch_response(answer(data(-1, &log)))
+    observer
+        .process_fetch_response(response_with(data(-1, &log)))
         .unwrap();
-    assert_eq!((asks_for(&follower).0, level_of(&follower)), (3, 0));
-    follower
-        .process_fetch_response(answer(data(2, &[])))
+    assert_eq!((fetch_position(&observer).0, level_of(&observer)), (3, 0));
+    observer
+        .process_fetch_response(response_with(data(2, &[])))
         .unwrap();
-    assert_eq!((follower.applied_offset(), level_of(&follower)), (0, 1));
-    assert!(!follower.is_caught_up());
+    assert_eq!((observer.applied_offset(), level_of(&observer)), (0, 1));
+    assert!(!observer.is_caught_up());
     // A lower high watermark is stale.
     for watermark in [1, -1, 3] {
-        follower
-            .process_fetch_response(answer(data(watermark, &[])))
+        observer
+            .process_fetch_response(response_with(data(watermark, &[])))
             .unwrap();
     }
-    assert_eq!((follower.applied_offset(), level_of(&follower)), (2, 3));
-    assert!(follower.is_caught_up());
-    follower
-        .process_fetch_response(answer(data(9, &[])))
+    assert_eq!((observer.applied_offset(), level_of(&observer)), (2, 3));
+    assert!(observer.is_caught_up());
+    observer
+        .process_fetch_response(response_with(data(9, &[])))
         .unwrap();
-    assert!(!follower.is_caught_up());
+    assert!(!observer.is_caught_up());
 }
 
 #[test]
-fn what_a_new_leader_does_not_have_is_taken_back_unless_it_was_committed() {
-    let mut follower = following();
+fn diverging_records_are_truncated_unless_committed() {
+    let mut observer = caught_up_observer();
     let tail = [batch(2, 3, &[level(3)]), batch(3, 3, &[level(4)])];
-    follower
-        .process_fetch_response(answer(data(2, &tail)))
+    observer
+        .process_fetch_response(response_with(data(2, &tail)))
         .unwrap();
-    assert_eq!(asks_for(&follower).0, 4);
+    assert_eq!(fetch_position(&observer).0, 4);
     let diverging = |epoch, end_offset| {
         let mut data = data(2, &[]);
         data.current_leader.leader_epoch = 4;
         data.diverging_epoch = EpochEndOffset { epoch, end_offset };
-        answer(data)
+        response_with(data)
     };
-    follower.process_fetch_response(diverging(3, 3)).unwrap();
-    assert_eq!(asks_for(&follower), (3, 3, 4));
+    observer.process_fetch_response(diverging(3, 3)).unwrap();
+    assert_eq!(fetch_position(&observer), (3, 3, 4));
     for (epoch, end) in [(3, 1), (2, 9), (0, 0)] {
-        let fault = follower
+        let cause = observer
             .process_fetch_response(diverging(epoch, end))
             .unwrap_err();
-        assert!(matches!(fault, Fault::Denied { applied: 1 }), "{fault}");
-        assert_eq!(level_of(&follower), 2);
+        assert!(
+            matches!(cause, FetchError::CommittedRecordsMissing { applied: 1 }),
+            "{cause}"
+        );
+        assert_eq!(level_of(&observer), 2);
     }
 }
 
 #[test]
-fn answers_that_break_a_rule_change_nothing() {
-    let refused = |code: ErrorCode| PartitionData {
+fn invalid_responses_change_nothing() {
+    let rejected = |code: ErrorCode| PartitionData {
         error_code: code.code(),
         ..data(2, &[])
     };
@@ -177,8 +182,8 @@ fn answers_that_break_a_rule_change_nothing() {
         },
         ..data(9, &[batch(2, 3, &[level(9)])])
     };
-    let mut damaged = batch(2, 3, &[level(9)]).to_vec();
-    damaged[70] ^= 1;
+    let mut corrupt = batch(2, 3, &[level(9)]).to_vec();
+    corrupt[70] ^= 1;
     let old_snapshot = PartitionData {
         snapshot_id: SnapshotId {
             end_offset: 1,
@@ -187,41 +192,43 @@ fn answers_that_break_a_rule_change_nothing() {
         ..data(9, &[])
     };
     let wrong = [
-        refused(ErrorCode::InvalidRequest),
-        refused(ErrorCode::ClusterAuthorizationFailed),
+        rejected(ErrorCode::InvalidRequest),
+        rejected(ErrorCode::ClusterAuthorizationFailed),
         led(LEADER, 2),
         led(LEADER + 1, 3),
-        data(9, &[damaged.into()]),
+        data(9, &[corrupt.into()]),
         data(9, &[batch(1, 3, &[level(9)])]),
         data(9, &[batch(3, 3, &[level(9)])]),
         data(9, &[batch(2, 2, &[level(9)])]),
-        data(9, &[batch(2, 3, &[level(9), bare(99)])]),
+        data(9, &[batch(2, 3, &[level(9), empty_record(99)])]),
         old_snapshot,
     ];
     for data in wrong {
-        let mut follower = following();
+        let mut observer = caught_up_observer();
         let text = format!("{data:?}");
         assert!(
-            follower.process_fetch_response(answer(data)).is_err(),
+            observer
+                .process_fetch_response(response_with(data))
+                .is_err(),
             "{text}"
         );
         assert_eq!(
-            (asks_for(&follower), level_of(&follower)),
+            (fetch_position(&observer), level_of(&observer)),
             ((2, 3, 3), 2),
             "{text}"
         );
     }
-    let mut follower = following();
+    let mut observer = caught_up_observer();
     assert!(
-        follower
+        observer
             .process_fetch_response(FetchResponse::default())
             .is_err()
     );
     // A batch from an epoch later than the leader's is skipped without an error.
-    let step = follower.process_fetch_response(answer(data(9, &[batch(2, 4, &[level(9)])])));
+    let step = observer.process_fetch_response(response_with(data(9, &[batch(2, 4, &[level(9)])])));
     assert!(matches!(
         step,
-        Ok(Step::Took {
+        Ok(Step::Fetched {
             has_more: false,
             ..
         })
@@ -229,7 +236,7 @@ fn answers_that_break_a_rule_change_nothing() {
 }
 
 /// A chunk of the snapshot whose end offset is 9.
-fn part(size: usize, position: usize, bytes: Bytes) -> snapshot::FetchSnapshotResponse {
+fn chunk(size: usize, position: usize, bytes: Bytes) -> snapshot::FetchSnapshotResponse {
     let partition = snapshot::PartitionSnapshot {
         snapshot_id: snapshot::SnapshotId {
             end_offset: 9,
@@ -253,63 +260,71 @@ fn part(size: usize, position: usize, bytes: Bytes) -> snapshot::FetchSnapshotRe
     }
 }
 
-fn sent_to_snapshot() -> Follower {
-    let mut follower = following();
+fn sent_to_snapshot() -> MetadataObserver {
+    let mut observer = caught_up_observer();
     let mut data = data(12, &[]);
     data.snapshot_id = SnapshotId {
         end_offset: 9,
         epoch: 3,
     };
-    follower.process_fetch_response(answer(data)).unwrap();
-    assert!(matches!(follower.question(), OutboundRequest::Snapshot(_)));
-    follower
+    observer
+        .process_fetch_response(response_with(data))
+        .unwrap();
+    assert!(matches!(
+        observer.next_request(),
+        OutboundRequest::Snapshot(_)
+    ));
+    observer
 }
 
 #[test]
-fn a_snapshot_comes_in_parts_and_then_the_log_behind_it() {
+fn a_snapshot_is_fetched_in_chunks_before_the_log() {
     let expected = cluster(2);
     let bytes = snapshot_of(&expected);
-    let mut follower = sent_to_snapshot();
+    let mut observer = sent_to_snapshot();
     let half = bytes.len() / 2;
-    follower
-        .take_snapshot(part(bytes.len(), 0, bytes.slice(..half)))
+    observer
+        .process_snapshot_response(chunk(bytes.len(), 0, bytes.slice(..half)))
         .unwrap();
-    let OutboundRequest::Snapshot(asked) = follower.question() else {
+    let OutboundRequest::Snapshot(partition) = observer.next_request() else {
         panic!("the other half is missing")
     };
     assert_eq!(
-        usize::try_from(asked.topics[0].partitions[0].position),
+        usize::try_from(partition.topics[0].partitions[0].position),
         Ok(half)
     );
-    let step = follower.take_snapshot(part(bytes.len(), half, bytes.slice(half..)));
-    assert!(matches!(step, Ok(Step::Took { news, .. }) if news.len() == 1));
-    assert_eq!(follower.loader().image().brokers, expected.brokers);
-    assert_eq!(asks_for(&follower), (9, 3, 3));
-    assert!(!follower.is_caught_up());
+    let step = observer.process_snapshot_response(chunk(bytes.len(), half, bytes.slice(half..)));
+    assert!(matches!(step, Ok(Step::Fetched { updates, .. }) if updates.len() == 1));
+    assert_eq!(observer.loader().image().brokers, expected.brokers);
+    assert_eq!(fetch_position(&observer), (9, 3, 3));
+    assert!(!observer.is_caught_up());
 }
 
 #[test]
-fn a_snapshot_that_is_not_what_was_asked_for_is_given_up() {
+fn an_unexpected_chunk_aborts_the_download() {
     let bytes = Bytes::from_static(b"records");
-    let mut gone = part(7, 0, bytes.clone());
+    let mut gone = chunk(7, 0, bytes.clone());
     gone.topics[0].partitions[0].error_code = ErrorCode::SnapshotNotFound.code();
-    let mut other = part(7, 0, bytes.clone());
+    let mut other = chunk(7, 0, bytes.clone());
     other.topics[0].partitions[0].snapshot_id.end_offset = 8;
     let wrong = [
         gone,
         other,
-        part(7, 1, bytes.clone()),
-        part(6, 0, bytes.clone()),
-        part(usize::MAX >> 1, 0, bytes.clone()),
-        part(7, 0, Bytes::new()),
-        part(7, 0, bytes), // no batches
+        chunk(7, 1, bytes.clone()),
+        chunk(6, 0, bytes.clone()),
+        chunk(usize::MAX >> 1, 0, bytes.clone()),
+        chunk(7, 0, Bytes::new()),
+        chunk(7, 0, bytes), // no batches
     ];
     for response in wrong {
-        let mut follower = sent_to_snapshot();
+        let mut observer = sent_to_snapshot();
         let text = format!("{response:?}");
-        assert!(follower.take_snapshot(response).is_err(), "{text}");
+        assert!(
+            observer.process_snapshot_response(response).is_err(),
+            "{text}"
+        );
         assert_eq!(
-            (asks_for(&follower), level_of(&follower)),
+            (fetch_position(&observer), level_of(&observer)),
             ((2, 3, 3), 2),
             "{text}"
         );
@@ -321,14 +336,14 @@ proptest! {
 
     /// For any responses, the applied offset never falls and the next request is valid.
     #[test]
-    fn no_sequence_of_answers_takes_back_what_is_applied(
-        answers in prop::collection::vec(
+    fn no_sequence_of_responses_lowers_the_applied_offset(
+        responses in prop::collection::vec(
             (0_i32..5, -1_i32..9, -1_i64..12, -1_i32..5, -1_i64..12, 0_i64..12, 0_i32..5), 1..12,
         ),
     ) {
-        let mut follower = following();
-        let mut applied = follower.applied_offset();
-        for (epoch, leader, watermark, other_epoch, end, base, batch_epoch) in answers {
+        let mut observer = caught_up_observer();
+        let mut applied = observer.applied_offset();
+        for (epoch, leader, watermark, other_epoch, end, base, batch_epoch) in responses {
             let mut data = data(watermark, &[batch(base, batch_epoch, &[level(1)])]);
             data.current_leader = LeaderIdAndEpoch { leader_id: leader, leader_epoch: epoch };
             match end % 3 {
@@ -336,17 +351,17 @@ proptest! {
                 1 => data.snapshot_id = SnapshotId { epoch: other_epoch, end_offset: end },
                 _ => {}
             }
-            drop(follower.process_fetch_response(answer(data)));
-            prop_assert!(follower.applied_offset() >= applied);
-            applied = follower.applied_offset();
-            match follower.question() {
+            drop(observer.process_fetch_response(response_with(data)));
+            prop_assert!(observer.applied_offset() >= applied);
+            applied = observer.applied_offset();
+            match observer.next_request() {
                 OutboundRequest::Records(_) => {
-                    let (offset, last_epoch, epoch) = asks_for(&follower);
+                    let (offset, last_epoch, epoch) = fetch_position(&observer);
                     prop_assert!(offset > applied && last_epoch <= epoch);
                 }
                 OutboundRequest::Snapshot(_) => {
-                    let nothing = part(7, 0, Bytes::from_static(b"records"));
-                    prop_assert!(follower.take_snapshot(nothing).is_err());
+                    let nothing = chunk(7, 0, Bytes::from_static(b"records"));
+                    prop_assert!(observer.process_snapshot_response(nothing).is_err());
                 }
             }
         }

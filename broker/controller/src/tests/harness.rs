@@ -39,29 +39,29 @@ use crate::sessions::Sessions;
 
 const SESSION: u64 = 9;
 /// The controller's own broker.
-pub(super) const OWN: i32 = 1;
+pub(super) const LOCAL_BROKER: i32 = 1;
 
 /// A controller with its brokers, of which 1 runs in its process.
-pub(super) struct Lab {
+pub(super) struct Harness {
     pub(super) image: ClusterImage,
     pub(super) sessions: Sessions,
     pub(super) second: u64,
     incarnations: u128,
-    /// Who led each partition in each epoch.
+    /// The leader of each partition in each epoch.
     leaders: BTreeMap<(Uuid, usize, i32), i32>,
     pub(super) written: Vec<Bytes>,
 }
 
-impl Lab {
+impl Harness {
     /// All brokers are up, and topic `t` has these replicas for each of its partitions.
     pub(super) fn new(brokers: i32, assignments: &[&[i32]], configs: &[(&str, &str)]) -> Self {
-        let mut lab = Self::of(cluster(brokers));
-        lab.create("t", assignments, configs);
-        lab
+        let mut harness = Self::of(cluster(brokers));
+        harness.create("t", assignments, configs);
+        harness
     }
 
     pub(super) fn of(image: ClusterImage) -> Self {
-        let mut sessions = Sessions::new(Duration::from_secs(SESSION), OWN);
+        let mut sessions = Sessions::new(Duration::from_secs(SESSION), LOCAL_BROKER);
         sessions.begin(&image, Duration::ZERO);
         Self {
             image,
@@ -75,19 +75,19 @@ impl Lab {
 
     /// A new cluster at these levels, with five brokers.
     pub(super) fn at_levels(metadata_version: i16, elr: i16) -> Self {
-        let mut lab = Self::of(ClusterImage::empty(Arc::from("cluster")));
+        let mut harness = Self::of(ClusterImage::empty(Arc::from("cluster")));
         let level = |name: &str, feature_level| FeatureLevelRecord {
             name: name.to_owned(),
             feature_level,
         };
-        lab.write(&[level("metadata.version", metadata_version).into()]);
-        lab.write(&[level("eligible.leader.replicas.version", elr).into()]);
-        lab.restart(true);
+        harness.write(&[level("metadata.version", metadata_version).into()]);
+        harness.write(&[level("eligible.leader.replicas.version", elr).into()]);
+        harness.restart(true);
         for id in 2..=5 {
-            lab.register(id, true);
-            lab.heartbeat(id, (false, false));
+            harness.register(id, true);
+            harness.heartbeat(id, (false, false));
         }
-        lab
+        harness
     }
 
     pub(super) fn create(&mut self, name: &str, assignments: &[&[i32]], configs: &[(&str, &str)]) {
@@ -113,11 +113,11 @@ impl Lab {
         self.write(&records);
     }
 
-    pub(super) fn ask<R>(
+    pub(super) fn call<R>(
         &mut self,
-        ask: impl FnOnce(&ClusterImage, &mut ControllerContext<'_>) -> R,
+        call: impl FnOnce(&ClusterImage, &mut ControllerContext<'_>) -> R,
     ) -> R {
-        ask(
+        call(
             &self.image,
             &mut ControllerContext {
                 settings: &settings(),
@@ -186,17 +186,17 @@ impl Lab {
     pub(super) fn register(&mut self, id: i32, was_clean: bool) -> BrokerRegistrationResponse {
         let request = self.request(id, was_clean);
         let (records, response) =
-            self.ask(|image, situation| register_broker(image, &request, situation));
+            self.call(|image, context| register_broker(image, &request, context));
         self.write(&records);
         response
     }
 
     /// Restarts the controller's process, which loses the broker sessions.
     pub(super) fn restart(&mut self, was_clean: bool) -> usize {
-        let request = self.request(OWN, was_clean);
-        let (records, _) = self.ask(|image, situation| {
-            situation.forwarded = false;
-            register_broker(image, &request, situation)
+        let request = self.request(LOCAL_BROKER, was_clean);
+        let (records, _) = self.call(|image, context| {
+            context.forwarded = false;
+            register_broker(image, &request, context)
         });
         self.write(&records);
         let now = Duration::from_secs(self.second);
@@ -228,7 +228,7 @@ impl Lab {
             ..Default::default()
         };
         let (records, response) =
-            self.ask(|image, situation| broker_heartbeat(image, &request, situation));
+            self.call(|image, context| broker_heartbeat(image, &request, context));
         self.write(&records);
         response
     }
@@ -263,7 +263,7 @@ impl Lab {
                 .map_or(-1, |broker| broker.epoch)
         };
         let partition = self.partition(index);
-        let mut asked = PartitionData {
+        let mut requested = PartitionData {
             partition_index: i32::try_from(index).unwrap(),
             leader_epoch: partition.leader_epoch,
             partition_epoch: partition.partition_epoch,
@@ -275,13 +275,13 @@ impl Lab {
                 .collect(),
             ..Default::default()
         };
-        adjust(&mut asked);
+        adjust(&mut requested);
         let request = AlterPartitionRequest {
             broker_id,
             broker_epoch: epoch(broker_id),
             topics: vec![TopicData {
                 topic_id: self.image.topic("t").unwrap().id,
-                partitions: vec![asked],
+                partitions: vec![requested],
             }],
         };
         let (records, response) = alter_partition(&self.image, &request, 3, &settings());

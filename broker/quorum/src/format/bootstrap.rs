@@ -13,17 +13,17 @@ use runtime::clock;
 use storage::durable_file;
 
 use crate::log::checkpoint::{self, CheckpointError, Contents};
-use crate::log::metadata_log::{DIRECTORY, FORMATTED};
+use crate::log::metadata_log::{BOOTSTRAP_SNAPSHOT, DIRECTORY};
 
 /// The file with the bootstrap records.
 pub(crate) const BOOTSTRAP: &str = "bootstrap.checkpoint";
 
 #[derive(Debug, thiserror::Error)]
-pub enum FormattedError {
+pub enum BootstrapError {
     #[error("{file}: {source}")]
     Io { file: String, source: io::Error },
     #[error("{file}: {source}")]
-    Damaged {
+    Corrupt {
         file: String,
         source: CheckpointError,
     },
@@ -42,10 +42,10 @@ impl Formatted {
     ///
     /// # Errors
     /// A file exists but is unreadable or corrupt.
-    pub fn read(directory: &Path) -> Result<Self, FormattedError> {
+    pub fn read(directory: &Path) -> Result<Self, BootstrapError> {
         let first = read(
             &directory.join(DIRECTORY),
-            &checkpoint::file_name(FORMATTED),
+            &checkpoint::file_name(BOOTSTRAP_SNAPSHOT),
         )?;
         let records = read(directory, BOOTSTRAP)?.map(|contents| contents.records);
         Ok(Self {
@@ -72,19 +72,19 @@ impl Formatted {
         durable_file::sync_directory(directory)?;
         let records = Vec::new();
         let voters = bytes(Contents { records, quorum });
-        durable_file::replace(&log, &checkpoint::file_name(FORMATTED), &voters)
+        durable_file::replace(&log, &checkpoint::file_name(BOOTSTRAP_SNAPSHOT), &voters)
     }
 }
 
-fn read(directory: &Path, file: &str) -> Result<Option<Contents>, FormattedError> {
+fn read(directory: &Path, file: &str) -> Result<Option<Contents>, BootstrapError> {
     let file = file.to_owned();
     match fs::read(directory.join(&file)) {
         Ok(bytes) => match Contents::decode(&Bytes::from(bytes)) {
             Ok(contents) => Ok(Some(contents)),
-            Err(source) => Err(FormattedError::Damaged { file, source }),
+            Err(source) => Err(BootstrapError::Corrupt { file, source }),
         },
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(source) => Err(FormattedError::Io { file, source }),
+        Err(source) => Err(BootstrapError::Io { file, source }),
     }
 }
 
@@ -102,9 +102,10 @@ fn supported(mut records: Vec<MetadataRecord>) -> Vec<MetadataRecord> {
     });
     let is_version = |record: &MetadataRecord| matches!(record, MetadataRecord::FeatureLevel(level) if level.name == METADATA_VERSION);
     records.sort_by_key(|record| !is_version(record));
-    match records.first().is_some_and(is_version) {
-        true => records,
-        false => Vec::new(),
+    if records.first().is_some_and(is_version) {
+        records
+    } else {
+        Vec::new()
     }
 }
 
@@ -129,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_found_at_the_start() {
+    fn the_bootstrap_files_round_trip() {
         let folder = tempfile::tempdir().unwrap();
         assert_eq!(
             Formatted::read(folder.path()).unwrap(),
@@ -149,14 +150,14 @@ mod tests {
     }
 
     #[test]
-    fn a_feature_of_another_release_stays_off() {
-        let of_kafka = vec![
+    fn unsupported_features_are_dropped() {
+        let from_kafka = vec![
             level("later.version", 1),
             level("group.version", 1),
             level(METADATA_VERSION, 30),
         ];
         assert_eq!(
-            supported(of_kafka),
+            supported(from_kafka),
             [level(METADATA_VERSION, 30), level("group.version", 1)]
         );
         assert!(supported(vec![level(METADATA_VERSION, 31), level("group.version", 1)]).is_empty());

@@ -14,14 +14,14 @@ use protocol::messages::api_versions_request::ApiVersionsRequest;
 use protocol::messages::controller_registration_request::ControllerRegistrationRequest;
 use runtime::tasks;
 
-use super::controllers::{CallError, ControllerLocation, Link, RETRY_BACKOFF, call};
-use super::view::TaskKind;
-use super::view::View;
-use super::voter_upkeep::{self, Wanted};
+use super::controllers::{CallError, ControllerChannel, ControllerLocation, RETRY_BACKOFF, call};
+use super::state::LinkState;
+use super::state::TaskKind;
+use super::voter_updates::{self, VoterRequest};
 use crate::driver::peers::Address;
 use crate::driver::queue::{ControlHandle, Event};
 use crate::driver::rpc::outgoing::{self, OutboundRequest, RaftResponse, ResponseError};
-use crate::driver::{ActiveAt, QuorumEvent};
+use crate::driver::{ActiveLocation, QuorumEvent};
 use crate::link::dead_broker::{self, Detection};
 
 /// How often this node checks that its registration and voter entry are up to date.
@@ -32,92 +32,94 @@ enum RequestError {
     #[error(transparent)]
     Call(#[from] CallError),
     #[error(transparent)]
-    Answer(#[from] ResponseError),
+    Response(#[from] ResponseError),
 }
 
 impl RequestError {
     fn is_other_cluster(&self) -> bool {
-        matches!(self, Self::Answer(ResponseError::Refused(code)) if *code == ErrorCode::InconsistentClusterId.code())
+        matches!(self, Self::Response(ResponseError::TopLevel(code)) if *code == ErrorCode::InconsistentClusterId.code())
     }
 }
 
-fn other_cluster(view: &View, (host, port): &Address) -> String {
+fn other_cluster(state: &LinkState, (host, port): &Address) -> String {
     format!(
         "the controller at {host}:{port} has another cluster id than this node's {} (INCONSISTENT_CLUSTER_ID); on the node \
          that is new, set cluster.id to the id that `millrace cluster status` prints, and empty its directories. Without \
          cluster.id, an unformatted node derives the id from controller.quorum.voters, which must never have changed",
-        view.identity.cluster_id
+        state.identity.cluster_id
     )
 }
 
 /// Idle connections to other controllers.
-type Idle = Rc<RefCell<BTreeMap<Address, Connection>>>;
+type IdleConnections = Rc<RefCell<BTreeMap<Address, Connection>>>;
 
 /// Processes the control thread's events until it exits.
-pub(super) async fn follow(
-    view: Rc<View>,
+pub(super) async fn process_events(
+    state: Rc<LinkState>,
     controller: ControlHandle,
-    told: Receiver<QuorumEvent>,
+    events: Receiver<QuorumEvent>,
     quorum: async_channel::Sender<raft::Quorum>,
     detection: Detection,
 ) {
-    let idle = Idle::default();
-    while let Ok(told) = told.recv().await {
-        match told {
+    let idle = IdleConnections::default();
+    while let Ok(event) = events.recv().await {
+        match event {
             QuorumEvent::Applied {
                 offset,
-                news,
+                update,
                 deleted_topics,
-            } => view.note_applied(offset, news, deleted_topics),
-            QuorumEvent::CaughtUp => view.note_caught_up(),
-            QuorumEvent::Failed(error) => view.publisher.fatal.raise(format_args!(
+            } => state.record_applied(offset, update, deleted_topics),
+            QuorumEvent::CaughtUp => state.set_caught_up(),
+            QuorumEvent::Failed(error) => state.publisher.fatal.raise(format_args!(
                 "the metadata log of this node has failed: {error}; repair the disk and restart"
             )),
             QuorumEvent::Active { at, epoch } => {
                 let location = at.map(|at| match at {
-                    ActiveAt::Here => ControllerLocation::Here,
-                    ActiveAt::Address((host, port)) => ControllerLocation::Named(host, port),
+                    ActiveLocation::Local => ControllerLocation::Local,
+                    ActiveLocation::Remote((host, port)) => {
+                        ControllerLocation::Unresolved(host, port)
+                    }
                 });
-                if location == Some(ControllerLocation::Here) && detection.probes {
-                    let (image, own) = (view.image(), view.identity.node_id);
-                    dead_broker::probe_controllers(&controller, &image, own);
+                if location == Some(ControllerLocation::Local) && detection.probes {
+                    let (image, local_id) = (state.image(), state.identity.node_id);
+                    dead_broker::probe_controllers(&controller, &image, local_id);
                 }
-                view.controllers.epoch.set(epoch);
-                view.controllers.note_active(location);
+                state.controllers.epoch.set(epoch);
+                state.controllers.set_active(location);
             }
             QuorumEvent::Quorum(known) => drop(quorum.try_send(known)),
-            QuorumEvent::Ask {
+            QuorumEvent::SendRequest {
                 call,
                 address,
-                question,
+                request,
             } => {
-                let (view, idle, controller) =
-                    (Rc::clone(&view), Rc::clone(&idle), controller.clone());
-                let asking = async move {
-                    controller.tell(match ask(&view, &idle, &address, &question).await {
-                        Ok(answered) => Event::RaftResponse { call, answered },
+                let (state, idle, controller) =
+                    (Rc::clone(&state), Rc::clone(&idle), controller.clone());
+                let sending = async move {
+                    controller.enqueue(match send_raft_request(&state, &idle, &address, &request).await {
+                        Ok(raft_response) => Event::RaftResponse { call, raft_response },
                         Err(error) => {
                             let (host, port) = &address;
                             tracing::debug!("request to the controller at {host}:{port} failed: {error}");
                             if matches!(&error, RequestError::Call(call) if call.is_security_error()) {
-                                view.report_error(TaskKind::Follow, error.to_string());
+                                state.report_error(TaskKind::Fetch, error.to_string());
                             }
                             if error.is_other_cluster() {
-                                view.report_error(TaskKind::Follow, other_cluster(&view, &address));
+                                state.report_error(TaskKind::Fetch, other_cluster(&state, &address));
                             }
                             let is_gone =
-                                matches!(&error, RequestError::Call(call) if call.is_refusal());
+                                matches!(&error, RequestError::Call(call) if call.is_connection_refused());
                             Event::Failed { call, is_gone }
                         }
                     });
                 };
-                tasks::spawn(asking).detach();
+                tasks::spawn(sending).detach();
             }
             QuorumEvent::Probe { change, address } => {
-                let (view, controller) = (Rc::clone(&view), controller.clone());
+                let (state, controller) = (Rc::clone(&state), controller.clone());
                 let probing = async move {
-                    let kraft_versions = kraft_versions_at(&view, &address).await.ok().flatten();
-                    controller.tell(Event::Probed {
+                    let kraft_versions = kraft_versions_at(&state, &address).await.ok().flatten();
+                    controller.enqueue(Event::Probed {
                         change,
                         kraft_versions,
                     });
@@ -130,31 +132,31 @@ pub(super) async fn follow(
 
 /// Sends a request on an idle connection, or on a new one if there is none or it fails. It may have been dead
 /// for a long time.
-async fn ask(
-    view: &View,
-    idle: &Idle,
+async fn send_raft_request(
+    state: &LinkState,
+    idle: &IdleConnections,
     address: &Address,
-    question: &OutboundRequest,
+    request: &OutboundRequest,
 ) -> Result<RaftResponse, RequestError> {
     let kept = idle.borrow_mut().remove(address);
     if let Some(mut connection) = kept
-        && let Ok(answered) = exchange(&mut connection, question).await
+        && let Ok(raft_response) = exchange(&mut connection, request).await
     {
         idle.borrow_mut().insert(address.clone(), connection);
-        return Ok(answered);
+        return Ok(raft_response);
     }
     let (host, port) = address;
-    let mut connection = view.controllers.connect(host, *port).await?;
-    let answered = exchange(&mut connection, question).await?;
+    let mut connection = state.controllers.connect(host, *port).await?;
+    let raft_response = exchange(&mut connection, request).await?;
     idle.borrow_mut().insert(address.clone(), connection);
-    Ok(answered)
+    Ok(raft_response)
 }
 
 async fn exchange(
     connection: &mut Connection,
-    question: &OutboundRequest,
+    request: &OutboundRequest,
 ) -> Result<RaftResponse, RequestError> {
-    Ok(match question {
+    Ok(match request {
         OutboundRequest::Vote(request) => {
             outgoing::parse_vote_response(&call(connection, request).await?)?
         }
@@ -165,11 +167,11 @@ async fn exchange(
             outgoing::parse_end_epoch_response(&call(connection, request).await?)?
         }
         OutboundRequest::Fetch(request) => {
-            let asked = request
+            let requested = request
                 .topics
                 .first()
                 .and_then(|topic| topic.partitions.first());
-            let from = asked.map_or(0, |partition| partition.fetch_offset);
+            let from = requested.map_or(0, |partition| partition.fetch_offset);
             outgoing::parse_fetch_response(call(connection, request).await?, from)?
         }
         OutboundRequest::FetchSnapshot(request) => {
@@ -179,54 +181,55 @@ async fn exchange(
 }
 
 async fn kraft_versions_at(
-    view: &View,
+    state: &LinkState,
     (host, port): &Address,
 ) -> Result<Option<(i16, i16)>, CallError> {
-    let mut connection = view.controllers.connect(host, *port).await?;
+    let mut connection = state.controllers.connect(host, *port).await?;
     let request = ApiVersionsRequest {
         client_software_name: String::from("millrace"),
         client_software_version: String::from(env!("CARGO_PKG_VERSION")),
     };
-    let answer = call(&mut connection, &request).await?;
-    let mut features = answer.supported_features.iter();
+    let response = call(&mut connection, &request).await?;
+    let mut features = response.supported_features.iter();
     let feature = features.find(|feature| feature.name == KRAFT_VERSION);
     Ok(feature.map(|feature| (feature.min_version, feature.max_version)))
 }
 
 /// Keeps this controller's registration and its entry in the voter set up to date. Never returns.
 pub(super) async fn maintain_registration(
-    view: Rc<View>,
+    state: Rc<LinkState>,
     registration: ControllerRegistrationRequest,
     voter: raft::Voter,
     may_join: impl Fn(&ClusterImage) -> bool,
     quorums: Receiver<raft::Quorum>,
 ) {
-    let (mut link, mut quorum) = (None, raft::Quorum::default());
+    let (mut channel, mut quorum) = (None, raft::Quorum::default());
     let mut updated_leader = None;
     loop {
         while let Ok(newer) = quorums.try_recv() {
             quorum = newer;
         }
-        if let Err(error) = register(&view, &mut link, &registration).await {
+        if let Err(error) = register(&state, &mut channel, &registration).await {
             tracing::debug!("this controller is not registered yet: {error}");
-            link = None;
+            channel = None;
             tasks::sleep(RETRY_BACKOFF).await;
             continue;
         }
-        let current_leader = link.as_ref().map(Link::location);
-        let joins = may_join(&view.image());
-        let wanted = voter_upkeep::wanted(&quorum, &voter, joins, updated_leader == current_leader);
-        let made = match (wanted, &mut link) {
-            (Some(wanted), Some(link)) if link.location() != ControllerLocation::Here => {
-                send_voter_request(&view, link, &voter, wanted).await
+        let current_leader = channel.as_ref().map(ControllerChannel::location);
+        let joins = may_join(&state.image());
+        let needed =
+            voter_updates::needed_request(&quorum, &voter, joins, updated_leader == current_leader);
+        let result = match (needed, &mut channel) {
+            (Some(needed), Some(channel)) if channel.location() != ControllerLocation::Local => {
+                send_voter_request(&state, channel, &voter, needed).await
             }
             _ => Ok(()),
         };
-        match made {
+        match result {
             Ok(()) => updated_leader = current_leader,
             Err(text) => {
                 tracing::warn!("failed to update this controller in the voter set: {text}");
-                link = None; // the connection may be dead
+                channel = None; // the connection may be dead
             }
         }
         tasks::sleep(POLL_INTERVAL).await;
@@ -234,17 +237,20 @@ pub(super) async fn maintain_registration(
 }
 
 async fn register(
-    view: &View,
-    link: &mut Option<Link>,
+    state: &LinkState,
+    channel: &mut Option<ControllerChannel>,
     request: &ControllerRegistrationRequest,
 ) -> Result<(), CallError> {
-    let active = view.controllers.active(link).await?;
-    let image = view.image();
+    let active = state.controllers.active(channel).await?;
+    let image = state.image();
     let known = image.controllers.get(&request.controller_id);
     if known.is_none_or(|known| known.incarnation_id != request.incarnation_id) {
-        let answer = active.ask(request).await?;
-        if answer.error_code != 0 {
-            let (code, text) = (answer.error_code, answer.error_message.unwrap_or_default());
+        let response = active.send(request).await?;
+        if response.error_code != 0 {
+            let (code, text) = (
+                response.error_code,
+                response.error_message.unwrap_or_default(),
+            );
             tracing::debug!("this controller is not registered: error {code} {text}");
         }
     }
@@ -252,24 +258,34 @@ async fn register(
 }
 
 async fn send_voter_request(
-    view: &View,
-    link: &mut Link,
+    state: &LinkState,
+    channel: &mut ControllerChannel,
     voter: &raft::Voter,
-    wanted: Wanted,
+    needed: VoterRequest,
 ) -> Result<(), String> {
-    let cluster_id = &view.identity.cluster_id;
-    let code = match wanted {
-        Wanted::Update => {
-            let request = voter_upkeep::update(voter, cluster_id, view.controllers.epoch.get());
-            link.ask(&request).await.map(|answer| answer.error_code)
+    let cluster_id = &state.identity.cluster_id;
+    let code = match needed {
+        VoterRequest::Update => {
+            let request =
+                voter_updates::update_request(voter, cluster_id, state.controllers.epoch.get());
+            channel
+                .send(&request)
+                .await
+                .map(|response| response.error_code)
         }
-        Wanted::Add => {
-            let request = voter_upkeep::addition(voter, cluster_id);
-            link.ask(&request).await.map(|answer| answer.error_code)
+        VoterRequest::Add => {
+            let request = voter_updates::add_request(voter, cluster_id);
+            channel
+                .send(&request)
+                .await
+                .map(|response| response.error_code)
         }
-        Wanted::Remove(former) => {
-            let request = voter_upkeep::removal(former, cluster_id);
-            link.ask(&request).await.map(|answer| answer.error_code)
+        VoterRequest::Remove(previous) => {
+            let request = voter_updates::remove_request(previous, cluster_id);
+            channel
+                .send(&request)
+                .await
+                .map(|response| response.error_code)
         }
     };
     match code {

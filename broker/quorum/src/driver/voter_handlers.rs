@@ -9,13 +9,13 @@ use protocol::messages::update_features_response::UpdateFeaturesResponse;
 use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
 use raft::{ChangeError, Changed, Input, Quorum, Voter, VoterChange};
 
+use crate::active::call::{ControllerCall, Reply};
 use crate::active::request::{ControlRequest, ControlResponse};
-use crate::driver::queue::{ControllerCall, Reply};
 use crate::driver::voter_changes;
 use crate::driver::{DriverError, QuorumEvent, RaftDriver};
 
 /// A voter change in progress, with the callback for its response.
-pub(super) enum Change {
+pub(super) enum PendingChange {
     Add {
         voter: Voter,
         is_answered_early: bool,
@@ -27,22 +27,25 @@ pub(super) enum Change {
     Update {
         reply: Reply,
     },
-    /// A `kraft.version` upgrade. `rest` holds the request's other feature updates.
+    /// A `kraft.version` upgrade. `remainder` holds the request's other feature updates.
     Upgrade {
-        rest: ControllerCall,
+        remainder: ControllerCall,
     },
 }
 
 impl RaftDriver {
-    pub(super) async fn on_voters(&mut self, envelope: ControllerCall) -> Result<(), DriverError> {
+    pub(super) async fn handle_voter_change(
+        &mut self,
+        call: ControllerCall,
+    ) -> Result<(), DriverError> {
         let ControllerCall {
             request,
             listener,
             requester,
             reply,
-        } = envelope;
+        } = call;
         if self.active.is_none() {
-            reply(ControlResponse::Elsewhere);
+            reply(ControlResponse::NotController);
             return Ok(());
         }
         if let ControlRequest::AddRaftVoter(request, _) = &request {
@@ -53,33 +56,33 @@ impl RaftDriver {
         } else if let ControlRequest::UpdateRaftVoter(request, _) = &request {
             self.update(request, reply).await
         } else {
-            let rest = ControllerCall {
+            let remainder = ControllerCall {
                 request,
                 listener,
                 requester,
                 reply,
             };
-            self.upgrade(rest).await
+            self.upgrade(remainder).await
         }
     }
 
     fn add(&mut self, request: &AddRaftVoterRequest, reply: Reply) {
         let listener = &self.listener;
-        let voter = voter_changes::addition(request, &self.cluster_id, listener);
-        let voter = voter.and_then(|voter| match self.objection(&voter) {
-            Some(error) => Err(self.refusal(&error, "adding")),
+        let voter = voter_changes::validate_add(request, &self.cluster_id, listener);
+        let voter = voter.and_then(|voter| match self.check_new_voter(&voter) {
+            Some(error) => Err(self.api_error(&error, "adding")),
             None => Ok(voter),
         });
         match voter {
-            Err(refusal) => {
-                let response = voter_changes::add_response(Err(refusal));
+            Err(error) => {
+                let response = voter_changes::add_response(Err(error));
                 reply(ControlResponse::AddRaftVoter(response));
             }
             Ok(voter) => {
                 let endpoint = voter_changes::endpoint_of(&voter.endpoints, listener);
                 let address = endpoint.map(|endpoint| (endpoint.host.clone(), endpoint.port));
                 let address = address.unwrap_or_default();
-                let change = self.note_change(Change::Add {
+                let change = self.track_change(PendingChange::Add {
                     voter,
                     is_answered_early: !request.ack_when_committed,
                     reply,
@@ -94,14 +97,14 @@ impl RaftDriver {
         request: &RemoveRaftVoterRequest,
         reply: Reply,
     ) -> Result<(), DriverError> {
-        match voter_changes::removal(request, &self.cluster_id) {
-            Err(refusal) => {
-                let response = voter_changes::remove_response(Err(refusal));
+        match voter_changes::validate_remove(request, &self.cluster_id) {
+            Err(error) => {
+                let response = voter_changes::remove_response(Err(error));
                 reply(ControlResponse::RemoveRaftVoter(response));
                 Ok(())
             }
             Ok(key) => {
-                let context = self.note_change(Change::Remove { reply });
+                let context = self.track_change(PendingChange::Remove { reply });
                 self.change(context, VoterChange::Remove(key)).await
             }
         }
@@ -112,29 +115,29 @@ impl RaftDriver {
         request: &UpdateRaftVoterRequest,
         reply: Reply,
     ) -> Result<(), DriverError> {
-        match voter_changes::update(request, &self.cluster_id) {
+        match voter_changes::validate_update(request, &self.cluster_id) {
             Err(code) => {
                 let response = voter_changes::update_response(Err(code), self.node.standing());
                 reply(ControlResponse::UpdateRaftVoter(response));
                 Ok(())
             }
             Ok(voter) => {
-                let context = self.note_change(Change::Update { reply });
+                let context = self.track_change(PendingChange::Update { reply });
                 self.change(context, VoterChange::Update(voter)).await
             }
         }
     }
 
-    async fn upgrade(&mut self, mut rest: ControllerCall) -> Result<(), DriverError> {
-        let mut wanted = self.quorum.kraft_version;
-        if let ControlRequest::UpdateFeatures(request, _) = &mut rest.request {
-            wanted = features::take_kraft_upgrade(request).unwrap_or(wanted);
+    async fn upgrade(&mut self, mut remainder: ControllerCall) -> Result<(), DriverError> {
+        let mut level = self.quorum.kraft_version;
+        if let ControlRequest::UpdateFeatures(request, _) = &mut remainder.request {
+            level = features::take_kraft_upgrade(request).unwrap_or(level);
         }
-        let context = self.note_change(Change::Upgrade { rest });
-        self.change(context, VoterChange::Upgrade(wanted)).await
+        let context = self.track_change(PendingChange::Upgrade { remainder });
+        self.change(context, VoterChange::Upgrade(level)).await
     }
 
-    fn note_change(&mut self, change: Change) -> u64 {
+    fn track_change(&mut self, change: PendingChange) -> u64 {
         self.next_context += 1;
         self.changes.insert(self.next_context, change);
         self.next_context
@@ -145,7 +148,7 @@ impl RaftDriver {
     }
 
     /// Checks what can be checked of a new voter before its supported versions are known.
-    fn objection(&self, voter: &Voter) -> Option<ChangeError> {
+    fn check_new_voter(&self, voter: &Voter) -> Option<ChangeError> {
         let Quorum {
             kraft_version,
             voters,
@@ -157,16 +160,16 @@ impl RaftDriver {
         }
     }
 
-    fn refusal(&self, error: &ChangeError, operation: &str) -> ApiError {
-        voter_changes::refusal(error, operation, &self.node.status().quorum.voters)
+    fn api_error(&self, error: &ChangeError, operation: &str) -> ApiError {
+        voter_changes::api_error(error, operation, &self.node.status().quorum.voters)
     }
 
-    pub(super) async fn on_probe(
+    pub(super) async fn handle_probe_result(
         &mut self,
         change: u64,
         kraft_versions: Option<(i16, i16)>,
     ) -> Result<(), DriverError> {
-        let Some(Change::Add {
+        let Some(PendingChange::Add {
             voter,
             is_answered_early,
             ..
@@ -192,28 +195,28 @@ impl RaftDriver {
         let Changed { context, result } = changed;
         match self.changes.remove(&context) {
             None => {}
-            Some(Change::Add { reply, .. }) => {
-                let result = result.map_err(|error| self.refusal(&error, "adding"));
+            Some(PendingChange::Add { reply, .. }) => {
+                let result = result.map_err(|error| self.api_error(&error, "adding"));
                 reply(ControlResponse::AddRaftVoter(voter_changes::add_response(
                     result,
                 )));
             }
-            Some(Change::Remove { reply }) => {
-                let result = result.map_err(|error| self.refusal(&error, "removing"));
+            Some(PendingChange::Remove { reply }) => {
+                let result = result.map_err(|error| self.api_error(&error, "removing"));
                 let response = voter_changes::remove_response(result);
                 reply(ControlResponse::RemoveRaftVoter(response));
             }
-            Some(Change::Update { reply }) => {
-                let result = result.map_err(|error| self.refusal(&error, "updating").code);
+            Some(PendingChange::Update { reply }) => {
+                let result = result.map_err(|error| self.api_error(&error, "updating").code);
                 let response = voter_changes::update_response(result, self.node.standing());
                 reply(ControlResponse::UpdateRaftVoter(response));
             }
-            Some(Change::Upgrade { rest }) => match result {
+            Some(PendingChange::Upgrade { remainder }) => match result {
                 // Handle the other feature updates next, as a request without the upgrade.
-                Ok(()) => self.remainders.push(rest),
+                Ok(()) => self.remainders.push(remainder),
                 Err(error) => {
-                    let ApiError { code, message } = self.refusal(&error, "upgrading");
-                    (rest.reply)(ControlResponse::UpdateFeatures(UpdateFeaturesResponse {
+                    let ApiError { code, message } = self.api_error(&error, "upgrading");
+                    (remainder.reply)(ControlResponse::UpdateFeatures(UpdateFeaturesResponse {
                         error_code: code.code(),
                         error_message: message,
                         ..Default::default()
@@ -225,7 +228,7 @@ impl RaftDriver {
 }
 
 /// Whether the request changes the voters or `kraft.version`.
-pub(super) fn is_about_voters(request: &ControlRequest) -> bool {
+pub(super) fn is_voter_change(request: &ControlRequest) -> bool {
     if let ControlRequest::UpdateFeatures(request, _) = request {
         return features::has_kraft_upgrade(request);
     }

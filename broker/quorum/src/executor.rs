@@ -1,6 +1,6 @@
 //! The control thread's executor: glommio, or the shards' runtime if io_uring is unavailable. Shell. glommio
 //! can park while tasks are runnable. As a workaround, an OS thread periodically wakes a stored waker, which
-//! limits such a stall to `POKE`. Latency queues make the problem likely and are not used. The preemption timer
+//! limits such a stall to `WAKE_INTERVAL`. Latency queues make the problem likely and are not used. The preemption timer
 //! is long because nothing here is on a hot path.
 
 use std::cell::Cell;
@@ -20,7 +20,7 @@ const IO_MEMORY_BYTES: usize = 1 << 20;
 const RING_DEPTH: usize = 128;
 const PREEMPT_TIMER: Duration = Duration::from_millis(100);
 /// The wakeup interval. Each wakeup costs about 250 us of CPU, which is nearly all that an idle broker uses.
-const POKE: Duration = Duration::from_millis(250);
+const WAKE_INTERVAL: Duration = Duration::from_millis(250);
 
 thread_local! { static IS_GLOMMIO: Cell<bool> = const { Cell::new(true) }; }
 
@@ -45,13 +45,14 @@ pub(crate) fn is_glommio() -> bool {
 }
 
 pub(crate) async fn sleep(time: Duration) {
-    match is_glommio() {
-        true => glommio::timer::sleep(time).await,
-        false => tasks::sleep(time).await,
+    if is_glommio() {
+        glommio::timer::sleep(time).await
+    } else {
+        tasks::sleep(time).await
     }
 }
 
-pub(crate) fn make(fallback: Fallback) -> Result<Executor, String> {
+pub(crate) fn create(fallback: Fallback) -> Result<Executor, String> {
     let ring = Ring::new(&RingOptions {
         entries: 2,
         small_buffers: 1,
@@ -74,25 +75,25 @@ pub(crate) fn make(fallback: Fallback) -> Result<Executor, String> {
 
 /// Periodically wakes the executor that created it, until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Poke {
-    shared: Arc<PokeState>,
+pub(crate) struct PeriodicWaker {
+    shared: Arc<WakerState>,
     thread: Option<JoinHandle<()>>,
 }
 
 #[derive(Debug, Default)]
-struct PokeState {
+struct WakerState {
     waker: OnceLock<Waker>,
     stopped: AtomicBool,
 }
 
-impl Poke {
-    /// Call this on the executor. `on_poke` runs there each time.
-    pub(crate) fn start(on_poke: impl Fn() + 'static) -> std::io::Result<Self> {
-        let shared = Arc::new(PokeState::default());
+impl PeriodicWaker {
+    /// Call this on the executor. `on_wake` runs there each time.
+    pub(crate) fn start(on_wake: impl Fn() + 'static) -> std::io::Result<Self> {
+        let shared = Arc::new(WakerState::default());
         let state = Arc::clone(&shared);
         let never_ready = poll_fn(move |context| {
             state.waker.get_or_init(|| context.waker().clone());
-            on_poke();
+            on_wake();
             if state.stopped.load(Ordering::Acquire) {
                 Poll::Ready(())
             } else {
@@ -105,7 +106,7 @@ impl Poke {
             .name(String::from("control-poke"))
             .spawn(move || {
                 while !state.stopped.load(Ordering::Acquire) {
-                    thread::park_timeout(POKE);
+                    thread::park_timeout(WAKE_INTERVAL);
                     if let Some(waker) = state.waker.get() {
                         waker.wake_by_ref();
                     }
@@ -118,7 +119,7 @@ impl Poke {
     }
 }
 
-impl Drop for Poke {
+impl Drop for PeriodicWaker {
     fn drop(&mut self) {
         self.shared.stopped.store(true, Ordering::Release);
         if let Some(thread) = self.thread.take() {
@@ -137,15 +138,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_executor_that_sleeps_is_woken_again_and_again() {
-        let pokes = make(Fallback::NONE).unwrap().run(async {
-            let pokes = Rc::new(Cell::new(0));
-            let counter = Rc::clone(&pokes);
-            let poke = Poke::start(move || counter.set(counter.get() + 1)).unwrap();
+    fn a_sleeping_executor_is_woken_periodically() {
+        let wakeups = create(Fallback::NONE).unwrap().run(async {
+            let wakeups = Rc::new(Cell::new(0));
+            let counter = Rc::clone(&wakeups);
+            let periodic_waker =
+                PeriodicWaker::start(move || counter.set(counter.get() + 1)).unwrap();
             glommio::timer::sleep(Duration::from_millis(1500)).await;
-            drop(poke);
-            pokes.get()
+            drop(periodic_waker);
+            wakeups.get()
         });
-        assert!((3..=15).contains(&pokes), "{pokes} pokes in 1.5 s");
+        assert!((3..=15).contains(&wakeups), "{wakeups} wakeups in 1.5 s");
     }
 }

@@ -30,7 +30,7 @@ pub(crate) fn mark_open(directory: &Path) -> io::Result<()> {
     remove(directory, CLEAN_SHUTDOWN)
 }
 
-pub(crate) fn has_loss(directory: &Path) -> io::Result<bool> {
+pub(crate) fn has_loss_marker(directory: &Path) -> io::Result<bool> {
     directory.join(RECORDS_LOST).try_exists()
 }
 

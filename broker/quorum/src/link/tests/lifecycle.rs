@@ -13,12 +13,12 @@ use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequ
 use runtime::ring::RingOptions;
 use security::principal::{Caller, Principal, Requester};
 
-use super::super::{JoinError, Observer, ObserverOptions, Unmet, clean_shutdown};
-use super::stand_in::{StandIn, Trick};
-use crate::{ControlRequest, ControlResponse};
+use super::super::{JoinError, Observer, ObserverOptions, UnmetRequirement, clean_shutdown};
+use super::mock_controller::{InjectedFault, MockController};
+use crate::active::request::{ControlRequest, ControlResponse};
 
 const FEATURES: [(&str, i16); 1] = [("metadata.version", 30)];
-const LIMIT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn client() -> Option<Box<Requester>> {
     let caller = Caller::new(Principal::anonymous(), [127, 0, 0, 1].into());
@@ -43,16 +43,16 @@ fn options(data_dir: &Path, port: u16) -> ObserverOptions {
             }],
             controller_listener: String::from("CONTROLLER"),
             quorum: QuorumTimeouts {
-                election: LIMIT,
-                fetch: LIMIT,
-                election_backoff_max: LIMIT,
-                request: LIMIT,
-                retry_backoff: LIMIT,
+                election: TIMEOUT,
+                fetch: TIMEOUT,
+                election_backoff_max: TIMEOUT,
+                request: TIMEOUT,
+                retry_backoff: TIMEOUT,
             },
             joins_quorum: false,
             heartbeat_interval: Duration::from_millis(100),
             session_timeout: Duration::from_secs(9),
-            registration_timeout: LIMIT,
+            registration_timeout: TIMEOUT,
         },
         endpoints: vec![BrokerEndpoint {
             listener: String::from("PLAINTEXT"),
@@ -77,11 +77,11 @@ fn options(data_dir: &Path, port: u16) -> ObserverOptions {
 
 fn start(options: ObserverOptions) -> Result<Observer, JoinError> {
     let started = Observer::start(options, None, Box::new(|_, _| {}), || false);
-    started.map(|observer| observer.expect("nobody stops it"))
+    started.map(|manager| manager.expect("no shutdown was requested"))
 }
 
 /// Requests a topic and returns whether the controller created it.
-fn creates(observer: &Observer, name: &str) -> bool {
+fn creates(manager: &Observer, name: &str) -> bool {
     let request = CreateTopicsRequest {
         topics: vec![CreatableTopic {
             name: name.to_owned(),
@@ -92,8 +92,8 @@ fn creates(observer: &Observer, name: &str) -> bool {
     let (sender, receiver) = mpsc::channel();
     let reply = Box::new(move |response| drop(sender.send(response)));
     let request = ControlRequest::CreateTopics(request, 7);
-    observer.metadata.handle().submit(request, client(), reply);
-    let response = receiver.recv_timeout(LIMIT).unwrap();
+    manager.metadata.handle().submit(request, client(), reply);
+    let response = receiver.recv_timeout(TIMEOUT).unwrap();
     let ControlResponse::CreateTopics(response) = response else {
         panic!("{response:?}")
     };
@@ -101,73 +101,78 @@ fn creates(observer: &Observer, name: &str) -> bool {
 }
 
 #[test]
-fn a_broker_joins_asks_and_leaves_whatever_the_controller_does_in_between() {
+fn a_broker_registers_forwards_and_shuts_down_despite_faults() {
     let folder = tempfile::tempdir().unwrap();
-    let controller = StandIn::start(&FEATURES);
-    let all = [Trick::HangUp, Trick::Rubbish, Trick::Refuse];
-    let asked = [
+    let controller = MockController::start(&FEATURES);
+    let all = [
+        InjectedFault::Disconnect,
+        InjectedFault::Garbage,
+        InjectedFault::Reject,
+    ];
+    let apis = [
         ApiKey::DescribeCluster,
         ApiKey::Fetch,
         ApiKey::BrokerRegistration,
         ApiKey::BrokerHeartbeat,
         ApiKey::Envelope,
     ];
-    asked.into_iter().for_each(|key| controller.play(key, &all));
-    let observer = start(options(folder.path(), controller.port)).unwrap();
-    let own = &observer.metadata.first_image().brokers[&2];
-    assert!(own.fenced);
-    let epoch = own.epoch;
+    apis.into_iter()
+        .for_each(|key| controller.inject(key, &all));
+    let manager = start(options(folder.path(), controller.port)).unwrap();
+    let broker = &manager.metadata.first_image().brokers[&2];
+    assert!(broker.fenced);
+    let epoch = broker.epoch;
     let dirs = options(folder.path(), controller.port).dirs;
-    assert_eq!(observer.broker_epoch(), epoch);
+    assert_eq!(manager.broker_epoch(), epoch);
     assert_eq!(clean_shutdown::read(&dirs), None);
-    assert!(observer.serve(|| false).unwrap());
-    assert!(creates(&observer, "orders"));
+    assert!(manager.serve(|| false).unwrap());
+    assert!(creates(&manager, "orders"));
     assert_eq!(controller.count(ApiKey::Envelope), 4);
-    observer.leave(LIMIT);
-    let handle = observer.metadata.handle();
-    observer.stop(true);
+    manager.leave(TIMEOUT);
+    let handle = manager.metadata.handle();
+    manager.stop(true);
     assert_eq!(clean_shutdown::read(&dirs), Some(epoch));
     let (sender, receiver) = mpsc::channel();
     let reply = Box::new(move |response| drop(sender.send(response)));
     let late = ControlRequest::CreateTopics(CreateTopicsRequest::default(), 7);
     handle.submit(late, client(), reply);
     assert_eq!(
-        receiver.recv_timeout(LIMIT),
+        receiver.recv_timeout(TIMEOUT),
         Ok(ControlResponse::Unavailable)
     );
 }
 
 #[test]
-fn a_request_that_is_under_way_at_the_end_gets_its_answer() {
+fn a_request_in_flight_at_shutdown_gets_a_response() {
     let folder = tempfile::tempdir().unwrap();
-    let controller = StandIn::start(&FEATURES);
-    let observer = start(options(folder.path(), controller.port)).unwrap();
-    controller.play(ApiKey::Envelope, &[Trick::Refuse; 1000]);
+    let controller = MockController::start(&FEATURES);
+    let manager = start(options(folder.path(), controller.port)).unwrap();
+    controller.inject(ApiKey::Envelope, &[InjectedFault::Reject; 1000]);
     let (sender, receiver) = mpsc::channel();
     let reply = Box::new(move |response| drop(sender.send(response)));
     let request = ControlRequest::CreateTopics(CreateTopicsRequest::default(), 7);
-    observer.metadata.handle().submit(request, client(), reply);
+    manager.metadata.handle().submit(request, client(), reply);
     while controller.count(ApiKey::Envelope) == 0 {
         std::thread::yield_now();
     }
-    observer.stop(false);
+    manager.stop(false);
     assert_eq!(
-        receiver.recv_timeout(LIMIT),
+        receiver.recv_timeout(TIMEOUT),
         Ok(ControlResponse::Unavailable)
     );
 }
 
 #[test]
-fn a_start_that_cannot_succeed_says_why() {
+fn a_failed_startup_reports_the_reason() {
     let folder = tempfile::tempdir().unwrap();
-    let newer = StandIn::start(&[("metadata.version", 30), ("share.version", 2)]);
-    let refused = start(options(folder.path(), newer.port)).unwrap_err();
+    let newer = MockController::start(&[("metadata.version", 30), ("share.version", 2)]);
+    let rejected = start(options(folder.path(), newer.port)).unwrap_err();
     assert!(
-        matches!(&refused, JoinError::Unmet(Unmet::Feature { name, .. }) if name == "share.version"),
-        "{refused}"
+        matches!(&rejected, JoinError::UnmetRequirement(UnmetRequirement::Feature { name, .. }) if name == "share.version"),
+        "{rejected}"
     );
-    let silent = StandIn::start(&FEATURES);
-    silent.play(ApiKey::ApiVersions, &[Trick::HangUp; 1000]);
+    let silent = MockController::start(&FEATURES);
+    silent.inject(ApiKey::ApiVersions, &[InjectedFault::Disconnect; 1000]);
     let mut options = options(folder.path(), silent.port);
     options.cluster.registration_timeout = Duration::from_secs(1);
     let late = start(options.clone()).unwrap_err().to_string();

@@ -13,7 +13,7 @@ use crate::log::voters::uuid_of;
 const TIMEOUT_MS: i32 = 2_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Wanted {
+pub(super) enum VoterRequest {
     Update,
     /// Add this node, which has followed the log as an observer.
     Add,
@@ -23,31 +23,37 @@ pub(super) enum Wanted {
 
 /// The request to send, if any. `has_updated` means that the current leader has already had an update from this
 /// node.
-pub(super) fn wanted(
+pub(super) fn needed_request(
     quorum: &Quorum,
-    own: &Voter,
+    local: &Voter,
     joins: bool,
     has_updated: bool,
-) -> Option<Wanted> {
-    let known = quorum.voters.get(own.key.id);
-    let is_voter = quorum.voters.has(own.key);
+) -> Option<VoterRequest> {
+    let known = quorum.voters.get(local.key.id);
+    let is_voter = quorum.voters.has(local.key);
     match quorum.kraft_version {
         // A static quorum's leader keeps the update in memory for a later `kraft.version` upgrade.
-        0 => (is_voter && !has_updated).then_some(Wanted::Update),
-        _ if is_voter => (known != Some(own)).then_some(Wanted::Update),
+        0 => (is_voter && !has_updated).then_some(VoterRequest::Update),
+        _ if is_voter => (known != Some(local)).then_some(VoterRequest::Update),
         _ if !joins => None,
-        _ => Some(known.map_or(Wanted::Add, |former| Wanted::Remove(former.key))),
+        _ => Some(known.map_or(VoterRequest::Add, |previous| {
+            VoterRequest::Remove(previous.key)
+        })),
     }
 }
 
-pub(super) fn update(own: &Voter, cluster_id: &str, epoch: i32) -> UpdateRaftVoterRequest {
-    let (min_supported_version, max_supported_version) = own.kraft_versions;
+pub(super) fn update_request(
+    local: &Voter,
+    cluster_id: &str,
+    epoch: i32,
+) -> UpdateRaftVoterRequest {
+    let (min_supported_version, max_supported_version) = local.kraft_versions;
     UpdateRaftVoterRequest {
         cluster_id: Some(cluster_id.to_owned()),
         current_leader_epoch: epoch,
-        voter_id: own.key.id,
-        voter_directory_id: uuid_of(own.key),
-        listeners: (own.endpoints.iter())
+        voter_id: local.key.id,
+        voter_directory_id: uuid_of(local.key),
+        listeners: (local.endpoints.iter())
             .map(|endpoint| update_raft_voter_request::Listener {
                 name: endpoint.listener.clone(),
                 host: endpoint.host.clone(),
@@ -61,13 +67,13 @@ pub(super) fn update(own: &Voter, cluster_id: &str, epoch: i32) -> UpdateRaftVot
     }
 }
 
-pub(super) fn addition(own: &Voter, cluster_id: &str) -> AddRaftVoterRequest {
+pub(super) fn add_request(local: &Voter, cluster_id: &str) -> AddRaftVoterRequest {
     AddRaftVoterRequest {
         cluster_id: Some(cluster_id.to_owned()),
         timeout_ms: TIMEOUT_MS,
-        voter_id: own.key.id,
-        voter_directory_id: uuid_of(own.key),
-        listeners: (own.endpoints.iter())
+        voter_id: local.key.id,
+        voter_directory_id: uuid_of(local.key),
+        listeners: (local.endpoints.iter())
             .map(|endpoint| add_raft_voter_request::Listener {
                 name: endpoint.listener.clone(),
                 host: endpoint.host.clone(),
@@ -78,11 +84,11 @@ pub(super) fn addition(own: &Voter, cluster_id: &str) -> AddRaftVoterRequest {
     }
 }
 
-pub(super) fn removal(former: ReplicaKey, cluster_id: &str) -> RemoveRaftVoterRequest {
+pub(super) fn remove_request(previous: ReplicaKey, cluster_id: &str) -> RemoveRaftVoterRequest {
     RemoveRaftVoterRequest {
         cluster_id: Some(cluster_id.to_owned()),
-        voter_id: former.id,
-        voter_directory_id: uuid_of(former),
+        voter_id: previous.id,
+        voter_directory_id: uuid_of(previous),
     }
 }
 
@@ -104,22 +110,25 @@ mod tests {
     }
 
     #[test]
-    fn a_node_tells_what_the_quorum_does_not_know_of_it() {
-        let own = voter(1, Uuid::from_u128(7), &[]);
-        let former = voter(1, Uuid::from_u128(6), &[]);
+    fn a_request_is_needed_only_if_the_voter_set_is_outdated() {
+        let local = voter(1, Uuid::from_u128(7), &[]);
+        let previous = voter(1, Uuid::from_u128(6), &[]);
         let moved = Voter {
             kraft_versions: (0, 0),
-            ..own.clone()
+            ..local.clone()
         };
-        let ask = |quorum: &Quorum, joins| wanted(quorum, &own, joins, false);
-        assert_eq!(ask(&quorum(1, std::slice::from_ref(&own)), true), None);
-        assert_eq!(ask(&quorum(1, &[moved]), false), Some(Wanted::Update));
-        assert_eq!(ask(&quorum(1, &[]), false), None);
-        assert_eq!(ask(&quorum(1, &[]), true), Some(Wanted::Add));
-        let lost = ask(&quorum(1, std::slice::from_ref(&former)), true);
-        assert_eq!(lost, Some(Wanted::Remove(former.key)));
+        let needed = |quorum: &Quorum, joins| needed_request(quorum, &local, joins, false);
+        assert_eq!(needed(&quorum(1, std::slice::from_ref(&local)), true), None);
+        assert_eq!(
+            needed(&quorum(1, &[moved]), false),
+            Some(VoterRequest::Update)
+        );
+        assert_eq!(needed(&quorum(1, &[]), false), None);
+        assert_eq!(needed(&quorum(1, &[]), true), Some(VoterRequest::Add));
+        let lost = needed(&quorum(1, std::slice::from_ref(&previous)), true);
+        assert_eq!(lost, Some(VoterRequest::Remove(previous.key)));
         let configured = quorum(0, &[voter(1, Uuid::ZERO, &[])]);
-        assert_eq!(ask(&configured, false), Some(Wanted::Update));
-        assert_eq!(wanted(&configured, &own, false, true), None);
+        assert_eq!(needed(&configured, false), Some(VoterRequest::Update));
+        assert_eq!(needed_request(&configured, &local, false, true), None);
     }
 }

@@ -11,7 +11,7 @@ use protocol::records::{BATCH_HEADER_BYTES, BatchHeader, BatchIter};
 
 /// Extra bytes to read for the batches between the index entry and the wanted batch. A large batch needs
 /// another read.
-const BEFORE_BYTES: usize = 32 << 10;
+const SCAN_BYTES: usize = 32 << 10;
 
 /// Reads the complete batches with these offsets from a byte range of a segment: always the first, and as many
 /// more as fit in `bytes_max`.
@@ -22,18 +22,18 @@ pub(crate) fn read(
     bytes_max: usize,
 ) -> io::Result<Bytes> {
     let file = File::open(segment)?;
-    let room = positions.end.saturating_sub(positions.start);
-    let room = usize::try_from(room).unwrap_or(usize::MAX);
-    let mut length = room.min(BEFORE_BYTES + bytes_max);
+    let available = positions.end.saturating_sub(positions.start);
+    let available = usize::try_from(available).unwrap_or(usize::MAX);
+    let mut length = available.min(SCAN_BYTES + bytes_max);
     loop {
         let mut bytes = vec![0; length];
         let filled = fill(&file, &mut bytes, positions.start)?;
         bytes.truncate(filled);
         match select(&bytes, offsets, bytes_max) {
-            Selected::Behind(needed) if filled == length && length < room => {
-                length = needed.min(room);
+            Selected::Incomplete(needed) if filled == length && length < available => {
+                length = needed.min(available);
             }
-            Selected::Behind(_) => return Ok(Bytes::new()),
+            Selected::Incomplete(_) => return Ok(Bytes::new()),
             Selected::Batches(range) => return Ok(Bytes::from(bytes).slice(range)),
         }
     }
@@ -62,7 +62,7 @@ fn fill(file: &File, bytes: &mut [u8], position: u64) -> io::Result<usize> {
 enum Selected {
     Batches(Range<usize>),
     /// The first wanted batch is incomplete: this many bytes must be read.
-    Behind(usize),
+    Incomplete(usize),
 }
 
 fn select(bytes: &[u8], offsets: &Range<i64>, bytes_max: usize) -> Selected {
@@ -70,7 +70,7 @@ fn select(bytes: &[u8], offsets: &Range<i64>, bytes_max: usize) -> Selected {
     loop {
         let rest = bytes.get(position..).unwrap_or_default();
         if begin.is_none() && rest.len() < BATCH_HEADER_BYTES {
-            return Selected::Behind(position + BATCH_HEADER_BYTES + bytes_max);
+            return Selected::Incomplete(position + BATCH_HEADER_BYTES + bytes_max);
         }
         let Ok(header) = BatchHeader::parse(rest) else {
             break;
@@ -82,7 +82,7 @@ fn select(bytes: &[u8], offsets: &Range<i64>, bytes_max: usize) -> Selected {
         if header.next_offset() > offsets.start {
             let first = *begin.get_or_insert(position);
             if first == position && next > bytes.len() {
-                return Selected::Behind(next);
+                return Selected::Incomplete(next);
             }
             if first < position && (next > bytes.len() || next - first > bytes_max) {
                 break;
@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whole_batches_come_from_the_asked_offset_on_and_none_that_is_not_committed() {
+    fn reads_complete_batches_within_the_offset_range() {
         let directory = tempfile::tempdir().unwrap();
         let segment = directory.path().join("0.log");
         let mut log = Vec::new();

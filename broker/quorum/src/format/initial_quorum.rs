@@ -22,12 +22,14 @@ pub struct Found<'a> {
 
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error(
-    "controller.quorum.bootstrap.servers names other nodes, and this directory is not formatted: specify who the initial \
-     controllers are (millrace storage format --initial-controllers, --standalone or --no-initial-controllers, as for Apache \
+    "controller.quorum.bootstrap.servers names other nodes, and this directory is not formatted: specify the initial \
+     controllers (millrace storage format --initial-controllers, --standalone or --no-initial-controllers, as for Apache \
      Kafka), or list all of them in controller.quorum.voters"
 )]
 pub struct NotFormatted;
 
+/// # Errors
+/// Other nodes are configured without their ids, and the directory is not formatted.
 pub fn first_quorum(found: Found<'_>) -> Result<Quorum, NotFormatted> {
     let Found {
         own,
@@ -48,22 +50,23 @@ pub fn first_quorum(found: Found<'_>) -> Result<Quorum, NotFormatted> {
             voters: Arc::new(VoterSet::new(voters)),
         });
     }
-    let is_own = |address: &ControllerAddress| {
+    let is_local = |address: &ControllerAddress| {
         let mut endpoints = own.endpoints.iter();
         endpoints.any(|own| own.port == address.port)
     };
     // Kafka's sample configuration has one address, which users often leave unchanged when they change the
     // listener's port.
-    let is_another = |address| !is_alone && !is_own(address);
-    let has_others = configured.len() > 1 || configured.iter().any(is_another);
-    if voters.is_empty() && has_others {
-        return match is_alone {
-            true => Err(NotFormatted),
+    let is_another = |address| !is_alone && !is_local(address);
+    let has_other_nodes = configured.len() > 1 || configured.iter().any(is_another);
+    if voters.is_empty() && has_other_nodes {
+        return if is_alone {
+            Err(NotFormatted)
+        } else {
             // Formatted without initial controllers, so the node joins an existing quorum.
-            false => Ok(Quorum {
+            Ok(Quorum {
                 kraft_version: 1,
                 voters: Arc::default(),
-            }),
+            })
         };
     }
     Ok(Quorum {
@@ -120,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_alone_unless_others_are_named() {
+    fn a_node_is_standalone_unless_others_are_configured() {
         assert_eq!(decide(&[], true), Ok((1, vec![1])));
         assert_eq!(decide(&[address(Some(1), 9093)], true), Ok((1, vec![1])));
         assert_eq!(decide(&[address(None, 9093)], true), Ok((1, vec![1])));
@@ -131,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn who_finds_others_by_their_addresses_must_be_formatted() {
+    fn bootstrap_servers_require_a_formatted_directory() {
         let others = [address(None, 9093), address(None, 9193)];
         assert_eq!(decide(&others, true), Err(NotFormatted));
         assert_eq!(decide(&others, false), Ok((1, Vec::new())));

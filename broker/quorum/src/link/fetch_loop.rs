@@ -1,0 +1,89 @@
+//! The task that continuously fetches the metadata log from the quorum leader. Shell around `MetadataObserver`.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use client::Connection;
+use runtime::tasks;
+
+use super::controllers::{CallError, ControllerLocation, RETRY_BACKOFF, call};
+use super::observer::{FetchError, MetadataObserver, OutboundRequest, Step};
+use super::state::{LinkState, TaskKind};
+
+/// The pause after an empty response, which avoids a busy loop if the leader always responds immediately.
+const IDLE_PAUSE: Duration = Duration::from_millis(20);
+
+#[derive(Debug, thiserror::Error)]
+enum RoundError {
+    #[error(transparent)]
+    Call(#[from] CallError),
+    #[error(transparent)]
+    Response(#[from] FetchError),
+}
+
+pub(super) async fn run(state: Rc<LinkState>, mut observer: MetadataObserver) {
+    let mut current = None;
+    loop {
+        let Err(error) = fetch_once(&state, &mut observer, &mut current).await else {
+            continue;
+        };
+        let leader_address = current
+            .take()
+            .map(|connection: Connection| connection.address());
+        state.controllers.set_active(None);
+        let at = leader_address.map(|address| format!(" at {address}"));
+        let at = at.unwrap_or_default();
+        let failure = format!("failed to fetch the cluster metadata{at}: {error}");
+        state.report_error(TaskKind::Fetch, failure);
+        if let RoundError::Response(cause) = &error
+            && cause.is_content_error()
+        {
+            state.record_unreadable();
+        }
+        tasks::sleep(RETRY_BACKOFF).await;
+    }
+}
+
+async fn fetch_once(
+    state: &LinkState,
+    observer: &mut MetadataObserver,
+    current: &mut Option<Connection>,
+) -> Result<(), RoundError> {
+    let connection = match current {
+        Some(connection) => connection,
+        None => current.insert(state.controllers.any().await?),
+    };
+    let step = match observer.next_request() {
+        OutboundRequest::Records(request) => {
+            observer.process_fetch_response(call(connection, &request).await?)?
+        }
+        OutboundRequest::Snapshot(request) => {
+            observer.process_snapshot_response(call(connection, &request).await?)?
+        }
+    };
+    match step {
+        Step::Fetched { updates, has_more } => {
+            let location =
+                ControllerLocation::Resolved(connection.host().to_owned(), connection.address());
+            state.record_fetch(observer, updates);
+            state.controllers.set_active(Some(location));
+            if state.clear_error(TaskKind::Fetch) {
+                tracing::info!("resumed fetching the cluster metadata");
+            }
+            if !has_more {
+                tasks::sleep(IDLE_PAUSE).await;
+            }
+        }
+        Step::NotLeader(leader) => {
+            *current = None;
+            state.controllers.set_active(None);
+            let Some(leader) = leader else {
+                tasks::sleep(RETRY_BACKOFF).await; // An election is in progress.
+                return Ok(());
+            };
+            tasks::sleep(IDLE_PAUSE).await;
+            *current = Some(state.controllers.leader(&leader).await?);
+        }
+    }
+    Ok(())
+}
