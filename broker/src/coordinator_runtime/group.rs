@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use config::internal_topics::GROUP_OFFSETS_TOPIC;
 use coordinator::group::Groups;
-use coordinator::group::answer::Reply;
+use coordinator::group::classic::delayed::Reply;
 use metadata::delta::ImageChange;
 
 use crate::coordinator_runtime::parked::{self, ParkedAnswers};

@@ -3,7 +3,7 @@
 //!
 //! A request handler locates the owning shard with [`place_of`], makes one hop to it, gets the
 //! coordinator with [`active`], and calls [`Running::write`] or [`Running::read`]. The rules are in
-//! the state machine. A coordinator is loaded when this broker becomes the leader of its partition,
+//! the `coordinator` crate. A coordinator is loaded when this broker becomes the leader of its partition,
 //! or on the first request for it.
 
 pub(crate) mod batches;

@@ -8,7 +8,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
-use coordinator::group::answer::{Answer, Token};
+use coordinator::group::classic::delayed::{Answer, Token};
 use foldhash::HashMap;
 
 use crate::shard::Shard;

@@ -1,11 +1,12 @@
 //! Queues for Kafka (KIP-932): tracks which member of a share group has acquired which records of a
-//! partition. Pure and shell; each file says which. Group membership is in `group::share`.
+//! partition. Shell. The rules are in `coordinator::share`, and group membership is in
+//! `coordinator::group::share`.
 //!
 //! ```text
-//! session                      on the connection: the partitions that a member fetches from
-//! leader, partition, window    on the shard that owns the topic partition: locks, in memory
-//! persister, wire              the client of the share coordinator, local or remote
-//! state_topic, states          on the shard that owns the key's partition of `__share_group_state`
+//! session                         on the connection: the partitions that a member fetches from
+//! leader, partition, read_ahead   on the shard that owns the topic partition: locks, in memory
+//! persister, remote_coordinator   the client of the share coordinator, local or remote
+//! state_topic                     on the shard that owns the key's partition of `__share_group_state`
 //! ```
 //! Acquisitions are never persisted. An acknowledgement is persisted before its response is sent.
 
@@ -13,9 +14,9 @@ pub(crate) mod leader;
 mod partition;
 pub(crate) mod persister;
 mod read_ahead;
+mod remote_coordinator;
 pub(crate) mod session;
 mod state_topic;
-mod wire;
 
 use std::cell::RefCell;
 use std::rc::Rc;

@@ -14,7 +14,7 @@ use runtime::{clock, tasks};
 use crate::coordinator_runtime::{self, internal_topic, key, partition_name};
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
-use crate::share::wire;
+use crate::share::remote_coordinator;
 
 /// The timeout for one remote request, and also for all attempts together.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(6);
@@ -108,7 +108,7 @@ async fn ask_once(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> A
         Some(leader) => {
             let request = async {
                 let _connection = shard.shares.requests_to(leader).acquire(1).await;
-                wire::ask(shard, leader, key, operation).await
+                remote_coordinator::ask(shard, leader, key, operation).await
             };
             let answered = tasks::timeout(REQUEST_TIMEOUT, Box::pin(request)).await;
             answered.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))

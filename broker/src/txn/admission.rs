@@ -16,7 +16,7 @@ use protocol::partition_id::PartitionId;
 use crate::partition::{Admission, Standing};
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
-use crate::txn::{elsewhere, requests};
+use crate::txn::{remote_coordinator, requests};
 
 /// The first versions of `Produce` and `TxnOffsetCommit` in which a client understands
 /// `TRANSACTION_ABORTABLE`, and in which it relies on the broker to add partitions.
@@ -143,8 +143,8 @@ async fn ask_coordinator(
     request: PartitionsRequest,
     client: Client,
 ) -> Result<Topics, ErrorCode> {
-    if let Some(other) = elsewhere::coordinator_of(shard, &request.transactional_id) {
-        return elsewhere::ask_coordinator(shard, other, &request).await;
+    if let Some(other) = remote_coordinator::coordinator_of(shard, &request.transactional_id) {
+        return remote_coordinator::ask_coordinator(shard, other, &request).await;
     }
     match client {
         Client::AddsByWriting => {

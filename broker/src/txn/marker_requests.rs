@@ -19,8 +19,8 @@ use crate::coordinator_runtime::partition_name;
 use crate::replication::peers;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
-use crate::txn::elsewhere::check;
 use crate::txn::markers;
+use crate::txn::remote_coordinator::check;
 
 /// Transaction version 2, whose markers bump the epoch, and version 1, whose markers do not.
 const RAISES_EPOCH: i8 = 2;

@@ -95,7 +95,7 @@ impl Groups {
         }
     }
 
-    /// Starts removing the offsets of deleted topics. Each [`Groups::expire`] removes a part.
+    /// Starts removing the offsets of deleted topics. Each `Groups::expire` removes a part.
     pub fn topics_deleted(&mut self) -> GroupDecision<()> {
         self.after_deletion.begin();
         GroupDecision::only(())

@@ -9,7 +9,7 @@ use metadata::image::ClusterImage;
 use protocol::codec::DecodeError;
 
 use crate::group::Groups;
-use crate::group::answer::Reply;
+use crate::group::classic::delayed::Reply;
 use crate::group::record::GroupRecord;
 use crate::machine::{Decision, EncodedRecord, Machine, Now, Replay, Transaction};
 

@@ -2,35 +2,39 @@
 //!
 //! A group has offsets and a type. In a classic group the members compute the assignment; in a
 //! consumer (KIP-848), share or streams group the coordinator does. A group that only commits
-//! offsets is an empty classic group. Only [`Groups::replay`] changes durable state.
+//! offsets is an empty classic group. Only `Groups::replay` changes durable state.
+//!
+//! Each type has a folder, and `common` has what they share. No type imports another, except that
+//! `consumer` imports `classic` for online migration.
 
-pub mod answer;
 pub mod classic;
+pub mod common;
 pub mod consumer;
+mod deadlines;
 pub mod delete;
 pub mod describe;
 #[cfg(test)]
-mod kind_tests;
-pub mod lists;
+mod migration_tests;
+
+#[cfg(test)]
+mod harness;
 mod machine;
 pub mod offset_commit;
 pub mod offset_fetch;
 pub(crate) mod offsets;
+mod outdated_offsets;
 pub mod record;
-mod recorded;
-pub mod retention;
+mod retention;
+mod scan;
 pub mod share;
 mod stored;
 pub mod streams;
 #[cfg(test)]
-pub(crate) mod test_bed;
-#[cfg(test)]
 mod tests;
-pub(crate) mod timers;
+mod timer_queue;
 #[cfg(test)]
 mod topic_id_tests;
 pub mod turn;
-mod walk;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -44,13 +48,15 @@ use protocol::messages::coordinator::offset_commit_key::OffsetCommitKey;
 use protocol::messages::coordinator::offset_commit_value::OffsetCommitValue;
 
 use self::classic::ClassicGroup;
+pub use self::classic::delayed as answer;
+pub use self::common::lists;
 use self::consumer::group::ConsumerGroup;
 use self::consumer::records::ConsumerRecord;
 use self::offsets::{Committed, Offsets, PartitionOf};
+use self::outdated_offsets::Recorded;
 use self::record::GroupRecord;
-use self::recorded::Recorded;
-use self::timers::Timers;
-use self::walk::Walk;
+use self::scan::Walk;
+use self::timer_queue::Timers;
 use crate::group::share::ShareGroup;
 use crate::group::streams::StreamsGroup;
 use crate::machine::{Decision, Replay, Transaction};
@@ -106,7 +112,7 @@ pub type GroupDecision<R> = Decision<Groups, R>;
 
 impl Groups {
     /// Creates the empty state before a load. `at_start` is the metadata image at broker startup.
-    pub fn new(settings: GroupSettings, at_start: Arc<ClusterImage>) -> Self {
+    pub(crate) fn new(settings: GroupSettings, at_start: Arc<ClusterImage>) -> Self {
         Self {
             settings,
             groups: BTreeMap::new(),
@@ -129,7 +135,12 @@ impl Groups {
     }
 
     /// Applies a record. This is the only way to change durable state.
-    pub fn replay(&mut self, record: GroupRecord, transaction: Option<Transaction>, when: Replay) {
+    pub(crate) fn replay(
+        &mut self,
+        record: GroupRecord,
+        transaction: Option<Transaction>,
+        when: Replay,
+    ) {
         match record {
             GroupRecord::OffsetCommit { key, value } => match value {
                 Some(value) => self.replay_commit(&key, value, transaction, when),
@@ -153,7 +164,7 @@ impl Groups {
     }
 
     /// Commits or discards a transaction's pending offsets when its marker is written.
-    pub fn end_transaction(&mut self, transaction: Transaction, commits: bool) {
+    pub(crate) fn end_transaction(&mut self, transaction: Transaction, commits: bool) {
         let producer_id = transaction.producer_id;
         for group_id in self.transactions.remove(&producer_id).unwrap_or_default() {
             if let Some(group) = self.groups.get_mut(&group_id) {

@@ -14,12 +14,12 @@ use protocol::types::Uuid;
 
 /// A committed offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Committed {
-    pub offset: i64,
+pub(crate) struct Committed {
+    pub(crate) offset: i64,
     /// The commit time, by the wall clock.
     pub(crate) commit_ms: i64,
     /// -1 if the client sent none.
-    pub leader_epoch: i32,
+    pub(crate) leader_epoch: i32,
     rare: Option<Box<Rare>>,
 }
 
@@ -33,7 +33,7 @@ struct Rare {
 pub(crate) const NEVER: i64 = -1;
 
 impl Committed {
-    pub fn new(offset: i64, leader_epoch: i32, commit_ms: i64) -> Self {
+    pub(crate) fn new(offset: i64, leader_epoch: i32, commit_ms: i64) -> Self {
         Self {
             offset,
             commit_ms,
@@ -43,7 +43,7 @@ impl Committed {
     }
 
     /// Sets the client's metadata and the wall-clock expiration time (-1 for none).
-    pub fn with(mut self, metadata: String, expire_ms: i64) -> Self {
+    pub(crate) fn with(mut self, metadata: String, expire_ms: i64) -> Self {
         if !metadata.is_empty() || expire_ms != NEVER {
             self.rare = Some(Box::new(Rare {
                 metadata,
@@ -53,7 +53,7 @@ impl Committed {
         self
     }
 
-    pub fn metadata(&self) -> &str {
+    pub(crate) fn metadata(&self) -> &str {
         self.rare.as_ref().map_or("", |rare| &rare.metadata)
     }
 
@@ -76,9 +76,9 @@ struct Pending {
 
 /// The offsets of one topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OfTopic<T> {
-    pub topic_id: Uuid,
-    pub partitions: BTreeMap<i32, T>,
+pub(crate) struct OfTopic<T> {
+    pub(crate) topic_id: Uuid,
+    pub(crate) partitions: BTreeMap<i32, T>,
 }
 
 /// Offsets by topic name.
@@ -86,10 +86,10 @@ type ByTopic<T> = BTreeMap<Rc<str>, OfTopic<T>>;
 
 /// The topic partition that an offset belongs to.
 #[derive(Debug, Clone, Copy)]
-pub struct PartitionOf<'a> {
-    pub topic: &'a Rc<str>,
-    pub topic_id: Uuid,
-    pub partition: i32,
+pub(crate) struct PartitionOf<'a> {
+    pub(crate) topic: &'a Rc<str>,
+    pub(crate) topic_id: Uuid,
+    pub(crate) partition: i32,
 }
 
 /// The committed offsets of a group, and its pending offsets by producer id.
@@ -101,22 +101,22 @@ pub struct Offsets {
 }
 
 impl Offsets {
-    pub fn get(&self, topic: &str, partition: i32) -> Option<&Committed> {
+    pub(crate) fn get(&self, topic: &str, partition: i32) -> Option<&Committed> {
         self.committed.get(topic)?.partitions.get(&partition)
     }
 
     /// Returns the offsets committed under this topic name. The topic may have been deleted.
-    pub fn of_topic(&self, topic: &str) -> Option<&OfTopic<Committed>> {
+    pub(crate) fn of_topic(&self, topic: &str) -> Option<&OfTopic<Committed>> {
         self.committed.get(topic)
     }
 
     /// Every committed offset, by topic.
-    pub fn iter(&self) -> impl Iterator<Item = (&Rc<str>, &OfTopic<Committed>)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Rc<str>, &OfTopic<Committed>)> {
         self.committed.iter()
     }
 
     /// Whether there are neither committed nor pending offsets.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.committed.is_empty() && self.pending.is_empty()
     }
 
@@ -125,12 +125,12 @@ impl Offsets {
     }
 
     /// Whether the partition has a committed or a pending offset.
-    pub fn has(&self, topic: &str, partition: i32) -> bool {
+    pub(crate) fn has(&self, topic: &str, partition: i32) -> bool {
         self.get(topic, partition).is_some() || self.is_pending(topic, partition)
     }
 
     /// Whether an open transaction has an offset for this partition.
-    pub fn is_pending(&self, topic: &str, partition: i32) -> bool {
+    pub(crate) fn is_pending(&self, topic: &str, partition: i32) -> bool {
         self.pending.values().any(|offsets| {
             let of_topic = offsets.get(topic);
             of_topic.is_some_and(|of_topic| of_topic.partitions.contains_key(&partition))
@@ -144,7 +144,7 @@ impl Offsets {
 
     /// Returns the partitions with a committed or a pending offset, for the topic ids that `admits`
     /// accepts. A partition that has both appears twice.
-    pub fn partitions(
+    pub(crate) fn partitions(
         &self,
         admits: impl Fn(Uuid) -> bool + Copy,
     ) -> impl Iterator<Item = (&Rc<str>, i32)> {
@@ -153,7 +153,7 @@ impl Offsets {
         partitions_of(&self.committed, admits).chain(pending)
     }
 
-    pub fn commit(&mut self, at: PartitionOf<'_>, committed: Committed) {
+    pub(crate) fn commit(&mut self, at: PartitionOf<'_>, committed: Committed) {
         self.remove_deleted_topic(at);
         self.supersede(at, u64::MAX);
         put(&mut self.committed, at, committed);
@@ -176,7 +176,7 @@ impl Offsets {
     }
 
     /// Ends the producer's transaction.
-    pub fn end_transaction(&mut self, producer_id: i64, commits: bool) {
+    pub(crate) fn end_transaction(&mut self, producer_id: i64, commits: bool) {
         let Some(ended) = self.pending.remove(&producer_id) else {
             return;
         };
@@ -196,7 +196,7 @@ impl Offsets {
     }
 
     /// Removes the committed and the pending offsets of a partition.
-    pub fn delete(&mut self, topic: &str, partition: i32) {
+    pub(crate) fn delete(&mut self, topic: &str, partition: i32) {
         take(&mut self.committed, topic, partition);
         self.pending.retain(|_, of_producer| {
             take(of_producer, topic, partition);

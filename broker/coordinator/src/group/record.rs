@@ -3,13 +3,14 @@
 //! A key starts with the record type, and a value with its schema version.
 
 use bytes::Bytes;
-use protocol::codec::{DecodeError, Message, Reader, Writer};
+use protocol::codec::{DecodeError, Message, Reader};
 use protocol::messages::coordinator::group_metadata_key::GroupMetadataKey;
 use protocol::messages::coordinator::group_metadata_value::GroupMetadataValue;
 use protocol::messages::coordinator::legacy_offset_commit_key::LegacyOffsetCommitKey;
 use protocol::messages::coordinator::offset_commit_key::OffsetCommitKey;
 use protocol::messages::coordinator::offset_commit_value::OffsetCommitValue;
 
+use crate::codec::{decode_value, versioned};
 use crate::group::consumer::records::{ConsumerRecord, is_consumer_key};
 use crate::group::share::ShareRecord;
 use crate::group::streams::StreamsRecord;
@@ -106,17 +107,4 @@ impl GroupRecord {
         };
         Ok(Some(record))
     }
-}
-
-pub(crate) fn versioned<M: Message>(number: i16, message: &M, version: i16) -> Bytes {
-    let mut writer = Writer::with_capacity(64);
-    writer.i16(number);
-    message.encode(&mut writer, version);
-    writer.freeze()
-}
-
-pub(crate) fn decode_value<M: Message>(value: &Bytes) -> Result<M, DecodeError> {
-    let mut reader = Reader::new(value.clone());
-    let version = reader.i16()?;
-    M::decode(&mut reader, version)
 }

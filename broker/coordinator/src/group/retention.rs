@@ -10,13 +10,13 @@ use metadata::image::ClusterImage;
 
 use crate::group::offsets::Committed;
 use crate::group::record::GroupRecord;
-use crate::group::walk::RECORDS_MAX;
+use crate::group::scan::RECORDS_MAX;
 use crate::group::{Group, GroupDecision, Groups, Kind};
 use crate::machine::Now;
 
 impl Groups {
     /// Returns when [`Groups::expire`] must be called next.
-    pub fn next_deadline(&self) -> Option<Duration> {
+    pub(crate) fn next_deadline(&self) -> Option<Duration> {
         let is_busy = self.recorded.is_outdated()
             || self.after_deletion.is_in_progress()
             || self.after_retention.is_in_progress();
@@ -29,10 +29,10 @@ impl Groups {
 
     /// Runs the work that is due: session timeouts, rebalance timeouts, and one part of the offset
     /// cleanup.
-    pub fn expire(&mut self, now: Now, image: &ClusterImage) -> GroupDecision<()> {
+    pub(crate) fn expire(&mut self, now: Now, image: &ClusterImage) -> GroupDecision<()> {
         let mut decision = GroupDecision::only(());
         decision.is_divisible = true;
-        self.members_due((now, image), &mut decision);
+        self.process_expired_timers((now, image), &mut decision);
         let records = &mut decision.records;
         if self.recorded.is_outdated() {
             self.renew_records(records, RECORDS_MAX);

@@ -28,7 +28,8 @@ macro_rules! stored_records {
             use protocol::messages::coordinator::share_group_member_metadata_key::ShareGroupMemberMetadataKey as MemberKey;
             use protocol::messages::coordinator::share_group_metadata_key::ShareGroupMetadataKey as GroupKey;
             use $crate::machine::EncodedRecord;
-            use $crate::group::record::{GroupRecord, decode_value, versioned};
+            use $crate::codec::{decode_value, versioned};
+            use $crate::group::record::GroupRecord;
             use $crate::group::{Groups, Kind};
 
             impl $record {
@@ -93,8 +94,8 @@ macro_rules! stored_records {
                     }
                 }
 
-                /// Applies the record immediately, so that the rest of the turn sees it, and queues
-                /// it.
+                /// Applies the record immediately, so that the rest of the operation sees it, and
+                /// queues it.
                 fn write(&mut self, turn: &mut $crate::group::turn::Turn<'_>, record: $record) {
                     self.apply_record(record.clone());
                     turn.records.push(GroupRecord::$kind(turn.group_id.to_owned(), record));

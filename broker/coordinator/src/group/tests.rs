@@ -8,11 +8,11 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::join_group_response::JoinGroupResponse;
 
 use crate::group::Kind;
-use crate::group::answer::Answer;
+use crate::group::classic::delayed::Answer;
 use crate::group::classic::{Joining, State};
 use crate::group::describe::ListFilter;
+use crate::group::harness::{Bed, GROUP, committer, joining, settings};
 use crate::group::offset_commit::{Committer, OffsetToCommit};
-use crate::group::test_bed::{Bed, GROUP, committer, joining, settings};
 use crate::machine::Transaction;
 
 const HOUR: Duration = Duration::from_secs(3600);

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use protocol::types::Uuid;
 
+use crate::group::harness::{Bed, GROUP, committer};
 use crate::group::record::GroupRecord;
-use crate::group::test_bed::{Bed, GROUP, committer};
 
 /// What the log says about the partitions of `t` in the end: the offset and the topic's id.
 fn recorded(bed: &Bed, partition: i32) -> Option<(i64, Uuid)> {

@@ -1,8 +1,10 @@
-//! A turn is one operation on a share or streams group. This module has the context that both types
-//! need, and finds or creates the group. Pure but for its log lines.
+//! Runs one operation on a share or streams group: finds or creates the group, and provides the
+//! context that both types need.
 //!
-//! A turn changes its group in place, so it must reject a request before it writes the first
+//! An operation changes its group in place, so it must reject a request before it writes the first
 //! record.
+//!
+//! Pure but for the log line of each member that is fenced after a timeout.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +13,11 @@ use config::of_group::{Membership, millis};
 use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 
-use crate::group::consumer::step::Refusal;
-use crate::group::consumer::timers::{Timer, Timers};
+use crate::group::common::error::Refusal;
+use crate::group::common::member_timers::{Timer, Timers};
+use crate::group::common::validation::require;
 use crate::group::record::GroupRecord;
-use crate::group::timers::Due;
+use crate::group::timer_queue::Due;
 use crate::group::{Group, GroupDecision, Groups, Kind};
 use crate::machine::{EncodedRecord, Now};
 
@@ -23,6 +26,8 @@ const OVERHEAD_BYTES: usize = 100;
 /// The heartbeat interval of a member that waits for its assignment.
 pub const WAITING_INTERVAL_MS: i32 = 250;
 
+/// The inputs of one operation, and the records that it has written.
+#[derive(Debug)]
 pub struct Turn<'a> {
     pub(super) group_id: &'a str,
     pub(super) settings: &'a GroupSettings,
@@ -32,7 +37,7 @@ pub struct Turn<'a> {
     pub(super) records: Vec<GroupRecord>,
 }
 
-/// A group type whose operations run as a [`Turn`].
+/// A group type whose operations change it in place.
 pub trait TurnBasedGroup: Default {
     const NAME: &str;
     /// Whether this type may replace an empty classic group and inherit its offsets.
@@ -48,8 +53,8 @@ pub trait TurnBasedGroup: Default {
     fn loaded(&mut self, turn: &Turn<'_>);
 }
 
-/// What a turn does if the group does not exist.
-#[derive(Clone, Copy, PartialEq, Eq)]
+/// What an operation does if the group does not exist.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IfMissing {
     Create,
     Refuse,
@@ -95,16 +100,18 @@ impl Turn<'_> {
 
     /// Whether the assignment interval has passed, or the clock was set back.
     pub(super) fn may_assign(&self, last_ms: i64) -> bool {
-        !(0..i64::from(self.membership.assignment_interval_ms))
-            .contains(&self.now.wall_ms.saturating_sub(last_ms))
+        let interval_ms = i64::from(self.membership.assignment_interval_ms);
+        let elapsed_ms = self.now.wall_ms.saturating_sub(last_ms);
+        !(0..interval_ms).contains(&elapsed_ms)
     }
 
     pub(super) fn heartbeat_interval_ms(&self, is_waiting: bool) -> i32 {
-        self.membership.heartbeat_interval_ms.min(if is_waiting {
-            WAITING_INTERVAL_MS
+        let interval_ms = self.membership.heartbeat_interval_ms;
+        if is_waiting {
+            interval_ms.min(WAITING_INTERVAL_MS)
         } else {
-            i32::MAX
-        })
+            interval_ms
+        }
     }
 
     pub(super) fn renew_session(&self, timers: &mut Timers, member_id: &str) {
@@ -114,32 +121,6 @@ impl Turn<'_> {
             self.now.monotonic + millis(self.membership.session_timeout_ms),
         );
     }
-}
-
-pub(crate) fn require(holds: bool, error: ErrorCode, message: &str) -> Result<(), Refusal> {
-    holds
-        .then_some(())
-        .ok_or_else(|| Refusal::new(error, message))
-}
-
-pub(super) fn check_ids(
-    member_id: &str,
-    group_id: &str,
-    rack_id: Option<&str>,
-) -> Result<(), Refusal> {
-    let check =
-        |id: &str, message| require(!id.trim().is_empty(), ErrorCode::InvalidRequest, message);
-    check(member_id, "MemberId can't be empty.")?;
-    check(group_id, "GroupId can't be empty.")?;
-    rack_id.map_or(Ok(()), |id| check(id, "RackId can't be empty."))
-}
-
-pub(super) fn check_epoch(is_right: bool) -> Result<(), Refusal> {
-    require(
-        is_right,
-        ErrorCode::FencedMemberEpoch,
-        "The member's epoch is not the coordinator's: it must give up its assignment and join again.",
-    )
 }
 
 impl Groups {
@@ -186,7 +167,7 @@ impl Groups {
         let group = known.unwrap_or_else(|| fresh.insert(G::default()));
         let response = act(group, &mut turn);
         if let Some(at) = group.timers().plan() {
-            self.timers.add(at, &group_id.into(), Due::Turn);
+            self.timers.add(at, &group_id.into(), Due::ShareOrStreams);
         }
         let mut decision = GroupDecision {
             is_divisible: true,

@@ -16,8 +16,8 @@ use protocol::messages::coordinator::share_snapshot_value::ShareSnapshotValue;
 use protocol::messages::coordinator::share_update_key::ShareUpdateKey;
 use protocol::messages::coordinator::share_update_value::{self, ShareUpdateValue};
 
+use crate::codec::{decode_value, versioned};
 use crate::convert_state_batches;
-use crate::group::record::{decode_value, versioned};
 use crate::machine::{Decision, EncodedRecord, Machine, Now, Replay, Transaction};
 use crate::share::state::{NO_OFFSET, Operation, ShareKey, State, StateBatch, combined};
 
@@ -58,6 +58,9 @@ impl States {
     }
 
     /// Validates an operation and returns the change to write, if any.
+    ///
+    /// # Errors
+    /// The state epoch or the leader epoch is fenced, or the state is not initialized.
     pub fn decide(
         &self,
         key: &ShareKey,

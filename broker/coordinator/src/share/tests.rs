@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use config::share_groups::{DeliveryRules, Reset};
+use config::effective::Reader;
+use config::layers::Layers;
+use config::share_groups::{DeliveryRules, Reset, ShareGroupSettings};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use protocol::error_code::ErrorCode;
 use protocol::types::Uuid;
 
-use crate::group::test_bed::settings;
 use crate::machine::{Machine as _, Replay};
 use crate::share::acknowledgement::{self, AcknowledgeType};
 use crate::share::state::{Operation, ShareKey, State};
@@ -46,7 +47,8 @@ fn ask(states: &mut States, operation: &Operation) -> Result<(), ErrorCode> {
 }
 
 fn initialized() -> States {
-    let mut settings = settings().share;
+    let layers = &Layers::default();
+    let mut settings = ShareGroupSettings::read(&Reader { layers });
     settings.updates_per_snapshot = 3;
     let mut states = States::empty(&settings);
     ask(

@@ -183,6 +183,10 @@ impl Window {
 
     /// Applies all acknowledgements or none. Offsets before the start offset are already finished,
     /// and acknowledging them again is harmless.
+    ///
+    /// # Errors
+    /// `INVALID_RECORD_STATE` if the member has not acquired an offset or may not renew it, and
+    /// `INVALID_REQUEST` for an offset past the in-flight records.
     pub fn acknowledge(
         &mut self,
         member: &str,

@@ -1,12 +1,13 @@
 //! Records of `__transaction_state`, in Kafka's format. Pure.
 
 use bytes::Bytes;
-use protocol::codec::{DecodeError, Message, Reader, Writer};
+use protocol::codec::{DecodeError, Message, Reader};
 use protocol::messages::coordinator::transaction_log_key::TransactionLogKey;
 use protocol::messages::coordinator::transaction_log_value::{
     PartitionsSchema, TransactionLogValue,
 };
 
+use crate::codec::{decode_value, versioned};
 use crate::machine::EncodedRecord;
 use crate::txn::transaction::{
     ProducerIdentity, Topics, TransactionMetadata, TransactionState, TransactionVersion,
@@ -30,11 +31,11 @@ impl TransactionRecord {
             transactional_id: self.transactional_id.clone(),
         };
         EncodedRecord {
-            key: with_version(TransactionLogKey::TYPE, 0, &key),
+            key: versioned(TransactionLogKey::TYPE, &key, 0),
             value: self
                 .metadata
                 .as_ref()
-                .map(|metadata| with_version(VALUE_VERSION, VALUE_VERSION, &value_of(metadata))),
+                .map(|metadata| versioned(VALUE_VERSION, &value_of(metadata), VALUE_VERSION)),
         }
     }
 
@@ -57,13 +58,6 @@ impl TransactionRecord {
             metadata,
         }))
     }
-}
-
-fn with_version<M: Message>(prefix: i16, version: i16, message: &M) -> Bytes {
-    let mut writer = Writer::new();
-    writer.i16(prefix);
-    message.encode(&mut writer, version);
-    writer.freeze()
 }
 
 fn value_of(metadata: &TransactionMetadata) -> TransactionLogValue {
@@ -91,9 +85,7 @@ fn value_of(metadata: &TransactionMetadata) -> TransactionLogValue {
 }
 
 fn metadata_of(value: &Bytes) -> Result<TransactionMetadata, DecodeError> {
-    let mut reader = Reader::new(value.clone());
-    let version = reader.i16()?;
-    let value = TransactionLogValue::decode(&mut reader, version)?;
+    let value: TransactionLogValue = decode_value(value)?;
     let status = value.transaction_status;
     let state = TransactionState::from_id(status);
     let state = state.ok_or_else(|| DecodeError::UnknownRecordType(i16::from(status)))?;

@@ -20,7 +20,7 @@ impl Transactions {
     }
 
     /// Runs all background work that is due.
-    pub fn sweep(&mut self, now: Now) -> Decision<Self, ()> {
+    pub(crate) fn sweep(&mut self, now: Now) -> Decision<Self, ()> {
         let mut decision = Decision::only(());
         decision.is_divisible = true;
         for transactional_id in std::mem::take(&mut self.to_resume) {

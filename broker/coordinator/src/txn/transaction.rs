@@ -35,7 +35,7 @@ impl TransactionState {
         Self::CompleteAbort,
     ];
 
-    pub fn id(self) -> i8 {
+    pub(crate) fn id(self) -> i8 {
         match self {
             Self::Empty => 0,
             Self::Ongoing => 1,
@@ -46,11 +46,11 @@ impl TransactionState {
         }
     }
 
-    pub fn from_id(id: i8) -> Option<Self> {
+    pub(crate) fn from_id(id: i8) -> Option<Self> {
         Self::ALL.into_iter().find(|state| state.id() == id)
     }
 
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
             Self::Ongoing => "Ongoing",
@@ -67,7 +67,7 @@ impl TransactionState {
         names.chain(TRANSIENT_NAMES).any(|known| known == name)
     }
 
-    pub fn prepare(committed: bool) -> Self {
+    pub(crate) fn prepare(committed: bool) -> Self {
         if committed {
             Self::PrepareCommit
         } else {
@@ -76,7 +76,7 @@ impl TransactionState {
     }
 
     /// Whether the state transition is valid. `None` stands for an unknown transactional id.
-    pub fn may_follow(from: Option<Self>, to: Option<Self>) -> bool {
+    pub(crate) fn may_follow(from: Option<Self>, to: Option<Self>) -> bool {
         match from {
             None => to == Some(Self::Empty),
             Some(Self::Empty | Self::CompleteCommit | Self::CompleteAbort) => matches!(
@@ -93,7 +93,7 @@ impl TransactionState {
     }
 
     /// Returns whether a prepared transaction commits, or `None` if it is not prepared.
-    pub fn prepared(self) -> Option<bool> {
+    pub(crate) fn prepared(self) -> Option<bool> {
         match self {
             Self::PrepareCommit => Some(true),
             Self::PrepareAbort => Some(false),
@@ -157,7 +157,7 @@ pub struct TransactionMetadata {
 }
 
 impl TransactionMetadata {
-    pub fn new(producer_id: i64, timeout_ms: i32, now_ms: i64) -> Self {
+    pub(crate) fn new(producer_id: i64, timeout_ms: i32, now_ms: i64) -> Self {
         Self {
             producer: ProducerIdentity {
                 id: producer_id,

@@ -39,7 +39,7 @@ pub struct Prepared {
 
 impl Prepared {
     /// Returns `None` if the transaction is not prepared.
-    pub fn of(transactional_id: &str, metadata: &TransactionMetadata) -> Option<Self> {
+    pub(crate) fn of(transactional_id: &str, metadata: &TransactionMetadata) -> Option<Self> {
         Some(Self {
             transactional_id: transactional_id.to_owned(),
             producer: metadata.producer,
@@ -52,7 +52,7 @@ impl Prepared {
 
 /// The settings that the rules need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Rules {
+pub(crate) struct Rules {
     pub(crate) ids_max: usize,
     pub(crate) id_expiration_ms: i64,
     pub(crate) abort_interval: Duration,
@@ -62,8 +62,8 @@ pub struct Rules {
 /// The transaction coordinator's state machine for one partition.
 #[derive(Debug)]
 pub struct Transactions {
-    pub rules: Rules,
-    pub by_id: HashMap<String, TransactionMetadata>,
+    pub(crate) rules: Rules,
+    pub(crate) by_id: HashMap<String, TransactionMetadata>,
     /// The number of ongoing transactions. A partition without any needs no timeout check.
     ongoing_count: usize,
     /// Ids that were prepared at load time and whose markers no task is writing yet.
@@ -98,7 +98,7 @@ impl Transactions {
     ///
     /// # Errors
     /// `INVALID_PRODUCER_ID_MAPPING` or `PRODUCER_FENCED`.
-    pub fn of_producer(
+    pub(crate) fn of_producer(
         &self,
         transactional_id: &str,
         producer: ProducerIdentity,
@@ -115,7 +115,7 @@ impl Transactions {
     }
 
     /// Returns a decision that persists the new metadata, and writes markers if it is prepared.
-    pub fn record<R>(
+    pub(crate) fn record<R>(
         transactional_id: &str,
         metadata: TransactionMetadata,
         response: R,

@@ -9,8 +9,8 @@ use protocol::messages::join_group_response::JoinGroupResponse;
 
 use super::member::{Member, MemberId, Protocol, Session, millis, protocol_bytes};
 use super::{ClassicGroup, State, Turn};
-use crate::group::answer::Token;
-use crate::group::timers::Due;
+use crate::group::classic::delayed::Token;
+use crate::group::timer_queue::Due;
 
 /// A new member cannot send heartbeats while its join waits, so a client that has given up goes
 /// unnoticed. Its join fails after this time, and a client that is still alive rejoins.

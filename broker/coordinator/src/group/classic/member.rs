@@ -8,9 +8,9 @@ use protocol::messages::coordinator::group_metadata_value::MemberMetadata;
 use protocol::messages::describe_groups_response::DescribedGroupMember;
 use protocol::messages::join_group_response::JoinGroupResponseMember;
 
-use crate::group::answer::Token;
+use crate::group::classic::delayed::Token;
 
-pub type MemberId = Rc<str>;
+pub(super) type MemberId = Rc<str>;
 
 /// A protocol that a member supports, with its metadata for the group leader.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,20 +7,20 @@ use protocol::error_code::ErrorCode;
 
 use super::member::{Member, Protocol, Session};
 use super::{CONSUMER_PROTOCOL, ClassicGroup, State, Turn};
-use crate::group::answer::Reply;
+use crate::group::classic::delayed::Reply;
 
 /// A member in a form that both group types understand.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MigratedMember {
-    pub id: String,
-    pub instance_id: Option<String>,
-    pub client_id: String,
-    pub client_host: String,
-    pub rebalance_timeout_ms: i32,
-    pub session_timeout_ms: i32,
-    pub protocols: Vec<Protocol>,
+pub(crate) struct MigratedMember {
+    pub(crate) id: String,
+    pub(crate) instance_id: Option<String>,
+    pub(crate) client_id: String,
+    pub(crate) client_host: String,
+    pub(crate) rebalance_timeout_ms: i32,
+    pub(crate) session_timeout_ms: i32,
+    pub(crate) protocols: Vec<Protocol>,
     /// Serialized in the embedded consumer protocol. Empty if the member has no assignment.
-    pub assignment: Bytes,
+    pub(crate) assignment: Bytes,
 }
 
 impl ClassicGroup {

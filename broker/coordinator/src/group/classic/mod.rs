@@ -4,6 +4,7 @@
 //! back. Unlike all other state, a live group is therefore not built by replaying its record. Every
 //! waiting request has a token here, and each token gets exactly one response.
 
+pub mod delayed;
 mod describe;
 mod join;
 mod member;
@@ -29,17 +30,17 @@ use protocol::messages::join_group_response::JoinGroupResponse;
 use protocol::messages::sync_group_response::SyncGroupResponse;
 
 pub use self::join::Joining;
-use self::member::{Member, Session};
-pub use self::member::{MemberId, Protocol};
-pub use self::migrate::MigratedMember;
+pub use self::member::Protocol;
+use self::member::{Member, MemberId, Session};
+pub(crate) use self::migrate::MigratedMember;
 use self::rebalance::Step;
 pub use self::session::Leaving;
 pub use self::sync::Syncing;
 use crate::group::GroupId;
-use crate::group::answer::{Answer, Reply, Token};
+use crate::group::classic::delayed::{Answer, Reply, Token};
 use crate::group::offset_commit::Committer;
 use crate::group::record::GroupRecord;
-use crate::group::timers::{Due, Timers};
+use crate::group::timer_queue::{Due, Timers};
 use crate::machine::Now;
 
 /// The protocol type whose metadata the broker understands.
@@ -47,7 +48,7 @@ const CONSUMER_PROTOCOL: &str = "consumer";
 
 /// Kafka's group states, except `Dead`: a deleted group is not kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum State {
+pub(crate) enum State {
     /// The group has no members, but may have offsets.
     #[default]
     Empty,
@@ -60,7 +61,7 @@ pub enum State {
 }
 
 impl State {
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
             Self::PreparingRebalance => "PreparingRebalance",
@@ -103,13 +104,13 @@ pub struct ClassicGroup {
 
 /// The context of one operation on a classic group, and the records and responses that it produces.
 #[derive(Debug)]
-pub struct Turn<'a> {
-    pub group_id: &'a GroupId,
-    pub settings: &'a GroupSettings,
-    pub now: Now,
+pub(crate) struct Turn<'a> {
+    pub(crate) group_id: &'a GroupId,
+    pub(crate) settings: &'a GroupSettings,
+    pub(crate) now: Now,
     pub(crate) timers: &'a mut Timers,
-    pub records: Vec<GroupRecord>,
-    pub replies: Vec<Reply>,
+    pub(crate) records: Vec<GroupRecord>,
+    pub(crate) replies: Vec<Reply>,
 }
 
 impl Turn<'_> {
@@ -151,7 +152,7 @@ pub fn sync_error_response(error: ErrorCode) -> SyncGroupResponse {
 }
 
 impl ClassicGroup {
-    pub fn from_record(value: &GroupMetadataValue) -> Self {
+    pub(crate) fn from_record(value: &GroupMetadataValue) -> Self {
         let protocol = value.protocol.clone();
         let mut group = Self {
             state: if value.members.is_empty() {
@@ -195,11 +196,11 @@ impl ClassicGroup {
         }
     }
 
-    pub fn state(&self) -> State {
+    pub(crate) fn state(&self) -> State {
         self.state
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.state == State::Empty
     }
 
@@ -214,12 +215,12 @@ impl ClassicGroup {
     }
 
     /// Handles an expired timer entry of this group.
-    pub fn due(&mut self, due: &Due, at: Duration, turn: &mut Turn<'_>) {
+    pub(crate) fn on_timer(&mut self, due: &Due, at: Duration, turn: &mut Turn<'_>) {
         match due {
             Due::Session { member_id } => self.session_due(member_id, at, turn),
             Due::Rebalance => self.step_due(at, turn),
             // These entries date from before the group migrated to the classic protocol.
-            Due::Consumer | Due::Turn => {}
+            Due::Consumer | Due::ShareOrStreams => {}
         }
     }
 
@@ -240,7 +241,7 @@ impl ClassicGroup {
 
     /// Starts the members' sessions after a load, and rebalances if the group exceeds the maximum
     /// size.
-    pub fn loaded(&mut self, turn: &mut Turn<'_>) {
+    pub(crate) fn loaded(&mut self, turn: &mut Turn<'_>) {
         let ids: Vec<MemberId> = self.members.keys().map(Rc::clone).collect();
         for id in ids {
             self.renew_session(&id, turn);
@@ -251,7 +252,7 @@ impl ClassicGroup {
     }
 
     /// Fails all waiting requests with `NOT_COORDINATOR`.
-    pub fn abandon(&mut self, replies: &mut Vec<Reply>) {
+    pub(crate) fn abandon(&mut self, replies: &mut Vec<Reply>) {
         self.dismiss(ErrorCode::NotCoordinator, replies);
     }
 
@@ -310,7 +311,7 @@ impl ClassicGroup {
         }
     }
 
-    pub fn generation(&self) -> i32 {
+    pub(crate) fn generation(&self) -> i32 {
         self.generation
     }
 

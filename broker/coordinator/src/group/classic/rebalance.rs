@@ -9,7 +9,7 @@ use protocol::error_code::ErrorCode;
 
 use super::member::millis;
 use super::{ClassicGroup, State, Turn};
-use crate::group::timers::Due;
+use crate::group::timer_queue::Due;
 
 /// The rebalance phase that a group waits in, with its deadline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,7 +73,7 @@ impl ClassicGroup {
     }
 
     /// Handles the timeout of a rebalance phase.
-    pub(crate) fn step_due(&mut self, at: Duration, turn: &mut Turn<'_>) {
+    pub(super) fn step_due(&mut self, at: Duration, turn: &mut Turn<'_>) {
         let Some(step) = self.step.filter(|step| step.at == at) else {
             return; // the phase has already ended
         };

@@ -1,20 +1,16 @@
 //! Routes requests of the classic protocol to their group, and handles unknown groups. Pure.
 
-use std::rc::Rc;
-
 use config::groups::GroupSettings;
 use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::heartbeat_request::HeartbeatRequest;
 use protocol::messages::leave_group_response::MemberResponse;
 
-use crate::group::answer::{Answer, Reply};
+use crate::group::classic::delayed::{Answer, Reply};
 use crate::group::classic::{
     ClassicGroup, Joining, Leaving, Syncing, Turn, join_error_response, sync_error_response,
 };
-use crate::group::share::ShareGroup;
-use crate::group::streams::StreamsGroup;
-use crate::group::timers::Due;
+
 use crate::group::{GroupDecision, Groups, Kind};
 use crate::machine::Now;
 
@@ -168,56 +164,8 @@ impl Groups {
         })
     }
 
-    /// Processes all expired timer entries.
-    pub(in crate::group) fn members_due(
-        &mut self,
-        (now, image): (Now, &ClusterImage),
-        decision: &mut GroupDecision<()>,
-    ) {
-        while let Some(entry) = self.timers.pop(now.monotonic) {
-            if entry.due == Due::Turn {
-                decision
-                    .records
-                    .extend(self.fence_expired::<ShareGroup>(&entry.group_id, (now, image)));
-                decision
-                    .records
-                    .extend(self.fence_expired::<StreamsGroup>(&entry.group_id, (now, image)));
-                continue;
-            }
-            if entry.due == Due::Consumer {
-                let due = self.consumer_due(&entry.group_id, (now, image));
-                decision.records.extend(due.records);
-                decision.effects.extend(due.effects);
-                continue;
-            }
-            let due = self.classic(&entry.group_id, now, |group, turn| {
-                group.due(&entry.due, entry.at, turn);
-            });
-            if let Some(due) = due {
-                decision.records.extend(due.records);
-                decision.effects.extend(due.effects);
-            }
-        }
-    }
-
-    /// Starts the timers of all groups after a load.
-    pub fn loaded(&mut self, now: Now, image: &ClusterImage) {
-        self.retention_at = now.monotonic + self.settings.offsets_retention_check;
-        self.recorded.loaded();
-        // This coordinator was not notified of the topics deleted since broker startup.
-        self.after_deletion.begin();
-        let ids: Vec<_> = self.groups.keys().map(Rc::clone).collect();
-        for group_id in ids {
-            // A rebalance that starts here writes no record until it completes.
-            drop(self.classic(&group_id, now, ClassicGroup::loaded));
-            self.consumer_loaded(&group_id, (now, image));
-            self.watch::<ShareGroup>(&group_id, (now, image));
-            self.watch::<StreamsGroup>(&group_id, (now, image));
-        }
-    }
-
     /// Fails all waiting requests with `NOT_COORDINATOR`.
-    pub fn abandon(&mut self) -> Vec<Reply> {
+    pub(crate) fn abandon(&mut self) -> Vec<Reply> {
         let mut replies = Vec::new();
         for group in self.groups.values_mut() {
             if let Kind::Classic(classic) = &mut group.kind {

@@ -7,7 +7,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::leave_group_response::MemberResponse;
 
 use super::{ClassicGroup, MemberId, State, Turn};
-use crate::group::timers::Due;
+use crate::group::timer_queue::Due;
 
 /// A member to remove. An administrator may identify it by its instance id alone.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -90,7 +90,7 @@ impl ClassicGroup {
     }
 
     /// Checks whether a member's session has expired. `at` identifies the timer entry that fired.
-    pub(crate) fn session_due(&mut self, member_id: &MemberId, at: Duration, turn: &mut Turn<'_>) {
+    pub(super) fn session_due(&mut self, member_id: &MemberId, at: Duration, turn: &mut Turn<'_>) {
         if let Some(session) = self.pending.get(member_id) {
             if session.entry_at == Some(at) {
                 self.pending.remove(member_id);

@@ -6,7 +6,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::sync_group_response::SyncGroupResponse;
 
 use super::{ClassicGroup, State, Turn};
-use crate::group::answer::Token;
+use crate::group::classic::delayed::Token;
 
 /// A sync request.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::join_group_response::JoinGroupResponse;
 
 use super::{Joining, State};
-use crate::group::test_bed::{Bed, joining, protocol, settings};
+use crate::group::harness::{Bed, joining, protocol, settings};
 
 const SECOND: Duration = Duration::from_secs(1);
 

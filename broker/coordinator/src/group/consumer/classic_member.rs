@@ -15,6 +15,8 @@ use protocol::messages::leave_group_response::MemberResponse;
 use protocol::messages::sync_group_response::SyncGroupResponse;
 
 use crate::group::classic::{Joining, Leaving, Syncing};
+use crate::group::common::error::Refusal;
+use crate::group::common::member_timers::{Timer, TimerChange};
 use crate::group::consumer::embedded::{self, PROTOCOL_TYPE};
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::heartbeat::{known_member, too_many};
@@ -22,9 +24,8 @@ use crate::group::consumer::member::{ClassicMember, Member, MemberState};
 use crate::group::consumer::records::ConsumerRecord;
 use crate::group::consumer::resolution::{self, PatternChange};
 use crate::group::consumer::static_member;
-use crate::group::consumer::step::{Context, Refusal, Step, Work};
+use crate::group::consumer::step::{Context, Step, Work};
 use crate::group::consumer::subscription::Preview;
-use crate::group::consumer::timers::{Timer, TimerChange};
 
 /// Handles `JoinGroup`. A member without an id is assigned one, and may have to rejoin with it.
 ///

@@ -3,12 +3,10 @@
 use protocol::error_code::ErrorCode;
 use protocol::types::Uuid;
 
+use crate::group::common::validation::EPOCHS_FROM_VERSION;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::member::Member;
 use crate::group::offset_commit::Committer;
-
-/// The first version of `OffsetCommit` that carries a member epoch.
-pub(crate) const EPOCHS_FROM_VERSION: i16 = 9;
 
 /// The partitions for which a member may commit offsets.
 #[derive(Clone, Copy, Debug)]

@@ -2,22 +2,22 @@
 //!
 //! Steps (`heartbeat`, `fence`, ...) read the state and return records. These are appended, and
 //! replayed here both at run time and after a restart. State that may be lost in a crash
-//! (deadlines, and when the topic metadata was last checked) is in `timers` and is not replayed.
+//! (deadlines, and when the topic metadata was last checked) is in [`Timers`] and is not replayed.
 
 use std::collections::BTreeMap;
 
 use config::consumer_groups::Assignor;
 use protocol::types::Uuid;
 
+use crate::group::common::member_timers::Timers;
 use crate::group::consumer::assignor::Assignment;
 use crate::group::consumer::matched::{Matched, Resolved};
 use crate::group::consumer::member::Member;
 use crate::group::consumer::records::ConsumerRecord;
-use crate::group::consumer::timers::Timers;
 
 /// The state of a consumer group, with Kafka's names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum GroupState {
+pub(crate) enum GroupState {
     Empty,
     /// The target assignment for the group epoch has not been computed yet.
     Assigning,
@@ -27,7 +27,7 @@ pub enum GroupState {
 }
 
 impl GroupState {
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
             Self::Assigning => "Assigning",
@@ -85,11 +85,11 @@ impl Default for ConsumerGroup {
 static NOTHING: Assignment = Assignment::new();
 
 impl ConsumerGroup {
-    pub fn member(&self, id: &str) -> Option<&Member> {
+    pub(crate) fn member(&self, id: &str) -> Option<&Member> {
         self.members.get(id)
     }
 
-    pub fn members(&self) -> impl Iterator<Item = &Member> {
+    pub(crate) fn members(&self) -> impl Iterator<Item = &Member> {
         self.members.values()
     }
 
@@ -97,7 +97,7 @@ impl ConsumerGroup {
         self.members.len()
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.members.is_empty()
     }
 
@@ -105,7 +105,7 @@ impl ConsumerGroup {
         self.member(self.static_members.get(instance_id)?)
     }
 
-    pub fn epoch(&self) -> i32 {
+    pub(crate) fn epoch(&self) -> i32 {
         self.epoch
     }
 
@@ -125,7 +125,7 @@ impl ConsumerGroup {
         self.target_timestamp_ms
     }
 
-    pub fn target(&self, member_id: &str) -> &Assignment {
+    pub(crate) fn target(&self, member_id: &str) -> &Assignment {
         self.targets.get(member_id).unwrap_or(&NOTHING)
     }
 
@@ -141,13 +141,13 @@ impl ConsumerGroup {
         self.target(holder.map_or(member.id.as_str(), String::as_str))
     }
 
-    pub fn is_held(&self, topic: Uuid, partition: i32) -> bool {
+    pub(crate) fn is_held(&self, topic: Uuid, partition: i32) -> bool {
         self.holders
             .get(&topic)
             .is_some_and(|partitions| partitions.contains_key(&partition))
     }
 
-    pub fn resolved(&self, pattern: &str) -> Option<&Resolved> {
+    pub(crate) fn resolved(&self, pattern: &str) -> Option<&Resolved> {
         self.matched.get(pattern)
     }
 
@@ -156,12 +156,12 @@ impl ConsumerGroup {
     }
 
     /// Returns the topics that the members' patterns match.
-    pub fn matched(&self) -> &Matched {
+    pub(crate) fn matched(&self) -> &Matched {
         &self.matched
     }
 
     /// Returns the number of subscribed topics, as an estimate of the cost of checking them.
-    pub fn subscribed_count(&self) -> usize {
+    pub(crate) fn subscribed_count(&self) -> usize {
         self.topic_counts.len() + self.matched.topic_count()
     }
 
@@ -189,7 +189,7 @@ impl ConsumerGroup {
         self.topic_counts.contains_key(topic) || self.matched.has(topic)
     }
 
-    pub fn state(&self) -> GroupState {
+    pub(crate) fn state(&self) -> GroupState {
         if self.members.is_empty() {
             GroupState::Empty
         } else if self.epoch > self.target_epoch {
@@ -218,7 +218,7 @@ impl ConsumerGroup {
     }
 
     /// Applies a record. The caller handles the tombstone of the group itself.
-    pub fn replay(&mut self, record: ConsumerRecord) {
+    pub(crate) fn replay(&mut self, record: ConsumerRecord) {
         match record {
             ConsumerRecord::Group(Some(value)) => {
                 self.epoch = value.epoch;

@@ -12,21 +12,26 @@ use protocol::messages::consumer_group_heartbeat_response::{
     Assignment as ResponseAssignment, ConsumerGroupHeartbeatResponse as Response, TopicPartitions,
 };
 
+use crate::group::common::error::Refusal;
+use crate::group::common::member_timers::Timer;
 use crate::group::consumer::fence;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::member::{LEAVE_EPOCH, LEAVE_STATIC_EPOCH, Member};
 use crate::group::consumer::records::ConsumerRecord;
 use crate::group::consumer::resolution::{self, PatternChange};
 use crate::group::consumer::static_member;
-use crate::group::consumer::step::{Context, Refusal, Step, Work};
+use crate::group::consumer::step::{Context, Step, Work};
 use crate::group::consumer::subscription::Preview;
-use crate::group::consumer::timers::Timer;
 
 /// Validates the fields that do not depend on the group.
 ///
 /// # Errors
 /// Kafka's error for the first invalid field.
-pub fn validate(request: &Request, version: i16, settings: &Settings) -> Result<(), Refusal> {
+pub(crate) fn validate(
+    request: &Request,
+    version: i16,
+    settings: &Settings,
+) -> Result<(), Refusal> {
     let epoch = request.member_epoch;
     let needs_id = version >= 1 || epoch > 0 || epoch == LEAVE_EPOCH;
     let is_blank = |text: &str| text.trim().is_empty();
@@ -87,7 +92,7 @@ fn validate_assignor(request: &Request, settings: &Settings) -> Result<(), Refus
 ///
 /// # Errors
 /// Kafka's error if the group rejects the request.
-pub fn heartbeat(
+pub(crate) fn heartbeat(
     group: &ConsumerGroup,
     request: &Request,
     context: Context<'_>,

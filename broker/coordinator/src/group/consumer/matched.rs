@@ -12,10 +12,10 @@ pub(crate) type TopicNames = Rc<[Rc<str>]>;
 
 /// What a pattern matched when it was last resolved.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Resolved {
-    pub topics: TopicNames,
+pub(crate) struct Resolved {
+    pub(crate) topics: TopicNames,
     /// The offset in the metadata log of the image that it was resolved with.
-    pub version: i64,
+    pub(crate) version: i64,
     pub(crate) timestamp_ms: i64,
 }
 
@@ -30,7 +30,7 @@ impl Resolved {
 
 /// The resolved patterns of one group.
 #[derive(Debug, Default)]
-pub struct Matched {
+pub(crate) struct Matched {
     patterns: BTreeMap<String, Resolved>,
     /// The number of patterns that match each topic.
     counts: BTreeMap<Rc<str>, usize>,

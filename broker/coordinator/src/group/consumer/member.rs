@@ -14,11 +14,11 @@ pub(crate) const LEAVE_EPOCH: i32 = -1;
 pub(crate) const LEAVE_STATIC_EPOCH: i32 = -2;
 
 /// Partitions by topic, each with the epoch in which it was assigned. No topic is empty.
-pub type Owned = BTreeMap<Uuid, BTreeMap<i32, i32>>;
+pub(crate) type Owned = BTreeMap<Uuid, BTreeMap<i32, i32>>;
 
 /// The reconciliation state of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MemberState {
+pub(crate) enum MemberState {
     /// The member has the target assignment of its epoch.
     Stable,
     /// The member must revoke partitions and has not acknowledged the revocation yet.
@@ -51,30 +51,30 @@ impl MemberState {
 
 /// The join metadata of a member that uses the classic protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClassicMember {
-    pub session_timeout_ms: i32,
+pub(crate) struct ClassicMember {
+    pub(crate) session_timeout_ms: i32,
     /// Its protocols and their metadata, in its order of preference.
-    pub protocols: Vec<(String, Bytes)>,
+    pub(crate) protocols: Vec<(String, Bytes)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Member {
-    pub id: String,
-    pub instance_id: Option<String>,
-    pub rack_id: Option<String>,
-    pub client_id: String,
-    pub client_host: String,
-    pub rebalance_timeout_ms: i32,
+pub(crate) struct Member {
+    pub(crate) id: String,
+    pub(crate) instance_id: Option<String>,
+    pub(crate) rack_id: Option<String>,
+    pub(crate) client_id: String,
+    pub(crate) client_host: String,
+    pub(crate) rebalance_timeout_ms: i32,
     pub(crate) server_assignor: Option<String>,
-    pub topic_names: BTreeSet<String>,
+    pub(crate) topic_names: BTreeSet<String>,
     /// The regular expression as sent. A client clears it by sending an empty one.
     pub(crate) topic_regex: Option<String>,
     /// None for members of the consumer protocol.
-    pub classic: Option<ClassicMember>,
-    pub epoch: i32,
+    pub(crate) classic: Option<ClassicMember>,
+    pub(crate) epoch: i32,
     pub(crate) previous_epoch: i32,
-    pub state: MemberState,
-    pub assigned: Owned,
+    pub(crate) state: MemberState,
+    pub(crate) assigned: Owned,
     pub(crate) pending_revocation: Owned,
 }
 

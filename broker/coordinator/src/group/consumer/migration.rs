@@ -8,14 +8,15 @@ use protocol::codec::DecodeError;
 use protocol::error_code::ErrorCode;
 
 use crate::group::classic::{ClassicGroup, MigratedMember, Protocol};
+use crate::group::common::error::Refusal;
+use crate::group::common::member_timers::{Timer, TimerChange};
 use crate::group::consumer::assignor::Assignment;
 use crate::group::consumer::embedded;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::member::{ClassicMember, Member, MemberState};
 use crate::group::consumer::records::ConsumerRecord;
-use crate::group::consumer::step::{Context, Refusal};
+use crate::group::consumer::step::Context;
 use crate::group::consumer::subscription::Preview;
-use crate::group::consumer::timers::{Timer, TimerChange};
 
 /// Converts a non-empty classic group, and returns the consumer group with its records. Each member
 /// keeps its assignment, and the generation becomes the epoch.

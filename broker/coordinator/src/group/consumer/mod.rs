@@ -6,13 +6,14 @@
 //! `group` replays.
 //!
 //! ```text
-//! heartbeat, fence, resolution, classic     request -> records + response
-//!      |        subscription, pattern         what the group subscribes to
-//!      |        target, assignor              the target assignment
-//!      |        reconcile, member             the next step of one member
-//! records -> group                          replay: the only thing that changes the state
+//! requests                                       finds the group and applies a step
+//! heartbeat, fence, resolution, classic_member   request -> records + response
+//!      |        subscription, matched            what the group subscribes to
+//!      |        target, assignor                 the target assignment
+//!      |        reconcile, member                the next step of one member
+//! records -> group                               replay: the only thing that changes the state
 //! ```
-//! All of it is pure: time is a parameter, and deadlines are returned with the records (`timers`).
+//! Pure: time is a parameter, and deadlines are returned with the records. Only `requests` logs.
 
 pub(crate) mod assignor;
 pub(crate) mod classic_member;
@@ -20,20 +21,19 @@ pub(crate) mod committer;
 mod describe;
 pub(crate) mod embedded;
 pub(crate) mod fence;
-pub mod group;
-pub mod heartbeat;
+pub(crate) mod group;
+mod heartbeat;
 pub(crate) mod matched;
-pub mod member;
+mod member;
 pub(crate) mod migration;
 pub(crate) mod reconcile;
-pub mod records;
+pub(crate) mod records;
 pub mod requests;
 pub(crate) mod resolution;
 mod static_member;
 pub mod step;
 pub(crate) mod subscription;
 mod target;
-pub(crate) mod timers;
 
 #[cfg(test)]
 mod tests;

@@ -23,15 +23,15 @@ use crate::group::consumer::member::{Member, MemberState, Owned};
 /// The inputs for reconciling one member.
 pub(crate) struct Reconciliation<'a> {
     pub(crate) target_epoch: i32,
-    pub target: &'a Assignment,
+    pub(crate) target: &'a Assignment,
     /// Whether the topic exists and the member subscribes to it.
     pub(crate) is_subscribed: &'a dyn Fn(Uuid) -> bool,
     /// The subscription has just changed, so partitions of other topics must be revoked.
     pub(crate) subscription_changed: bool,
     /// The owned partitions that the member reports, or `None` if the request omits them.
-    pub reported: Option<&'a [ReportedPartitions]>,
+    pub(crate) reported: Option<&'a [ReportedPartitions]>,
     /// Whether some member, this one included, holds the partition.
-    pub is_held: &'a dyn Fn(Uuid, i32) -> bool,
+    pub(crate) is_held: &'a dyn Fn(Uuid, i32) -> bool,
 }
 
 /// The member's state is unknown to this release, so the member must rejoin.

@@ -4,7 +4,7 @@
 //! for that part. The formats are Kafka's, so that its tools can read them.
 
 use bytes::Bytes;
-use protocol::codec::{DecodeError, Message, Reader, Writer};
+use protocol::codec::{DecodeError, Message, Reader};
 use protocol::messages::coordinator::consumer_group_current_member_assignment_key::ConsumerGroupCurrentMemberAssignmentKey as CurrentKey;
 use protocol::messages::coordinator::consumer_group_current_member_assignment_value::ConsumerGroupCurrentMemberAssignmentValue as CurrentValue;
 use protocol::messages::coordinator::consumer_group_member_metadata_key::ConsumerGroupMemberMetadataKey as MemberKey;
@@ -21,6 +21,7 @@ use protocol::messages::coordinator::consumer_group_target_assignment_member_val
 use protocol::messages::coordinator::consumer_group_target_assignment_metadata_key::ConsumerGroupTargetAssignmentMetadataKey as TargetEpochKey;
 use protocol::messages::coordinator::consumer_group_target_assignment_metadata_value::ConsumerGroupTargetAssignmentMetadataValue as TargetEpochValue;
 
+use crate::codec::{decode_value, versioned};
 use crate::group::consumer::assignor::Assignment;
 use crate::group::consumer::member::Member;
 
@@ -59,7 +60,7 @@ pub(crate) fn is_consumer_key(kind: i16) -> bool {
 
 impl ConsumerRecord {
     /// Whether the record is a tombstone.
-    pub fn is_tombstone(&self) -> bool {
+    pub(crate) fn is_tombstone(&self) -> bool {
         matches!(
             self,
             Self::Group(None)
@@ -72,18 +73,18 @@ impl ConsumerRecord {
         )
     }
 
-    pub fn epoch(epoch: i32, metadata_hash: i64) -> Self {
+    pub(crate) fn epoch(epoch: i32, metadata_hash: i64) -> Self {
         Self::Group(Some(GroupValue {
             epoch,
             metadata_hash,
         }))
     }
 
-    pub fn member(member: &Member) -> Self {
+    pub(crate) fn member(member: &Member) -> Self {
         Self::Member(member.id.clone(), Some(member.metadata_value()))
     }
 
-    pub fn current(member: &Member) -> Self {
+    pub(crate) fn current(member: &Member) -> Self {
         Self::Current(member.id.clone(), Some(member.current_value()))
     }
 
@@ -94,7 +95,7 @@ impl ConsumerRecord {
         }))
     }
 
-    pub fn target(member: &str, assignment: &Assignment) -> Self {
+    pub(crate) fn target(member: &str, assignment: &Assignment) -> Self {
         let topic_partitions = assignment
             .iter()
             .map(|(topic, partitions)| TopicPartition {
@@ -106,7 +107,11 @@ impl ConsumerRecord {
     }
 
     /// Creates the record of a resolved pattern, with the image's offset and the time.
-    pub fn pattern(text: &str, topics: Vec<String>, (version, timestamp): (i64, i64)) -> Self {
+    pub(crate) fn pattern(
+        text: &str,
+        topics: Vec<String>,
+        (version, timestamp): (i64, i64),
+    ) -> Self {
         let value = PatternValue {
             topics,
             version,
@@ -125,7 +130,7 @@ impl ConsumerRecord {
     }
 
     /// Serializes the key and the value.
-    pub fn encode(&self, group_id: &str) -> (Bytes, Option<Bytes>) {
+    pub(crate) fn encode(&self, group_id: &str) -> (Bytes, Option<Bytes>) {
         let group_id = group_id.to_owned();
         match self {
             Self::Group(value) => pair(GroupKey::TYPE, &GroupKey { group_id }, value.as_ref()),
@@ -176,7 +181,7 @@ impl ConsumerRecord {
     ///
     /// # Errors
     /// The bytes are not a valid record.
-    pub fn decode(
+    pub(crate) fn decode(
         kind: i16,
         key: Bytes,
         value: Option<Bytes>,
@@ -220,17 +225,9 @@ impl ConsumerRecord {
 
 fn pair<K: Message, V: Message>(kind: i16, key: &K, value: Option<&V>) -> (Bytes, Option<Bytes>) {
     (
-        with_number(kind, key),
-        value.map(|value| with_number(VALUE_VERSION, value)),
+        versioned(kind, key, VALUE_VERSION),
+        value.map(|value| versioned(VALUE_VERSION, value, VALUE_VERSION)),
     )
-}
-
-/// Serializes a message with its prefix: the record type for a key, the version for a value.
-fn with_number<M: Message>(number: i16, message: &M) -> Bytes {
-    let mut writer = Writer::new();
-    writer.i16(number);
-    message.encode(&mut writer, VALUE_VERSION);
-    writer.freeze()
 }
 
 /// Decodes what follows the type of a key.
@@ -241,10 +238,5 @@ fn key_of<K: Message>(key: Bytes) -> Result<K, DecodeError> {
 }
 
 fn value_of<V: Message>(value: Option<Bytes>) -> Result<Option<V>, DecodeError> {
-    let Some(value) = value else {
-        return Ok(None);
-    };
-    let mut reader = Reader::new(value);
-    let version = reader.i16()?;
-    V::decode(&mut reader, version).map(Some)
+    value.map(|value| decode_value(&value)).transpose()
 }

@@ -1,5 +1,7 @@
 //! Routes requests of either protocol to consumer groups, checks the group type, and applies
-//! upgrades and downgrades. Pure but for its log lines.
+//! upgrades and downgrades.
+//!
+//! Pure but for the log line of each member that is fenced after a timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,17 +14,19 @@ use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeat
 use protocol::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 use protocol::messages::leave_group_response::MemberResponse;
 
-use crate::group::answer::{Answer, Reply};
+use crate::group::classic::delayed::{Answer, Reply, Token};
 use crate::group::classic::{
     ClassicGroup, Joining, Leaving, Syncing, join_error_response, sync_error_response,
 };
+pub use crate::group::common::client::Sender;
+use crate::group::common::error::Refusal;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::heartbeat::{heartbeat, validate};
 use crate::group::consumer::records::ConsumerRecord;
-use crate::group::consumer::step::{Context, Refusal, Step};
+use crate::group::consumer::step::{Context, Step};
 use crate::group::consumer::{classic_member, fence, migration, resolution};
 use crate::group::record::GroupRecord;
-use crate::group::timers::Due;
+use crate::group::timer_queue::Due;
 use crate::group::{GroupDecision, GroupId, Groups, Kind};
 use crate::machine::Now;
 
@@ -30,15 +34,6 @@ use crate::machine::Now;
 const RECORD_OVERHEAD_BYTES: usize = 32;
 /// The header of a batch.
 const BATCH_OVERHEAD_BYTES: usize = 61;
-
-/// The identity of the client that sent a request.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Sender {
-    pub client_id: String,
-    pub client_host: String,
-    /// The id to assign to a member that has none.
-    pub fresh_id: String,
-}
 
 /// A heartbeat response, and the patterns that must now be resolved.
 #[derive(Debug)]
@@ -446,7 +441,7 @@ fn with_response<R, S>(
 /// Turns the response of a decision into a reply to the waiting request.
 fn reply<R>(
     decision: GroupDecision<Result<R, Refusal>>,
-    token: crate::group::answer::Token,
+    token: Token,
     answer: impl FnOnce(Result<R, ErrorCode>) -> Answer,
 ) -> GroupDecision<()> {
     let mut answered = None;

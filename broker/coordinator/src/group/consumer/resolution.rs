@@ -12,13 +12,15 @@ use std::rc::Rc;
 use config::pattern::Pattern;
 use protocol::error_code::ErrorCode;
 
+use crate::group::common::error::Refusal;
+use crate::group::common::member_timers::TimerChange;
+use crate::group::common::metadata_hash::hash_of;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::matched::Resolved;
 use crate::group::consumer::member::Member;
 use crate::group::consumer::records::ConsumerRecord;
-use crate::group::consumer::step::{Context, Refusal, Step, Work};
-use crate::group::consumer::subscription::{Preview, hash_of};
-use crate::group::consumer::timers::TimerChange;
+use crate::group::consumer::step::{Context, Step, Work};
+use crate::group::consumer::subscription::Preview;
 
 /// The minimum interval between two resolutions for one group.
 const INTERVAL_MS_MIN: i64 = 10_000;

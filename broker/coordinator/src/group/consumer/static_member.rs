@@ -3,10 +3,11 @@
 
 use protocol::error_code::ErrorCode;
 
+use crate::group::common::error::Refusal;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::member::{LEAVE_STATIC_EPOCH, Member};
 use crate::group::consumer::records::ConsumerRecord;
-use crate::group::consumer::step::{Refusal, Work};
+use crate::group::consumer::step::Work;
 
 /// Returns the static member with this instance id, if it has `member_id`.
 ///

@@ -9,6 +9,8 @@ use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions as ReportedPartitions;
 
+pub use crate::group::common::error::Refusal;
+use crate::group::common::member_timers::{Timer, TimerChange};
 use crate::group::consumer::assignor::Assignment;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::member::{Member, MemberState};
@@ -16,17 +18,16 @@ use crate::group::consumer::reconcile::{Reconciliation, reconcile};
 use crate::group::consumer::records::ConsumerRecord;
 use crate::group::consumer::subscription::{Preview, is_subscribed};
 use crate::group::consumer::target;
-use crate::group::consumer::timers::{Timer, TimerChange};
 use crate::machine::Now;
 
 /// The inputs of a step other than the group and the request.
 #[derive(Clone, Copy)]
-pub struct Context<'a> {
-    pub image: &'a ClusterImage,
-    pub settings: &'a Settings,
-    pub now: Now,
-    pub client_id: &'a str,
-    pub client_host: &'a str,
+pub(crate) struct Context<'a> {
+    pub(crate) image: &'a ClusterImage,
+    pub(crate) settings: &'a Settings,
+    pub(crate) now: Now,
+    pub(crate) client_id: &'a str,
+    pub(crate) client_host: &'a str,
     /// The id to assign to a member that has none.
     pub(crate) new_member_id: &'a str,
 }
@@ -39,43 +40,16 @@ impl Context<'_> {
     }
 }
 
-/// The error code and message of a rejected request.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
-    pub error: ErrorCode,
-    pub message: String,
-}
-
-impl From<ErrorCode> for Refusal {
-    fn from(error: ErrorCode) -> Self {
-        Self::new(error, error.message())
-    }
-}
-
-impl Refusal {
-    /// Returns the message unless it is the error code's default.
-    pub fn detail(self) -> Option<String> {
-        (self.message != self.error.message()).then_some(self.message)
-    }
-
-    pub fn new(error: ErrorCode, message: impl Into<String>) -> Self {
-        Self {
-            error,
-            message: message.into(),
-        }
-    }
-}
-
 /// The result of a request. The response is sent once the records are durable.
 #[derive(Debug)]
-pub struct Step<R> {
-    pub records: Vec<ConsumerRecord>,
+pub(crate) struct Step<R> {
+    pub(crate) records: Vec<ConsumerRecord>,
     pub(crate) timers: Vec<TimerChange>,
     /// Patterns to resolve in the background; see `resolution`.
-    pub resolve: BTreeSet<String>,
+    pub(crate) resolve: BTreeSet<String>,
     /// Members that are removed.
-    pub gone: BTreeSet<String>,
-    pub response: R,
+    pub(crate) gone: BTreeSet<String>,
+    pub(crate) response: R,
 }
 
 /// A step in progress, with its results so far.

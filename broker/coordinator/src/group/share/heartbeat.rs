@@ -16,10 +16,11 @@ use protocol::messages::share_group_heartbeat_response::{
 use super::assignor::{self, Subscriber};
 use super::states::Change;
 use super::{Assigned, Current, ShareGroup, ShareRecord, Target, each_of};
-use crate::group::consumer::requests::Sender;
-use crate::group::consumer::step::Refusal;
-use crate::group::lists::by_key;
-use crate::group::turn::{Turn, TurnBasedGroup as _, check_epoch, check_ids, require};
+use crate::group::common::client::Sender;
+use crate::group::common::error::Refusal;
+use crate::group::common::lists::by_key;
+use crate::group::common::validation::{check_epoch, check_ids, require};
+use crate::group::turn::{Turn, TurnBasedGroup as _};
 
 const LEAVING: i32 = -1;
 
@@ -47,6 +48,9 @@ pub fn validate(request: &Request) -> Result<(), Refusal> {
 
 impl ShareGroup {
     /// The first phase: adds, updates or removes the member.
+    ///
+    /// # Errors
+    /// The member is unknown or fenced, the group is full, or a record would be too large.
     pub fn hear(
         &mut self,
         turn: &mut Turn<'_>,
@@ -92,6 +96,9 @@ impl ShareGroup {
     }
 
     /// The second phase: gives the member its target assignment and builds the response.
+    ///
+    /// # Errors
+    /// The member was removed after the first phase.
     pub fn answer(&mut self, turn: &mut Turn<'_>, request: &Request) -> Result<Response, Refusal> {
         let id = &request.member_id;
         if request.member_epoch == LEAVING {

@@ -1,7 +1,7 @@
 //! Share groups (KIP-932) at the group coordinator: their members and partition assignments. Pure.
 //!
 //! Several members may consume one partition, so no revocation is needed. The delivery state of
-//! records is in `broker::share`.
+//! records is in [`crate::share`].
 
 mod assignor;
 mod describe;
@@ -26,8 +26,8 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use crate::group::Kind;
-use crate::group::consumer::subscription::hash_of;
-use crate::group::consumer::timers::Timers;
+use crate::group::common::member_timers::Timers;
+use crate::group::common::metadata_hash::hash_of;
 use crate::group::stored::stored_records;
 use crate::group::turn::{Turn, TurnBasedGroup};
 

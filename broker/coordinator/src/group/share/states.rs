@@ -1,5 +1,4 @@
-//! Tracks which partitions have share state for the group, and initializes and deletes it. Pure but
-//! for a log line.
+//! Tracks which partitions have share state for the group, and initializes and deletes it.
 //!
 //! A change is recorded, then executed by the share coordinators, then recorded as complete. After
 //! any interruption the group therefore knows every state that may exist. Only partitions whose
@@ -9,6 +8,8 @@
 //! start where `share.auto.offset.reset` says. Any other partition was added later and starts at
 //! offset 0, so that no record is skipped. It is recorded only once its state exists, so a retry
 //! still recognizes it; a deletion covers it with its topic.
+//!
+//! Pure but for the warning that it logs when a change has failed.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,9 +23,10 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use super::{Partitions, ShareGroup, ShareRecord, States, each_of};
-use crate::group::consumer::step::Refusal;
-use crate::group::lists::by_key;
-use crate::group::turn::{Turn, require};
+use crate::group::common::error::Refusal;
+use crate::group::common::lists::by_key;
+use crate::group::common::validation::require;
+use crate::group::turn::Turn;
 use crate::share::state::{NO_OFFSET, Operation};
 
 /// Operations for the share coordinators. [`ShareGroup::end_change`] must follow unless it is
@@ -251,6 +253,9 @@ impl ShareGroup {
 
     /// Records the outcome of a change. Failed operations remain recorded as started, and the next
     /// request that needs them retries them.
+    ///
+    /// # Errors
+    /// The record would exceed the maximum batch size.
     pub fn end_change(
         &mut self,
         turn: &mut Turn<'_>,

@@ -12,8 +12,8 @@ use protocol::types::Uuid;
 
 use super::assignor::{Subscriber, assign};
 use super::{Partitions, ShareGroup};
-use crate::group::consumer::requests::Sender;
-use crate::group::test_bed::{Bed, GROUP};
+use crate::group::common::client::Sender;
+use crate::group::harness::{Bed, GROUP};
 use crate::share::state::{NO_OFFSET, Operation};
 
 /// Returns the member's epoch and partition count. With `fails`, state initialization fails.

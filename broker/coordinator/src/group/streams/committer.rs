@@ -5,7 +5,7 @@ use protocol::error_code::ErrorCode;
 use super::StreamsGroup;
 use super::layout::inputs;
 use super::tasks::{self, Role};
-use crate::group::consumer::committer::EPOCHS_FROM_VERSION;
+use crate::group::common::validation::EPOCHS_FROM_VERSION;
 use crate::group::offset_commit::{Committer, OffsetToCommit};
 
 impl StreamsGroup {

@@ -17,9 +17,10 @@ use super::reconcile::UNRELEASED;
 use super::request::{self, LEAVING};
 use super::tasks::{self, Tasks};
 use super::{Assigned, Epoch, StreamsGroup, StreamsRecord, Target, Topology};
-use crate::group::consumer::requests::Sender;
-use crate::group::consumer::step::Refusal;
-use crate::group::turn::{Turn, TurnBasedGroup as _, check_epoch, require};
+use crate::group::common::client::Sender;
+use crate::group::common::error::Refusal;
+use crate::group::common::validation::{check_epoch, require};
+use crate::group::turn::{Turn, TurnBasedGroup as _};
 
 const STALE_TOPOLOGY: i8 = 0;
 const SHUTDOWN_APPLICATION: i8 = 4;
@@ -27,6 +28,10 @@ const ASSIGNMENT_DELAYED: i8 = 5;
 
 impl StreamsGroup {
     /// Returns the response, and the internal topics to create on behalf of the member.
+    ///
+    /// # Errors
+    /// The member is unknown or fenced, the group is full, its topology or tasks are invalid, or a
+    /// record would be too large.
     pub fn heartbeat(
         &mut self,
         turn: &mut Turn<'_>,

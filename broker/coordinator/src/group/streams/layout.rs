@@ -13,9 +13,9 @@ use protocol::messages::streams_group_heartbeat_response::Status;
 use super::request::TASKS_MAX;
 use super::tasks::Tasks;
 use super::{MISSING_INTERNAL_TOPICS, Topology};
-use crate::group::consumer::step::Refusal;
-use crate::group::consumer::subscription::hash_of;
-use crate::group::turn::require;
+use crate::group::common::error::Refusal;
+use crate::group::common::metadata_hash::hash_of;
+use crate::group::common::validation::require;
 
 const MISSING_SOURCE_TOPICS: i8 = 1;
 const INCORRECTLY_PARTITIONED_TOPICS: i8 = 2;

@@ -26,7 +26,7 @@ use protocol::messages::coordinator::streams_group_topology_value::StreamsGroupT
 
 use self::layout::Layout;
 use crate::group::Kind;
-use crate::group::consumer::timers::Timers;
+use crate::group::common::member_timers::Timers;
 use crate::group::stored::stored_records;
 use crate::group::turn::{Turn, TurnBasedGroup};
 

@@ -8,7 +8,7 @@ use protocol::messages::coordinator::streams_group_current_member_assignment_val
 
 use super::tasks::{self, Role, Tasks};
 use super::{Current, Stored, StreamsGroup, StreamsRecord};
-use crate::group::consumer::timers::{Timer, Timers};
+use crate::group::common::member_timers::{Timer, Timers};
 use crate::group::turn::Turn;
 
 pub(super) const STABLE: i8 = 1;

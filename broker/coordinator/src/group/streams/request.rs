@@ -13,9 +13,9 @@ use protocol::messages::streams_group_heartbeat_request::{
 
 use super::tasks::{self, Tasks};
 use super::{Member, Topology};
-use crate::group::consumer::requests::Sender;
-use crate::group::consumer::step::Refusal;
-use crate::group::turn::{check_ids, require};
+use crate::group::common::client::Sender;
+use crate::group::common::error::Refusal;
+use crate::group::common::validation::{check_ids, require};
 
 /// The epoch with which a member leaves. The next lower one would be a static member's temporary
 /// leave.

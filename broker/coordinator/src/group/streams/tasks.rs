@@ -6,7 +6,7 @@ use std::rc::Rc;
 use protocol::messages::coordinator::streams_group_current_member_assignment_value::TaskIds;
 
 use super::{Current, Target};
-use crate::group::lists::by_key;
+use crate::group::common::lists::by_key;
 
 /// A subtopology, and a partition of its source topics.
 pub(super) type Task = (Rc<str>, i32);

@@ -13,8 +13,8 @@ use super::assignor::{Candidate, assign};
 use super::layout::{Layout, Part};
 use super::tasks::{Role, Tasks};
 use super::{StreamsGroup, request};
-use crate::group::consumer::requests::Sender;
-use crate::group::test_bed::{Bed, GROUP, joining};
+use crate::group::common::client::Sender;
+use crate::group::harness::{Bed, GROUP, joining};
 
 fn reading(id: &str, topic: &str) -> Subtopology {
     Subtopology {

@@ -46,7 +46,7 @@ fn assign_subscribers<'a>(assignor: Assignor, group: &Group<'a>) -> BTreeMap<&'a
 /// The assignor's view of a group.
 #[derive(Debug, Default)]
 pub(crate) struct Group<'a> {
-    pub members: BTreeMap<&'a str, Subscriber<'a>>,
+    pub(crate) members: BTreeMap<&'a str, Subscriber<'a>>,
     /// The partition count of each subscribed topic.
     pub(crate) partition_counts: BTreeMap<Uuid, i32>,
 }
@@ -54,11 +54,11 @@ pub(crate) struct Group<'a> {
 /// The assignor's view of a member.
 #[derive(Clone, Debug)]
 pub(crate) struct Subscriber<'a> {
-    pub instance_id: Option<&'a str>,
+    pub(crate) instance_id: Option<&'a str>,
     /// The existing topics that it subscribes to. Members with the same subscription share the set.
-    pub topics: Rc<BTreeSet<Uuid>>,
+    pub(crate) topics: Rc<BTreeSet<Uuid>>,
     /// Its current target assignment. No two members have the same partition.
-    pub current: &'a Assignment,
+    pub(crate) current: &'a Assignment,
 }
 
 impl Group<'_> {

@@ -8,7 +8,7 @@ use protocol::messages::data::consumer_protocol_subscription::{
 use protocol::messages::join_group_response::JoinGroupResponse;
 
 use super::*;
-use crate::group::answer::Token;
+use crate::group::classic::delayed::Token;
 use crate::group::classic::{Joining, Leaving, Protocol, Syncing};
 use crate::group::consumer::classic_member;
 

@@ -270,7 +270,7 @@ fn the_hash_over_topics_is_kafkas() {
     use protocol::messages::metadata::partition_record::PartitionRecord;
     use protocol::messages::metadata::topic_record::TopicRecord;
 
-    use crate::group::consumer::subscription::hash_of;
+    use crate::group::common::metadata_hash::hash_of;
 
     // what Apache Kafka computes for topic "foo" of two partitions without racks and id 1:2
     let id = Uuid::from_u128((1 << 64) | 2);

@@ -4,7 +4,7 @@ mod classic;
 mod heartbeats;
 mod patterns;
 mod simulation;
-mod statics;
+mod static_members;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -29,7 +29,8 @@ use super::group::ConsumerGroup;
 use super::heartbeat::{heartbeat, validate};
 use super::records::{ConsumerRecord, is_consumer_key};
 use super::resolution;
-use super::step::{Context, Refusal, Step};
+use super::step::{Context, Step};
+use crate::group::common::error::Refusal;
 use crate::machine::Now;
 
 const GROUP: &str = "g";

@@ -13,7 +13,7 @@ use crate::group::GroupId;
 
 /// The kind of deadline.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Due {
+pub(crate) enum Due {
     /// A member's session timeout, or the time that a pending member has to join.
     Session { member_id: Rc<str> },
     /// The timeout of a rebalance phase.
@@ -21,16 +21,16 @@ pub enum Due {
     /// A deadline of a consumer group, which tracks the individual deadlines itself.
     Consumer,
     /// A deadline of a share or streams group, tracked in the same way.
-    Turn,
+    ShareOrStreams,
 }
 
 /// A scheduled deadline of a group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Entry {
     /// By the monotonic clock.
-    pub at: Duration,
-    pub group_id: GroupId,
-    pub due: Due,
+    pub(crate) at: Duration,
+    pub(crate) group_id: GroupId,
+    pub(crate) due: Due,
 }
 
 /// The deadlines of all groups of one partition, earliest first.

@@ -24,9 +24,9 @@ use protocol::messages::join_group_response::JoinGroupResponse;
 use protocol::messages::leave_group_response::MemberResponse;
 use protocol::messages::sync_group_response::SyncGroupResponse;
 
-use crate::group::answer::{Answer, Token};
+use crate::group::classic::delayed::{Answer, Token};
 use crate::group::classic::{ClassicGroup, Joining, Leaving, Protocol, Syncing};
-use crate::group::consumer::step::Refusal;
+use crate::group::common::error::Refusal;
 use crate::group::offset_commit::{Committed, Committer, OffsetToCommit};
 use crate::group::offset_fetch::{Fetcher, RequestedOffsets};
 use crate::group::record::GroupRecord;

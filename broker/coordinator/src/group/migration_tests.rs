@@ -14,10 +14,10 @@ use protocol::messages::data::consumer_protocol_assignment::{
 use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSubscription;
 
 use crate::group::classic::{Joining, Protocol, State};
-use crate::group::consumer::requests::Sender;
-use crate::group::consumer::step::Refusal;
+use crate::group::common::client::Sender;
+use crate::group::common::error::Refusal;
 use crate::group::describe::ListFilter;
-use crate::group::test_bed::{Bed, GROUP, joining};
+use crate::group::harness::{Bed, GROUP, joining};
 
 /// Topic `t` has four partitions.
 fn cluster() -> ClusterImage {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// The kinds of member timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Timer {
+pub(crate) enum Timer {
     /// The member must send its next heartbeat.
     Session,
     /// The member must acknowledge a revocation.
@@ -20,7 +20,7 @@ pub enum Timer {
 
 /// A timer update that a step returns with its response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum TimerChange {
+pub(crate) enum TimerChange {
     Start {
         member: String,
         timer: Timer,
@@ -59,7 +59,7 @@ pub struct Timers {
 }
 
 impl Timers {
-    pub fn apply(&mut self, changes: impl IntoIterator<Item = TimerChange>) {
+    pub(crate) fn apply(&mut self, changes: impl IntoIterator<Item = TimerChange>) {
         for change in changes {
             match change {
                 TimerChange::Start {
@@ -90,21 +90,21 @@ impl Timers {
         }
     }
 
-    pub fn start(&mut self, member: String, timer: Timer, deadline: Duration) {
+    pub(crate) fn start(&mut self, member: String, timer: Timer, deadline: Duration) {
         let key = (member, timer);
         self.stop(&key);
         self.by_time.insert((deadline, key.0.clone(), timer));
         self.deadlines.insert(key, deadline);
     }
 
-    pub fn stop(&mut self, key: &(String, Timer)) {
+    pub(crate) fn stop(&mut self, key: &(String, Timer)) {
         if let Some(deadline) = self.deadlines.remove(key) {
             self.by_time.remove(&(deadline, key.0.clone(), key.1));
         }
     }
 
     /// Cancels all timers of a removed member.
-    pub fn forget(&mut self, member: &str) {
+    pub(crate) fn forget(&mut self, member: &str) {
         for timer in [Timer::Session, Timer::Revocation, Timer::Join, Timer::Sync] {
             self.stop(&(member.to_owned(), timer));
         }
@@ -112,7 +112,7 @@ impl Timers {
 
     /// Returns the time for a new entry in the coordinator's timer queue, if one is needed.
     /// Heartbeats postpone deadlines, so an entry may fire too early, which is harmless.
-    pub fn plan(&mut self) -> Option<Duration> {
+    pub(crate) fn plan(&mut self) -> Option<Duration> {
         let (deadline, ..) = self.by_time.first()?;
         if self.planned.is_some_and(|planned| planned <= *deadline) {
             return None;
@@ -122,7 +122,7 @@ impl Timers {
     }
 
     /// Removes the expired timers and returns their members.
-    pub fn due(&mut self, now: Duration) -> BTreeSet<String> {
+    pub(crate) fn due(&mut self, now: Duration) -> BTreeSet<String> {
         if self.planned.is_some_and(|planned| planned <= now) {
             self.planned = None;
         }
@@ -145,7 +145,7 @@ impl Timers {
     }
 
     /// Returns the image offset and the time of the last pattern resolution.
-    pub fn resolved(&self) -> Option<(i64, i64)> {
+    pub(crate) fn resolved(&self) -> Option<(i64, i64)> {
         self.resolved
     }
 }

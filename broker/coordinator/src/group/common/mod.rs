@@ -1,0 +1,8 @@
+//! What several group types share. Nothing here depends on a group type. Pure.
+
+pub mod client;
+pub mod error;
+pub mod lists;
+pub(crate) mod member_timers;
+pub(crate) mod metadata_hash;
+pub(crate) mod validation;
