@@ -85,8 +85,8 @@ pub trait Machine: Sized + 'static {
     /// An action for the shell, such as sending a delayed response.
     type Effect: 'static;
 
-    /// Creates the empty state. `at_start` is the metadata image at broker startup.
-    fn new(settings: &Settings, at_start: &Arc<ClusterImage>) -> Self;
+    /// Creates the empty state. `startup_image` is the metadata image at broker startup.
+    fn new(settings: &Settings, startup_image: &Arc<ClusterImage>) -> Self;
 
     fn encode(record: &Self::Record) -> EncodedRecord;
 
@@ -113,5 +113,5 @@ pub trait Machine: Sized + 'static {
     fn abandon(&mut self) -> Vec<Self::Effect>;
 
     /// Returns the replacement for an effect whose records could not be written.
-    fn undone(effect: Self::Effect) -> Option<Self::Effect>;
+    fn on_write_failure(effect: Self::Effect) -> Option<Self::Effect>;
 }

@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn what_fits_is_one_batch() {
+    fn records_that_fit_make_one_batch() {
         let one = split(3, 100, false).unwrap();
         assert_eq!(one.len(), 1);
         let (_, header, _) = BatchIter::new(&one[0]).next().unwrap();
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn what_belongs_together_and_does_not_fit_is_refused() {
+    fn an_oversized_atomic_write_is_rejected() {
         assert!(split(30, 100, false).is_err());
         assert!(split(1, 2000, true).is_err());
     }

@@ -15,14 +15,14 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// Waits until the high watermark reaches `end`. The caller clears the stall.
 ///
 /// # Errors
-/// `REQUEST_TIMED_OUT` once `gives_up` returns true for the elapsed time, `NOT_LEADER_OR_FOLLOWER`
+/// `REQUEST_TIMED_OUT` once `has_timed_out` returns true for the elapsed time, `NOT_LEADER_OR_FOLLOWER`
 /// when the leader epoch has ended, or the error of an offline log.
 pub(super) async fn wait_for_commit(
     shard: &Shard,
     partition: &Partition,
     end: i64,
     epoch: i32,
-    gives_up: impl Fn(Duration) -> bool,
+    has_timed_out: impl Fn(Duration) -> bool,
 ) -> Result<(), ErrorCode> {
     let started = clock::monotonic();
     loop {
@@ -30,7 +30,7 @@ pub(super) async fn wait_for_commit(
             Err(ErrorCode::RequestTimedOut) => {}
             outcome => return outcome,
         }
-        if gives_up(clock::monotonic().saturating_sub(started)) {
+        if has_timed_out(clock::monotonic().saturating_sub(started)) {
             return Err(ErrorCode::RequestTimedOut);
         }
         report_stall(shard, partition, end);
@@ -46,7 +46,12 @@ fn report_stall(shard: &Shard, partition: &Partition, end: i64) {
     let own = shard.settings.node_id;
     let replicas = partition.with_followers(|followers, _| {
         let isr = followers.in_sync().members.clone();
-        let lags = |id: &i32| *id != own && followers.furthest(end, |one| one == *id).is_none();
+        let lags = |id: &i32| {
+            *id != own
+                && followers
+                    .furthest(end, |follower| follower == *id)
+                    .is_none()
+        };
         let lagging = isr.iter().copied().find(lags);
         (isr, lagging)
     });

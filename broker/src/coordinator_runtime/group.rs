@@ -7,7 +7,7 @@ use coordinator::group::Groups;
 use coordinator::group::classic::delayed::Reply;
 use metadata::delta::ImageChange;
 
-use crate::coordinator_runtime::parked::{self, ParkedAnswers};
+use crate::coordinator_runtime::parked::{self, DelayedRequests};
 use crate::coordinator_runtime::running::Running;
 use crate::coordinator_runtime::{Coordinated, Coordinators};
 use crate::shard::Shard;
@@ -17,7 +17,7 @@ use crate::shard::Shard;
 pub(crate) struct GroupCoordination {
     pub(crate) coordinators: Coordinators<Groups>,
     /// The requests whose responses are delayed until a rebalance has its members.
-    pub(crate) parked: ParkedAnswers,
+    pub(crate) delayed: DelayedRequests,
 }
 
 /// Makes this shard's coordinators remove the offsets of deleted topics. A coordinator that is
@@ -44,7 +44,7 @@ impl Coordinated for Groups {
         &shard.groups.coordinators
     }
 
-    fn carry_out(shard: &Rc<Shard>, _: &Rc<Running<Self>>, reply: Reply) {
-        parked::deliver(shard, reply.token, reply.answer);
+    fn execute_effect(shard: &Rc<Shard>, _: &Rc<Running<Self>>, reply: Reply) {
+        parked::deliver(shard, reply.token, reply.response);
     }
 }

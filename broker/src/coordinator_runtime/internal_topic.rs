@@ -91,7 +91,10 @@ fn stall_id(topic: &str) -> PartitionId {
 /// Whether this node is the whole cluster: it is its own only controller, and no other node has registered.
 fn is_standalone(cluster: &ClusterSettings, image: &ClusterImage, node_id: i32) -> bool {
     // A node may list itself both as a voter and as a bootstrap server.
-    let voters = cluster.controllers.iter().filter(|one| one.id.is_some());
+    let voters = cluster
+        .controllers
+        .iter()
+        .filter(|controller| controller.id.is_some());
     let voters = voters.count();
     let bootstrap_servers = cluster.controllers.len() - voters;
     let mut registered = image.brokers.keys().chain(image.controllers.keys());

@@ -18,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_fall_where_kafka_puts_them() {
+    fn keys_map_to_the_same_partitions_as_in_kafka() {
         // `"...".hashCode()` in Java
         assert_eq!(java_hash(""), 0);
         assert_eq!(java_hash("hello"), 99_162_322);

@@ -43,7 +43,10 @@ pub(super) async fn load<M: Coordinated>(
     shard: &Rc<Shard>,
     partition: &Rc<Partition>,
 ) -> Result<M, LoadError> {
-    let mut machine = M::new(&shard.settings, &M::coordinators(shard).at_start(shard));
+    let mut machine = M::new(
+        &shard.settings,
+        &M::coordinators(shard).startup_image(shard),
+    );
     let bytes_max = shard.settings.limits.decompressed_bytes_max as usize;
     // Wait for the appends of an earlier coordinator of this partition, so that they are replayed
     // too.
@@ -56,11 +59,11 @@ pub(super) async fn load<M: Coordinated>(
     while offset < partition.high_watermark().get() {
         let read = partition.read(offset, READ_CHUNK_BYTES, true).await;
         let slice = read.map_err(LoadError::Read)?;
-        let piece = Bytes::from(slice.to_vec(&shard.ring, &shard.pool).await?);
+        let chunk = Bytes::from(slice.to_vec(&shard.ring, &shard.pool).await?);
         let before = offset;
-        for (_, header, batch) in BatchIter::new(&piece) {
+        for (_, header, batch) in BatchIter::new(&chunk) {
             if header.next_offset() > offset {
-                let batch = piece.slice_ref(batch);
+                let batch = chunk.slice_ref(batch);
                 let replayed =
                     replay_batch(&mut machine, (&header, &batch), bytes_max, &mut pieces);
                 let replayed = replayed.await;

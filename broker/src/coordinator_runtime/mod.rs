@@ -1,7 +1,7 @@
 //! The coordinators that a shard runs: one for each partition of `__consumer_offsets`,
 //! `__transaction_state` and `__share_group_state` that it owns. Shell.
 //!
-//! A request handler locates the owning shard with [`place_of`], makes one hop to it, gets the
+//! A request handler locates the owning shard with [`locate`], makes one hop to it, gets the
 //! coordinator with [`active`], and calls [`Running::write`] or [`Running::read`]. The rules are in
 //! the `coordinator` crate. A coordinator is loaded when this broker becomes the leader of its partition,
 //! or on the first request for it.
@@ -65,7 +65,7 @@ pub(crate) trait Coordinated: Machine {
     fn coordinators(shard: &Shard) -> &Coordinators<Self>;
 
     /// Executes an effect. Any task that this spawns must stop when `running` is unloaded.
-    fn carry_out(shard: &Rc<Shard>, running: &Rc<Running<Self>>, effect: Self::Effect);
+    fn execute_effect(shard: &Rc<Shard>, running: &Rc<Running<Self>>, effect: Self::Effect);
 }
 
 enum Entry<M: Machine> {
@@ -81,14 +81,14 @@ enum Entry<M: Machine> {
 pub(crate) struct Coordinators<M: Machine> {
     entries: RefCell<HashMap<i32, Entry<M>>>,
     /// The metadata image at broker startup, kept while the initial loads begin.
-    at_start: RefCell<Option<Arc<ClusterImage>>>,
+    startup_image: RefCell<Option<Arc<ClusterImage>>>,
 }
 
 impl<M: Machine> Default for Coordinators<M> {
     fn default() -> Self {
         Self {
             entries: RefCell::default(),
-            at_start: RefCell::default(),
+            startup_image: RefCell::default(),
         }
     }
 }
@@ -111,7 +111,7 @@ pub(crate) fn place_of<M: Coordinated>(shard: &Shard, key: &str) -> Result<Place
     let image = shard.image();
     let topic = image.topic(M::TOPIC).ok_or(ErrorCode::NotCoordinator)?;
     let index = key::partition_of(key, topic.partition_count()).ok_or(ErrorCode::NotCoordinator)?;
-    place_at(shard, topic, index).ok_or(ErrorCode::NotCoordinator)
+    locate_partition(shard, topic, index).ok_or(ErrorCode::NotCoordinator)
 }
 
 /// Waits until this shard's metadata image has reached `offset`, that of the image which the
@@ -142,12 +142,12 @@ pub(crate) fn partitions_by_owner<M: Coordinated>(shard: &Shard) -> Vec<(usize, 
     let Some(topic) = image.topic(M::TOPIC) else {
         return Vec::new();
     };
-    let led_here =
-        (0..topic.partition_count()).filter(|index| place_at(shard, topic, *index).is_some());
+    let led_here = (0..topic.partition_count())
+        .filter(|index| locate_partition(shard, topic, *index).is_some());
     by_owner(shard, led_here, |index| (topic.id, *index))
 }
 
-fn place_at(shard: &Shard, topic: &TopicImage, index: i32) -> Option<Place> {
+fn locate_partition(shard: &Shard, topic: &TopicImage, index: i32) -> Option<Place> {
     let led_here = topic.partition(index)?.leader == shard.settings.node_id;
     led_here.then(|| Place {
         index,
@@ -168,8 +168,8 @@ pub(crate) async fn active<M: Coordinated>(
         return Ok(Rc::clone(running));
     }
     start::<M>(shard, index);
-    match runtime::tasks::timeout(LOAD_WAIT, coordinators.settled(index)).await {
-        Ok(settled) => settled,
+    match runtime::tasks::timeout(LOAD_WAIT, coordinators.wait_for_load(index)).await {
+        Ok(loaded) => loaded,
         Err(Elapsed) => Err(ErrorCode::CoordinatorLoadInProgress),
     }
 }
@@ -188,12 +188,12 @@ fn start<M: Coordinated>(shard: &Rc<Shard>, index: i32) {
         let loaded = load_partition::<M>(&shard, index).await;
         let coordinators = M::coordinators(&shard);
         match loaded {
-            Loaded::Active(running) => coordinators.settle(index, Entry::Active(running)),
+            Loaded::Active(running) => coordinators.finish_load(index, Entry::Active(running)),
             Loaded::Failed => {
                 let _retry = runtime::tasks::spawn(retry_load::<M>(Rc::clone(&shard), index));
-                coordinators.settle(index, Entry::Failed { _retry });
+                coordinators.finish_load(index, Entry::Failed { _retry });
             }
-            Loaded::LedElsewhere => {
+            Loaded::NotLeader => {
                 coordinators.end(&shard, index);
                 reload_later::<M>(&shard, index);
             }
@@ -239,12 +239,12 @@ enum Loaded<M: Machine> {
     Active(Rc<Running<M>>),
     Failed,
     /// Another broker coordinates this partition now, or this one in another epoch.
-    LedElsewhere,
+    NotLeader,
 }
 
 async fn load_partition<M: Coordinated>(shard: &Rc<Shard>, index: i32) -> Loaded<M> {
     let Some(topic_id) = shard.image().topic(M::TOPIC).map(|topic| topic.id) else {
-        return Loaded::LedElsewhere;
+        return Loaded::NotLeader;
     };
     let id = (topic_id, index);
     let loaded = match shard.partition(id).await {
@@ -265,7 +265,7 @@ async fn load_partition<M: Coordinated>(shard: &Rc<Shard>, index: i32) -> Loaded
         loaded => {
             shard.stalls.clear(Activity::Coordinator, id);
             let running = loaded.ok().flatten();
-            running.map_or(Loaded::LedElsewhere, Loaded::Active)
+            running.map_or(Loaded::NotLeader, Loaded::Active)
         }
     }
 }
@@ -306,28 +306,29 @@ pub(crate) fn image_changed<M: Coordinated>(shard: &Rc<Shard>, change: &ImageCha
     {
         M::coordinators(shard).end_all(shard);
     }
-    let is_new = |topic: &TopicImage| &*topic.name == M::TOPIC;
+    let is_own_topic = |topic: &TopicImage| &*topic.name == M::TOPIC;
     let changed = change.partitions_changed.iter();
     let changed: Vec<i32> = changed
-        .filter(|(topic, _)| is_new(topic))
+        .filter(|(topic, _)| is_own_topic(topic))
         .map(|(_, index)| *index)
         .collect();
     for index in &changed {
         M::coordinators(shard).leader_changed(shard, *index);
     }
-    let created = change.topics_created.iter().any(|topic| is_new(topic));
+    let created = change
+        .topics_created
+        .iter()
+        .any(|topic| is_own_topic(topic));
     if created {
         internal_topic::clear_stall(shard, M::TOPIC);
     }
-    if created
-        || !changed.is_empty()
-        || change
-            .partitions_added
-            .iter()
-            .any(|(topic, _)| is_new(topic))
-    {
+    let expanded = change
+        .partitions_added
+        .iter()
+        .any(|(topic, _)| is_own_topic(topic));
+    if created || expanded || !changed.is_empty() {
         if change.initial {
-            *M::coordinators(shard).at_start.borrow_mut() = Some(shard.image());
+            *M::coordinators(shard).startup_image.borrow_mut() = Some(shard.image());
         }
         let shard = Rc::clone(shard);
         // Load sequentially: each load is fast, but all at once would occupy the shard for long.
@@ -338,7 +339,7 @@ pub(crate) fn image_changed<M: Coordinated>(shard: &Rc<Shard>, change: &ImageCha
                 // A failure is already logged, and later requests receive it as their error.
                 drop(active::<M>(&shard, index).await);
             }
-            M::coordinators(&shard).at_start.take();
+            M::coordinators(&shard).startup_image.take();
         })
         .detach();
     }
@@ -368,9 +369,11 @@ pub(crate) fn append_marker<M: Coordinated>(
 impl<M: Coordinated> Coordinators<M> {
     /// Returns the image that a log is compared with during a load: the startup image, or later the
     /// current one. A log that is loaded later was written by this process, which knew every topic.
-    fn at_start(&self, shard: &Shard) -> Arc<ClusterImage> {
-        let at_start = self.at_start.borrow();
-        at_start.as_ref().map_or_else(|| shard.image(), Arc::clone)
+    fn startup_image(&self, shard: &Shard) -> Arc<ClusterImage> {
+        let startup_image = self.startup_image.borrow();
+        startup_image
+            .as_ref()
+            .map_or_else(|| shard.image(), Arc::clone)
     }
 
     /// Returns the coordinators that are loaded and serving requests.
@@ -383,13 +386,13 @@ impl<M: Coordinated> Coordinators<M> {
         active.collect()
     }
 
-    fn settle(&self, index: i32, settled: Entry<M>) {
-        if let Some(Entry::Loading(waiters)) = self.entries.borrow_mut().insert(index, settled) {
+    fn finish_load(&self, index: i32, loaded: Entry<M>) {
+        if let Some(Entry::Loading(waiters)) = self.entries.borrow_mut().insert(index, loaded) {
             waiters.into_iter().for_each(Waker::wake);
         }
     }
 
-    async fn settled(&self, index: i32) -> Result<Rc<Running<M>>, ErrorCode> {
+    async fn wait_for_load(&self, index: i32) -> Result<Rc<Running<M>>, ErrorCode> {
         std::future::poll_fn(|context| match self.entries.borrow_mut().get_mut(&index) {
             Some(Entry::Active(running)) => Poll::Ready(Ok(Rc::clone(running))),
             Some(Entry::Loading(waiters)) => {
@@ -401,12 +404,12 @@ impl<M: Coordinated> Coordinators<M> {
         .await
     }
 
-    /// Removes the entry of `gone`, so that the next request reloads the partition. Does nothing if
+    /// Removes the entry of `unloaded`, so that the next request reloads the partition. Does nothing if
     /// another coordinator has already replaced it.
-    fn forget(&self, index: i32, gone: &Rc<Running<M>>) {
+    fn forget(&self, index: i32, unloaded: &Rc<Running<M>>) {
         let mut entries = self.entries.borrow_mut();
         if let Some(Entry::Active(running)) = entries.get(&index)
-            && Rc::ptr_eq(running, gone)
+            && Rc::ptr_eq(running, unloaded)
         {
             entries.remove(&index);
         }

@@ -15,13 +15,13 @@ use crate::shard::Shard;
 
 #[derive(Debug, Default)]
 struct Slot {
-    answer: Option<Answer>,
+    response: Option<Answer>,
     waiter: Option<Waker>,
 }
 
 /// The slots of one shard.
 #[derive(Debug, Default)]
-pub(crate) struct ParkedAnswers {
+pub(crate) struct DelayedRequests {
     number_next: Cell<u64>,
     slots: RefCell<HashMap<u64, Slot>>,
 }
@@ -34,10 +34,10 @@ pub(crate) struct Parked {
 
 impl Parked {
     pub(crate) fn open(shard: &Rc<Shard>) -> Self {
-        let parked = &shard.groups.parked;
-        let number = parked.number_next.get();
-        parked.number_next.set(number + 1);
-        parked.slots.borrow_mut().insert(number, Slot::default());
+        let delayed = &shard.groups.delayed;
+        let number = delayed.number_next.get();
+        delayed.number_next.set(number + 1);
+        delayed.slots.borrow_mut().insert(number, Slot::default());
         Self {
             shard: Rc::clone(shard),
             number,
@@ -51,54 +51,57 @@ impl Parked {
         }
     }
 
-    /// Waits for the response. Returns `None` if `given_up` resolves first.
-    pub(crate) async fn answered(&self, given_up: impl Future<Output = ()>) -> Option<Answer> {
-        let slots = &self.shard.groups.parked.slots;
-        let answered = std::future::poll_fn(|context| {
+    /// Waits for the response. Returns `None` if `cancelled` resolves first.
+    pub(crate) async fn answered(&self, cancelled: impl Future<Output = ()>) -> Option<Answer> {
+        let slots = &self.shard.groups.delayed.slots;
+        let arrived = std::future::poll_fn(|context| {
             let mut slots = slots.borrow_mut();
             let slot = slots.entry(self.number).or_default();
-            if let Some(answer) = slot.answer.take() {
-                return Poll::Ready(Some(answer));
+            if let Some(response) = slot.response.take() {
+                return Poll::Ready(Some(response));
             }
             slot.waiter = Some(context.waker().clone());
             Poll::Pending
         });
-        let given_up = async {
-            given_up.await;
+        let cancelled = async {
+            cancelled.await;
             None
         };
-        futures_lite::future::or(answered, given_up).await
+        futures_lite::future::or(arrived, cancelled).await
     }
 }
 
 impl Drop for Parked {
     fn drop(&mut self) {
-        let mut slots = self.shard.groups.parked.slots.borrow_mut();
+        let mut slots = self.shard.groups.delayed.slots.borrow_mut();
         slots.remove(&self.number);
     }
 }
 
 /// Sends a response to the shard that waits for it.
-pub(crate) fn deliver(shard: &Rc<Shard>, token: Token, answer: Answer) {
+pub(crate) fn deliver(shard: &Rc<Shard>, token: Token, response: Answer) {
     if token.shard == shard.index {
-        shard.groups.parked.store_answer(token.number, answer);
+        shard.groups.delayed.store_response(token.number, response);
         return;
     }
     let shard = Rc::clone(shard);
     runtime::tasks::spawn(async move {
-        let store_answer = move |waiting: Rc<Shard>| async move {
-            waiting.groups.parked.store_answer(token.number, answer);
+        let store_response = move |waiting: Rc<Shard>| async move {
+            waiting
+                .groups
+                .delayed
+                .store_response(token.number, response);
         };
-        shard.ask(token.shard, store_answer).await;
+        shard.ask(token.shard, store_response).await;
     })
     .detach();
 }
 
-impl ParkedAnswers {
+impl DelayedRequests {
     /// Stores a response in its slot, or drops it if the request no longer waits.
-    fn store_answer(&self, number: u64, answer: Answer) {
+    fn store_response(&self, number: u64, response: Answer) {
         if let Some(slot) = self.slots.borrow_mut().get_mut(&number) {
-            slot.answer = Some(answer);
+            slot.response = Some(response);
             if let Some(waiter) = slot.waiter.take() {
                 waiter.wake();
             }

@@ -48,11 +48,11 @@ pub(crate) struct Running<M: Machine> {
     pub(crate) epoch: i32,
     machine: RefCell<M>,
     /// Set when the coordinator is unloaded.
-    has_ended: Cell<bool>,
+    is_unloaded: Cell<bool>,
     /// Writes whose requests have timed out and whose records still wait for the replicas.
     overdue_writes: Cell<usize>,
     /// The transactions whose records are replayed but still wait for journal space, oldest first.
-    parked: RefCell<VecDeque<Transaction>>,
+    queued_transactions: RefCell<VecDeque<Transaction>>,
     alarm: Alarm,
 }
 
@@ -80,9 +80,9 @@ impl<M: Coordinated> Running<M> {
             epoch: partition.leader_epoch(),
             partition,
             machine: RefCell::new(machine),
-            has_ended: Cell::new(false),
+            is_unloaded: Cell::new(false),
             overdue_writes: Cell::new(0),
-            parked: RefCell::default(),
+            queued_transactions: RefCell::default(),
             alarm: Alarm::default(),
         });
         runtime::tasks::spawn(run_timer(Rc::clone(shard), Rc::clone(&running))).detach();
@@ -91,7 +91,7 @@ impl<M: Coordinated> Running<M> {
 
     /// False once it is unloaded; its tasks check this before every attempt.
     pub(crate) fn is_loaded(&self) -> bool {
-        !self.has_ended.get()
+        !self.is_unloaded.get()
     }
 
     /// Runs `decide`, and returns its response once its records are durable. A decision without
@@ -109,14 +109,18 @@ impl<M: Coordinated> Running<M> {
         self.check_writable(shard)?;
         let now = now();
         let decision = decide(&mut self.machine.borrow_mut(), now);
-        let appending = self.replay_and_append(shard, decision.records, decision.transaction, {
-            (now.wall_ms, decision.is_divisible)
-        });
+        let appending = self.replay_and_append(
+            shard,
+            decision.records,
+            decision.transaction,
+            now.wall_ms,
+            decision.is_divisible,
+        );
         let deadline = self.machine.borrow_mut().next_deadline();
         self.alarm.set(deadline);
         match appending {
             None => {
-                self.carry_out(shard, decision.effects);
+                self.execute_effects(shard, decision.effects);
                 // This may be the retry of a request whose records are not committed yet.
                 if self.overdue_writes.get() > 0 {
                     Box::pin(self.read(shard, |_| ())).await?;
@@ -127,7 +131,7 @@ impl<M: Coordinated> Running<M> {
                 Detached::run(commit).await?;
             }
             Some(Err(error)) => {
-                self.undo(shard, decision.effects);
+                self.fail_effects(shard, decision.effects);
                 return Err(error);
             }
         }
@@ -135,7 +139,7 @@ impl<M: Coordinated> Running<M> {
     }
 
     fn check_writable(&self, shard: &Shard) -> Result<(), ErrorCode> {
-        if self.has_ended.get() {
+        if self.is_unloaded.get() {
             return Err(UNAVAILABLE);
         }
         if self.overdue_writes.get() >= OVERDUE_WRITES_MAX {
@@ -175,7 +179,7 @@ impl<M: Coordinated> Running<M> {
             Ok(end) => end,
             Err(error) => return self.finish_write(&shard, Err(error), effects),
         };
-        let outcome = self.wait_for_commit(&shard, end, REPLICATION_TIME).await;
+        let outcome = self.wait_for_commit(&shard, end, REPLICATION_TIMEOUT).await;
         if outcome != Err(ErrorCode::RequestTimedOut) {
             return self.finish_write(&shard, outcome, effects);
         }
@@ -196,8 +200,8 @@ impl<M: Coordinated> Running<M> {
         end: i64,
         timeout: Duration,
     ) -> Result<(), ErrorCode> {
-        let gives_up = |waited| waited >= timeout || self.has_ended.get();
-        wait_for_commit(shard, &self.partition, end, self.epoch, gives_up).await
+        let has_timed_out = |waited| waited >= timeout || self.is_unloaded.get();
+        wait_for_commit(shard, &self.partition, end, self.epoch, has_timed_out).await
     }
 
     fn finish_write(
@@ -209,20 +213,20 @@ impl<M: Coordinated> Running<M> {
         if let Err(error) = outcome {
             self.unload(shard, error);
         }
-        if self.has_ended.get() {
-            self.undo(shard, effects);
+        if self.is_unloaded.get() {
+            self.fail_effects(shard, effects);
             return Err(UNAVAILABLE);
         }
         let id = id_of(&self.partition);
         shard.stalls.clear(Activity::Coordinator, id);
-        self.carry_out(shard, effects);
+        self.execute_effects(shard, effects);
         Ok(())
     }
 
     /// Unloads the coordinator after a failed write. The state is ahead of the log, so the log is
     /// reloaded if this broker still leads the partition.
     fn unload(self: &Rc<Self>, shard: &Rc<Shard>, error: ErrorCode) {
-        if self.has_ended.get() {
+        if self.is_unloaded.get() {
             return;
         }
         let partition = self.partition.log().id();
@@ -232,19 +236,25 @@ impl<M: Coordinated> Running<M> {
         super::reload_later::<M>(shard, self.index);
     }
 
-    fn carry_out(self: &Rc<Self>, shard: &Rc<Shard>, effects: Vec<M::Effect>) {
+    fn execute_effects(self: &Rc<Self>, shard: &Rc<Shard>, effects: Vec<M::Effect>) {
         for effect in effects {
-            M::carry_out(shard, self, effect);
+            M::execute_effect(shard, self, effect);
         }
     }
 
-    fn undo(self: &Rc<Self>, shard: &Rc<Shard>, effects: Vec<M::Effect>) {
-        self.carry_out(shard, effects.into_iter().filter_map(M::undone).collect());
+    fn fail_effects(self: &Rc<Self>, shard: &Rc<Shard>, effects: Vec<M::Effect>) {
+        self.execute_effects(
+            shard,
+            effects
+                .into_iter()
+                .filter_map(M::on_write_failure)
+                .collect(),
+        );
     }
 
     /// Reads the current state, including uncommitted changes. Do not use it for client responses.
-    pub(crate) fn look<R>(&self, look: impl FnOnce(&M) -> R) -> R {
-        look(&self.machine.borrow())
+    pub(crate) fn look<R>(&self, query: impl FnOnce(&M) -> R) -> R {
+        query(&self.machine.borrow())
     }
 
     /// Reads the state, and returns the result once everything that it could observe is durable.
@@ -254,20 +264,20 @@ impl<M: Coordinated> Running<M> {
     pub(crate) async fn read<R>(
         &self,
         shard: &Rc<Shard>,
-        look: impl FnOnce(&M) -> R,
+        query: impl FnOnce(&M) -> R,
     ) -> Result<R, ErrorCode> {
-        if self.has_ended.get() {
+        if self.is_unloaded.get() {
             return Err(UNAVAILABLE);
         }
-        let seen = look(&self.machine.borrow());
+        let result = query(&self.machine.borrow());
         let end = end_of_log(shard, &self.partition).await;
-        match self.wait_for_commit(shard, end, REPLICATION_TIME).await {
+        match self.wait_for_commit(shard, end, REPLICATION_TIMEOUT).await {
             // The state may have included records whose append failed.
-            _ if self.has_ended.get() => Err(UNAVAILABLE),
+            _ if self.is_unloaded.get() => Err(UNAVAILABLE),
             Ok(()) => {
                 let id = id_of(&self.partition);
                 shard.stalls.clear(Activity::Coordinator, id);
-                Ok(seen)
+                Ok(result)
             }
             Err(ErrorCode::RequestTimedOut) => Err(TIMED_OUT),
             Err(_) => Err(UNAVAILABLE),
@@ -284,7 +294,7 @@ impl<M: Coordinated> Running<M> {
     ) -> Result<Appended, ErrorCode> {
         let is_of_producer =
             |transaction: &Transaction| transaction.producer_id == marker.producer_id;
-        if self.parked.borrow().iter().any(is_of_producer) {
+        if self.queued_transactions.borrow().iter().any(is_of_producer) {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         let appended = partition.append_marker(marker, now_ms)?;
@@ -299,11 +309,11 @@ impl<M: Coordinated> Running<M> {
 
     /// Stops serving and fails the waiting requests.
     pub(super) fn end(self: &Rc<Self>, shard: &Rc<Shard>) {
-        if self.has_ended.replace(true) {
+        if self.is_unloaded.replace(true) {
             return;
         }
         let effects = self.machine.borrow_mut().abandon();
-        self.carry_out(shard, effects);
+        self.execute_effects(shard, effects);
         self.alarm.ring();
         let id = id_of(&self.partition);
         shard.stalls.clear(Activity::Coordinator, id);
@@ -315,7 +325,8 @@ impl<M: Coordinated> Running<M> {
         shard: &Rc<Shard>,
         records: Vec<M::Record>,
         transaction: Option<Transaction>,
-        (wall_ms, is_divisible): (i64, bool),
+        wall_ms: i64,
+        is_divisible: bool,
     ) -> Option<Result<Appending, ErrorCode>> {
         if records.is_empty() {
             return None;
@@ -346,13 +357,13 @@ impl<M: Coordinated> Running<M> {
         transaction: Option<Transaction>,
         wall_ms: i64,
     ) -> Appending {
-        let room_of = |batch: &Bytes| append_bytes(batch.len() as u64);
-        let room = batches.iter().map(room_of).sum();
+        let journal_bytes_of = |batch: &Bytes| append_bytes(batch.len() as u64);
+        let journal_bytes = batches.iter().map(journal_bytes_of).sum();
         let running = Rc::clone(self);
-        self.parked.borrow_mut().extend(transaction);
-        append_order::enter(shard, room, move |shard| {
+        self.queued_transactions.borrow_mut().extend(transaction);
+        append_order::enter(shard, journal_bytes, move |shard| {
             if transaction.is_some() {
-                let oldest = running.parked.borrow_mut().pop_front();
+                let oldest = running.queued_transactions.borrow_mut().pop_front();
                 assert_eq!(oldest, transaction, "decisions enter the log in order");
             }
             let end = running.append_now(&batches, wall_ms);
@@ -366,7 +377,7 @@ impl<M: Coordinated> Running<M> {
 
     /// Returns the offset after the batches.
     fn append_now(&self, batches: &[Bytes], wall_ms: i64) -> Result<i64, ErrorCode> {
-        if self.has_ended.get() || self.partition.leader_epoch() != self.epoch {
+        if self.is_unloaded.get() || self.partition.leader_epoch() != self.epoch {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         let last = append_all(&self.partition, batches, wall_ms);
@@ -421,7 +432,7 @@ pub(super) fn now() -> Now {
 
 /// The timer task: calls [`Machine::expire`] at each deadline until the coordinator is unloaded.
 async fn run_timer<M: Coordinated>(shard: Rc<Shard>, running: Rc<Running<M>>) {
-    while !running.has_ended.get() {
+    while !running.is_unloaded.get() {
         let deadline = running.machine.borrow_mut().next_deadline();
         running.alarm.until(deadline).await;
         if deadline.is_some_and(|deadline| deadline <= clock::monotonic()) {
@@ -442,7 +453,7 @@ const RECORDS_BYTES: usize = 64 * 1024;
 const OVERDUE_WRITES_MAX: usize = 1024;
 
 /// How long a request waits for the other replicas of the coordinator's partition.
-const REPLICATION_TIME: Duration = Duration::from_secs(5);
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The backoff after the timer task has failed to write.
 const TIMER_BACKOFF: Duration = Duration::from_secs(1);

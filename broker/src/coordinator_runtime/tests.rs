@@ -41,8 +41,8 @@ use crate::shard::{Parts, Shard, append_order};
 use crate::txn::markers;
 
 /// Longer than any operation here takes unless it is blocked.
-const A_MOMENT: Duration = Duration::from_millis(50);
-const A_MINUTE: Duration = Duration::from_secs(60);
+const SHORT_WAIT: Duration = Duration::from_millis(50);
+const LONG_WAIT: Duration = Duration::from_secs(60);
 const COMMIT: Marker = Marker {
     producer_id: 7,
     producer_epoch: 0,
@@ -141,7 +141,7 @@ fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
 }
 
 #[test]
-fn what_a_read_saw_is_durable_even_if_it_had_to_wait_for_room_in_the_journal() {
+fn a_read_waits_for_writes_that_wait_for_journal_space() {
     with_coordinator::<Transactions, _>(async |shard, running| {
         let full = append_order::hold(&shard).await;
         let request = InitRequest {
@@ -151,18 +151,21 @@ fn what_a_read_saw_is_durable_even_if_it_had_to_wait_for_room_in_the_journal() {
         };
         let (at, coordinator) = (Rc::clone(&shard), Rc::clone(&running));
         let written = tasks::spawn(async move {
-            let rule =
+            let init =
                 |transactions: &mut Transactions, now| transactions.init(&request, Some(7), now);
-            coordinator.write(&at, rule).await
+            coordinator.write(&at, init).await
         });
         let (at, coordinator) = (Rc::clone(&shard), Rc::clone(&running));
         let seen = tasks::spawn(async move {
-            let look = |transactions: &Transactions| transactions.describe("id").error_code;
-            coordinator.read(&at, look).await
+            let query = |transactions: &Transactions| transactions.describe("id").error_code;
+            coordinator.read(&at, query).await
         });
-        tasks::sleep(A_MOMENT).await;
-        assert!(!written.is_finished(), "there is no room");
-        assert!(!seen.is_finished(), "it rests on a record that is nowhere");
+        tasks::sleep(SHORT_WAIT).await;
+        assert!(!written.is_finished(), "the journal is full");
+        assert!(
+            !seen.is_finished(),
+            "it read a record that is not in the log"
+        );
         drop(full);
         assert!(matches!(written.await, Ok(InitOutcome::Ready(_))));
         assert_eq!(seen.await, Ok(0));
@@ -175,25 +178,25 @@ fn records_that_another_leader_may_have_replaced_are_not_acknowledged() {
         let partition = Rc::clone(&running.partition);
         let led_by = |leader, leader_epoch| {
             let replicas = vec![1, 2];
-            let placed = PartitionImage {
+            let partition_image = PartitionImage {
                 isr: replicas.clone(),
                 replicas,
                 leader,
                 leader_epoch,
                 ..Default::default()
             };
-            partition.become_leader_or_follower(&placed, 1, A_MOMENT);
+            partition.become_leader_or_follower(&partition_image, 1, SHORT_WAIT);
         };
         let epoch = partition.leader_epoch();
         let waiting = Rc::clone(&partition);
-        let waits = tasks::spawn(async move { waiting.committed(1, epoch, A_MINUTE).await });
-        tasks::sleep(A_MOMENT).await;
+        let waits = tasks::spawn(async move { waiting.committed(1, epoch, LONG_WAIT).await });
+        tasks::sleep(SHORT_WAIT).await;
         assert!(!waits.is_finished(), "nothing was appended");
         led_by(2, epoch + 1);
-        let refused = Err(ErrorCode::NotLeaderOrFollower);
-        assert_eq!(waits.await, refused);
+        let not_leader = Err(ErrorCode::NotLeaderOrFollower);
+        assert_eq!(waits.await, not_leader);
         led_by(1, epoch + 2);
-        assert_eq!(partition.committed(0, epoch, A_MINUTE).await, refused);
+        assert_eq!(partition.committed(0, epoch, LONG_WAIT).await, not_leader);
     });
 }
 
@@ -201,14 +204,14 @@ fn records_that_another_leader_may_have_replaced_are_not_acknowledged() {
 fn a_load_that_waits_for_other_replicas_ends_with_its_epoch() {
     with_coordinator::<Transactions, _>(async |shard, running| {
         let partition = Rc::clone(&running.partition);
-        let mut placed = PartitionImage {
+        let mut partition_image = PartitionImage {
             replicas: vec![1, 2],
             isr: vec![1, 2],
             leader: 1,
             leader_epoch: running.epoch,
             ..Default::default()
         };
-        partition.become_leader_or_follower(&placed, 1, A_MINUTE);
+        partition.become_leader_or_follower(&partition_image, 1, LONG_WAIT);
         partition.log().set_replicated(0);
         let request = InitRequest {
             transactional_id: "id".to_owned(),
@@ -216,26 +219,26 @@ fn a_load_that_waits_for_other_replicas_ends_with_its_epoch() {
             expected: None,
         };
         let written = running.write(&shard, |all, now| all.init(&request, Some(7), now));
-        tasks::timeout(A_MOMENT, written).await.unwrap_err();
+        tasks::timeout(SHORT_WAIT, written).await.unwrap_err();
         let loading =
             tasks::spawn(
                 async move { super::load::load::<Transactions>(&shard, &partition).await },
             );
-        tasks::sleep(A_MOMENT).await;
+        tasks::sleep(SHORT_WAIT).await;
         assert!(!loading.is_finished(), "the follower has nothing");
-        (placed.leader, placed.leader_epoch) = (2, 2);
+        (partition_image.leader, partition_image.leader_epoch) = (2, 2);
         running
             .partition
-            .become_leader_or_follower(&placed, 1, A_MINUTE);
+            .become_leader_or_follower(&partition_image, 1, LONG_WAIT);
         assert!(matches!(
-            tasks::timeout(A_MINUTE, loading).await,
+            tasks::timeout(LONG_WAIT, loading).await,
             Ok(Err(_))
         ));
     });
 }
 
 #[test]
-fn a_request_with_many_offsets_leaves_turns_to_others() {
+fn a_request_with_many_offsets_yields_to_other_tasks() {
     let image = cluster_with("t", 5_000, 1);
     let topic = Arc::clone(image.topic("t").unwrap());
     let offsets = (0..5_000).map(move |partition| OffsetToCommit {
@@ -265,17 +268,17 @@ fn a_request_with_many_offsets_leaves_turns_to_others() {
 }
 
 #[test]
-fn a_coordinator_that_could_not_write_is_loaded_again_unasked() {
+fn a_coordinator_is_reloaded_after_a_failed_write_without_a_request() {
     let image = cluster_with(Transactions::TOPIC, 1, 1);
     with_coordinator::<Transactions, _>(async |shard, running| {
         shard.apply_image(image, &ImageChange::default());
-        let led_elsewhere = PartitionImage {
+        let other_leader = PartitionImage {
             leader: 2,
             ..Default::default()
         };
         running
             .partition
-            .become_leader_or_follower(&led_elsewhere, 1, A_MOMENT);
+            .become_leader_or_follower(&other_leader, 1, SHORT_WAIT);
         let request = InitRequest {
             transactional_id: "id".to_owned(),
             timeout_ms: 1000,
@@ -286,10 +289,10 @@ fn a_coordinator_that_could_not_write_is_loaded_again_unasked() {
         let coordinators = Transactions::coordinators(&shard);
         let loaded = async {
             while coordinators.all_active().is_empty() {
-                tasks::sleep(A_MOMENT).await;
+                tasks::sleep(SHORT_WAIT).await;
             }
         };
-        assert!(tasks::timeout(A_MINUTE / 4, loaded).await.is_ok());
+        assert!(tasks::timeout(LONG_WAIT / 4, loaded).await.is_ok());
         coordinators.end_all(&shard);
     });
 }
@@ -329,7 +332,7 @@ async fn loaded<M: Coordinated>(shard: &Rc<Shard>) -> Rc<Running<M>> {
 }
 
 #[test]
-fn a_marker_counts_when_the_followers_have_it() {
+fn a_marker_is_acknowledged_once_it_is_replicated() {
     let image = cluster_with("t", 2, 2);
     with_coordinator::<Transactions, _>(async |shard, _| {
         let topic = image.topic("t").unwrap();
@@ -340,7 +343,7 @@ fn a_marker_counts_when_the_followers_have_it() {
 
         let written = tasks::spawn(async move { markers::write(&shard, vec![(id, COMMIT)]).await });
         partition.log().durable().wait_for(1).await.unwrap();
-        tasks::sleep(A_MOMENT).await;
+        tasks::sleep(SHORT_WAIT).await;
         assert!(!written.is_finished(), "the follower has nothing");
         partition.log().set_replicated(1);
         assert_eq!(written.await, [Ok(())]);
@@ -358,7 +361,7 @@ fn committer() -> Committer {
 }
 
 #[test]
-fn a_marker_ends_no_offsets_that_come_behind_it_in_the_log() {
+fn a_marker_does_not_commit_offsets_that_follow_it_in_the_log() {
     for is_journal_full in [false, true] {
         let image = cluster_with(Groups::TOPIC, 1, 1);
         with_coordinator::<Transactions, _>(async move |shard, _| {
@@ -382,7 +385,7 @@ fn a_marker_ends_no_offsets_that_come_behind_it_in_the_log() {
                 producer_epoch: 0,
             };
             let mut late = pin!(late);
-            tasks::timeout(A_MOMENT, &mut late).await.unwrap_err();
+            tasks::timeout(SHORT_WAIT, &mut late).await.unwrap_err();
             let mut offsets =
                 pin!(
                     running.write(&shard, |groups, now| groups.commit_in_transaction(
@@ -392,7 +395,7 @@ fn a_marker_ends_no_offsets_that_come_behind_it_in_the_log() {
                         (now, &image)
                     ))
                 );
-            tasks::timeout(A_MOMENT, &mut offsets).await.unwrap_err();
+            tasks::timeout(SHORT_WAIT, &mut offsets).await.unwrap_err();
             drop(full);
             running.partition.log().set_replicated(i64::MAX);
             assert_eq!(offsets.await, Ok(Ok(vec![ErrorCode::None])));

@@ -65,7 +65,8 @@ pub(crate) struct Fetch {
 impl Fetch {
     /// Waits until there are records or an error, the deadline passes, or the connection closes.
     pub(crate) async fn acquire(&self, connection: &Connection) -> Deliveries {
-        let (shard, mut was_woken) = (&connection.shard, false);
+        let shard = &connection.shard;
+        let mut was_woken = false;
         let mut deliveries = Deliveries::new();
         while !connection.has_ended() {
             let (wake, woken) = async_channel::bounded(1);
@@ -164,21 +165,20 @@ pub(crate) struct PendingAcknowledgements(
 
 impl PendingAcknowledgements {
     pub(crate) async fn written(self) -> BTreeMap<PartitionId, ErrorCode> {
-        let (deadline, mut all) = (clock::monotonic() + WRITE_TIMEOUT, BTreeMap::new());
-        for (id, taken) in self.0 {
-            all.insert(
-                id,
-                match taken {
-                    Ok(written) => tasks::until(deadline, written.recv())
-                        .await
-                        .ok()
-                        .and_then(Result::ok)
-                        .unwrap_or(ErrorCode::CoordinatorNotAvailable),
-                    Err(error) => error,
-                },
-            );
+        let deadline = clock::monotonic() + WRITE_TIMEOUT;
+        let mut results = BTreeMap::new();
+        for (id, applied) in self.0 {
+            let result = match applied {
+                Ok(written) => {
+                    let received = tasks::until(deadline, written.recv()).await;
+                    let received = received.ok().and_then(Result::ok);
+                    received.unwrap_or(ErrorCode::CoordinatorNotAvailable)
+                }
+                Err(error) => error,
+            };
+            results.insert(id, result);
         }
-        all
+        results
     }
 }
 
@@ -190,15 +190,16 @@ pub(crate) async fn acknowledge(
     all: Vec<(PartitionId, Acknowledgements)>,
 ) -> PendingAcknowledgements {
     let (group, member) = (Arc::clone(group), Arc::clone(member));
-    let take = move |owner: Rc<Shard>, id, acknowledgements| {
-        let (tell, written) = async_channel::bounded(1);
+    let apply = move |owner: Rc<Shard>, id, acknowledgements| {
+        let (sender, written) = async_channel::bounded(1);
         let partition = SharePartition::find(&owner, &ShareKey::new(&group, id))
             .ok_or(ErrorCode::UnknownTopicOrPartition);
-        let taken = partition
-            .and_then(|partition| partition.acknowledge(&member, &acknowledgements, rules, &tell));
-        future::ready((id, taken.map(|()| written)))
+        let applied = partition.and_then(|partition| {
+            partition.acknowledge(&member, &acknowledgements, rules, &sender)
+        });
+        future::ready((id, applied.map(|()| written)))
     };
-    PendingAcknowledgements(query_owners(shard, all, take).await)
+    PendingAcknowledgements(query_owners(shard, all, apply).await)
 }
 
 /// Releases the records of a closed session. `is_explicit` is true if the member closed the

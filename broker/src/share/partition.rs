@@ -32,7 +32,7 @@ use crate::tiering::read;
 /// How long an unused read-ahead buffer is kept.
 const READ_AHEAD_TIME: Duration = Duration::from_secs(1);
 /// The maximum number of log chunks that one fetch scans.
-const PIECES_MAX: usize = 64;
+const CHUNKS_MAX: usize = 64;
 
 pub(crate) struct SharePartition {
     key: ShareKey,
@@ -41,7 +41,7 @@ pub(crate) struct SharePartition {
     /// `None` until the state is loaded.
     state_epoch: Cell<Option<i32>>,
     /// The error with which it was closed. The next fetch creates a new instance.
-    ended: Cell<Option<ErrorCode>>,
+    closed_with: Cell<Option<ErrorCode>>,
     /// The group's configuration as of the latest request.
     rules: Cell<DeliveryRules>,
     window: RefCell<Window>,
@@ -56,7 +56,8 @@ pub(crate) struct SharePartition {
     unwritten: RefCell<Vec<Sender<ErrorCode>>>,
     is_writing: Cell<bool>,
     changed: Event,
-    settled: Event,
+    /// Notified when the load has completed or the share partition is closed.
+    loaded: Event,
 }
 
 impl SharePartition {
@@ -75,7 +76,7 @@ impl SharePartition {
             leader_epoch: log.leader_epoch(),
             log,
             state_epoch: Cell::default(),
-            ended: Cell::default(),
+            closed_with: Cell::default(),
             rules: Cell::new(rules),
             window: RefCell::default(),
             reading: Budget::new(1),
@@ -85,7 +86,7 @@ impl SharePartition {
             unwritten: RefCell::default(),
             is_writing: Cell::default(),
             changed: Event::default(),
-            settled: Event::default(),
+            loaded: Event::default(),
         });
         shard
             .shares
@@ -111,12 +112,12 @@ impl SharePartition {
         self.sessions
             .borrow_mut()
             .insert(fetch_pass.acquire_limits.holder.session);
-        self.settled
-            .until(|| self.state_epoch.get().is_some() || self.ended.get().is_some())
+        self.loaded
+            .until(|| self.state_epoch.get().is_some() || self.closed_with.get().is_some())
             .await;
         let _reading = self.reading.acquire(1).await;
         let mut delivery = Delivery::default();
-        for _ in 0..PIECES_MAX {
+        for _ in 0..CHUNKS_MAX {
             self.check(shard)?;
             self.window
                 .borrow_mut()
@@ -127,7 +128,7 @@ impl SharePartition {
                 break;
             };
             match self
-                .take_from(shard, offset, fetch_pass, &mut delivery)
+                .acquire_from(shard, offset, fetch_pass, &mut delivery)
                 .await
             {
                 Ok(true) => {}
@@ -148,7 +149,7 @@ impl SharePartition {
     }
 
     /// Acquires records from one chunk of the log. Returns whether the fetch should continue.
-    async fn take_from(
+    async fn acquire_from(
         &self,
         shard: &Rc<Shard>,
         offset: i64,
@@ -156,17 +157,15 @@ impl SharePartition {
         delivery: &mut Delivery,
     ) -> Result<bool, ErrorCode> {
         let isolation = self.isolation();
-        let piece = match self.read_ahead.take() {
-            Some((piece, _)) if !piece.from(offset, isolation).is_empty() => piece,
+        let chunk = match self.read_ahead.take() {
+            Some((chunk, _)) if !chunk.from(offset, isolation).is_empty() => chunk,
             _ => ReadAhead::read(shard, &self.log, offset, isolation).await?,
         };
         self.check(shard)?;
-        let (mut window, now, parts) = (
-            self.window.borrow_mut(),
-            clock::monotonic(),
-            piece.from(offset, isolation),
-        );
-        let takes_more = !fetch_pass.wake.is_closed()
+        let mut window = self.window.borrow_mut();
+        let now = clock::monotonic();
+        let parts = chunk.from(offset, isolation);
+        let wants_more = !fetch_pass.wake.is_closed()
             && parts.iter().all(|(offsets, batch)| {
                 let Some(batch) = batch else {
                     window.archive_gap(offsets);
@@ -175,7 +174,7 @@ impl SharePartition {
                 let before = fetch_pass.acquire_limits.records;
                 let fits =
                     fetch_pass.bytes == 0 || fetch_pass.bytes + batch.len() <= fetch_pass.bytes_max;
-                let takes_more = fits
+                let wants_more = fits
                     && window.acquire(
                         offsets,
                         &mut fetch_pass.acquire_limits,
@@ -188,11 +187,11 @@ impl SharePartition {
                     delivery.batches.push(batch.clone());
                     delivery.end_offset = offsets.end;
                 }
-                takes_more
+                wants_more
             });
-        if !takes_more {
+        if !wants_more {
             self.read_ahead
-                .replace(Some((piece, now + READ_AHEAD_TIME)));
+                .replace(Some((chunk, now + READ_AHEAD_TIME)));
             return Ok(false);
         }
         Ok(!parts.is_empty())
@@ -218,12 +217,12 @@ impl SharePartition {
 
     /// Releases the records of a closed session. If the member closed it explicitly, also releases
     /// the records of the member's earlier sessions.
-    pub(crate) fn leave(&self, gone: &Holder, is_explicit: bool) {
-        self.sessions.borrow_mut().remove(&gone.session);
+    pub(crate) fn leave(&self, closed: &Holder, is_explicit: bool) {
+        self.sessions.borrow_mut().remove(&closed.session);
         self.window
             .borrow_mut()
             .unlock(&self.rules.get(), |holder, _| {
-                holder == gone || (is_explicit && holder.member == gone.member)
+                holder == closed || (is_explicit && holder.member == closed.member)
             });
         self.notify_changed();
     }
@@ -252,14 +251,14 @@ impl SharePartition {
             || self.log.leader_epoch() != self.leader_epoch
             || self.log.log().is_deleted()
         {
-            self.end(shard, ErrorCode::NotLeaderOrFollower);
+            self.close(shard, ErrorCode::NotLeaderOrFollower);
         }
-        self.ended.get().map_or(Ok(()), Err)
+        self.closed_with.get().map_or(Ok(()), Err)
     }
 
-    fn end(&self, shard: &Shard, error: ErrorCode) {
-        if self.ended.get().is_none() {
-            self.ended.set(Some(error));
+    fn close(&self, shard: &Shard, error: ErrorCode) {
+        if self.closed_with.get().is_none() {
+            self.closed_with.set(Some(error));
             let removed = shard.shares.partitions.borrow_mut().remove(&self.key);
             assert!(
                 removed.is_some_and(|removed| std::ptr::eq(&*removed, self)),
@@ -267,16 +266,16 @@ impl SharePartition {
             );
             notify_all(self.waiting_fetches.take(), ());
             notify_all(self.unwritten.take(), error);
-            self.settled.notify();
+            self.loaded.notify();
             self.notify_changed();
         }
     }
 
     async fn run(self: Rc<Self>, shard: Rc<Shard>) {
         if let Err(error) = self.load(&shard).await {
-            return self.end(&shard, to_client_error(error));
+            return self.close(&shard, to_client_error(error));
         }
-        self.settled.notify();
+        self.loaded.notify();
         while self.check(&shard).is_ok() {
             let now = clock::monotonic();
             self.window
@@ -290,17 +289,17 @@ impl SharePartition {
             }
             let lock_ends = self.window.borrow().next_deadline();
             if lock_ends.is_none() && !self.is_writing.get() && self.sessions.borrow().is_empty() {
-                return self.end(&shard, ErrorCode::NotLeaderOrFollower);
+                return self.close(&shard, ErrorCode::NotLeaderOrFollower);
             }
             let deadline = lock_ends
                 .into_iter()
-                .chain(self.read_ahead.borrow().as_ref().map(|buffered| buffered.1))
+                .chain(self.read_ahead.borrow().as_ref().map(|(_, until)| *until))
                 .min();
             let mut is_woken = false;
             let woken = future::or(
                 self.changed
                     .until(|| std::mem::replace(&mut is_woken, true)),
-                self.wake_a_fetch(),
+                self.wake_next_fetch(),
             );
             match deadline {
                 Some(deadline) => future::or(woken, tasks::sleep_until(deadline)).await,
@@ -310,10 +309,11 @@ impl SharePartition {
     }
 
     /// Wakes one fetch when records are available. Each fetch that acquires records wakes the next.
-    async fn wake_a_fetch(&self) {
+    async fn wake_next_fetch(&self) {
         let next = self.window.borrow().next_offset(&self.rules.get());
         let is_awaited = !self.waiting_fetches.borrow().is_empty();
-        if let (Some(next), true) = (next, is_awaited)
+        if is_awaited
+            && let Some(next) = next
             && self
                 .log
                 .readable_end(self.isolation())
@@ -332,7 +332,8 @@ impl SharePartition {
 
     async fn load(&self, shard: &Rc<Shard>) -> Result<(), ErrorCode> {
         let leader_epoch = self.leader_epoch;
-        let mut state = persister::ask(shard, &self.key, &Operation::Read { leader_epoch }).await?;
+        let mut state =
+            persister::execute(shard, &self.key, &Operation::Read { leader_epoch }).await?;
         if state.start_offset < 0 {
             // Persist the start offset now. After a crash, `latest` would resolve to a later offset
             // and skip the records in between.
@@ -342,7 +343,7 @@ impl SharePartition {
                 finished: 0,
                 ..state
             };
-            persister::ask(shard, &self.key, &Operation::Write(state.clone())).await?;
+            persister::execute(shard, &self.key, &Operation::Write(state.clone())).await?;
         }
         self.window
             .replace(Window::new(state.start_offset, &state.batches));
@@ -377,12 +378,12 @@ impl SharePartition {
     }
 
     async fn write_all(self: Rc<Self>, shard: Rc<Shard>) {
-        while self.has_unwritten() && self.ended.get().is_none() {
+        while self.has_unwritten() && self.closed_with.get().is_none() {
             let waiting = self.unwritten.take();
             let written = self
                 .write(&shard)
                 .await
-                .inspect_err(|error| self.end(&shard, *error));
+                .inspect_err(|error| self.close(&shard, *error));
             notify_all(waiting, written.err().unwrap_or(ErrorCode::None));
         }
         self.is_writing.set(false);
@@ -392,8 +393,8 @@ impl SharePartition {
     /// Persists the changes. While the coordinator is unavailable, the locks are kept and the write
     /// is retried.
     async fn write(&self, shard: &Rc<Shard>) -> Result<(), ErrorCode> {
-        let (true, Some(state_epoch)) = (self.window.borrow().is_changed(), self.state_epoch.get())
-        else {
+        let is_changed = self.window.borrow().is_changed();
+        let Some(state_epoch) = self.state_epoch.get().filter(|_| is_changed) else {
             return Ok(());
         };
         let changes = self.window.borrow_mut().take_changes();
@@ -403,7 +404,7 @@ impl SharePartition {
             ..changes
         });
         loop {
-            match persister::ask(shard, &self.key, &write).await {
+            match persister::execute(shard, &self.key, &write).await {
                 Err(ErrorCode::CoordinatorNotAvailable) if !shard.stop.is_requested() => {
                     self.check(shard)?
                 }

@@ -27,8 +27,8 @@ pub(crate) type Answer = Result<State, ErrorCode>;
 ///
 /// # Errors
 /// The coordinator's error, or `COORDINATOR_NOT_AVAILABLE` if the outcome is unknown.
-pub(crate) async fn ask(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> Answer {
-    ask_until(shard, key, operation, clock::monotonic() + REQUEST_TIMEOUT).await
+pub(crate) async fn execute(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> Answer {
+    execute_until(shard, key, operation, clock::monotonic() + REQUEST_TIMEOUT).await
 }
 
 /// Runs many operations concurrently. The results are in no particular order.
@@ -40,17 +40,17 @@ pub(crate) async fn ask_all(
         internal_topic::ensure(shard, &shard.settings.share_state_topic).await; // once for all
     }
     let (shard, deadline) = (Rc::clone(shard), clock::monotonic() + REQUEST_TIMEOUT);
-    let ask_one = move |(key, operation)| {
+    let execute_one = move |(key, operation)| {
         let shard = Rc::clone(&shard);
         async move {
-            let answer = ask_until(&shard, &key, &operation, deadline).await;
-            (key, answer)
+            let result = execute_until(&shard, &key, &operation, deadline).await;
+            (key, result)
         }
     };
-    tasks::for_each(all, IN_FLIGHT_MAX, ask_one).await
+    tasks::for_each(all, IN_FLIGHT_MAX, execute_one).await
 }
 
-async fn ask_until(
+async fn execute_until(
     shard: &Rc<Shard>,
     key: &ShareKey,
     operation: &Operation,
@@ -60,15 +60,15 @@ async fn ask_until(
         CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator, UnknownTopicOrPartition,
     };
     loop {
-        let error = match ask_once(shard, key, operation).await {
+        let error = match execute_once(shard, key, operation).await {
             Err(error @ (CoordinatorLoadInProgress | CoordinatorNotAvailable | NotCoordinator)) => {
                 error
             }
             // The coordinator's metadata may be stale.
             Err(error @ UnknownTopicOrPartition) if exists(shard, key) => error,
-            answer => {
+            result => {
                 shard.stalls.clear(Activity::Coordinator, key.id);
-                return answer;
+                return result;
             }
         };
         let backoff = report_stall(shard, key, error);
@@ -99,7 +99,7 @@ fn coordinator_of(state_topic: &TopicImage, key: &ShareKey) -> Option<i32> {
     (leader >= 0).then_some(leader)
 }
 
-async fn ask_once(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> Answer {
+async fn execute_once(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> Answer {
     let topic = internal_topic::ensure(shard, &shard.settings.share_state_topic).await;
     match topic.and_then(|topic| coordinator_of(&topic, key)) {
         Some(leader) if leader == shard.settings.node_id => {
@@ -108,10 +108,10 @@ async fn ask_once(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> A
         Some(leader) => {
             let request = async {
                 let _connection = shard.shares.requests_to(leader).acquire(1).await;
-                remote_coordinator::ask(shard, leader, key, operation).await
+                remote_coordinator::send(shard, leader, key, operation).await
             };
-            let answered = tasks::timeout(REQUEST_TIMEOUT, Box::pin(request)).await;
-            answered.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))
+            let result = tasks::timeout(REQUEST_TIMEOUT, Box::pin(request)).await;
+            result.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))
         }
         None => Err(ErrorCode::CoordinatorNotAvailable),
     }
@@ -119,23 +119,18 @@ async fn ask_once(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> A
 
 /// Runs an operation on a coordinator of this broker.
 pub(crate) async fn ask_here(shard: &Rc<Shard>, key: ShareKey, operation: Operation) -> Answer {
-    let place = coordinator_runtime::place_of::<States>(shard, &key.to_string())?;
+    let location = coordinator_runtime::place_of::<States>(shard, &key.to_string())?;
     if key.id.1 < 0 {
         return Err(ErrorCode::InvalidRequest);
     } else if !exists(shard, &key) {
         return Err(ErrorCode::UnknownTopicOrPartition);
     }
-    let execute = move |owner: Rc<Shard>| async move {
-        let running = coordinator_runtime::active::<States>(&owner, place.index).await?;
+    let on_owner = move |owner: Rc<Shard>| async move {
+        let running = coordinator_runtime::active::<States>(&owner, location.index).await?;
         let written = running.write(&owner, |states, now| {
             match states.decide(&key, &operation, now.wall_ms) {
-                Ok(change) => Decision::with(
-                    change
-                        .map(|change| (key.clone(), change))
-                        .into_iter()
-                        .collect(),
-                    Ok(()),
-                ),
+                Ok(Some(change)) => Decision::with(vec![(key.clone(), change)], Ok(())),
+                Ok(None) => Decision::only(Ok(())),
                 Err(error) => Decision::only(Err(error)),
             }
         });
@@ -147,7 +142,7 @@ pub(crate) async fn ask_here(shard: &Rc<Shard>, key: ShareKey, operation: Operat
             }
         }
     };
-    shard.ask(place.owner, execute).await
+    shard.ask(location.owner, on_owner).await
 }
 
 fn exists(shard: &Shard, key: &ShareKey) -> bool {

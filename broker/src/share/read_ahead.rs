@@ -12,7 +12,7 @@ use crate::partition::{Isolation, Partition};
 use crate::shard::Shard;
 use crate::tiering::read;
 
-const PIECE_BYTES: usize = 128 << 10;
+const CHUNK_BYTES: usize = 128 << 10;
 
 /// A contiguous range of offsets. Parts without deliverable records have no bytes.
 #[derive(Debug)]
@@ -29,9 +29,10 @@ impl ReadAhead {
         isolation: Isolation,
     ) -> Result<Self, ErrorCode> {
         let local = read_local(shard, log, offset, isolation).await;
-        let (piece, aborted) = match log.log().is_remote(offset) {
-            true => read::piece(shard, log.log(), offset, PIECE_BYTES, isolation).await?,
-            false => local?,
+        let (piece, aborted) = if log.log().is_remote(offset) {
+            read::piece(shard, log.log(), offset, CHUNK_BYTES, isolation).await?
+        } else {
+            local?
         };
         let mut parts = Vec::new();
         for (_, header, batch) in BatchIter::new(&piece) {
@@ -57,10 +58,10 @@ impl ReadAhead {
     /// Returns the parts from the one that contains `offset`, or an empty slice if none contains
     /// it.
     pub(crate) fn from(&self, offset: i64, isolation: Isolation) -> &[(Range<i64>, Option<Bytes>)] {
-        match &self.parts[self
+        let skipped = self
             .parts
-            .partition_point(|(offsets, _)| offsets.end <= offset)..]
-        {
+            .partition_point(|(offsets, _)| offsets.end <= offset);
+        match &self.parts[skipped..] {
             parts @ [(first, _), ..] if first.start <= offset && isolation == self.isolation => {
                 parts
             }
@@ -75,9 +76,10 @@ async fn read_local(
     offset: i64,
     isolation: Isolation,
 ) -> Result<read::Piece, ErrorCode> {
-    let (slice, aborted) = match isolation == Isolation::ReadCommitted {
-        true => log.read_committed(offset, PIECE_BYTES, true).await?,
-        false => (log.read(offset, PIECE_BYTES, true).await?, Vec::new()),
+    let (slice, aborted) = if isolation == Isolation::ReadCommitted {
+        log.read_committed(offset, CHUNK_BYTES, true).await?
+    } else {
+        (log.read(offset, CHUNK_BYTES, true).await?, Vec::new())
     };
     let piece = slice.to_vec(&shard.ring, &shard.pool).await;
     Ok((

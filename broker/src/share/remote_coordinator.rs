@@ -14,7 +14,7 @@ use crate::replication::peers;
 use crate::shard::Shard;
 use crate::share::persister::Answer;
 
-pub(crate) async fn ask(
+pub(crate) async fn send(
     shard: &Shard,
     broker: i32,
     key: &ShareKey,
@@ -23,7 +23,7 @@ pub(crate) async fn ask(
     let (topic_id, partition) = key.id;
     /// The five APIs have the same structure. This returns the response for the one requested
     /// partition.
-    macro_rules! ask {
+    macro_rules! call {
         ($api:ident::{$request:ident, $topic:ident}, $partition:expr) => {{
             let partitions = vec![$partition];
             let topics = vec![$api::$topic {
@@ -31,13 +31,13 @@ pub(crate) async fn ask(
                 partitions,
             }];
             let group_id = key.group.to_string();
-            let answer = peers::ask(shard, broker, &$api::$request { group_id, topics }).await;
-            let answer = answer
+            let result = peers::ask(shard, broker, &$api::$request { group_id, topics }).await;
+            let result = result
                 .ok()
                 .and_then(|mut response| response.results.pop()?.partitions.pop());
-            let answer = answer.ok_or(ErrorCode::CoordinatorNotAvailable)?;
-            match ErrorCode::from_code(answer.error_code) {
-                Some(ErrorCode::None) => answer,
+            let result = result.ok_or(ErrorCode::CoordinatorNotAvailable)?;
+            match ErrorCode::from_code(result.error_code) {
+                Some(ErrorCode::None) => result,
                 error => return Err(error.unwrap_or(ErrorCode::UnknownServerError)),
             }
         }};
@@ -53,31 +53,33 @@ pub(crate) async fn ask(
                 state_epoch,
                 start_offset,
             };
-            ask!(initialize::{InitializeShareGroupStateRequest, InitializeStateData}, partition_data);
+            call!(initialize::{InitializeShareGroupStateRequest, InitializeStateData}, partition_data);
         }
         Operation::Read { leader_epoch } => {
             let partition_data = read::PartitionData {
                 partition,
                 leader_epoch,
             };
-            let read = ask!(read::{ReadShareGroupStateRequest, ReadStateData}, partition_data);
-            (state.state_epoch, state.start_offset) = (read.state_epoch, read.start_offset);
+            let read = call!(read::{ReadShareGroupStateRequest, ReadStateData}, partition_data);
+            state.state_epoch = read.state_epoch;
+            state.start_offset = read.start_offset;
             state.batches = convert_state_batches!(read.state_batches, StateBatch);
         }
         Operation::Write(ref changed) => {
-            ask!(write::{WriteShareGroupStateRequest, WriteStateData}, written(partition, changed));
+            call!(write::{WriteShareGroupStateRequest, WriteStateData}, written(partition, changed));
         }
         Operation::Delete => {
             let partition_data = delete::PartitionData { partition };
-            ask!(delete::{DeleteShareGroupStateRequest, DeleteStateData}, partition_data);
+            call!(delete::{DeleteShareGroupStateRequest, DeleteStateData}, partition_data);
         }
         Operation::Summarize => {
             let partition_data = summarize::PartitionData {
                 partition,
                 leader_epoch: 0,
             };
-            let read = ask!(summarize::{ReadShareGroupStateSummaryRequest, ReadStateSummaryData}, partition_data);
-            (state.leader_epoch, state.start_offset) = (read.leader_epoch, read.start_offset);
+            let read = call!(summarize::{ReadShareGroupStateSummaryRequest, ReadStateSummaryData}, partition_data);
+            state.leader_epoch = read.leader_epoch;
+            state.start_offset = read.start_offset;
             state.finished = read.delivery_complete_count;
         }
     }

@@ -53,12 +53,13 @@ impl Sessions {
                 (open < open_max).then_some(open + 1)
             })
             .map_err(|_| ErrorCode::ShareSessionLimitReached)?;
+            let (group_id, member_id) = key;
             let holder = Holder {
-                member: key.1.as_str().into(),
+                member: member_id.as_str().into(),
                 session: NEXT_NUMBER.fetch_add(1, Relaxed),
             };
             let session = Session {
-                group: key.0.as_str().into(),
+                group: group_id.as_str().into(),
                 holder,
                 next_epoch: FIRST_EPOCH,
                 fetched: BTreeSet::new(),
@@ -78,7 +79,8 @@ impl Sessions {
 
     /// Removes a closed session, unless a later request has reopened it.
     pub(crate) fn remove_closed(&mut self, key: &Whose) -> Option<Session> {
-        (self.0.get(key)?.next_epoch == FIRST_EPOCH).then(|| self.0.remove(key))?
+        let is_closed = self.0.get(key)?.next_epoch == FIRST_EPOCH;
+        if is_closed { self.0.remove(key) } else { None }
     }
 
     pub(crate) fn into_all(self) -> impl Iterator<Item = Session> {

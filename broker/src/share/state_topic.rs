@@ -25,7 +25,7 @@ impl Coordinated for States {
         &shard.shares.coordinators
     }
 
-    fn carry_out(shard: &Rc<Shard>, running: &Rc<Running<Self>>, Prune: Prune) {
+    fn execute_effect(shard: &Rc<Shard>, running: &Rc<Running<Self>>, Prune: Prune) {
         let (shard, running) = (Rc::clone(shard), Rc::clone(running));
         runtime::tasks::spawn(async move {
             // Retry here, because the next pruning is scheduled only when this one begins.

@@ -37,27 +37,27 @@ pub(crate) struct Entrance {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Client {
     /// It adds its partitions itself, and does not know `TRANSACTION_ABORTABLE`.
-    Oldest,
+    ExplicitAddWithoutAbortable,
     /// It adds its partitions itself.
-    Classic,
+    ExplicitAdd,
     /// The broker adds its partitions implicitly on the first write.
-    AddsByWriting,
+    ImplicitAdd,
 }
 
 impl Client {
     pub(crate) fn of_produce(version: i16) -> Self {
         match version {
-            ..ABORTABLE_FROM_PRODUCE => Self::Oldest,
-            ABORTABLE_FROM_PRODUCE..ADDS_FROM_PRODUCE => Self::Classic,
-            _ => Self::AddsByWriting,
+            ..ABORTABLE_FROM_PRODUCE => Self::ExplicitAddWithoutAbortable,
+            ABORTABLE_FROM_PRODUCE..ADDS_FROM_PRODUCE => Self::ExplicitAdd,
+            _ => Self::ImplicitAdd,
         }
     }
 
     pub(crate) fn of_offset_commit(version: i16) -> Self {
         match version {
-            ..ABORTABLE_FROM_OFFSET_COMMIT => Self::Oldest,
-            ABORTABLE_FROM_OFFSET_COMMIT..ADDS_FROM_OFFSET_COMMIT => Self::Classic,
-            _ => Self::AddsByWriting,
+            ..ABORTABLE_FROM_OFFSET_COMMIT => Self::ExplicitAddWithoutAbortable,
+            ABORTABLE_FROM_OFFSET_COMMIT..ADDS_FROM_OFFSET_COMMIT => Self::ExplicitAdd,
+            _ => Self::ImplicitAdd,
         }
     }
 }
@@ -66,41 +66,36 @@ impl Client {
 pub(crate) async fn admit(
     shard: &Rc<Shard>,
     transactional_id: &str,
-    entrances: Vec<Entrance>,
+    writes: Vec<Entrance>,
     client: Client,
 ) -> Vec<Result<Admission, ErrorCode>> {
     let verifies = shard.settings_now.borrow().transactions.verifies_partitions;
-    if client != Client::AddsByWriting && !verifies {
-        return vec![Ok(Admission::Unchecked); entrances.len()];
+    if client != Client::ImplicitAdd && !verifies {
+        return vec![Ok(Admission::Unchecked); writes.len()];
     }
-    if has_several_producers(&entrances) {
-        return vec![Err(ErrorCode::InvalidProducerIdMapping); entrances.len()];
+    if has_several_producers(&writes) {
+        return vec![Err(ErrorCode::InvalidProducerIdMapping); writes.len()];
     }
-    let lookups = entrances
-        .iter()
-        .map(|entrance| (entrance.id, entrance.producer));
+    let lookups = writes.iter().map(|write| (write.id, write.producer));
     let standings = query_owners(shard, lookups.collect(), standing).await;
     let mut request = None;
-    for (entrance, standing) in entrances.iter().zip(&standings) {
+    for (write, standing) in writes.iter().zip(&standings) {
         if let Ok(Standing::Closed(_)) = standing {
             let request = request.get_or_insert_with(|| PartitionsRequest {
                 transactional_id: transactional_id.to_owned(),
-                producer: entrance.producer,
+                producer: write.producer,
                 topics: Topics::new(),
                 version: version_of(client),
             });
-            let partitions = request
-                .topics
-                .entry(entrance.topic.to_string())
-                .or_default();
-            partitions.insert(entrance.id.1);
+            let partitions = request.topics.entry(write.topic.to_string()).or_default();
+            partitions.insert(write.id.1);
         }
     }
     let verification = match request {
-        Some(request) => ask_coordinator(shard, request, client).await,
+        Some(request) => add_or_verify(shard, request, client).await,
         None => Ok(Topics::new()),
     };
-    let admitted = entrances.iter().zip(standings).map(|(entrance, standing)| {
+    let admitted = writes.iter().zip(standings).map(|(write, standing)| {
         let last_marker = match standing? {
             Standing::Open => return Ok(Admission::Open),
             Standing::Closed(last_marker) => last_marker,
@@ -108,21 +103,23 @@ pub(crate) async fn admit(
         let missing = verification
             .as_ref()
             .map_err(|error| to_produce_error(*error, client))?;
-        let missing = missing.get(entrance.topic.as_ref());
-        if missing.is_some_and(|missing| missing.contains(&entrance.id.1)) {
+        let missing = missing.get(write.topic.as_ref());
+        if missing.is_some_and(|missing| missing.contains(&write.id.1)) {
             return Err(to_produce_error(ErrorCode::TransactionAbortable, client));
         }
         Ok(match client {
-            Client::AddsByWriting => Admission::Added,
-            Client::Oldest | Client::Classic => Admission::Verified(last_marker),
+            Client::ImplicitAdd => Admission::Added,
+            Client::ExplicitAddWithoutAbortable | Client::ExplicitAdd => {
+                Admission::Verified(last_marker)
+            }
         })
     });
     admitted.collect()
 }
 
 /// A request may write for only one producer.
-fn has_several_producers(entrances: &[Entrance]) -> bool {
-    entrances
+fn has_several_producers(writes: &[Entrance]) -> bool {
+    writes
         .windows(2)
         .any(|pair| pair[0].producer != pair[1].producer)
 }
@@ -138,27 +135,29 @@ async fn standing(
 }
 
 /// Adds or verifies partitions at the coordinator. Returns those that are not in the transaction.
-async fn ask_coordinator(
+async fn add_or_verify(
     shard: &Rc<Shard>,
     request: PartitionsRequest,
     client: Client,
 ) -> Result<Topics, ErrorCode> {
     if let Some(other) = remote_coordinator::coordinator_of(shard, &request.transactional_id) {
-        return remote_coordinator::ask_coordinator(shard, other, &request).await;
+        return remote_coordinator::add_or_verify(shard, other, &request).await;
     }
     match client {
-        Client::AddsByWriting => {
+        Client::ImplicitAdd => {
             let added = requests::add_partitions(shard, request).await;
             added.map(|()| Topics::new())
         }
-        Client::Oldest | Client::Classic => requests::missing_partitions(shard, request).await,
+        Client::ExplicitAddWithoutAbortable | Client::ExplicitAdd => {
+            requests::missing_partitions(shard, request).await
+        }
     }
 }
 
 fn version_of(client: Client) -> TransactionVersion {
     match client {
-        Client::Oldest | Client::Classic => TransactionVersion::Classic,
-        Client::AddsByWriting => TransactionVersion::EpochBump,
+        Client::ExplicitAddWithoutAbortable | Client::ExplicitAdd => TransactionVersion::Classic,
+        Client::ImplicitAdd => TransactionVersion::EpochBump,
     }
 }
 
@@ -171,8 +170,10 @@ fn to_produce_error(error: ErrorCode, client: Client) -> ErrorCode {
     )]
     match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
-        ErrorCode::TransactionAbortable if client == Client::Oldest => ErrorCode::InvalidTxnState,
-        ErrorCode::ConcurrentTransactions if client == Client::AddsByWriting => error,
+        ErrorCode::TransactionAbortable if client == Client::ExplicitAddWithoutAbortable => {
+            ErrorCode::InvalidTxnState
+        }
+        ErrorCode::ConcurrentTransactions if client == Client::ImplicitAdd => error,
         ErrorCode::ConcurrentTransactions
         | ErrorCode::CoordinatorLoadInProgress
         | ErrorCode::CoordinatorNotAvailable

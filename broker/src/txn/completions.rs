@@ -21,7 +21,7 @@ pub(crate) struct Completions {
 
 impl Completions {
     /// Wakes the waiters of this id, whose transaction has completed.
-    pub(crate) fn note(&self, transactional_id: &str) {
+    pub(crate) fn notify(&self, transactional_id: &str) {
         let waiters = self.waiting.borrow_mut().remove(transactional_id);
         for waker in waiters.unwrap_or_default().into_values() {
             waker.wake();
@@ -104,7 +104,7 @@ mod tests {
         for wait in [&mut first, &mut second, &mut other] {
             assert!(!is_ready(wait.as_mut()));
         }
-        completions.note("a");
+        completions.notify("a");
         let mut late = pin!(completions.next("a"));
         assert!(!is_ready(late.as_mut()));
         assert!(is_ready(first.as_mut()) && is_ready(second.as_mut()));
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_that_is_given_up_leaves_nothing() {
+    fn a_cancelled_wait_is_unregistered() {
         let completions = Completions::default();
         {
             let mut wait = pin!(completions.next("a"));

@@ -154,9 +154,10 @@ fn encode(
             partition_indexes: vec![index],
         }],
         coordinator_epoch: marker.end.coordinator_epoch,
-        transaction_version: match marker.bumps_epoch {
-            true => RAISES_EPOCH,
-            false => KEEPS_EPOCH,
+        transaction_version: if marker.bumps_epoch {
+            RAISES_EPOCH
+        } else {
+            KEEPS_EPOCH
         },
     })
 }
@@ -171,10 +172,10 @@ fn code_of(
     let mut topics = of_producer
         .filter(|marker| marker.producer_id == producer_id)
         .flat_map(|marker| &marker.topics);
-    topics.find_map(|answered| {
-        let mut partitions = answered.partitions.iter();
-        let found =
-            partitions.find(|one| answered.name == topic && one.partition_index == partition);
-        found.map(|one| one.error_code)
+    topics.find_map(|topic_result| {
+        let mut partitions = topic_result.partitions.iter();
+        let found = partitions
+            .find(|result| topic_result.name == topic && result.partition_index == partition);
+        found.map(|result| result.error_code)
     })
 }

@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_marker_is_left_out_only_where_it_can_end_nothing() {
+    fn a_marker_is_retried_unless_fenced_or_its_partition_is_deleted() {
         for error in [
             MarkerError::Rejected(ErrorCode::UnknownTopicId),
             MarkerError::Rejected(ErrorCode::UnknownTopicOrPartition),

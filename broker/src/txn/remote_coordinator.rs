@@ -27,7 +27,7 @@ pub(crate) fn coordinator_of(shard: &Shard, transactional_id: &str) -> Option<i3
 ///
 /// # Errors
 /// The coordinator's error, or `COORDINATOR_NOT_AVAILABLE` if it is unreachable.
-pub(crate) async fn ask_coordinator(
+pub(crate) async fn add_or_verify(
     shard: &Shard,
     coordinator: i32,
     request: &PartitionsRequest,
@@ -49,8 +49,8 @@ pub(crate) async fn ask_coordinator(
         transactions: vec![transaction],
         ..Default::default()
     };
-    let answer = peers::ask(shard, coordinator, &request).await;
-    let response = answer.map_err(|error| {
+    let result = peers::ask(shard, coordinator, &request).await;
+    let response = result.map_err(|error| {
         tracing::debug!("AddPartitionsToTxn request to the coordinator failed: {error}");
         ErrorCode::CoordinatorNotAvailable
     })?;

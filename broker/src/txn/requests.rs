@@ -37,7 +37,7 @@ impl Coordinated for Transactions {
         &shard.transactions.coordinators
     }
 
-    fn carry_out(shard: &Rc<Shard>, running: &Rc<Running<Self>>, effect: Effect) {
+    fn execute_effect(shard: &Rc<Shard>, running: &Rc<Running<Self>>, effect: Effect) {
         match effect {
             Effect::WriteMarkers(prepared) => {
                 let task =
@@ -45,7 +45,7 @@ impl Coordinated for Transactions {
                 runtime::tasks::spawn(task).detach();
             }
             Effect::Completed { transactional_id } => {
-                shard.transactions.completions.note(&transactional_id)
+                shard.transactions.completions.notify(&transactional_id)
             }
         }
     }
@@ -62,12 +62,12 @@ pub(crate) async fn init(
     let mut fresh_id = None;
     loop {
         let attempt = request.clone();
-        let rule = move |transactions: &mut Transactions, now: Now| {
+        let operation = move |transactions: &mut Transactions, now: Now| {
             transactions.init(&attempt, fresh_id, now)
         };
-        match decide(shard, &request.transactional_id, rule).await? {
+        match decide(shard, &request.transactional_id, operation).await? {
             InitOutcome::Ready(producer) => return Ok(producer),
-            InitOutcome::Refused(error) => return Err(error),
+            InitOutcome::Rejected(error) => return Err(error),
             InitOutcome::NeedsProducerId => {
                 fresh_id = Some(shard.transactions.producer_ids.next(shard).await?);
             }
@@ -86,14 +86,14 @@ pub(crate) async fn end(
     let mut fresh_id = None;
     loop {
         let attempt = request.clone();
-        let rule = move |transactions: &mut Transactions, now: Now| {
+        let operation = move |transactions: &mut Transactions, now: Now| {
             transactions.end(&attempt, fresh_id, now)
         };
-        match decide(shard, &request.transactional_id, rule).await? {
+        match decide(shard, &request.transactional_id, operation).await? {
             EndOutcome::Decided(producer) | EndOutcome::DecidedBefore(producer) => {
                 return Ok(producer);
             }
-            EndOutcome::Refused(error) => return Err(error),
+            EndOutcome::Rejected(error) => return Err(error),
             EndOutcome::NeedsProducerId => {
                 fresh_id = Some(shard.transactions.producer_ids.next(shard).await?);
             }
@@ -109,12 +109,12 @@ pub(crate) async fn add_partitions(
     shard: &Rc<Shard>,
     request: PartitionsRequest,
 ) -> Result<(), ErrorCode> {
-    let place = place_of_id(shard, &request.transactional_id)?;
+    let location = locate_coordinator(shard, &request.transactional_id)?;
     let add = move |owner: Rc<Shard>| async move {
         let wait_max = owner.settings.transactions.add_partitions_wait_max;
         let deadline = clock::monotonic() + wait_max;
         loop {
-            let running = active::<Transactions>(&owner, place.index).await?;
+            let running = active::<Transactions>(&owner, location.index).await?;
             let added = running.write(&owner, |transactions, now| {
                 transactions.add_partitions(&request, now)
             });
@@ -134,7 +134,7 @@ pub(crate) async fn add_partitions(
             }
         }
     };
-    shard.ask(place.owner, add).await
+    shard.ask(location.owner, add).await
 }
 
 /// Returns the requested partitions that are not in the producer's transaction.
@@ -145,38 +145,38 @@ pub(crate) async fn missing_partitions(
     shard: &Rc<Shard>,
     request: PartitionsRequest,
 ) -> Result<Topics, ErrorCode> {
-    let place = place_of_id(shard, &request.transactional_id)?;
+    let location = locate_coordinator(shard, &request.transactional_id)?;
     let verify = move |owner: Rc<Shard>| async move {
-        let running = active::<Transactions>(&owner, place.index).await?;
+        let running = active::<Transactions>(&owner, location.index).await?;
         let verified = running.read(&owner, |transactions| {
             transactions.missing_partitions(&request)
         });
         verified.await?
     };
-    shard.ask(place.owner, verify).await
+    shard.ask(location.owner, verify).await
 }
 
 /// Locates the coordinator of a transactional id, which must not be empty.
-fn place_of_id(shard: &Shard, transactional_id: &str) -> Result<Place, ErrorCode> {
+fn locate_coordinator(shard: &Shard, transactional_id: &str) -> Result<Place, ErrorCode> {
     if transactional_id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
     place_of::<Transactions>(shard, transactional_id)
 }
 
-/// Runs `rule` on the coordinator of a transactional id.
+/// Runs `operation` on the coordinator of a transactional id.
 async fn decide<R: Send + 'static>(
     shard: &Rc<Shard>,
     transactional_id: &str,
-    rule: impl FnOnce(&mut Transactions, Now) -> Decision<Transactions, R> + Send + 'static,
+    operation: impl FnOnce(&mut Transactions, Now) -> Decision<Transactions, R> + Send + 'static,
 ) -> Result<R, ErrorCode> {
-    let place = place_of::<Transactions>(shard, transactional_id)?;
+    let location = place_of::<Transactions>(shard, transactional_id)?;
     let decide = move |owner: Rc<Shard>| async move {
-        let running = active::<Transactions>(&owner, place.index).await?;
-        let response = running.write(&owner, rule).await?;
+        let running = active::<Transactions>(&owner, location.index).await?;
+        let response = running.write(&owner, operation).await?;
         // A decision without records depends on earlier ones, which may not be committed yet.
         running.read(&owner, |_| ()).await?;
         Ok(response)
     };
-    shard.ask(place.owner, decide).await
+    shard.ask(location.owner, decide).await
 }

@@ -7,7 +7,7 @@ use metadata::image::ClusterImage;
 use crate::group::classic::ClassicGroup;
 use crate::group::share::ShareGroup;
 use crate::group::streams::StreamsGroup;
-use crate::group::timer_queue::Due;
+use crate::group::timer_queue::TimerKind;
 use crate::group::{GroupDecision, Groups};
 use crate::machine::Now;
 
@@ -15,16 +15,16 @@ impl Groups {
     /// Starts the timers of all groups after a load.
     pub(crate) fn loaded(&mut self, now: Now, image: &ClusterImage) {
         self.retention_at = now.monotonic + self.settings.offsets_retention_check;
-        self.recorded.loaded();
+        self.outdated_offsets.loaded();
         // This coordinator was not notified of the topics deleted since broker startup.
-        self.after_deletion.begin();
+        self.deleted_topics_scan.begin();
         let ids: Vec<_> = self.groups.keys().map(Rc::clone).collect();
         for group_id in ids {
             // A rebalance that starts here writes no record until it completes.
             drop(self.classic(&group_id, now, ClassicGroup::loaded));
             self.consumer_loaded(&group_id, (now, image));
-            self.watch::<ShareGroup>(&group_id, (now, image));
-            self.watch::<StreamsGroup>(&group_id, (now, image));
+            self.start_timers::<ShareGroup>(&group_id, (now, image));
+            self.start_timers::<StreamsGroup>(&group_id, (now, image));
         }
     }
 
@@ -36,16 +36,16 @@ impl Groups {
     ) {
         while let Some(entry) = self.timers.pop(now.monotonic) {
             let group_id = &entry.group_id;
-            let expired = match entry.due {
-                Due::ShareOrStreams => {
+            let expired = match entry.kind {
+                TimerKind::ShareOrStreams => {
                     let mut records = self.fence_expired::<ShareGroup>(group_id, (now, image));
                     records.extend(self.fence_expired::<StreamsGroup>(group_id, (now, image)));
                     Some(GroupDecision::with(records, ()))
                 }
-                Due::Consumer => Some(self.consumer_due(group_id, (now, image))),
-                Due::Session { .. } | Due::Rebalance => {
+                TimerKind::Consumer => Some(self.fence_expired_consumers(group_id, (now, image))),
+                TimerKind::Session { .. } | TimerKind::Rebalance => {
                     self.classic(group_id, now, |group, context| {
-                        group.on_timer(&entry.due, entry.at, context);
+                        group.on_timer(&entry.kind, entry.at, context);
                     })
                 }
             };

@@ -24,12 +24,12 @@ impl Groups {
         group_id: &str,
         offsets_max: usize,
     ) -> (GroupDecision<ErrorCode>, bool) {
-        let refused = |error| (GroupDecision::only(error), true);
+        let reject = |error| (GroupDecision::only(error), true);
         let Some(group) = self.get(group_id) else {
-            return refused(ErrorCode::GroupIdNotFound);
+            return reject(ErrorCode::GroupIdNotFound);
         };
         if !group.has_no_members() {
-            return refused(ErrorCode::NonEmptyGroup);
+            return reject(ErrorCode::NonEmptyGroup);
         }
         let mut partitions = group.offsets.partitions(|_| true);
         let part = partitions.by_ref().take(offsets_max);
@@ -70,16 +70,16 @@ impl Groups {
         };
         if let Kind::Classic(classic) = &group.kind
             && !classic.is_empty()
-            && !classic.is_of_consumers()
+            && !classic.has_consumer_protocol_type()
         {
             // The subscriptions of members with another protocol type are unknown.
             return GroupDecision::only(Err(ErrorCode::NonEmptyGroup));
         }
         let (mut records, mut outcomes) = (Vec::new(), Vec::new());
         for (topic, partitions) in wanted {
-            let is_read = group.is_subscribed_to(topic);
+            let is_subscribed = group.is_subscribed_to(topic);
             for partition in partitions {
-                if is_read {
+                if is_subscribed {
                     outcomes.push(ErrorCode::GroupSubscribedToTopic);
                     continue;
                 }
@@ -97,7 +97,7 @@ impl Groups {
 
     /// Starts removing the offsets of deleted topics. Each `Groups::expire` removes a part.
     pub fn topics_deleted(&mut self) -> GroupDecision<()> {
-        self.after_deletion.begin();
+        self.deleted_topics_scan.begin();
         GroupDecision::only(())
     }
 }
@@ -139,7 +139,9 @@ impl Group {
                 group: Rc::as_ref(&self.id).to_owned(),
                 value: None,
             }],
-            Kind::Consumer(consumer) => of_group(&self.id, fence::end(consumer)).collect(),
+            Kind::Consumer(consumer) => {
+                of_group(&self.id, fence::group_tombstones(consumer)).collect()
+            }
             Kind::Share(_) => share::Stored::tombstones(&self.id),
             Kind::Streams(_) => streams::Stored::tombstones(&self.id),
         }

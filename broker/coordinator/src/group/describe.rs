@@ -23,7 +23,7 @@ pub struct ListFilter {
 }
 
 impl ListFilter {
-    fn admits(&self, group: &ListedGroup) -> bool {
+    fn accepts(&self, group: &ListedGroup) -> bool {
         let has = |names: &[String], name: &str| {
             names.is_empty() || names.iter().any(|wanted| wanted.eq_ignore_ascii_case(name))
         };
@@ -50,10 +50,11 @@ impl Groups {
                 Bound::Unbounded,
             ))
             .next()?;
-        let offsets = group.offsets.iter().flat_map(|(_, of)| {
-            of.partitions
+        let offsets = group.offsets.iter().flat_map(|(_, of_topic)| {
+            of_topic
+                .partitions
                 .iter()
-                .map(|(index, committed)| ((of.topic_id, *index), committed.offset))
+                .map(|(index, committed)| ((of_topic.topic_id, *index), committed.offset))
         });
         let members = match &group.kind {
             Kind::Classic(group) => Some(group.member_count()),
@@ -81,7 +82,7 @@ impl Groups {
 
     pub fn list(&self, filter: &ListFilter) -> Vec<ListedGroup> {
         let all = self.groups.values().map(Group::listed);
-        all.filter(|group| filter.admits(group)).collect()
+        all.filter(|group| filter.accepts(group)).collect()
     }
 }
 

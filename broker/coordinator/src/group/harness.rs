@@ -1,5 +1,5 @@
-//! A bed for tests of groups: it plays the coordinator's runtime, with a clock of its own. Every
-//! request that waits is owed exactly one answer, and what was recorded can be loaded again.
+//! A test harness for groups. It stands in for the coordinator runtime, with a simulated clock. Every
+//! delayed request must get exactly one response, and the log can be loaded again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -38,14 +38,14 @@ pub(crate) const GROUP: &str = "group";
 const STARTED_MS: i64 = 1_700_000_000_000;
 
 /// A group coordinator with a simulated clock, log and cluster.
-pub(crate) struct Bed {
+pub(crate) struct Harness {
     pub(crate) groups: Groups,
     pub(crate) now: Now,
     pub(crate) image: Arc<ClusterImage>,
     /// The records in the log.
     pub(crate) log: Vec<(GroupRecord, Option<Transaction>)>,
     waiting: BTreeSet<u64>,
-    answers: BTreeMap<u64, Answer>,
+    responses: BTreeMap<u64, Answer>,
     numbers: u64,
 }
 
@@ -121,7 +121,7 @@ pub(crate) fn protocol(name: &str, metadata: &str) -> Protocol {
     }
 }
 
-impl Bed {
+impl Harness {
     pub(crate) fn new() -> Self {
         Self::with(settings())
     }
@@ -140,7 +140,7 @@ impl Bed {
             image,
             log: Vec::new(),
             waiting: BTreeSet::new(),
-            answers: BTreeMap::new(),
+            responses: BTreeMap::new(),
             numbers: 0,
         }
     }
@@ -150,10 +150,10 @@ impl Bed {
         self.restart_while(|_| ());
     }
 
-    /// As [`Bed::restart`], with something that happens while the log is loaded.
+    /// As [`Harness::restart`], with something that happens while the log is loaded.
     pub(crate) fn restart_while(&mut self, meanwhile: impl FnOnce(&mut Self)) {
         self.waiting.clear();
-        self.answers.clear();
+        self.responses.clear();
         let mut groups = Groups::new(self.groups.settings.clone(), Arc::clone(&self.image));
         for (record, transaction) in &self.log {
             let encoded = record.encode();
@@ -176,17 +176,17 @@ impl Bed {
         self.groups.end_transaction(transaction, commits);
     }
 
-    pub(crate) fn turn<G: TurnBasedGroup, R>(
+    pub(crate) fn run_operation<G: TurnBasedGroup, R>(
         &mut self,
         act: impl FnOnce(&mut G, &mut Turn<'_>) -> Result<R, Refusal>,
     ) -> Result<R, ErrorCode> {
         let decision = self
             .groups
             .turn((GROUP, IfMissing::Create), (self.now, &self.image), act);
-        self.take(decision).map_err(|refusal| refusal.error)
+        self.apply(decision).map_err(|refusal| refusal.error)
     }
 
-    pub(crate) fn take<R>(&mut self, decision: GroupDecision<R>) -> R {
+    pub(crate) fn apply<R>(&mut self, decision: GroupDecision<R>) -> R {
         for record in decision.records {
             self.log.push((record.clone(), decision.transaction));
             self.groups
@@ -194,19 +194,22 @@ impl Bed {
         }
         for reply in decision.effects {
             let number = reply.token.number;
-            assert!(self.waiting.remove(&number), "{number} waits for no answer");
-            self.answers.insert(number, reply.answer);
+            assert!(
+                self.waiting.remove(&number),
+                "{number} is not waiting for a response"
+            );
+            self.responses.insert(number, reply.response);
         }
         decision.response
     }
 
     /// Advances the clock and fires each timer at its deadline.
-    pub(crate) fn pass(&mut self, time: Duration) {
+    pub(crate) fn advance(&mut self, time: Duration) {
         let end = self.now.monotonic + time;
         while let Some(due) = self.groups.next_deadline().filter(|due| *due <= end) {
             self.advance_to(due.max(self.now.monotonic));
             let expired = self.groups.expire(self.now, &self.image);
-            self.take(expired);
+            self.apply(expired);
         }
         self.advance_to(end);
     }
@@ -227,7 +230,7 @@ impl Bed {
         }
         self.waiting.insert(number);
         let joined = self.groups.join(GROUP, joining, (self.now, &self.image));
-        self.take(joined);
+        self.apply(joined);
         number
     }
 
@@ -256,7 +259,7 @@ impl Bed {
         syncing.token = Token { shard: 0, number };
         self.waiting.insert(number);
         let synced = self.groups.sync(GROUP, syncing, (self.now, &self.image));
-        self.take(synced);
+        self.apply(synced);
         number
     }
 
@@ -276,8 +279,8 @@ impl Bed {
             member_id: member_id.into(),
             group_instance_id: instance_id.map(str::to_owned),
         };
-        let heard = self.groups.heartbeat(&request, (self.now, &self.image));
-        self.take(heard)
+        let result = self.groups.heartbeat(&request, (self.now, &self.image));
+        self.apply(result)
     }
 
     pub(crate) fn leave(&mut self, leaving: &[(&str, Option<&str>)]) -> Vec<MemberResponse> {
@@ -289,7 +292,7 @@ impl Bed {
             })
             .collect();
         let left = self.groups.leave(GROUP, &leaving, (self.now, &self.image));
-        self.take(left)
+        self.apply(left)
     }
 
     pub(crate) fn commit(
@@ -304,7 +307,7 @@ impl Bed {
             self.to_commit(offsets),
             (self.now, &self.image),
         );
-        self.take(committed)
+        self.apply(committed)
     }
 
     pub(crate) fn commit_in_transaction(
@@ -324,7 +327,7 @@ impl Bed {
             offsets,
             (self.now, &self.image),
         );
-        self.take(committed)
+        self.apply(committed)
     }
 
     fn to_commit(&self, offsets: &[(&str, i32, i64)]) -> Vec<OffsetToCommit> {
@@ -387,13 +390,13 @@ impl Bed {
         self.waiting.len()
     }
 
-    pub(crate) fn answer(&mut self, number: u64) -> Option<Answer> {
-        self.answers.remove(&number)
+    pub(crate) fn take_response(&mut self, number: u64) -> Option<Answer> {
+        self.responses.remove(&number)
     }
 
     /// Returns the response to a join, which must have arrived.
     pub(crate) fn joined(&mut self, number: u64) -> JoinGroupResponse {
-        match self.answer(number) {
+        match self.take_response(number) {
             Some(Answer::Join(joined)) => joined,
             other => panic!("join {number} has {other:?}"),
         }
@@ -401,7 +404,7 @@ impl Bed {
 
     /// Returns the error and the assignment of a sync response, which must have arrived.
     pub(crate) fn synced(&mut self, number: u64) -> (ErrorCode, String) {
-        match self.answer(number) {
+        match self.take_response(number) {
             Some(Answer::Sync(SyncGroupResponse {
                 error_code,
                 assignment,
@@ -428,7 +431,7 @@ impl Bed {
             .into_iter()
             .map(|member| self.join(member))
             .collect();
-        self.pass(Duration::from_secs(7));
+        self.advance(Duration::from_secs(7));
         let joined: Vec<_> = joins.into_iter().map(|join| self.joined(join)).collect();
         self.assign(&joined);
         joined

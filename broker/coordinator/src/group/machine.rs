@@ -17,8 +17,8 @@ impl Machine for Groups {
     type Record = GroupRecord;
     type Effect = Reply;
 
-    fn new(settings: &Settings, at_start: &Arc<ClusterImage>) -> Self {
-        Self::new(settings.groups.clone(), Arc::clone(at_start))
+    fn new(settings: &Settings, startup_image: &Arc<ClusterImage>) -> Self {
+        Self::new(settings.groups.clone(), Arc::clone(startup_image))
     }
 
     fn encode(record: &GroupRecord) -> EncodedRecord {
@@ -53,7 +53,7 @@ impl Machine for Groups {
         self.abandon()
     }
 
-    fn undone(effect: Reply) -> Option<Reply> {
-        Some(effect.refused())
+    fn on_write_failure(effect: Reply) -> Option<Reply> {
+        Some(effect.into_not_coordinator())
     }
 }

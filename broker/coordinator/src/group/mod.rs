@@ -52,11 +52,11 @@ pub use self::classic::delayed as answer;
 pub use self::common::lists;
 use self::consumer::group::ConsumerGroup;
 use self::consumer::records::ConsumerRecord;
-use self::offsets::{Committed, Offsets, PartitionOf};
-use self::outdated_offsets::Recorded;
+use self::offsets::{CommittedOffset, Offsets, TopicIdPartition};
+use self::outdated_offsets::OutdatedOffsets;
 use self::record::GroupRecord;
-use self::scan::Walk;
-use self::timer_queue::Timers;
+use self::scan::GroupScan;
+use self::timer_queue::TimerQueue;
 use crate::group::share::ShareGroup;
 use crate::group::streams::StreamsGroup;
 use crate::machine::{Decision, Replay, Transaction};
@@ -74,12 +74,12 @@ pub struct Groups {
     topic_names: HashSet<Rc<str>>,
     /// The groups in which a producer has pending offsets.
     transactions: HashMap<i64, BTreeSet<GroupId>>,
-    timers: Timers,
-    recorded: Recorded,
+    timers: TimerQueue,
+    outdated_offsets: OutdatedOffsets,
     /// The scan for offsets of deleted topics.
-    after_deletion: Walk,
+    deleted_topics_scan: GroupScan,
     /// The scan for expired offsets.
-    after_retention: Walk,
+    expiration_scan: GroupScan,
     /// When the next expiration scan starts, by the monotonic clock.
     retention_at: Duration,
 }
@@ -111,17 +111,17 @@ impl Default for Kind {
 pub type GroupDecision<R> = Decision<Groups, R>;
 
 impl Groups {
-    /// Creates the empty state before a load. `at_start` is the metadata image at broker startup.
-    pub(crate) fn new(settings: GroupSettings, at_start: Arc<ClusterImage>) -> Self {
+    /// Creates the empty state before a load. `startup_image` is the metadata image at broker startup.
+    pub(crate) fn new(settings: GroupSettings, startup_image: Arc<ClusterImage>) -> Self {
         Self {
             settings,
             groups: BTreeMap::new(),
             topic_names: HashSet::default(),
             transactions: HashMap::default(),
-            timers: Timers::default(),
-            recorded: Recorded::new(at_start),
-            after_deletion: Walk::default(),
-            after_retention: Walk::default(),
+            timers: TimerQueue::default(),
+            outdated_offsets: OutdatedOffsets::new(startup_image),
+            deleted_topics_scan: GroupScan::default(),
+            expiration_scan: GroupScan::default(),
             retention_at: Duration::MAX,
         }
     }
@@ -183,20 +183,22 @@ impl Groups {
         let topic = self.topic_name(&key.topic);
         let (topic_id, is_outdated) = match when {
             Replay::Live => (Some(value.topic_id), false),
-            Replay::Load => self.recorded.topic_of(&topic, &value),
+            Replay::Load => self.outdated_offsets.topic_of(&topic, &value),
         };
-        let committed = Committed::new(value.offset, value.leader_epoch, value.commit_timestamp)
-            .with(value.metadata, value.expire_timestamp);
+        let committed =
+            CommittedOffset::new(value.offset, value.leader_epoch, value.commit_timestamp)
+                .with(value.metadata, value.expire_timestamp);
         let group = group_or_new(&mut self.groups, &key.group);
         if is_outdated {
-            self.recorded.renew(&group.id, &topic, key.partition);
+            self.outdated_offsets
+                .queue_rewrite(&group.id, &topic, key.partition);
         }
         let (group_id, offsets) = (&group.id, &mut group.offsets);
         let Some(topic_id) = topic_id else {
             // Any earlier offset belongs to the same deleted topic or to an older one.
             return offsets.delete(&topic, key.partition);
         };
-        let at = PartitionOf {
+        let at = TopicIdPartition {
             topic: &topic,
             topic_id,
             partition: key.partition,
@@ -213,7 +215,8 @@ impl Groups {
     fn replay_consumer(&mut self, group_id: &str, record: ConsumerRecord) {
         if record.is_tombstone() {
             // A tombstone has nothing to remove if the group has migrated to another protocol.
-            let Some(Kind::Consumer(group)) = self.groups.get_mut(group_id).map(|g| &mut g.kind)
+            let Some(Kind::Consumer(group)) =
+                self.groups.get_mut(group_id).map(|group| &mut group.kind)
             else {
                 return;
             };

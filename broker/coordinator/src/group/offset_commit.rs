@@ -77,8 +77,8 @@ impl Groups {
             Ok(errors) => errors,
             Err(error) => return GroupDecision::only(Err(error)),
         };
-        drop(self.classic(&committer.group_id, now, |group, turn| {
-            group.committed(&committer.member_id, turn);
+        drop(self.classic(&committer.group_id, now, |group, context| {
+            group.on_offset_commit(&committer.member_id, context);
         }));
         let expire_ms = match retention_ms {
             -1 => -1,
@@ -124,11 +124,11 @@ impl Groups {
         in_transaction: bool,
     ) -> Result<Vec<ErrorCode>, ErrorCode> {
         let is_member = committer.generation_or_epoch >= 0;
-        let all_may = || vec![ErrorCode::None; offsets.len()];
+        let all_allowed = || vec![ErrorCode::None; offsets.len()];
         match self.get(&committer.group_id).map(|group| &group.kind) {
             Some(Kind::Classic(group)) => {
                 group.check_committer(committer, in_transaction)?;
-                Ok(all_may())
+                Ok(all_allowed())
             }
             Some(Kind::Consumer(group)) => {
                 let scope = group.commit_scope(committer, in_transaction)?;
@@ -138,13 +138,13 @@ impl Groups {
             }
             Some(Kind::Streams(group)) => group
                 .check_committer(committer, offsets, in_transaction)
-                .map(|()| all_may()),
+                .map(|()| all_allowed()),
             Some(Kind::Share(_)) => Err(ErrorCode::GroupIdNotFound),
             // A client without group management may create a group by committing.
             None if !is_member && self.groups.len() >= self.settings.groups_max => {
                 Err(ErrorCode::GroupMaxSizeReached)
             }
-            None if !is_member => Ok(all_may()),
+            None if !is_member => Ok(all_allowed()),
             None if !in_transaction && committer.version >= GROUP_ID_NOT_FOUND_FROM_VERSION => {
                 Err(ErrorCode::GroupIdNotFound)
             }

@@ -6,7 +6,7 @@ use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::types::Uuid;
 
-use crate::group::offsets::Committed;
+use crate::group::offsets::CommittedOffset;
 use crate::group::{Group, Groups, Kind};
 
 /// The offset returned for a partition without a committed offset.
@@ -125,7 +125,7 @@ impl Groups {
 }
 
 impl PartitionOffsetResult {
-    fn some(partition: i32, committed: &Committed) -> Self {
+    fn some(partition: i32, committed: &CommittedOffset) -> Self {
         Self {
             partition,
             offset: committed.offset,

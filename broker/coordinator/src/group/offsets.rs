@@ -14,17 +14,17 @@ use protocol::types::Uuid;
 
 /// A committed offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Committed {
+pub(crate) struct CommittedOffset {
     pub(crate) offset: i64,
     /// The commit time, by the wall clock.
     pub(crate) commit_ms: i64,
     /// -1 if the client sent none.
     pub(crate) leader_epoch: i32,
-    rare: Option<Box<Rare>>,
+    rare: Option<Box<RareFields>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Rare {
+struct RareFields {
     metadata: String,
     expire_ms: i64,
 }
@@ -32,7 +32,7 @@ struct Rare {
 /// The expiration time of an offset that uses the default retention.
 pub(crate) const NEVER: i64 = -1;
 
-impl Committed {
+impl CommittedOffset {
     pub(crate) fn new(offset: i64, leader_epoch: i32, commit_ms: i64) -> Self {
         Self {
             offset,
@@ -45,7 +45,7 @@ impl Committed {
     /// Sets the client's metadata and the wall-clock expiration time (-1 for none).
     pub(crate) fn with(mut self, metadata: String, expire_ms: i64) -> Self {
         if !metadata.is_empty() || expire_ms != NEVER {
-            self.rare = Some(Box::new(Rare {
+            self.rare = Some(Box::new(RareFields {
                 metadata,
                 expire_ms,
             }));
@@ -67,7 +67,7 @@ impl Committed {
 /// An offset that takes effect if its transaction commits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Pending {
-    committed: Committed,
+    committed: CommittedOffset,
     /// Whether a later record has already replaced it.
     is_superseded: bool,
     /// Its sequence number among this group's pending offsets.
@@ -76,17 +76,17 @@ struct Pending {
 
 /// The offsets of one topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct OfTopic<T> {
+pub(crate) struct TopicOffsets<T> {
     pub(crate) topic_id: Uuid,
     pub(crate) partitions: BTreeMap<i32, T>,
 }
 
 /// Offsets by topic name.
-type ByTopic<T> = BTreeMap<Rc<str>, OfTopic<T>>;
+type ByTopic<T> = BTreeMap<Rc<str>, TopicOffsets<T>>;
 
 /// The topic partition that an offset belongs to.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct PartitionOf<'a> {
+pub(crate) struct TopicIdPartition<'a> {
     pub(crate) topic: &'a Rc<str>,
     pub(crate) topic_id: Uuid,
     pub(crate) partition: i32,
@@ -95,23 +95,23 @@ pub(crate) struct PartitionOf<'a> {
 /// The committed offsets of a group, and its pending offsets by producer id.
 #[derive(Debug, Default)]
 pub struct Offsets {
-    committed: ByTopic<Committed>,
+    committed: ByTopic<CommittedOffset>,
     pending: BTreeMap<i64, ByTopic<Pending>>,
     order_next: u64,
 }
 
 impl Offsets {
-    pub(crate) fn get(&self, topic: &str, partition: i32) -> Option<&Committed> {
+    pub(crate) fn get(&self, topic: &str, partition: i32) -> Option<&CommittedOffset> {
         self.committed.get(topic)?.partitions.get(&partition)
     }
 
     /// Returns the offsets committed under this topic name. The topic may have been deleted.
-    pub(crate) fn of_topic(&self, topic: &str) -> Option<&OfTopic<Committed>> {
+    pub(crate) fn of_topic(&self, topic: &str) -> Option<&TopicOffsets<CommittedOffset>> {
         self.committed.get(topic)
     }
 
     /// Every committed offset, by topic.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Rc<str>, &OfTopic<Committed>)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Rc<str>, &TopicOffsets<CommittedOffset>)> {
         self.committed.iter()
     }
 
@@ -142,18 +142,18 @@ impl Offsets {
         self.committed.len()
     }
 
-    /// Returns the partitions with a committed or a pending offset, for the topic ids that `admits`
-    /// accepts. A partition that has both appears twice.
+    /// Returns the partitions with a committed or a pending offset, for the topic ids that `accepts`
+    /// selects. A partition that has both appears twice.
     pub(crate) fn partitions(
         &self,
-        admits: impl Fn(Uuid) -> bool + Copy,
+        accepts: impl Fn(Uuid) -> bool + Copy,
     ) -> impl Iterator<Item = (&Rc<str>, i32)> {
         let pending = self.pending.values();
-        let pending = pending.flat_map(move |offsets| partitions_of(offsets, admits));
-        partitions_of(&self.committed, admits).chain(pending)
+        let pending = pending.flat_map(move |offsets| partitions_of(offsets, accepts));
+        partitions_of(&self.committed, accepts).chain(pending)
     }
 
-    pub(crate) fn commit(&mut self, at: PartitionOf<'_>, committed: Committed) {
+    pub(crate) fn commit(&mut self, at: TopicIdPartition<'_>, committed: CommittedOffset) {
         self.remove_deleted_topic(at);
         self.supersede(at, u64::MAX);
         put(&mut self.committed, at, committed);
@@ -162,8 +162,8 @@ impl Offsets {
     pub(crate) fn commit_pending(
         &mut self,
         producer_id: i64,
-        at: PartitionOf<'_>,
-        committed: Committed,
+        at: TopicIdPartition<'_>,
+        committed: CommittedOffset,
     ) {
         self.remove_deleted_topic(at);
         let pending = Pending {
@@ -182,7 +182,7 @@ impl Offsets {
         };
         for (topic, of_topic) in ended {
             for (partition, pending) in of_topic.partitions {
-                let at = PartitionOf {
+                let at = TopicIdPartition {
                     topic: &topic,
                     topic_id: of_topic.topic_id,
                     partition,
@@ -205,7 +205,7 @@ impl Offsets {
     }
 
     /// Removes the offsets of a deleted topic that had the same name.
-    fn remove_deleted_topic(&mut self, at: PartitionOf<'_>) {
+    fn remove_deleted_topic(&mut self, at: TopicIdPartition<'_>) {
         let is_former = |offsets: Option<Uuid>| offsets.is_some_and(|id| id != at.topic_id);
         if is_former(self.committed.get(at.topic).map(|known| known.topic_id)) {
             self.committed.remove(at.topic);
@@ -219,7 +219,7 @@ impl Offsets {
     }
 
     /// Marks the partition's pending offsets that were written earlier than `before` as replaced.
-    fn supersede(&mut self, at: PartitionOf<'_>, before: u64) {
+    fn supersede(&mut self, at: TopicIdPartition<'_>, before: u64) {
         for of_producer in self.pending.values_mut() {
             let of_topic = of_producer.get_mut(at.topic);
             let pending = of_topic.and_then(|known| known.partitions.get_mut(&at.partition));
@@ -232,23 +232,23 @@ impl Offsets {
 
 fn partitions_of<T>(
     offsets: &ByTopic<T>,
-    admits: impl Fn(Uuid) -> bool,
+    accepts: impl Fn(Uuid) -> bool,
 ) -> impl Iterator<Item = (&Rc<str>, i32)> {
     let admitted = offsets
         .iter()
-        .filter(move |(_, of_topic)| admits(of_topic.topic_id));
+        .filter(move |(_, of_topic)| accepts(of_topic.topic_id));
     admitted.flat_map(|(topic, of_topic)| {
         let partitions = of_topic.partitions.keys();
         partitions.map(move |partition| (topic, *partition))
     })
 }
 
-fn put<T>(offsets: &mut ByTopic<T>, at: PartitionOf<'_>, value: T) {
+fn put<T>(offsets: &mut ByTopic<T>, at: TopicIdPartition<'_>, value: T) {
     if let Some(of_topic) = offsets.get_mut(at.topic) {
         of_topic.partitions.insert(at.partition, value);
         return;
     }
-    let of_topic = OfTopic {
+    let of_topic = TopicOffsets {
         topic_id: at.topic_id,
         partitions: BTreeMap::from([(at.partition, value)]),
     };
@@ -268,8 +268,8 @@ fn take<T>(offsets: &mut ByTopic<T>, topic: &str, partition: i32) {
 mod tests {
     use super::*;
 
-    fn at(offset: i64) -> Committed {
-        Committed::new(offset, -1, 0)
+    fn at(offset: i64) -> CommittedOffset {
+        CommittedOffset::new(offset, -1, 0)
     }
 
     const ID: Uuid = Uuid::from_bytes([1; 16]);
@@ -279,8 +279,8 @@ mod tests {
     }
 
     /// A partition of the topic with this name and an id.
-    fn of(topic: &Rc<str>, partition: i32) -> PartitionOf<'_> {
-        PartitionOf {
+    fn of(topic: &Rc<str>, partition: i32) -> TopicIdPartition<'_> {
+        TopicIdPartition {
             topic,
             topic_id: ID,
             partition,
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn of_mixed_commits_the_last_written_counts() {
+    fn the_last_written_commit_wins() {
         let (mut offsets, topic) = offsets();
         offsets.commit_pending(7, of(&topic, 0), at(5));
         offsets.commit(of(&topic, 0), at(6));
@@ -346,7 +346,7 @@ mod tests {
         offsets.commit(of(&topic, 0), at(1));
         offsets.commit(of(&topic, 1), at(2));
         offsets.commit_pending(7, of(&topic, 0), at(3));
-        let new = PartitionOf {
+        let new = TopicIdPartition {
             topic_id: Uuid::from_bytes([2; 16]),
             ..of(&topic, 1)
         };
@@ -358,7 +358,7 @@ mod tests {
 
     #[test]
     fn a_committed_offset_is_small() {
-        assert!(size_of::<Committed>() <= 32);
+        assert!(size_of::<CommittedOffset>() <= 32);
         let with_text = at(1).with("text".to_owned(), NEVER);
         assert_eq!(
             (with_text.metadata(), with_text.expire_ms()),

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use metadata::image::ClusterImage;
 
-use crate::group::offsets::Committed;
+use crate::group::offsets::CommittedOffset;
 use crate::group::record::GroupRecord;
 use crate::group::scan::RECORDS_MAX;
 use crate::group::{Group, GroupDecision, Groups, Kind};
@@ -17,9 +17,9 @@ use crate::machine::Now;
 impl Groups {
     /// Returns when [`Groups::expire`] must be called next.
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
-        let is_busy = self.recorded.is_outdated()
-            || self.after_deletion.is_in_progress()
-            || self.after_retention.is_in_progress();
+        let is_busy = self.outdated_offsets.has_any()
+            || self.deleted_topics_scan.is_in_progress()
+            || self.expiration_scan.is_in_progress();
         if is_busy {
             return Some(Duration::ZERO);
         }
@@ -34,37 +34,38 @@ impl Groups {
         decision.is_divisible = true;
         self.process_expired_timers((now, image), &mut decision);
         let records = &mut decision.records;
-        if self.recorded.is_outdated() {
-            self.renew_records(records, RECORDS_MAX);
-        } else if self.after_deletion.is_in_progress() {
-            let is_gone = |id| image.topic_by_id(id).is_none();
-            self.after_deletion
+        if self.outdated_offsets.has_any() {
+            self.rewrite_outdated_offsets(records, RECORDS_MAX);
+        } else if self.deleted_topics_scan.is_in_progress() {
+            let is_deleted = |id| image.topic_by_id(id).is_none();
+            self.deleted_topics_scan
                 .step(&self.groups, records, |group, records| {
                     let room = RECORDS_MAX.saturating_sub(records.len());
-                    let gone = group.offsets.partitions(is_gone).take(room);
-                    let gone = gone.map(|(topic, index)| group.offset_tombstone(topic, index));
-                    records.extend(gone);
+                    let deleted = group.offsets.partitions(is_deleted).take(room);
+                    let deleted =
+                        deleted.map(|(topic, index)| group.offset_tombstone(topic, index));
+                    records.extend(deleted);
                 });
         } else {
-            self.offsets_due(now, records);
+            self.expire_offsets(now, records);
         }
         decision
     }
 
-    fn offsets_due(&mut self, now: Now, records: &mut Vec<GroupRecord>) {
+    fn expire_offsets(&mut self, now: Now, records: &mut Vec<GroupRecord>) {
         if now.monotonic >= self.retention_at {
             self.retention_at = now.monotonic + self.settings.offsets_retention_check;
-            self.after_retention.begin();
-        } else if !self.after_retention.is_in_progress() {
+            self.expiration_scan.begin();
+        } else if !self.expiration_scan.is_in_progress() {
             return;
         }
         let retention = self.settings.offsets_retention.as_millis();
         let retention_ms = i64::try_from(retention).unwrap_or(i64::MAX);
-        self.after_retention
+        self.expiration_scan
             .step(&self.groups, records, |group, records| {
                 group.expired(now.wall_ms, retention_ms, records);
             });
-        if !self.after_retention.is_in_progress() {
+        if !self.expiration_scan.is_in_progress() {
             self.topic_names
                 .retain(|name| std::rc::Rc::strong_count(name) > 1);
         }
@@ -74,22 +75,22 @@ impl Groups {
 impl Group {
     /// Adds tombstones for as many expired offsets as fit, and for the group if nothing remains.
     fn expired(&self, wall_ms: i64, retention_ms: i64, records: &mut Vec<GroupRecord>) {
-        let mut is_left = self.offsets.has_pending();
+        let mut has_offsets_left = self.offsets.has_pending();
         for (topic, of_topic) in self.offsets.iter() {
             for (partition, committed) in &of_topic.partitions {
                 if records.len() >= RECORDS_MAX {
                     return;
                 }
                 let since = self.retention_start(topic, committed);
-                let is_over = match (since, committed.expire_ms()) {
+                let is_expired = match (since, committed.expire_ms()) {
                     (None, _) => false,
                     (Some(_), Some(expire_ms)) => wall_ms >= expire_ms,
                     (Some(since), None) => wall_ms.saturating_sub(since) >= retention_ms,
                 };
-                if is_over && !self.offsets.is_pending(topic, *partition) {
+                if is_expired && !self.offsets.is_pending(topic, *partition) {
                     records.push(self.offset_tombstone(topic, *partition));
                 } else {
-                    is_left = true;
+                    has_offsets_left = true;
                 }
             }
         }
@@ -99,13 +100,13 @@ impl Group {
             Kind::Streams(group) => group.stored.is_empty(),
             Kind::Share(_) => false, // stays until it is deleted
         };
-        if !is_left && is_unused {
+        if !has_offsets_left && is_unused {
             records.extend(self.tombstones());
         }
     }
 
     /// Returns the start of an offset's retention period, or `None` if it cannot expire now.
-    fn retention_start(&self, topic: &str, committed: &Committed) -> Option<i64> {
+    fn retention_start(&self, topic: &str, committed: &CommittedOffset) -> Option<i64> {
         match &self.kind {
             Kind::Classic(classic) => classic.offset_retention_start(topic, committed.commit_ms),
             Kind::Streams(group) => (!group.subscribes_to(topic)).then_some(committed.commit_ms),

@@ -15,12 +15,12 @@ pub(super) const RECORDS_MAX: usize = 500;
 
 /// The position of an incremental scan.
 #[derive(Debug, Default)]
-pub(crate) struct Walk {
+pub(crate) struct GroupScan {
     /// Where the next step begins; `None` when nothing is left to do.
     next: Option<Bound<GroupId>>,
 }
 
-impl Walk {
+impl GroupScan {
     /// Starts at the first group, even if a scan is in progress.
     pub(crate) fn begin(&mut self) {
         self.next = Some(Bound::Unbounded);

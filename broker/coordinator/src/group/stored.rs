@@ -96,9 +96,9 @@ macro_rules! stored_records {
 
                 /// Applies the record immediately, so that the rest of the operation sees it, and
                 /// queues it.
-                fn write(&mut self, turn: &mut $crate::group::turn::Turn<'_>, record: $record) {
+                fn write(&mut self, context: &mut $crate::group::turn::Turn<'_>, record: $record) {
                     self.apply_record(record.clone());
-                    turn.records.push(GroupRecord::$kind(turn.group_id.to_owned(), record));
+                    context.records.push(GroupRecord::$kind(context.group_id.to_owned(), record));
                 }
 
                 /// Returns the tombstones that delete an empty group.

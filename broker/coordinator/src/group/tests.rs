@@ -11,95 +11,95 @@ use crate::group::Kind;
 use crate::group::classic::delayed::Answer;
 use crate::group::classic::{Joining, State};
 use crate::group::describe::ListFilter;
-use crate::group::harness::{Bed, GROUP, committer, joining, settings};
+use crate::group::harness::{GROUP, Harness, committer, joining, settings};
 use crate::group::offset_commit::{Committer, OffsetToCommit};
 use crate::machine::Transaction;
 
 const HOUR: Duration = Duration::from_secs(3600);
 
 #[test]
-fn anybody_commits_to_a_group_without_members() {
-    let mut bed = Bed::new();
+fn any_client_may_commit_to_an_empty_group() {
+    let mut harness = Harness::new();
     assert_eq!(
-        bed.commit("", -1, &[("t", 0, 5)]),
+        harness.commit("", -1, &[("t", 0, 5)]),
         Ok(vec![ErrorCode::None])
     );
-    assert_eq!(bed.offset("t", 0, false), Ok(5));
-    assert_eq!(bed.offset("t", 1, false), Ok(-1));
-    bed.restart();
-    assert_eq!(bed.offset("t", 0, false), Ok(5));
+    assert_eq!(harness.offset("t", 0, false), Ok(5));
+    assert_eq!(harness.offset("t", 1, false), Ok(-1));
+    harness.restart();
+    assert_eq!(harness.offset("t", 0, false), Ok(5));
     assert_eq!(
-        bed.commit("member", 1, &[("t", 0, 6)]),
+        harness.commit("member", 1, &[("t", 0, 6)]),
         Err(ErrorCode::UnknownMemberId)
     );
 }
 
 #[test]
 fn a_commit_names_a_generation_of_a_group_that_exists() {
-    let mut bed = Bed::new();
-    let committed = bed.commit("member", 1, &[("t", 0, 6)]);
+    let mut harness = Harness::new();
+    let committed = harness.commit("member", 1, &[("t", 0, 6)]);
     assert_eq!(committed, Err(ErrorCode::GroupIdNotFound));
     let old = Committer {
         version: 8,
         ..committer("member", 1)
     };
-    let committed = bed
+    let committed = harness
         .groups
-        .commit(&old, -1, Vec::new(), (bed.now, &bed.image))
+        .commit(&old, -1, Vec::new(), (harness.now, &harness.image))
         .response;
     assert_eq!(committed, Err(ErrorCode::IllegalGeneration));
 }
 
 #[test]
 fn only_members_of_this_generation_commit() {
-    let mut bed = Bed::new();
-    let joined = bed.stable(vec![joining()]).remove(0);
+    let mut harness = Harness::new();
+    let joined = harness.stable(vec![joining()]).remove(0);
     let id = joined.member_id.as_str();
-    assert!(bed.commit(id, 1, &[("t", 0, 5)]).is_ok());
+    assert!(harness.commit(id, 1, &[("t", 0, 5)]).is_ok());
     assert_eq!(
-        bed.commit(id, 0, &[("t", 0, 6)]),
+        harness.commit(id, 0, &[("t", 0, 6)]),
         Err(ErrorCode::IllegalGeneration)
     );
     assert_eq!(
-        bed.commit("", -1, &[("t", 0, 6)]),
+        harness.commit("", -1, &[("t", 0, 6)]),
         Err(ErrorCode::UnknownMemberId)
     );
     assert_eq!(
-        bed.commit("other", 1, &[("t", 0, 6)]),
+        harness.commit("other", 1, &[("t", 0, 6)]),
         Err(ErrorCode::UnknownMemberId)
     );
-    bed.join(joining());
+    harness.join(joining());
     assert!(
-        bed.commit(id, 1, &[("t", 0, 7)]).is_ok(),
+        harness.commit(id, 1, &[("t", 0, 7)]).is_ok(),
         "what was processed may be committed before the rejoin"
     );
-    let rejoin = bed.join(Joining {
+    let rejoin = harness.join(Joining {
         member_id: id.into(),
         ..joining()
     });
-    bed.joined(rejoin);
+    harness.joined(rejoin);
     assert_eq!(
-        bed.commit(id, 2, &[("t", 0, 8)]),
+        harness.commit(id, 2, &[("t", 0, 8)]),
         Err(ErrorCode::RebalanceInProgress)
     );
-    assert_eq!(bed.offset("t", 0, false), Ok(7));
+    assert_eq!(harness.offset("t", 0, false), Ok(7));
 }
 
 #[test]
 fn a_commit_keeps_the_session() {
-    let mut bed = Bed::new();
-    let joined = bed.stable(vec![joining()]).remove(0);
+    let mut harness = Harness::new();
+    let joined = harness.stable(vec![joining()]).remove(0);
     for offset in 0..5 {
-        bed.pass(Duration::from_secs(8));
-        let committed = bed.commit(&joined.member_id, 1, &[("t", 0, offset)]);
+        harness.advance(Duration::from_secs(8));
+        let committed = harness.commit(&joined.member_id, 1, &[("t", 0, offset)]);
         assert!(committed.is_ok(), "{committed:?}");
     }
 }
 
 #[test]
-fn a_text_that_is_too_long_is_refused_and_the_rest_is_committed() {
-    let mut bed = Bed::new();
-    let topic_id = bed.image.topic("t").unwrap().id;
+fn oversized_offset_metadata_fails_only_its_partition() {
+    let mut harness = Harness::new();
+    let topic_id = harness.image.topic("t").unwrap().id;
     let with_text = |partition: i32, text: &str| OffsetToCommit {
         topic: "t".into(),
         topic_id,
@@ -109,154 +109,176 @@ fn a_text_that_is_too_long_is_refused_and_the_rest_is_committed() {
         metadata: Some(text.to_owned()),
     };
     let offsets = vec![with_text(0, "ten chars!"), with_text(1, "eleven char")];
-    let committed = bed
-        .groups
-        .commit(&committer("", -1), -1, offsets, (bed.now, &bed.image));
-    let outcomes = bed.take(committed).unwrap();
+    let committed = harness.groups.commit(
+        &committer("", -1),
+        -1,
+        offsets,
+        (harness.now, &harness.image),
+    );
+    let outcomes = harness.apply(committed).unwrap();
     assert_eq!(
         outcomes,
         [ErrorCode::None, ErrorCode::OffsetMetadataTooLarge]
     );
-    let kept = bed.groups.get(GROUP).unwrap().offsets.get("t", 0).unwrap();
+    let kept = harness
+        .groups
+        .get(GROUP)
+        .unwrap()
+        .offsets
+        .get("t", 0)
+        .unwrap();
     assert_eq!((kept.metadata(), kept.leader_epoch), ("ten chars!", 3));
 }
 
 #[test]
 fn offsets_of_a_transaction_count_once_it_commits() {
-    let mut bed = Bed::new();
-    bed.commit("", -1, &[("t", 0, 1)]).unwrap();
-    bed.commit_in_transaction(7, &committer("", -1), &[("t", 0, 5)])
+    let mut harness = Harness::new();
+    harness.commit("", -1, &[("t", 0, 1)]).unwrap();
+    harness
+        .commit_in_transaction(7, &committer("", -1), &[("t", 0, 5)])
         .unwrap();
-    assert_eq!(bed.offset("t", 0, false), Ok(1));
+    assert_eq!(harness.offset("t", 0, false), Ok(1));
     assert_eq!(
-        bed.offset("t", 0, true),
+        harness.offset("t", 0, true),
         Err(ErrorCode::UnstableOffsetCommit)
     );
-    bed.restart();
+    harness.restart();
     assert_eq!(
-        bed.offset("t", 0, true),
+        harness.offset("t", 0, true),
         Err(ErrorCode::UnstableOffsetCommit)
     );
     let transaction = Transaction {
         producer_id: 7,
         producer_epoch: 0,
     };
-    bed.groups.end_transaction(transaction, true);
-    assert_eq!(bed.offset("t", 0, true), Ok(5));
+    harness.groups.end_transaction(transaction, true);
+    assert_eq!(harness.offset("t", 0, true), Ok(5));
 }
 
 #[test]
 fn a_transaction_of_a_member_is_fenced_by_its_generation() {
-    let mut bed = Bed::new();
-    let joined = bed.stable(vec![joining()]).remove(0);
+    let mut harness = Harness::new();
+    let joined = harness.stable(vec![joining()]).remove(0);
     let id = joined.member_id.as_str();
-    let commit = |bed: &mut Bed, member: &str, generation| {
-        bed.commit_in_transaction(7, &committer(member, generation), &[("t", 0, 5)])
+    let commit = |harness: &mut Harness, member: &str, generation| {
+        harness.commit_in_transaction(7, &committer(member, generation), &[("t", 0, 5)])
     };
-    assert!(commit(&mut bed, id, 1).is_ok());
-    assert_eq!(commit(&mut bed, id, 0), Err(ErrorCode::IllegalGeneration));
+    assert!(commit(&mut harness, id, 1).is_ok());
     assert_eq!(
-        commit(&mut bed, "other", 1),
+        commit(&mut harness, id, 0),
+        Err(ErrorCode::IllegalGeneration)
+    );
+    assert_eq!(
+        commit(&mut harness, "other", 1),
         Err(ErrorCode::UnknownMemberId)
     );
     assert!(
-        commit(&mut bed, "", -1).is_ok(),
+        commit(&mut harness, "", -1).is_ok(),
         "older clients do not name their generation"
     );
 }
 
 #[test]
 fn offsets_of_a_group_that_is_empty_expire_and_the_group_with_them() {
-    let mut bed = Bed::new();
-    bed.commit("", -1, &[("t", 0, 1), ("t", 1, 2)]).unwrap();
-    bed.pass(HOUR / 2);
-    bed.commit("", -1, &[("t", 1, 3)]).unwrap();
-    bed.pass(HOUR / 2 + HOUR / 5);
-    assert_eq!(bed.offset("t", 0, false), Ok(-1));
-    assert_eq!(bed.offset("t", 1, false), Ok(3));
-    bed.pass(HOUR / 2);
-    assert!(bed.groups.get(GROUP).is_none());
-    bed.restart();
-    assert!(bed.groups.get(GROUP).is_none());
+    let mut harness = Harness::new();
+    harness.commit("", -1, &[("t", 0, 1), ("t", 1, 2)]).unwrap();
+    harness.advance(HOUR / 2);
+    harness.commit("", -1, &[("t", 1, 3)]).unwrap();
+    harness.advance(HOUR / 2 + HOUR / 5);
+    assert_eq!(harness.offset("t", 0, false), Ok(-1));
+    assert_eq!(harness.offset("t", 1, false), Ok(3));
+    harness.advance(HOUR / 2);
+    assert!(harness.groups.get(GROUP).is_none());
+    harness.restart();
+    assert!(harness.groups.get(GROUP).is_none());
 }
 
 #[test]
 fn offsets_of_a_group_with_members_are_kept() {
-    let mut bed = Bed::new();
-    let joined = bed.stable(vec![joining()]).remove(0);
-    bed.commit(&joined.member_id, 1, &[("t", 0, 1)]).unwrap();
+    let mut harness = Harness::new();
+    let joined = harness.stable(vec![joining()]).remove(0);
+    harness
+        .commit(&joined.member_id, 1, &[("t", 0, 1)])
+        .unwrap();
     for _ in 0..3 * 450 {
-        bed.pass(Duration::from_secs(8));
-        assert_eq!(bed.heartbeat(&joined.member_id, 1), ErrorCode::None);
+        harness.advance(Duration::from_secs(8));
+        assert_eq!(harness.heartbeat(&joined.member_id, 1), ErrorCode::None);
     }
-    assert_eq!(bed.offset("t", 0, false), Ok(1));
-    bed.leave(&[(&joined.member_id, None)]);
-    bed.pass(HOUR / 2);
-    assert_eq!(bed.offset("t", 0, false), Ok(1), "from when it was left");
-    bed.pass(HOUR);
-    assert_eq!(bed.offset("t", 0, false), Ok(-1));
+    assert_eq!(harness.offset("t", 0, false), Ok(1));
+    harness.leave(&[(&joined.member_id, None)]);
+    harness.advance(HOUR / 2);
+    assert_eq!(
+        harness.offset("t", 0, false),
+        Ok(1),
+        "from when it was left"
+    );
+    harness.advance(HOUR);
+    assert_eq!(harness.offset("t", 0, false), Ok(-1));
 }
 
 #[test]
 fn a_pending_offset_keeps_its_group() {
-    let mut bed = Bed::new();
-    bed.commit_in_transaction(7, &committer("", -1), &[("t", 0, 5)])
+    let mut harness = Harness::new();
+    harness
+        .commit_in_transaction(7, &committer("", -1), &[("t", 0, 5)])
         .unwrap();
-    bed.pass(HOUR * 3);
-    assert!(bed.groups.get(GROUP).is_some());
+    harness.advance(HOUR * 3);
+    assert!(harness.groups.get(GROUP).is_some());
 }
 
 #[test]
-fn a_group_is_deleted_with_its_offsets_when_nobody_is_in_it() {
-    let mut bed = Bed::new();
+fn an_empty_group_is_deleted_with_its_offsets() {
+    let mut harness = Harness::new();
     assert_eq!(
-        bed.groups.delete_group(GROUP, 10).0.response,
+        harness.groups.delete_group(GROUP, 10).0.response,
         ErrorCode::GroupIdNotFound
     );
-    let joined = bed.stable(vec![joining()]).remove(0);
-    bed.commit(&joined.member_id, 1, &[("t", 0, 1)]).unwrap();
+    let joined = harness.stable(vec![joining()]).remove(0);
+    harness
+        .commit(&joined.member_id, 1, &[("t", 0, 1)])
+        .unwrap();
     assert_eq!(
-        bed.groups.delete_group(GROUP, 10).0.response,
+        harness.groups.delete_group(GROUP, 10).0.response,
         ErrorCode::NonEmptyGroup
     );
-    bed.leave(&[(&joined.member_id, None)]);
-    let deleted = bed.groups.delete_group(GROUP, 10).0;
-    assert_eq!(bed.take(deleted), ErrorCode::None);
-    assert!(bed.groups.get(GROUP).is_none());
-    bed.restart();
-    assert!(bed.groups.get(GROUP).is_none());
+    harness.leave(&[(&joined.member_id, None)]);
+    let deleted = harness.groups.delete_group(GROUP, 10).0;
+    assert_eq!(harness.apply(deleted), ErrorCode::None);
+    assert!(harness.groups.get(GROUP).is_none());
+    harness.restart();
+    assert!(harness.groups.get(GROUP).is_none());
 }
 
 #[test]
 fn a_group_with_many_offsets_is_deleted_in_parts() {
-    let mut bed = Bed::new();
+    let mut harness = Harness::new();
     let offsets: Vec<_> = (0..5).map(|partition| ("t", partition, 1)).collect();
-    bed.commit("", -1, &offsets).unwrap();
+    harness.commit("", -1, &offsets).unwrap();
     for left in [3, 1] {
-        let (part, is_whole) = bed.groups.delete_group(GROUP, 2);
-        assert_eq!((bed.take(part), is_whole), (ErrorCode::None, false));
-        assert_eq!(bed.groups.offset_count(GROUP, 10), left);
+        let (part, is_whole) = harness.groups.delete_group(GROUP, 2);
+        assert_eq!((harness.apply(part), is_whole), (ErrorCode::None, false));
+        assert_eq!(harness.groups.offset_count(GROUP, 10), left);
     }
-    let (rest, is_whole) = bed.groups.delete_group(GROUP, 2);
-    assert_eq!((bed.take(rest), is_whole), (ErrorCode::None, true));
-    assert!(bed.groups.get(GROUP).is_none());
+    let (rest, is_whole) = harness.groups.delete_group(GROUP, 2);
+    assert_eq!((harness.apply(rest), is_whole), (ErrorCode::None, true));
+    assert!(harness.groups.get(GROUP).is_none());
 }
 
 #[test]
-fn offsets_are_deleted_unless_they_are_read() {
-    let mut bed = Bed::new();
-    bed.commit("", -1, &[("t", 0, 1), ("u", 0, 1)]).unwrap();
-    let deleted = bed
+fn offsets_are_deleted_unless_their_topic_is_subscribed() {
+    let mut harness = Harness::new();
+    harness.commit("", -1, &[("t", 0, 1), ("u", 0, 1)]).unwrap();
+    let deleted = harness
         .groups
         .delete_offsets(GROUP, &vec![("t".into(), vec![0, 9])]);
-    assert_eq!(bed.take(deleted), Ok(vec![ErrorCode::None; 2]));
-    assert_eq!(bed.offset("t", 0, false), Ok(-1));
-    bed.stable(vec![joining()]);
-    let deleted = bed
+    assert_eq!(harness.apply(deleted), Ok(vec![ErrorCode::None; 2]));
+    assert_eq!(harness.offset("t", 0, false), Ok(-1));
+    harness.stable(vec![joining()]);
+    let deleted = harness
         .groups
         .delete_offsets(GROUP, &vec![("u".into(), vec![0])]);
     assert_eq!(
-        bed.take(deleted),
+        harness.apply(deleted),
         Ok(vec![ErrorCode::GroupSubscribedToTopic]),
         "metadata that cannot be read may name any topic"
     );
@@ -264,66 +286,69 @@ fn offsets_are_deleted_unless_they_are_read() {
 
 #[test]
 fn groups_are_listed_and_described_by_their_state() {
-    let mut bed = Bed::new();
-    bed.stable(vec![joining()]);
+    let mut harness = Harness::new();
+    harness.stable(vec![joining()]);
     let list = |states: &[&str], types: &[&str]| ListFilter {
         states: states.iter().map(|name| (*name).to_owned()).collect(),
         types: types.iter().map(|name| (*name).to_owned()).collect(),
     };
-    assert_eq!(bed.groups.list(&list(&[], &[])).len(), 1);
-    assert_eq!(bed.groups.list(&list(&["stable"], &["Classic"])).len(), 1);
-    assert_eq!(bed.groups.list(&list(&["Empty"], &[])).len(), 0);
-    assert_eq!(bed.groups.list(&list(&[], &["consumer"])).len(), 0);
-    let described = bed.groups.describe_classic(GROUP, 6);
+    assert_eq!(harness.groups.list(&list(&[], &[])).len(), 1);
+    assert_eq!(
+        harness.groups.list(&list(&["stable"], &["Classic"])).len(),
+        1
+    );
+    assert_eq!(harness.groups.list(&list(&["Empty"], &[])).len(), 0);
+    assert_eq!(harness.groups.list(&list(&[], &["consumer"])).len(), 0);
+    let described = harness.groups.describe_classic(GROUP, 6);
     assert_eq!(described.group_state, "Stable");
     assert_eq!(described.protocol_data, "range");
     assert_eq!(&described.members[0].member_assignment[..], b"a0");
-    let unknown = bed.groups.describe_classic("other", 5);
+    let unknown = harness.groups.describe_classic("other", 5);
     assert_eq!(
         (unknown.group_state.as_str(), unknown.error_code),
         ("Dead", 0)
     );
-    let unknown = bed.groups.describe_classic("other", 6);
+    let unknown = harness.groups.describe_classic("other", 6);
     assert_eq!(unknown.error_code, ErrorCode::GroupIdNotFound.code());
 }
 
 #[test]
-fn a_coordinator_keeps_no_more_groups_than_it_may() {
-    let mut bed = Bed::with(config::groups::GroupSettings {
+fn a_coordinator_enforces_its_maximum_number_of_groups() {
+    let mut harness = Harness::with(config::groups::GroupSettings {
         groups_max: 0,
         ..settings()
     });
-    let join = bed.join(joining());
+    let join = harness.join(joining());
     assert_eq!(
-        bed.joined(join).error_code,
+        harness.joined(join).error_code,
         ErrorCode::GroupMaxSizeReached.code()
     );
-    let committed = bed.commit("", -1, &[("t", 0, 1)]);
+    let committed = harness.commit("", -1, &[("t", 0, 1)]);
     assert_eq!(committed, Err(ErrorCode::GroupMaxSizeReached));
 }
 
 /// The actions of clients in a random run.
 #[derive(Debug, Clone)]
-enum Act {
+enum Action {
     Join { client: usize },
     Sync { client: usize },
     Heartbeat { client: usize },
     Leave { client: usize },
     Commit { client: usize },
-    Pass { millis: u64 },
+    Advance { millis: u64 },
     Restart,
 }
 
-fn act() -> impl Strategy<Value = Act> {
+fn action() -> impl Strategy<Value = Action> {
     let client = 0..5_usize;
     prop_oneof![
-        6 => client.clone().prop_map(|client| Act::Join { client }),
-        6 => client.clone().prop_map(|client| Act::Sync { client }),
-        3 => client.clone().prop_map(|client| Act::Heartbeat { client }),
-        1 => client.clone().prop_map(|client| Act::Leave { client }),
-        2 => client.prop_map(|client| Act::Commit { client }),
-        4 => (1..20_000_u64).prop_map(|millis| Act::Pass { millis }),
-        1 => Just(Act::Restart),
+        6 => client.clone().prop_map(|client| Action::Join { client }),
+        6 => client.clone().prop_map(|client| Action::Sync { client }),
+        3 => client.clone().prop_map(|client| Action::Heartbeat { client }),
+        1 => client.clone().prop_map(|client| Action::Leave { client }),
+        2 => client.prop_map(|client| Action::Commit { client }),
+        4 => (1..20_000_u64).prop_map(|millis| Action::Advance { millis }),
+        1 => Just(Action::Restart),
     ]
 }
 
@@ -340,7 +365,7 @@ struct Client {
 
 /// A run of clients against one group; clients 3 and 4 are static members.
 struct Run {
-    bed: Bed,
+    harness: Harness,
     clients: Vec<Client>,
     /// The newest generation of the group; a restart may forget one that was not complete.
     generation_seen: i32,
@@ -351,49 +376,49 @@ struct Run {
 impl Run {
     fn new() -> Self {
         Self {
-            bed: Bed::new(),
+            harness: Harness::new(),
             clients: (0..5).map(|_| Client::default()).collect(),
             generation_seen: 0,
             assigned: BTreeMap::new(),
         }
     }
 
-    fn play(&mut self, act: &Act) {
-        match *act {
-            Act::Join { client } => self.join(client),
-            Act::Sync { client } => self.sync(client),
-            Act::Heartbeat { client } => {
-                let (id, generation) = self.who(client);
-                let heard = self.bed.heartbeat(&id, generation);
-                self.forget_if_unknown(client, heard);
+    fn perform(&mut self, action: &Action) {
+        match *action {
+            Action::Join { client } => self.join(client),
+            Action::Sync { client } => self.sync(client),
+            Action::Heartbeat { client } => {
+                let (id, generation) = self.identity(client);
+                let result = self.harness.heartbeat(&id, generation);
+                self.forget_if_unknown(client, result);
             }
-            Act::Leave { client } => {
-                let (id, _) = self.who(client);
-                self.bed.leave(&[(&id, None)]);
+            Action::Leave { client } => {
+                let (id, _) = self.identity(client);
+                self.harness.leave(&[(&id, None)]);
                 self.clients[client].member_id.clear();
             }
-            Act::Commit { client } => {
-                let (id, generation) = self.who(client);
+            Action::Commit { client } => {
+                let (id, generation) = self.identity(client);
                 if !id.is_empty()
-                    && let Err(error) = self.bed.commit(&id, generation, &[("t", 0, 1)])
+                    && let Err(error) = self.harness.commit(&id, generation, &[("t", 0, 1)])
                 {
                     self.forget_if_unknown(client, error);
                 }
             }
-            Act::Pass { millis } => self.bed.pass(Duration::from_millis(millis)),
-            Act::Restart => {
-                self.bed.restart();
+            Action::Advance { millis } => self.harness.advance(Duration::from_millis(millis)),
+            Action::Restart => {
+                self.harness.restart();
                 self.generation_seen = 0;
                 for client in &mut self.clients {
                     (client.joins, client.syncs) = (None, None);
                 }
             }
         }
-        self.take_answers();
+        self.take_responses();
         self.check();
     }
 
-    fn who(&self, client: usize) -> (String, i32) {
+    fn identity(&self, client: usize) -> (String, i32) {
         let client = &self.clients[client];
         (client.member_id.clone(), client.generation)
     }
@@ -412,7 +437,7 @@ impl Run {
             return;
         }
         let instance_id = (index >= 3).then(|| format!("static-{index}"));
-        let number = self.bed.join(Joining {
+        let number = self.harness.join(Joining {
             member_id: self.clients[index].member_id.clone(),
             needs_known_id: instance_id.is_none(),
             instance_id,
@@ -450,23 +475,23 @@ impl Run {
             self.assigned
                 .insert((peer.clone(), generation), name.clone());
         }
-        let number = self.bed.sync(&joined, &assigned);
+        let number = self.harness.sync(&joined, &assigned);
         self.clients[index].syncs = Some(number);
     }
 
-    fn take_answers(&mut self) {
+    fn take_responses(&mut self) {
         for index in 0..self.clients.len() {
             if let Some(number) = self.clients[index].joins
-                && let Some(Answer::Join(joined)) = self.bed.answer(number)
+                && let Some(Answer::Join(joined)) = self.harness.take_response(number)
             {
                 self.clients[index].joins = None;
                 self.joined(index, &joined);
             }
             if let Some(number) = self.clients[index].syncs
-                && !self.bed.waits(number)
+                && !self.harness.waits(number)
             {
                 self.clients[index].syncs = None;
-                let (error, assignment) = self.bed.synced(number);
+                let (error, assignment) = self.harness.synced(number);
                 self.synced(index, error, &assignment);
             }
         }
@@ -493,7 +518,7 @@ impl Run {
         if error != ErrorCode::None {
             return self.forget_if_unknown(index, error);
         }
-        let (id, generation) = self.who(index);
+        let (id, generation) = self.identity(index);
         if index < 3 {
             let given = self.assigned.get(&(id, generation));
             assert_eq!(given.map(String::as_str), Some(assignment));
@@ -501,7 +526,7 @@ impl Run {
     }
 
     fn check(&mut self) {
-        let Some(group) = self.bed.groups.get(GROUP) else {
+        let Some(group) = self.harness.groups.get(GROUP) else {
             self.generation_seen = 0;
             return;
         };
@@ -519,11 +544,11 @@ impl Run {
 
     /// Once the clients stop, every request gets a response and the group becomes empty.
     fn end(mut self) {
-        self.bed.pass(Duration::from_secs(600));
-        self.take_answers();
-        assert_eq!(self.bed.waiting(), 0, "every answer was given");
-        if self.bed.groups.get(GROUP).is_some() {
-            assert_eq!(self.bed.classic().state(), State::Empty);
+        self.harness.advance(Duration::from_secs(600));
+        self.take_responses();
+        assert_eq!(self.harness.waiting(), 0, "every request got a response");
+        if self.harness.groups.get(GROUP).is_some() {
+            assert_eq!(self.harness.classic().state(), State::Empty);
         }
     }
 }
@@ -533,11 +558,11 @@ proptest! {
 
     #[test]
     fn a_group_keeps_its_invariants_whatever_clients_do(
-        acts in proptest::collection::vec(act(), 1..120),
+        actions in proptest::collection::vec(action(), 1..120),
     ) {
         let mut run = Run::new();
-        for act in &acts {
-            run.play(act);
+        for action in &actions {
+            run.perform(action);
         }
         run.end();
     }

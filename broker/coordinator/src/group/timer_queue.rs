@@ -13,7 +13,7 @@ use crate::group::GroupId;
 
 /// The kind of deadline.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Due {
+pub(crate) enum TimerKind {
     /// A member's session timeout, or the time that a pending member has to join.
     Session { member_id: Rc<str> },
     /// The timeout of a rebalance phase.
@@ -30,21 +30,21 @@ pub(crate) struct Entry {
     /// By the monotonic clock.
     pub(crate) at: Duration,
     pub(crate) group_id: GroupId,
-    pub(crate) due: Due,
+    pub(crate) kind: TimerKind,
 }
 
 /// The deadlines of all groups of one partition, earliest first.
 #[derive(Debug, Default)]
-pub(crate) struct Timers {
+pub(crate) struct TimerQueue {
     entries: BinaryHeap<Reverse<Entry>>,
 }
 
-impl Timers {
-    pub(crate) fn add(&mut self, at: Duration, group_id: &GroupId, due: Due) {
+impl TimerQueue {
+    pub(crate) fn add(&mut self, at: Duration, group_id: &GroupId, kind: TimerKind) {
         self.entries.push(Reverse(Entry {
             at,
             group_id: Rc::clone(group_id),
-            due,
+            kind,
         }));
     }
 

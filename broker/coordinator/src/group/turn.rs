@@ -14,10 +14,10 @@ use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 
 use crate::group::common::error::Refusal;
-use crate::group::common::member_timers::{Timer, Timers};
+use crate::group::common::member_timers::{MemberTimers, Timer};
 use crate::group::common::validation::require;
 use crate::group::record::GroupRecord;
-use crate::group::timer_queue::Due;
+use crate::group::timer_queue::TimerKind;
 use crate::group::{Group, GroupDecision, Groups, Kind};
 use crate::machine::{EncodedRecord, Now};
 
@@ -47,10 +47,10 @@ pub trait TurnBasedGroup: Default {
     fn of_mut(kind: &mut Kind) -> Option<&mut Self>;
     fn into_kind(self) -> Kind;
     fn membership(settings: &GroupSettings, group_id: &str, image: &ClusterImage) -> Membership;
-    fn timers(&mut self) -> &mut Timers;
-    fn remove_member(&mut self, turn: &mut Turn<'_>, member_id: &str);
+    fn timers(&mut self) -> &mut MemberTimers;
+    fn remove_member(&mut self, context: &mut Turn<'_>, member_id: &str);
     /// Starts the members' timers after a load.
-    fn loaded(&mut self, turn: &Turn<'_>);
+    fn loaded(&mut self, context: &Turn<'_>);
 }
 
 /// What an operation does if the group does not exist.
@@ -80,7 +80,7 @@ impl Turn<'_> {
         )
     }
 
-    pub(super) fn check_room(&self, members: usize) -> Result<(), Refusal> {
+    pub(super) fn check_group_size(&self, members: usize) -> Result<(), Refusal> {
         require(
             members < self.membership.members_max,
             ErrorCode::GroupMaxSizeReached,
@@ -114,7 +114,7 @@ impl Turn<'_> {
         }
     }
 
-    pub(super) fn renew_session(&self, timers: &mut Timers, member_id: &str) {
+    pub(super) fn renew_session(&self, timers: &mut MemberTimers, member_id: &str) {
         timers.start(
             member_id.to_owned(),
             Timer::Session,
@@ -151,8 +151,8 @@ impl Groups {
         if let Err(refusal) = self.check_group_type::<G>(group_id, if_missing) {
             return GroupDecision::only(Err(refusal));
         }
-        let (settings, mut fresh) = (&self.settings, None);
-        let mut turn = Turn {
+        let (settings, mut new_group) = (&self.settings, None);
+        let mut context = Turn {
             group_id,
             settings,
             membership: G::membership(settings, group_id, image),
@@ -164,21 +164,22 @@ impl Groups {
             .groups
             .get_mut(group_id)
             .and_then(|group| G::of_mut(&mut group.kind));
-        let group = known.unwrap_or_else(|| fresh.insert(G::default()));
-        let response = act(group, &mut turn);
-        if let Some(at) = group.timers().plan() {
-            self.timers.add(at, &group_id.into(), Due::ShareOrStreams);
+        let group = known.unwrap_or_else(|| new_group.insert(G::default()));
+        let response = act(group, &mut context);
+        if let Some(at) = group.timers().next_queue_entry() {
+            self.timers
+                .add(at, &group_id.into(), TimerKind::ShareOrStreams);
         }
         let mut decision = GroupDecision {
             is_divisible: true,
-            ..GroupDecision::with(turn.records, response)
+            ..GroupDecision::with(context.records, response)
         };
-        if let Some(fresh) = fresh.filter(|_| !decision.records.is_empty()) {
+        if let Some(new_group) = new_group.filter(|_| !decision.records.is_empty()) {
             decision.records.splice(
                 0..0,
                 self.get(group_id).into_iter().flat_map(Group::tombstones),
             );
-            self.group_or_new(group_id).kind = fresh.into_kind();
+            self.group_or_new(group_id).kind = new_group.into_kind();
         }
         decision
     }
@@ -209,27 +210,37 @@ impl Groups {
         group_id: &str,
         at: (Now, &ClusterImage),
     ) -> Vec<GroupRecord> {
-        let fenced = self.turn((group_id, IfMissing::Refuse), at, |group: &mut G, turn| {
-            let late: BTreeSet<String> = group.timers().due(turn.now.monotonic);
-            for member in late {
-                tracing::info!(
-                    group = group_id,
-                    member,
-                    "fenced group member after a session or rebalance timeout"
-                );
-                group.remove_member(turn, &member);
-            }
-            Ok(())
-        });
+        let fenced = self.turn(
+            (group_id, IfMissing::Refuse),
+            at,
+            |group: &mut G, context| {
+                let expired: BTreeSet<String> = group.timers().take_expired(context.now.monotonic);
+                for member in expired {
+                    tracing::info!(
+                        group = group_id,
+                        member,
+                        "fenced group member after a session or rebalance timeout"
+                    );
+                    group.remove_member(context, &member);
+                }
+                Ok(())
+            },
+        );
         fenced.records
     }
 
-    pub(super) fn watch<G: TurnBasedGroup>(&mut self, group_id: &str, at: (Now, &ClusterImage)) {
-        drop(
-            self.turn((group_id, IfMissing::Refuse), at, |group: &mut G, turn| {
-                group.loaded(turn);
+    pub(super) fn start_timers<G: TurnBasedGroup>(
+        &mut self,
+        group_id: &str,
+        at: (Now, &ClusterImage),
+    ) {
+        drop(self.turn(
+            (group_id, IfMissing::Refuse),
+            at,
+            |group: &mut G, context| {
+                group.loaded(context);
                 Ok(())
-            }),
-        );
+            },
+        ));
     }
 }

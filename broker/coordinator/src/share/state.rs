@@ -33,8 +33,8 @@ impl ShareKey {
     /// Parses the key of a `FindCoordinator` request. The group id may itself contain colons.
     pub fn parse(text: &str) -> Option<Self> {
         let mut parts = text.rsplitn(3, ':');
-        let (partition, topic): (i32, Uuid) =
-            (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+        let partition: i32 = parts.next()?.parse().ok()?;
+        let topic: Uuid = parts.next()?.parse().ok()?;
         let group = parts
             .next()
             .filter(|group| !group.trim().is_empty())?
@@ -98,34 +98,32 @@ macro_rules! convert_state_batches {
 
 /// Merges the batches from `start` on into as few sorted batches as possible. Where two overlap,
 /// the higher delivery count wins and then the higher state, so the input order does not matter.
-pub(crate) fn combined<'a>(
+pub(crate) fn combine_batches<'a>(
     batches: impl IntoIterator<Item = &'a StateBatch>,
     start: i64,
 ) -> Vec<StateBatch> {
+    // Sweep over the first and end offsets of all batches, counting the open batches of each rank.
     let mut edges = Vec::new();
     for batch in batches {
-        let (first, end) = (
-            batch.first_offset.max(start),
-            batch.last_offset.saturating_add(1),
-        );
+        let first = batch.first_offset.max(start);
+        let end = batch.last_offset.saturating_add(1);
         if first < end {
             let rank = (batch.delivery_count, batch.delivery_state);
             edges.extend([(first, rank, 1), (end, rank, -1)]);
         }
     }
     edges.sort_unstable();
-    let (mut open, mut from) = (BTreeMap::new(), start);
+    let mut open = BTreeMap::new();
+    let mut from = start;
     let mut all: Vec<StateBatch> = Vec::new();
     for (offset, rank, change) in edges {
         if let Some(&(delivery_count, delivery_state)) = open.keys().next_back()
             && from < offset
         {
             let is_contiguous = |previous: &mut StateBatch| {
-                (
-                    previous.last_offset + 1,
-                    previous.delivery_count,
-                    previous.delivery_state,
-                ) == (from, delivery_count, delivery_state)
+                previous.last_offset + 1 == from
+                    && previous.delivery_count == delivery_count
+                    && previous.delivery_state == delivery_state
             };
             let first_offset = all
                 .pop_if(is_contiguous)
@@ -139,7 +137,9 @@ pub(crate) fn combined<'a>(
         }
         from = offset;
         let count: i32 = open.remove(&rank).unwrap_or(0) + change;
-        open.extend((count > 0).then_some((rank, count)));
+        if count > 0 {
+            open.insert(rank, count);
+        }
     }
     all
 }

@@ -19,11 +19,12 @@ use protocol::messages::coordinator::share_update_value::{self, ShareUpdateValue
 use crate::codec::{decode_value, versioned};
 use crate::convert_state_batches;
 use crate::machine::{Decision, EncodedRecord, Machine, Now, Replay, Transaction};
-use crate::share::state::{NO_OFFSET, Operation, ShareKey, State, StateBatch, combined};
+use crate::share::state::{NO_OFFSET, Operation, ShareKey, State, StateBatch, combine_batches};
 
 /// An epoch in a request that is neither validated nor stored.
 const NO_EPOCH: i32 = -1;
 
+/// The value of a record of `__share_group_state`. `End` is the tombstone.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Change {
     Snapshot(ShareSnapshotValue),
@@ -35,13 +36,15 @@ pub enum Change {
 #[derive(Debug)]
 pub struct Prune;
 
+/// The share coordinator's state machine for one partition.
 #[derive(Debug)]
 pub struct States {
     /// Each state, with the number of updates since its last snapshot.
     states: BTreeMap<ShareKey, (ShareSnapshotValue, usize)>,
     updates_max: usize,
     prune_interval: Duration,
-    prune_at: Duration,
+    /// When the next pruning is due. `None` while it is due and has not begun.
+    prune_at: Option<Duration>,
     /// The number of records in the log. One per state is the minimum.
     records: usize,
 }
@@ -52,7 +55,7 @@ impl States {
             states: BTreeMap::new(),
             updates_max: settings.updates_per_snapshot,
             prune_interval: settings.prune_interval,
-            prune_at: Duration::ZERO,
+            prune_at: Some(Duration::ZERO),
             records: 0,
         }
     }
@@ -126,10 +129,11 @@ impl States {
         } else if update.leader_epoch == state.leader_epoch {
             return Ok(None);
         }
-        Ok(Some(match *updates < self.updates_max {
-            true => Change::Update(update),
-            false => snapshot(updated(state, &update), wall_ms),
-        }))
+        if *updates < self.updates_max {
+            Ok(Some(Change::Update(update)))
+        } else {
+            Ok(Some(snapshot(updated(state, &update), wall_ms)))
+        }
     }
 
     pub fn state(&self, key: &ShareKey) -> State {
@@ -152,19 +156,20 @@ impl States {
     /// Returns the keys to snapshot so that all earlier records can be deleted, or `None` if
     /// pruning is not due or would remove nothing.
     pub fn begin_pruning(&mut self, now: Now, image: &ClusterImage) -> Option<Vec<ShareKey>> {
-        if self.prune_at != Duration::MAX {
+        if self.prune_at.is_some() {
             return None;
         }
-        self.prune_at = now.monotonic + self.prune_interval;
+        self.prune_at = Some(now.monotonic + self.prune_interval);
         let needed = self
             .states
             .keys()
             .filter(|key| image.topic_by_id(key.id.0).is_some())
             .count();
-        (self.records > needed).then(|| {
-            self.records = 0;
-            self.states.keys().cloned().collect()
-        })
+        if self.records <= needed {
+            return None;
+        }
+        self.records = 0;
+        Some(self.states.keys().cloned().collect())
     }
 
     /// Writes a snapshot for each key, or a tombstone if its topic is deleted.
@@ -208,7 +213,7 @@ fn updated(state: &ShareSnapshotValue, update: &ShareUpdateValue) -> ShareSnapsh
         leader_epoch: state.leader_epoch.max(update.leader_epoch),
         start_offset,
         delivery_complete_count: update.delivery_complete_count,
-        state_batches: combined(state.state_batches.iter().chain(&changed), start_offset),
+        state_batches: combine_batches(state.state_batches.iter().chain(&changed), start_offset),
         ..*state
     }
 }
@@ -273,7 +278,8 @@ impl Machine for States {
             Change::Update(update) => {
                 // If there is no state, its snapshot was pruned and a later snapshot follows.
                 if let Some((state, updates)) = self.states.get_mut(&key) {
-                    (*state, *updates) = (updated(state, &update), *updates + 1);
+                    *state = updated(state, &update);
+                    *updates += 1;
                 }
             }
         }
@@ -282,16 +288,16 @@ impl Machine for States {
     fn end_transaction(&mut self, _: Transaction, _: bool) {}
 
     fn loaded(&mut self, now: Now, _: &ClusterImage) {
-        self.prune_at = now.monotonic + self.prune_interval;
+        self.prune_at = Some(now.monotonic + self.prune_interval);
     }
 
     /// Returns `None` while a pruning is due but has not begun.
     fn next_deadline(&mut self) -> Option<Duration> {
-        Some(self.prune_at).filter(|at| *at != Duration::MAX)
+        self.prune_at
     }
 
     fn expire(&mut self, _: Now, _: &ClusterImage) -> Decision<Self, ()> {
-        self.prune_at = Duration::MAX;
+        self.prune_at = None;
         Decision {
             effects: vec![Prune],
             ..Decision::only(())
@@ -302,7 +308,7 @@ impl Machine for States {
         Vec::new()
     }
 
-    fn undone(_: Prune) -> Option<Prune> {
+    fn on_write_failure(_: Prune) -> Option<Prune> {
         None
     }
 }

@@ -32,7 +32,7 @@ fn key() -> ShareKey {
 }
 
 /// Passes the change through its serialized form.
-fn ask(states: &mut States, operation: &Operation) -> Result<(), ErrorCode> {
+fn execute(states: &mut States, operation: &Operation) -> Result<(), ErrorCode> {
     if let Some(change) = states.decide(&key(), operation, 0)? {
         let record = States::encode(&(key(), change));
         states.replay(
@@ -51,7 +51,7 @@ fn initialized() -> States {
     let mut settings = ShareGroupSettings::read(&Reader { layers });
     settings.updates_per_snapshot = 3;
     let mut states = States::empty(&settings);
-    ask(
+    execute(
         &mut states,
         &Operation::Initialize {
             state_epoch: 0,
@@ -132,7 +132,7 @@ fn run(steps: &[(usize, String, usize, i64)]) {
             .values_mut()
             .filter(|record| record.lock.as_ref().is_some_and(|lock| lock.1 <= now))
             .for_each(|record| record.unlock(false));
-        ask(&mut states, &Operation::Write(window.take_changes())).unwrap();
+        execute(&mut states, &Operation::Write(window.take_changes())).unwrap();
         let (state, lock) = (
             states.state(&key()),
             Some((member.clone(), now + RULES.lock_time)),
@@ -211,17 +211,17 @@ fn former_leaders_and_states_are_fenced_and_a_late_write_moves_nothing_back() {
             ..State::default()
         })
     };
-    ask(&mut states, &Operation::Read { leader_epoch: 2 }).unwrap();
+    execute(&mut states, &Operation::Read { leader_epoch: 2 }).unwrap();
     assert_eq!(
-        ask(&mut states, &write(1, 5)),
+        execute(&mut states, &write(1, 5)),
         Err(ErrorCode::FencedLeaderEpoch)
     );
     assert_eq!(
-        [9, 5].map(|start| ask(&mut states, &write(2, start))),
+        [9, 5].map(|start| execute(&mut states, &write(2, start))),
         [Ok(()); 2]
     );
     assert_eq!(states.state(&key()).start_offset, 9);
-    ask(
+    execute(
         &mut states,
         &Operation::Initialize {
             state_epoch: 1,
@@ -230,19 +230,19 @@ fn former_leaders_and_states_are_fenced_and_a_late_write_moves_nothing_back() {
     )
     .unwrap();
     assert_eq!(
-        ask(&mut states, &write(2, 10)),
+        execute(&mut states, &write(2, 10)),
         Err(ErrorCode::FencedStateEpoch)
     );
-    ask(&mut states, &Operation::Delete).unwrap();
+    execute(&mut states, &Operation::Delete).unwrap();
     assert_eq!(
-        ask(&mut states, &write(2, 10)),
+        execute(&mut states, &write(2, 10)),
         Err(ErrorCode::InvalidRequest)
     );
     assert_eq!(ShareKey::parse(&key().to_string()), Some(key()));
 }
 
 #[test]
-fn acknowledgements_become_runs_or_are_refused() {
+fn acknowledgements_become_ranges_or_are_rejected() {
     let read =
         |batches: &[(i64, i64, &[i8])]| acknowledgement::read(batches.iter().copied(), false);
     assert_eq!(

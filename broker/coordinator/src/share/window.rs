@@ -15,7 +15,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::share_fetch_response::AcquiredRecords;
 
 use crate::share::acknowledgement::{AcknowledgeType, Acknowledgements};
-use crate::share::state::{ACKNOWLEDGED, ARCHIVED, AVAILABLE, State, StateBatch, combined};
+use crate::share::state::{ACKNOWLEDGED, ARCHIVED, AVAILABLE, State, StateBatch, combine_batches};
 
 /// The holder of a lock: a member in one of its sessions. The member may acknowledge records from
 /// any of its sessions, but closing a session releases only that session's records.
@@ -71,7 +71,7 @@ impl Window {
             end: start,
             ..Self::default()
         };
-        for batch in combined(batches, start) {
+        for batch in combine_batches(batches, start) {
             let record_state = match batch.delivery_state {
                 ..ACKNOWLEDGED => RecordState::Available,
                 state => RecordState::Finished(state),
@@ -93,8 +93,9 @@ impl Window {
             .spans
             .iter()
             .filter(|(_, span)| span.record_state == RecordState::Available);
-        let again = available.find(|(first, span)| span.deliveries > 0 || **first < room_end);
-        again
+        let next_available =
+            available.find(|(first, span)| span.deliveries > 0 || **first < room_end);
+        next_available
             .map(|(first, _)| *first)
             .or_else(|| (self.end < room_end).then_some(self.end))
     }
@@ -127,19 +128,25 @@ impl Window {
             } else {
                 i64::MAX
             };
-            let most = match is_suspect {
-                true if !acquired.is_empty() => return false,
-                true if deliveries >= rules.deliveries_max - 1 => 1,
-                true => ((batch.end - batch.start) >> (deliveries - suspect_from + 1))
-                    .clamp(1, acquire_limits.records),
-                false if acquire_limits.is_exact => acquire_limits.records.min(room),
-                false if room <= 0 => 0,
-                false => i64::MAX,
+            if is_suspect && !acquired.is_empty() {
+                return false;
+            }
+            let records_max = if is_suspect && deliveries >= rules.deliveries_max - 1 {
+                1
+            } else if is_suspect {
+                let halvings = deliveries - suspect_from + 1;
+                ((batch.end - batch.start) >> halvings).clamp(1, acquire_limits.records)
+            } else if acquire_limits.is_exact {
+                acquire_limits.records.min(room)
+            } else if room <= 0 {
+                0
+            } else {
+                i64::MAX
             };
-            if most <= 0 {
+            if records_max <= 0 {
                 continue;
             }
-            let taken = offsets.start..offsets.end.min(offsets.start.saturating_add(most));
+            let taken = offsets.start..offsets.end.min(offsets.start.saturating_add(records_max));
             let delivery_count = deliveries.saturating_add(1);
             let is_contiguous = |previous: &mut AcquiredRecords| {
                 let has_room = acquire_limits.is_exact
@@ -176,7 +183,7 @@ impl Window {
             for (offsets, deliveries) in self.find(offsets, |record_state| {
                 *record_state == RecordState::Available
             }) {
-                self.settle(offsets, ARCHIVED, deliveries);
+                self.transition(offsets, ARCHIVED, deliveries);
             }
         }
     }
@@ -194,7 +201,10 @@ impl Window {
         rules: &DeliveryRules,
         now: Duration,
     ) -> Result<(), ErrorCode> {
-        let is_foreign = |record_state: &RecordState| !matches!(record_state, RecordState::Locked(holder, _) if *holder.member == *member);
+        let is_foreign = |record_state: &RecordState| match record_state {
+            RecordState::Locked(holder, _) => *holder.member != *member,
+            RecordState::Available | RecordState::Finished(_) => true,
+        };
         for (offsets, acknowledge_type) in all {
             if offsets.end > self.end {
                 return Err(if self.spans.is_empty() {
@@ -211,8 +221,8 @@ impl Window {
         for (offsets, acknowledge_type) in all {
             for (offsets, deliveries) in self.find(offsets, |_| true) {
                 match acknowledge_type {
-                    AcknowledgeType::Accept => self.settle(offsets, ACKNOWLEDGED, deliveries),
-                    AcknowledgeType::Reject => self.settle(offsets, ARCHIVED, deliveries),
+                    AcknowledgeType::Accept => self.transition(offsets, ACKNOWLEDGED, deliveries),
+                    AcknowledgeType::Reject => self.transition(offsets, ARCHIVED, deliveries),
                     AcknowledgeType::Release => self.release(offsets, deliveries, rules),
                     AcknowledgeType::Renew => self.renew(offsets, now + rules.lock_time),
                 }
@@ -221,11 +231,18 @@ impl Window {
         Ok(())
     }
 
-    /// Releases the locks for whose holder and deadline `is_over` returns true. Their delivery
+    /// Releases the locks for whose holder and deadline `should_release` returns true. Their delivery
     /// counts are kept.
-    pub fn unlock(&mut self, rules: &DeliveryRules, is_over: impl Fn(&Holder, Duration) -> bool) {
-        let is_over = |record_state: &RecordState| matches!(record_state, RecordState::Locked(holder, until) if is_over(holder, *until));
-        for (offsets, deliveries) in self.find(&(self.start..self.end), is_over) {
+    pub fn unlock(
+        &mut self,
+        rules: &DeliveryRules,
+        should_release: impl Fn(&Holder, Duration) -> bool,
+    ) {
+        let should_release = |record_state: &RecordState| match record_state {
+            RecordState::Locked(holder, until) => should_release(holder, *until),
+            RecordState::Available | RecordState::Finished(_) => false,
+        };
+        for (offsets, deliveries) in self.find(&(self.start..self.end), should_release) {
             self.release(offsets, deliveries, rules);
         }
     }
@@ -256,26 +273,18 @@ impl Window {
         State {
             start_offset: self.start,
             finished: i32::try_from(finished).unwrap_or(i32::MAX),
-            batches: combined(&std::mem::take(&mut self.changes), self.start),
+            batches: combine_batches(&std::mem::take(&mut self.changes), self.start),
             ..State::default()
         }
     }
 
     fn renew(&mut self, offsets: Range<i64>, until: Duration) {
-        if let Some((
-            _,
-            Span {
-                record_state: RecordState::Locked(holder, _),
-                deliveries,
-                ..
-            },
-        )) = self.spans.range(..=offsets.start).next_back()
+        if let Some((_, span)) = self.spans.range(..=offsets.start).next_back()
+            && let RecordState::Locked(holder, _) = &span.record_state
         {
-            self.set(
-                offsets,
-                RecordState::Locked(holder.clone(), until),
-                *deliveries,
-            );
+            let renewed = RecordState::Locked(holder.clone(), until);
+            let deliveries = span.deliveries;
+            self.set(offsets, renewed, deliveries);
         }
     }
 
@@ -285,11 +294,11 @@ impl Window {
         } else {
             ARCHIVED
         };
-        self.settle(offsets, state, deliveries);
+        self.transition(offsets, state, deliveries);
     }
 
     /// Applies a state change and queues it for the next write.
-    fn settle(&mut self, offsets: Range<i64>, delivery_state: i8, delivery_count: i16) {
+    fn transition(&mut self, offsets: Range<i64>, delivery_state: i8, delivery_count: i16) {
         self.is_changed = true;
         self.changes.push(StateBatch {
             first_offset: offsets.start,
@@ -316,8 +325,8 @@ impl Window {
             .range(..offsets.end)
             .rev()
             .take_while(|(_, span)| span.end > offsets.start);
-        let meant = spans.filter(|(_, span)| is_match(&span.record_state));
-        let mut found: Vec<_> = meant
+        let matching = spans.filter(|(_, span)| is_match(&span.record_state));
+        let mut found: Vec<_> = matching
             .map(|(first, span)| {
                 (
                     offsets.start.max(*first)..offsets.end.min(span.end),
@@ -348,22 +357,25 @@ impl Window {
             if let Some((_, span)) = self.spans.range_mut(..at).next_back()
                 && span.end > at
             {
-                let behind = span.clone();
+                let following = span.clone();
                 span.end = at;
-                self.spans.insert(at, behind);
+                self.spans.insert(at, following);
             }
         }
         self.spans.remove(&start);
-        let agrees =
+        let has_same_state =
             |span: &Span| span.record_state == record_state && span.deliveries == deliveries;
-        if self.spans.get(&end).is_some_and(agrees) {
-            end = self.spans.remove(&end).map_or(end, |behind| behind.end);
+        if self.spans.get(&end).is_some_and(has_same_state) {
+            end = self
+                .spans
+                .remove(&end)
+                .map_or(end, |following| following.end);
         }
         let before = self
             .spans
             .range(..start)
             .next_back()
-            .filter(|(_, span)| agrees(span));
+            .filter(|(_, span)| has_same_state(span));
         self.spans.insert(
             before.map_or(start, |(first, _)| *first),
             Span {

@@ -30,16 +30,16 @@ pub enum EndOutcome {
     DecidedBefore(ProducerIdentity),
     /// The caller must allocate a new producer id and call again.
     NeedsProducerId,
-    Refused(ErrorCode),
+    Rejected(ErrorCode),
 }
 
 /// The action that a request requires in the current state.
-enum Step {
+enum Action {
     Decide,
     /// The transaction wrote nothing. With KIP-890 the epoch is still bumped.
     DecideEmpty,
     Repeat,
-    Refuse(ErrorCode),
+    Reject(ErrorCode),
 }
 
 impl Transactions {
@@ -50,22 +50,22 @@ impl Transactions {
         fresh_id: Option<i64>,
         now: Now,
     ) -> Decision<Self, EndOutcome> {
-        let refuse = |error| Decision::only(EndOutcome::Refused(error));
+        let reject = |error| Decision::only(EndOutcome::Rejected(error));
         let id = &request.transactional_id;
         let Some(metadata) = self.by_id.get(id) else {
-            return refuse(ErrorCode::InvalidProducerIdMapping);
+            return reject(ErrorCode::InvalidProducerIdMapping);
         };
-        let step = match request.version {
-            TransactionVersion::Classic => classic_step(metadata, request),
-            TransactionVersion::EpochBump => epoch_bump_step(metadata, request),
+        let action = match request.version {
+            TransactionVersion::Classic => classic_action(metadata, request),
+            TransactionVersion::EpochBump => epoch_bump_action(metadata, request),
         };
-        let is_empty = match step {
-            Step::Refuse(error) => return refuse(error),
-            Step::Repeat => {
+        let is_empty = match action {
+            Action::Reject(error) => return reject(error),
+            Action::Repeat => {
                 return Decision::only(EndOutcome::DecidedBefore(metadata.producer));
             }
-            Step::Decide => false,
-            Step::DecideEmpty => true,
+            Action::Decide => false,
+            Action::DecideEmpty => true,
         };
         let bumps = request.version == TransactionVersion::EpochBump;
         let mut next = metadata.decided(request.committed, request.version, now.wall_ms);
@@ -115,20 +115,20 @@ impl Transactions {
 }
 
 /// Kafka's state transitions for transactions that keep the epoch (versions 0 and 1).
-fn classic_step(metadata: &TransactionMetadata, request: &EndRequest) -> Step {
+fn classic_action(metadata: &TransactionMetadata, request: &EndRequest) -> Action {
     if metadata.producer.id != request.producer.id {
-        return Step::Refuse(ErrorCode::InvalidProducerIdMapping);
+        return Action::Reject(ErrorCode::InvalidProducerIdMapping);
     }
     if metadata.producer.epoch != request.producer.epoch {
-        return Step::Refuse(ErrorCode::ProducerFenced);
+        return Action::Reject(ErrorCode::ProducerFenced);
     }
     match (metadata.state, request.committed) {
-        (TransactionState::Ongoing, _) => Step::Decide,
+        (TransactionState::Ongoing, _) => Action::Decide,
         (TransactionState::CompleteCommit, true) | (TransactionState::CompleteAbort, false) => {
-            Step::Repeat
+            Action::Repeat
         }
         (TransactionState::PrepareCommit, true) | (TransactionState::PrepareAbort, false) => {
-            Step::Refuse(ErrorCode::ConcurrentTransactions)
+            Action::Reject(ErrorCode::ConcurrentTransactions)
         }
         (
             TransactionState::Empty
@@ -137,15 +137,15 @@ fn classic_step(metadata: &TransactionMetadata, request: &EndRequest) -> Step {
             | TransactionState::PrepareCommit
             | TransactionState::PrepareAbort,
             _,
-        ) => Step::Refuse(ErrorCode::InvalidTxnState),
+        ) => Action::Reject(ErrorCode::InvalidTxnState),
     }
 }
 
 /// Kafka's state transitions for transactions that bump the epoch (version 2).
-fn epoch_bump_step(metadata: &TransactionMetadata, request: &EndRequest) -> Step {
+fn epoch_bump_action(metadata: &TransactionMetadata, request: &EndRequest) -> Action {
     if metadata.state.prepared().is_some() {
         // The request is a retry or belongs to the next transaction. The client retries both.
-        return Step::Refuse(ErrorCode::ConcurrentTransactions);
+        return Action::Reject(ErrorCode::ConcurrentTransactions);
     }
     let (current, claimed) = (metadata.producer, request.producer);
     let is_current = claimed.epoch == current.epoch;
@@ -154,7 +154,7 @@ fn epoch_bump_step(metadata: &TransactionMetadata, request: &EndRequest) -> Step
         && claimed.epoch == i16::MAX - 1
         && current.epoch == 0;
     if current.id != claimed.id && !before_rotation {
-        return Step::Refuse(ErrorCode::InvalidProducerIdMapping);
+        return Action::Reject(ErrorCode::InvalidProducerIdMapping);
     }
     let is_repeated = match metadata.state {
         TransactionState::CompleteCommit | TransactionState::CompleteAbort => {
@@ -166,21 +166,21 @@ fn epoch_bump_step(metadata: &TransactionMetadata, request: &EndRequest) -> Step
         | TransactionState::PrepareAbort => false,
     };
     if !is_repeated && !is_current {
-        return Step::Refuse(ErrorCode::ProducerFenced);
+        return Action::Reject(ErrorCode::ProducerFenced);
     }
     match (metadata.state, request.committed) {
-        (TransactionState::Ongoing, _) => Step::Decide,
+        (TransactionState::Ongoing, _) => Action::Decide,
         (TransactionState::CompleteCommit, true) | (TransactionState::CompleteAbort, false)
             if is_repeated =>
         {
-            Step::Repeat
+            Action::Repeat
         }
         (
             TransactionState::Empty
             | TransactionState::CompleteCommit
             | TransactionState::CompleteAbort,
             false,
-        ) if !is_repeated => Step::DecideEmpty,
+        ) if !is_repeated => Action::DecideEmpty,
         (
             TransactionState::Empty
             | TransactionState::CompleteCommit
@@ -188,13 +188,13 @@ fn epoch_bump_step(metadata: &TransactionMetadata, request: &EndRequest) -> Step
             | TransactionState::PrepareCommit
             | TransactionState::PrepareAbort,
             _,
-        ) => Step::Refuse(ErrorCode::InvalidTxnState),
+        ) => Action::Reject(ErrorCode::InvalidTxnState),
     }
 }
 
 impl TransactionMetadata {
     fn decided(&self, committed: bool, version: TransactionVersion, now_ms: i64) -> Self {
-        let mut next = self.moved_to(TransactionState::prepare(committed), now_ms);
+        let mut next = self.transition_to(TransactionState::prepare(committed), now_ms);
         if version == TransactionVersion::EpochBump {
             // The largest epoch is reserved for this bump.
             next.producer.epoch = self.producer.epoch.saturating_add(1);
@@ -227,7 +227,7 @@ impl TransactionMetadata {
             producer,
             next_producer_id: None,
             topics: Topics::new(),
-            ..self.moved_to(state, now_ms)
+            ..self.transition_to(state, now_ms)
         }
     }
 }

@@ -25,7 +25,7 @@ pub enum InitOutcome {
     Ready(ProducerIdentity),
     /// The caller must allocate a new producer id and call again.
     NeedsProducerId,
-    Refused(ErrorCode),
+    Rejected(ErrorCode),
 }
 
 impl Transactions {
@@ -37,11 +37,11 @@ impl Transactions {
         fresh_id: Option<i64>,
         now: Now,
     ) -> Decision<Self, InitOutcome> {
-        let refuse = |error| Decision::only(InitOutcome::Refused(error));
+        let reject = |error| Decision::only(InitOutcome::Rejected(error));
         let id = &request.transactional_id;
         let Some(metadata) = self.by_id.get(id) else {
-            if self.by_id.len() >= self.rules.ids_max {
-                return refuse(ErrorCode::PolicyViolation);
+            if self.by_id.len() >= self.settings.ids_max {
+                return reject(ErrorCode::PolicyViolation);
             }
             let Some(producer_id) = fresh_id else {
                 return Decision::only(InitOutcome::NeedsProducerId);
@@ -53,17 +53,17 @@ impl Transactions {
             .expected
             .is_some_and(|expected| !is_known(metadata, expected))
         {
-            return refuse(ErrorCode::ProducerFenced);
+            return reject(ErrorCode::ProducerFenced);
         }
         match metadata.state {
             TransactionState::PrepareCommit | TransactionState::PrepareAbort => {
-                refuse(ErrorCode::ConcurrentTransactions)
+                reject(ErrorCode::ConcurrentTransactions)
             }
             TransactionState::Ongoing => {
                 // The new producer retries until the old producer's transaction is aborted.
                 let aborted = metadata.fenced(now.wall_ms);
-                let again = InitOutcome::Refused(ErrorCode::ConcurrentTransactions);
-                Self::record(id, aborted, again)
+                let retry = InitOutcome::Rejected(ErrorCode::ConcurrentTransactions);
+                Self::record(id, aborted, retry)
             }
             TransactionState::Empty
             | TransactionState::CompleteCommit
@@ -86,7 +86,7 @@ impl Transactions {
         now: Now,
     ) -> Decision<Self, InitOutcome> {
         self.expire_at
-            .get_or_insert(now.monotonic + self.rules.expire_interval);
+            .get_or_insert(now.monotonic + self.settings.expire_interval);
         let outcome = InitOutcome::Ready(metadata.producer);
         Self::record(id, metadata, outcome)
     }
@@ -135,7 +135,7 @@ fn next_identity(
             last_epoch: metadata.last_epoch,
         });
     }
-    Err(InitOutcome::Refused(ErrorCode::ProducerFenced))
+    Err(InitOutcome::Rejected(ErrorCode::ProducerFenced))
 }
 
 fn initialized(
@@ -150,6 +150,6 @@ fn initialized(
         timeout_ms,
         topics: Topics::new(),
         started_ms: None,
-        ..metadata.moved_to(TransactionState::Empty, now_ms)
+        ..metadata.transition_to(TransactionState::Empty, now_ms)
     }
 }

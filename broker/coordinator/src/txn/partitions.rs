@@ -43,7 +43,7 @@ impl Transactions {
         if is_ongoing && metadata.contains_all(&request.topics) {
             return Decision::only(Ok(Added::Before));
         }
-        let mut next = metadata.moved_to(TransactionState::Ongoing, now.wall_ms);
+        let mut next = metadata.transition_to(TransactionState::Ongoing, now.wall_ms);
         if !is_ongoing {
             next.started_ms = Some(now.wall_ms);
         }
@@ -53,7 +53,7 @@ impl Transactions {
         }
         next.version = request.version;
         self.abort_at
-            .get_or_insert(now.monotonic + self.rules.abort_interval);
+            .get_or_insert(now.monotonic + self.settings.abort_interval);
         Self::record(id, next, Ok(Added::Now))
     }
 

@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn records_return_as_they_were_written() {
+    fn records_round_trip() {
         let mut metadata = TransactionMetadata::new(77, 60_000, 5);
         let topics = [
             ("a".to_owned(), [1, 2].into()),
@@ -128,7 +128,7 @@ mod tests {
             (TransactionState::Ongoing, Topics::from(topics)),
             (TransactionState::CompleteAbort, Topics::new()),
         ] {
-            metadata = metadata.moved_to(state, 9);
+            metadata = metadata.transition_to(state, 9);
             metadata.topics = topics;
             metadata.next_producer_id = Some(80);
             metadata.version = TransactionVersion::EpochBump;
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tombstone_forgets_an_id() {
+    fn a_tombstone_has_a_key_and_no_value() {
         let record = TransactionRecord {
             transactional_id: "id".to_owned(),
             metadata: None,
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_and_damaged_records_do_no_harm() {
+    fn unknown_records_are_skipped_and_corrupt_ones_fail() {
         let newer = Bytes::from_static(&[0, 9, 1, 2]);
         assert_eq!(TransactionRecord::decode(&newer, None), Ok(None));
         let short = Bytes::from_static(&[0, 0, 0, 9, b'i']);

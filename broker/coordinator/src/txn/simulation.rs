@@ -3,10 +3,10 @@
 //!
 //! Invariants, by name:
 //! * ATOMIC: of a transaction that was committed all records are visible, of any other none.
-//! * FENCED: only who has initialised a transactional id last can end its transactions.
+//! * FENCED: only the last producer to initialize a transactional id can end its transactions.
 //! * STABLE: the last stable offset never passes an open transaction, and never goes back.
-//! * LISTED: what a reader passes over, told by the aborted transactions, is what was aborted.
-//! * NO-HANG: when everything has come to rest no transaction is open.
+//! * LISTED: the index of aborted transactions makes a consumer skip exactly the aborted records.
+//! * NO-HANG: no transaction is open once the system is idle.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::txn::init::{InitOutcome, InitRequest};
 use crate::txn::partitions::PartitionsRequest;
 use crate::txn::record::TransactionRecord;
 use crate::txn::transaction::{ProducerIdentity, Topics, TransactionVersion};
-use crate::txn::transactions::{Effect, Prepared, Rules, Transactions};
+use crate::txn::transactions::{Effect, Prepared, TransactionSettings, Transactions};
 
 const PARTITIONS: i32 = 3;
 const PRODUCERS: usize = 4;
@@ -94,8 +94,8 @@ impl Partition {
         }
     }
 
-    /// The last marker, or none when the transaction is open (`Standing` of the real one).
-    fn standing(&self, producer: ProducerIdentity) -> Result<(), Option<i64>> {
+    /// The last marker, or none when the transaction is open .
+    fn verification_state(&self, producer: ProducerIdentity) -> Result<(), Option<i64>> {
         let known = self.producers.get(producer.id);
         match known {
             Some(known) if known.epoch == producer.epoch && known.txn_first_offset.is_some() => {
@@ -167,12 +167,12 @@ impl Partition {
             else {
                 continue;
             };
-            let passed_over = aborted.iter().any(|one| {
-                one.producer_id == producer.id
-                    && one.first_offset <= offset
-                    && offset <= one.last_offset
+            let is_aborted = aborted.iter().any(|range| {
+                range.producer_id == producer.id
+                    && range.first_offset <= offset
+                    && offset <= range.last_offset
             });
-            if !passed_over {
+            if !is_aborted {
                 *seen.entry(*transaction).or_default() += 1;
             }
         }
@@ -196,7 +196,7 @@ struct Producer {
 
 /// The outcome that the producer saw for a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Told {
+enum Outcome {
     Committed,
     Aborted,
     /// The response was lost, or the producer died.
@@ -214,7 +214,7 @@ struct Simulation {
     markers: Vec<(Prepared, Vec<i32>)>,
     next_producer_id: i64,
     next_transaction: u64,
-    told: BTreeMap<u64, (Told, BTreeMap<i32, usize>)>,
+    outcomes: BTreeMap<u64, (Outcome, BTreeMap<i32, usize>)>,
     /// The last producer to initialize each transactional id.
     owners: BTreeMap<String, usize>,
 }
@@ -237,7 +237,7 @@ impl Simulation {
         Self {
             random: Random(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1),
             log: Vec::new(),
-            coordinator: Transactions::with_rules(rules()),
+            coordinator: Transactions::with_settings(rules()),
             now: Now {
                 wall_ms: 0,
                 monotonic: Duration::ZERO,
@@ -247,13 +247,13 @@ impl Simulation {
             markers: Vec::new(),
             next_producer_id: 0,
             next_transaction: 0,
-            told: BTreeMap::new(),
+            outcomes: BTreeMap::new(),
             owners: BTreeMap::new(),
         }
     }
 
     /// Makes a decision durable. Returns `None` if a crash precedes the response.
-    fn take<R>(&mut self, decision: Decision<Transactions, R>) -> Option<R> {
+    fn apply<R>(&mut self, decision: Decision<Transactions, R>) -> Option<R> {
         for record in decision.records {
             self.coordinator.replay(record.clone(), None, Replay::Live);
             self.log.push(record);
@@ -273,7 +273,7 @@ impl Simulation {
 
     /// The coordinator loses what is not in its log; partitions lose what is only in memory.
     fn crash(&mut self) {
-        self.coordinator = Transactions::with_rules(rules());
+        self.coordinator = Transactions::with_settings(rules());
         for record in &self.log {
             let encoded = record.encode();
             let decoded = Transactions::decode(&encoded.key, encoded.value.as_ref());
@@ -290,7 +290,7 @@ impl Simulation {
 
     fn step(&mut self) {
         match self.random.below(20) {
-            0 => self.pass_time(),
+            0 => self.advance_time(),
             1..4 => self.write_marker(),
             _ => {
                 let number = usize::try_from(self.random.below(PRODUCERS as u64)).unwrap();
@@ -299,11 +299,11 @@ impl Simulation {
         }
     }
 
-    fn pass_time(&mut self) {
+    fn advance_time(&mut self) {
         self.now.wall_ms += 400;
         self.now.monotonic += Duration::from_millis(400);
         let decision = self.coordinator.sweep(self.now);
-        self.take(decision);
+        self.apply(decision);
     }
 
     /// Appends one marker of one transaction. The last marker completes the transaction.
@@ -311,7 +311,7 @@ impl Simulation {
         if self.markers.is_empty() {
             if self.coordinator.next_deadline() == Some(Duration::ZERO) {
                 let decision = self.coordinator.sweep(self.now);
-                self.take(decision);
+                self.apply(decision);
             }
             return;
         }
@@ -320,7 +320,7 @@ impl Simulation {
         let Some(partition) = missing.pop() else {
             let (prepared, _) = self.markers.swap_remove(at);
             let decision = self.coordinator.complete(&prepared, self.now);
-            self.take(decision);
+            self.apply(decision);
             return;
         };
         let marker = Marker {
@@ -346,13 +346,13 @@ impl Simulation {
             0 => self.end(number, identity, false),
             1 | 2 => self.end(number, identity, true),
             3 if self.random.chance(20) => self.abandon(number),
-            _ => self.ask(number, identity),
+            _ => self.verify(number, identity),
         }
     }
 
     /// Kills or restarts the producer process.
     fn abandon(&mut self, number: usize) {
-        self.note_told(number, Told::Unknown);
+        self.record_outcome(number, Outcome::Unknown);
         self.producers[number].identity = None;
     }
 
@@ -370,7 +370,7 @@ impl Simulation {
             // This also applies if the response is lost, in which case no producer has the id.
             self.owners.remove(&id);
         }
-        if let Some(InitOutcome::Ready(identity)) = self.take(decision) {
+        if let Some(InitOutcome::Ready(identity)) = self.apply(decision) {
             self.owners.insert(id, number);
             self.producers[number].identity = Some(identity);
             self.begin(number);
@@ -387,9 +387,10 @@ impl Simulation {
     }
 
     /// Requests verification. The write follows in a later step.
-    fn ask(&mut self, number: usize, identity: ProducerIdentity) {
+    fn verify(&mut self, number: usize, identity: ProducerIdentity) {
         let partition = i32::try_from(self.random.below(3)).unwrap();
-        let standing = self.partitions[usize::try_from(partition).unwrap()].standing(identity);
+        let verification_state =
+            self.partitions[usize::try_from(partition).unwrap()].verification_state(identity);
         let producer = &self.producers[number];
         let is_classic = producer.version == TransactionVersion::Classic;
         let is_added = producer.added.contains(&partition);
@@ -402,12 +403,12 @@ impl Simulation {
         if is_classic && !is_added {
             // adds first, and writes in a later step
             let decision = self.coordinator.add_partitions(&request, self.now);
-            if let Some(Ok(_)) = self.take(decision) {
+            if let Some(Ok(_)) = self.apply(decision) {
                 self.producers[number].added.insert(partition);
             }
             return;
         }
-        let admitted = match standing {
+        let admitted = match verification_state {
             Ok(()) => Some((partition, None)),
             Err(before) if is_classic => {
                 let missing = self.coordinator.missing_partitions(&request);
@@ -416,7 +417,7 @@ impl Simulation {
             }
             Err(before) => {
                 let decision = self.coordinator.add_partitions(&request, self.now);
-                let added = self.take(decision);
+                let added = self.apply(decision);
                 matches!(added, Some(Ok(_))).then_some((partition, before))
             }
         };
@@ -433,7 +434,9 @@ impl Simulation {
         let producer = &self.producers[number];
         let (transaction, version) = (producer.transaction, producer.version);
         let log = &mut self.partitions[usize::try_from(partition).unwrap()];
-        let is_void = log.standing(identity).is_err_and(|now| now != before);
+        let is_void = log
+            .verification_state(identity)
+            .is_err_and(|now| now != before);
         if is_void && version == TransactionVersion::Classic {
             return;
         }
@@ -453,33 +456,37 @@ impl Simulation {
         self.next_producer_id += 1;
         let fresh_id = Some(self.next_producer_id);
         let decision = self.coordinator.end(&request, fresh_id, self.now);
-        match self.take(decision) {
+        match self.apply(decision) {
             Some(EndOutcome::Decided(next)) => {
                 let owner = self.owners.get(&request.transactional_id);
                 assert_eq!(owner, Some(&number), "FENCED");
-                let told = if committed {
-                    Told::Committed
+                let outcome = if committed {
+                    Outcome::Committed
                 } else {
-                    Told::Aborted
+                    Outcome::Aborted
                 };
-                self.note_told(number, told);
+                self.record_outcome(number, outcome);
                 if self.producers[number].version == TransactionVersion::EpochBump {
                     self.producers[number].identity = Some(next);
                 }
                 self.begin(number);
             }
-            Some(EndOutcome::Refused(protocol::error_code::ErrorCode::ConcurrentTransactions)) => {}
+            Some(EndOutcome::Rejected(protocol::error_code::ErrorCode::ConcurrentTransactions)) => {
+            }
             Some(
-                EndOutcome::Refused(_) | EndOutcome::DecidedBefore(_) | EndOutcome::NeedsProducerId,
+                EndOutcome::Rejected(_)
+                | EndOutcome::DecidedBefore(_)
+                | EndOutcome::NeedsProducerId,
             )
             | None => self.abandon(number),
         }
     }
 
-    fn note_told(&mut self, number: usize, told: Told) {
+    fn record_outcome(&mut self, number: usize, outcome: Outcome) {
         let producer = &self.producers[number];
         let written = producer.written.clone();
-        self.told.insert(producer.transaction, (told, written));
+        self.outcomes
+            .insert(producer.transaction, (outcome, written));
     }
 
     /// Stops all producers and runs until the system is idle.
@@ -490,7 +497,7 @@ impl Simulation {
             }
         }
         for _ in 0..2_000 {
-            self.pass_time();
+            self.advance_time();
             self.write_marker();
             self.write_marker();
         }
@@ -506,22 +513,22 @@ impl Simulation {
                 of_transaction.insert(index, count);
             }
         }
-        for (transaction, (told, written)) in &self.told {
+        for (transaction, (outcome, written)) in &self.outcomes {
             let seen = visible.get(transaction).cloned().unwrap_or_default();
-            match told {
-                Told::Committed => {
+            match outcome {
+                Outcome::Committed => {
                     assert_eq!(
                         &seen, written,
                         "ATOMIC: seed {seed}, {transaction} committed"
                     );
                 }
-                Told::Aborted => {
+                Outcome::Aborted => {
                     assert!(
                         seen.is_empty(),
                         "ATOMIC, LISTED: seed {seed}, {transaction} aborted"
                     );
                 }
-                Told::Unknown => {
+                Outcome::Unknown => {
                     let whole = seen.is_empty() || &seen == written;
                     assert!(
                         whole,
@@ -533,8 +540,8 @@ impl Simulation {
     }
 }
 
-fn rules() -> Rules {
-    Rules {
+fn rules() -> TransactionSettings {
+    TransactionSettings {
         ids_max: 1_000,
         id_expiration_ms: i64::MAX,
         abort_interval: Duration::from_millis(1),
@@ -552,9 +559,9 @@ fn transactions_are_atomic_whatever_happens() {
         }
         simulation.settle();
         simulation.check(seed);
-        let told = simulation.told.values();
-        committed += told
-            .filter(|(told, written)| *told == Told::Committed && !written.is_empty())
+        let outcome = simulation.outcomes.values();
+        committed += outcome
+            .filter(|(outcome, written)| *outcome == Outcome::Committed && !written.is_empty())
             .count();
     }
     assert!(

@@ -10,12 +10,12 @@ use crate::txn::transactions::{Effect, Prepared, Transactions};
 
 impl Transactions {
     /// Schedules the next timeout and expiration checks, if there is anything to check.
-    pub(crate) fn plan_sweeps(&mut self, now: Duration) {
+    pub(crate) fn schedule_sweeps(&mut self, now: Duration) {
         if self.has_ongoing() && self.abort_at.is_none() {
-            self.abort_at = Some(now + self.rules.abort_interval);
+            self.abort_at = Some(now + self.settings.abort_interval);
         }
         if !self.by_id.is_empty() && self.expire_at.is_none() {
-            self.expire_at = Some(now + self.rules.expire_interval);
+            self.expire_at = Some(now + self.settings.expire_interval);
         }
     }
 
@@ -37,7 +37,7 @@ impl Transactions {
             self.expire_at = None;
             self.expire_unused(now.wall_ms, &mut decision);
         }
-        self.plan_sweeps(now.monotonic);
+        self.schedule_sweeps(now.monotonic);
         decision
     }
 
@@ -58,7 +58,7 @@ impl Transactions {
     }
 
     fn expire_unused(&self, now_ms: i64, decision: &mut Decision<Self, ()>) {
-        let expiration_ms = self.rules.id_expiration_ms;
+        let expiration_ms = self.settings.id_expiration_ms;
         for (transactional_id, metadata) in &self.by_id {
             let unused_ms = now_ms.saturating_sub(metadata.updated_ms);
             if is_between_transactions(metadata.state) && unused_ms >= expiration_ms {

@@ -12,7 +12,7 @@ use crate::txn::end::{EndOutcome, EndRequest};
 use crate::txn::init::{InitOutcome, InitRequest};
 use crate::txn::partitions::PartitionsRequest;
 use crate::txn::transaction::{ProducerIdentity, Topics, TransactionState, TransactionVersion};
-use crate::txn::transactions::{Effect, Prepared, Rules, Transactions};
+use crate::txn::transactions::{Effect, Prepared, TransactionSettings, Transactions};
 
 const ID: &str = "id";
 const TIMEOUT_MS: i32 = 60_000;
@@ -28,7 +28,7 @@ struct Coordinator {
 impl Coordinator {
     fn new() -> Self {
         Self {
-            transactions: Transactions::with_rules(Rules {
+            transactions: Transactions::with_settings(TransactionSettings {
                 ids_max: 1_000,
                 id_expiration_ms: 1_000_000,
                 abort_interval: Duration::from_secs(10),
@@ -44,7 +44,7 @@ impl Coordinator {
     }
 
     /// Replays what was decided, as it returns from the log.
-    fn take<R>(&mut self, decision: Decision<Transactions, R>) -> R {
+    fn apply<R>(&mut self, decision: Decision<Transactions, R>) -> R {
         for record in decision.records {
             let last_epoch = record.metadata.as_ref().and_then(|known| known.last_epoch);
             let encoded = record.encode();
@@ -72,9 +72,9 @@ impl Coordinator {
         let mut fresh_id = None;
         loop {
             let decision = self.transactions.init(&request, fresh_id, self.now);
-            match self.take(decision) {
+            match self.apply(decision) {
                 InitOutcome::Ready(producer) => return Ok(producer),
-                InitOutcome::Refused(error) => return Err(error),
+                InitOutcome::Rejected(error) => return Err(error),
                 InitOutcome::NeedsProducerId => fresh_id = Some(self.fresh_id()),
             }
         }
@@ -96,7 +96,7 @@ impl Coordinator {
     ) -> Result<(), ErrorCode> {
         let request = partitions(producer, &[0, 1], version);
         let decision = self.transactions.add_partitions(&request, self.now);
-        self.take(decision).map(|_| ())
+        self.apply(decision).map(|_| ())
     }
 
     fn end(
@@ -114,11 +114,11 @@ impl Coordinator {
         let mut fresh_id = None;
         loop {
             let decision = self.transactions.end(&request, fresh_id, self.now);
-            match self.take(decision) {
+            match self.apply(decision) {
                 EndOutcome::Decided(producer) | EndOutcome::DecidedBefore(producer) => {
                     return Ok(producer);
                 }
-                EndOutcome::Refused(error) => return Err(error),
+                EndOutcome::Rejected(error) => return Err(error),
                 EndOutcome::NeedsProducerId => fresh_id = Some(self.fresh_id()),
             }
         }
@@ -130,7 +130,7 @@ impl Coordinator {
         for effect in std::mem::take(&mut self.effects) {
             if let Effect::WriteMarkers(prepared) = effect {
                 let decision = self.transactions.complete(&prepared, self.now);
-                self.take(decision);
+                self.apply(decision);
                 completed.push(prepared);
             }
         }
@@ -145,14 +145,14 @@ impl Coordinator {
         self.transactions.by_id.get_mut(ID).unwrap().producer.epoch = epoch;
     }
 
-    fn pass(&mut self, seconds: u64) {
+    fn advance(&mut self, seconds: u64) {
         self.now.wall_ms += i64::try_from(seconds * 1000).unwrap();
         self.now.monotonic += Duration::from_secs(seconds);
     }
 
     fn sweep(&mut self) {
         let decision = self.transactions.sweep(self.now);
-        self.take(decision);
+        self.apply(decision);
     }
 }
 
@@ -266,7 +266,7 @@ fn each_transaction_of_version_two_has_its_epoch() {
 }
 
 #[test]
-fn an_abort_of_nothing_bumps_the_epoch_and_a_commit_of_nothing_is_refused() {
+fn an_abort_of_nothing_bumps_the_epoch_and_a_commit_of_nothing_is_rejected() {
     let mut coordinator = Coordinator::new();
     let mut producer = coordinator.init();
     for _ in 0..2 {
@@ -329,7 +329,7 @@ fn an_init_aborts_what_is_ongoing_and_the_producer_before_is_fenced() {
 }
 
 #[test]
-fn a_producer_that_names_itself_is_bumped_once() {
+fn a_retried_epoch_bump_is_applied_once() {
     let mut coordinator = Coordinator::new();
     let first = coordinator.init();
     let second = coordinator.init_as(Some(first)).unwrap();
@@ -349,10 +349,10 @@ fn a_transaction_that_takes_too_long_is_aborted() {
     let producer = coordinator.init();
     coordinator.add(producer, EpochBump).unwrap();
     assert!(coordinator.transactions.next_deadline().is_some());
-    coordinator.pass(59);
+    coordinator.advance(59);
     coordinator.sweep();
     assert_eq!(coordinator.state(), TransactionState::Ongoing);
-    coordinator.pass(11);
+    coordinator.advance(11);
     coordinator.sweep();
     assert_eq!(coordinator.state(), TransactionState::PrepareAbort);
     assert_eq!(coordinator.complete().len(), 1);
@@ -368,30 +368,30 @@ fn a_wall_clock_that_goes_back_leaves_no_transaction_open() {
     let producer = coordinator.init();
     coordinator.add(producer, EpochBump).unwrap();
     coordinator.now.wall_ms -= 3_600_000;
-    coordinator.pass(11);
+    coordinator.advance(11);
     coordinator.sweep();
     coordinator.complete();
     assert_eq!(coordinator.state(), TransactionState::CompleteAbort);
 }
 
 #[test]
-fn an_unused_id_is_forgotten() {
+fn an_unused_transactional_id_expires() {
     let mut coordinator = Coordinator::new();
     let producer = coordinator.init();
-    coordinator.pass(999);
+    coordinator.advance(999);
     coordinator.add(producer, EpochBump).unwrap();
-    coordinator.pass(2_700);
+    coordinator.advance(2_700);
     coordinator.sweep();
     coordinator.complete();
     assert_eq!(coordinator.state(), TransactionState::CompleteAbort);
-    coordinator.pass(4_000);
+    coordinator.advance(4_000);
     coordinator.sweep();
     assert!(coordinator.transactions.by_id.is_empty());
     assert_eq!(coordinator.init().epoch, 0);
 }
 
 #[test]
-fn decided_transactions_are_resumed_after_a_start() {
+fn prepared_transactions_are_resumed_after_a_load() {
     let mut coordinator = Coordinator::new();
     let producer = coordinator.init();
     coordinator.add(producer, EpochBump).unwrap();
@@ -448,7 +448,7 @@ fn operators_see_states_and_filter_them() {
     let mut coordinator = Coordinator::new();
     let producer = coordinator.init();
     coordinator.add(producer, EpochBump).unwrap();
-    coordinator.pass(5);
+    coordinator.advance(5);
     let described = coordinator.transactions.describe(ID);
     assert_eq!(described.transaction_state, "Ongoing");
     assert_eq!(described.transaction_start_time_ms, 1_000);

@@ -76,7 +76,7 @@ impl TransactionState {
     }
 
     /// Whether the state transition is valid. `None` stands for an unknown transactional id.
-    pub(crate) fn may_follow(from: Option<Self>, to: Option<Self>) -> bool {
+    pub(crate) fn is_valid_transition(from: Option<Self>, to: Option<Self>) -> bool {
         match from {
             None => to == Some(Self::Empty),
             Some(Self::Empty | Self::CompleteCommit | Self::CompleteAbort) => matches!(
@@ -176,7 +176,7 @@ impl TransactionMetadata {
     }
 
     /// Returns a copy that has transitioned to `state`.
-    pub(crate) fn moved_to(&self, state: TransactionState, now_ms: i64) -> Self {
+    pub(crate) fn transition_to(&self, state: TransactionState, now_ms: i64) -> Self {
         Self {
             previous_producer_id: Some(self.producer.id),
             state,

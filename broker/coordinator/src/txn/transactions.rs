@@ -52,7 +52,7 @@ impl Prepared {
 
 /// The settings that the rules need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Rules {
+pub(crate) struct TransactionSettings {
     pub(crate) ids_max: usize,
     pub(crate) id_expiration_ms: i64,
     pub(crate) abort_interval: Duration,
@@ -62,7 +62,7 @@ pub(crate) struct Rules {
 /// The transaction coordinator's state machine for one partition.
 #[derive(Debug)]
 pub struct Transactions {
-    pub(crate) rules: Rules,
+    pub(crate) settings: TransactionSettings,
     pub(crate) by_id: HashMap<String, TransactionMetadata>,
     /// The number of ongoing transactions. A partition without any needs no timeout check.
     ongoing_count: usize,
@@ -79,9 +79,9 @@ impl Transactions {
         self.by_id.len()
     }
 
-    pub(crate) fn with_rules(rules: Rules) -> Self {
+    pub(crate) fn with_settings(settings: TransactionSettings) -> Self {
         Self {
-            rules,
+            settings,
             by_id: HashMap::default(),
             ongoing_count: 0,
             to_resume: Vec::new(),
@@ -140,7 +140,7 @@ fn assert_transition(before: Option<&TransactionMetadata>, after: Option<&Transa
     let from = before.map(|metadata| metadata.state);
     let to = after.map(|metadata| metadata.state);
     assert!(
-        TransactionState::may_follow(from, to),
+        TransactionState::is_valid_transition(from, to),
         "a transaction cannot go from {from:?} to {to:?}"
     );
     if let (Some(before), Some(after)) = (before, after) {
@@ -163,7 +163,7 @@ impl Machine for Transactions {
     fn new(settings: &Settings, _: &Arc<ClusterImage>) -> Self {
         let transactions = &settings.transactions;
         let millis = transactions.id_expiration.as_millis();
-        Self::with_rules(Rules {
+        Self::with_settings(TransactionSettings {
             ids_max: transactions.ids_max,
             id_expiration_ms: i64::try_from(millis).unwrap_or(i64::MAX),
             abort_interval: transactions.abort_interval,
@@ -209,7 +209,7 @@ impl Machine for Transactions {
         let ids = self.by_id.iter();
         let decided = ids.filter(|(_, metadata)| prepared(metadata));
         self.to_resume = decided.map(|(id, _)| id.clone()).collect();
-        self.plan_sweeps(now.monotonic);
+        self.schedule_sweeps(now.monotonic);
     }
 
     fn next_deadline(&mut self) -> Option<Duration> {
@@ -227,7 +227,7 @@ impl Machine for Transactions {
         Vec::new()
     }
 
-    fn undone(_effect: Effect) -> Option<Effect> {
+    fn on_write_failure(_effect: Effect) -> Option<Effect> {
         None
     }
 }

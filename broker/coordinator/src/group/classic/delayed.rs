@@ -6,7 +6,7 @@ use protocol::messages::sync_group_response::SyncGroupResponse;
 
 use crate::group::classic::{join_error_response, sync_error_response};
 
-/// Identifies a waiting request. Its holder must send exactly one [`Answer`].
+/// Identifies a waiting request. Its holder must send exactly one response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token {
     /// The shard of the connection.
@@ -26,17 +26,17 @@ pub enum Answer {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Reply {
     pub token: Token,
-    pub answer: Answer,
+    pub response: Answer,
 }
 
 impl Reply {
     /// Replaces the response with a `NOT_COORDINATOR` error for the same request.
-    pub fn refused(self) -> Self {
+    pub fn into_not_coordinator(self) -> Self {
         let error = ErrorCode::NotCoordinator;
-        let answer = match self.answer {
+        let response = match self.response {
             Answer::Join(join) => Answer::Join(join_error_response(&join.member_id, error)),
             Answer::Sync(_) => Answer::Sync(sync_error_response(error)),
         };
-        Self { answer, ..self }
+        Self { response, ..self }
     }
 }

@@ -8,9 +8,9 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::join_group_response::JoinGroupResponse;
 
 use super::member::{Member, MemberId, Protocol, Session, millis, protocol_bytes};
-use super::{ClassicGroup, State, Turn};
+use super::{ClassicGroup, Context, State};
 use crate::group::classic::delayed::Token;
-use crate::group::timer_queue::Due;
+use crate::group::timer_queue::TimerKind;
 
 /// A new member cannot send heartbeats while its join waits, so a client that has given up goes
 /// unnoticed. Its join fails after this time, and a client that is still alive rejoins.
@@ -41,55 +41,55 @@ pub struct Joining {
 
 impl ClassicGroup {
     /// Handles a join. The response is sent immediately, or when all members have joined.
-    pub(crate) fn join(&mut self, joining: Joining, turn: &mut Turn<'_>) {
-        let token = joining.token;
-        let exceeds_metadata_limit = self.exceeds_metadata_limit(&joining, turn);
-        if exceeds_metadata_limit || !self.has_room_for(&joining.member_id, turn) {
+    pub(crate) fn join(&mut self, request: Joining, context: &mut Context<'_>) {
+        let token = request.token;
+        let exceeds_metadata_limit = self.exceeds_metadata_limit(&request, context);
+        if exceeds_metadata_limit || !self.accepts_member(&request.member_id, context) {
             let error = ErrorCode::GroupMaxSizeReached;
-            self.remove_member(&joining.member_id, error, turn);
-            return turn.refuse_join(token, "", error);
+            self.remove_member(&request.member_id, error, context);
+            return context.fail_join(token, "", error);
         }
-        if !self.supports_protocols(&joining) {
+        if !self.supports_protocols(&request) {
             let error = ErrorCode::InconsistentGroupProtocol;
-            return turn.refuse_join(token, &joining.member_id, error);
+            return context.fail_join(token, &request.member_id, error);
         }
-        if joining.member_id.is_empty() {
-            match &joining.instance_id {
+        if request.member_id.is_empty() {
+            match &request.instance_id {
                 Some(instance_id) => match self.static_members.get(instance_id) {
                     Some(current) => {
                         let current = Rc::clone(current);
-                        self.replace_static(&current, joining, turn);
+                        self.replace_static(&current, request, context);
                     }
-                    None => self.add(joining, turn),
+                    None => self.add(request, context),
                 },
-                None if joining.needs_known_id => self.add_pending_member(&joining, turn),
-                None => self.add(joining, turn),
+                None if request.needs_known_id => self.add_pending_member(&request, context),
+                None => self.add(request, context),
             }
-        } else if self.pending.contains_key(joining.member_id.as_str()) {
-            if joining.instance_id.is_some() {
+        } else if self.pending.contains_key(request.member_id.as_str()) {
+            if request.instance_id.is_some() {
                 let error = ErrorCode::UnknownServerError; // ids are not given to static members
-                return turn.refuse_join(token, &joining.member_id, error);
+                return context.fail_join(token, &request.member_id, error);
             }
-            self.add(joining, turn);
+            self.add(request, context);
         } else {
-            self.rejoin(joining, turn);
+            self.rejoin(request, context);
         }
     }
 
     /// Bounds the memory for the members' protocol metadata. The limit exceeds the record size,
     /// because only the selected protocol's metadata is written.
-    fn exceeds_metadata_limit(&self, joining: &Joining, turn: &Turn<'_>) -> bool {
+    fn exceeds_metadata_limit(&self, request: &Joining, context: &Context<'_>) -> bool {
         const PROTOCOLS: usize = 4;
-        let member = self.members.get(joining.member_id.as_str());
+        let member = self.members.get(request.member_id.as_str());
         let before = self.protocol_bytes - member.map_or(0, Member::protocol_bytes);
-        let bytes_max = turn.settings.record_bytes_max.saturating_mul(PROTOCOLS);
-        before + protocol_bytes(&joining.protocols) > bytes_max
+        let bytes_max = context.settings.record_bytes_max.saturating_mul(PROTOCOLS);
+        before + protocol_bytes(&request.protocols) > bytes_max
     }
 
     /// Checks the group size. During a rebalance only members that have rejoined count, because the
     /// others may be gone.
-    fn has_room_for(&self, member_id: &str, turn: &Turn<'_>) -> bool {
-        let members_max = turn.settings.members_max;
+    fn accepts_member(&self, member_id: &str, context: &Context<'_>) -> bool {
+        let members_max = context.settings.members_max;
         let member = self.members.get(member_id);
         match self.state {
             State::Empty => true,
@@ -104,51 +104,51 @@ impl ClassicGroup {
     }
 
     /// Whether the joining member supports a protocol that all current members support.
-    fn supports_protocols(&self, joining: &Joining) -> bool {
+    fn supports_protocols(&self, request: &Joining) -> bool {
         if self.is_empty() {
-            return !joining.protocol_type.is_empty() && !joining.protocols.is_empty();
+            return !request.protocol_type.is_empty() && !request.protocols.is_empty();
         }
         let supported_by_all = |protocol: &Protocol| {
             let mut members = self.members.values();
             members.all(|member| member.supports(&protocol.name))
         };
-        self.protocol_type.as_ref() == Some(&joining.protocol_type)
-            && joining.protocols.iter().any(supported_by_all)
+        self.protocol_type.as_ref() == Some(&request.protocol_type)
+            && request.protocols.iter().any(supported_by_all)
     }
 
-    fn add_pending_member(&mut self, joining: &Joining, turn: &mut Turn<'_>) {
+    fn add_pending_member(&mut self, request: &Joining, context: &mut Context<'_>) {
         if self.pending.len() >= PENDING_MEMBERS_MAX {
-            return turn.refuse_join(joining.token, "", ErrorCode::GroupMaxSizeReached);
+            return context.fail_join(request.token, "", ErrorCode::GroupMaxSizeReached);
         }
-        let id: MemberId = joining.fresh_id.as_str().into();
+        let id: MemberId = request.fresh_id.as_str().into();
         let mut session = Session::default();
-        let time = millis(joining.session_timeout_ms);
+        let time = millis(request.session_timeout_ms);
         let member_id = Rc::clone(&id);
-        session.extend(time, || Due::Session { member_id }, turn);
+        session.extend(time, || TimerKind::Session { member_id }, context);
         self.pending.insert(id, session);
         let error = ErrorCode::MemberIdRequired;
-        turn.refuse_join(joining.token, &joining.fresh_id, error);
+        context.fail_join(request.token, &request.fresh_id, error);
     }
 
-    fn add(&mut self, joining: Joining, turn: &mut Turn<'_>) {
-        let id: MemberId = if joining.member_id.is_empty() {
-            joining.fresh_id.into()
+    fn add(&mut self, request: Joining, context: &mut Context<'_>) {
+        let id: MemberId = if request.member_id.is_empty() {
+            request.fresh_id.into()
         } else {
-            joining.member_id.into()
+            request.member_id.into()
         };
         if self.members.is_empty() {
-            self.protocol_type = Some(joining.protocol_type);
+            self.protocol_type = Some(request.protocol_type);
         }
         let member = Member {
             id: Rc::clone(&id),
-            instance_id: joining.instance_id,
-            client_id: joining.client_id,
-            client_host: joining.client_host,
-            rebalance_timeout_ms: joining.rebalance_timeout_ms,
-            session_timeout_ms: joining.session_timeout_ms,
-            protocols: joining.protocols,
+            instance_id: request.instance_id,
+            client_id: request.client_id,
+            client_host: request.client_host,
+            rebalance_timeout_ms: request.rebalance_timeout_ms,
+            session_timeout_ms: request.session_timeout_ms,
+            protocols: request.protocols,
             assignment: Bytes::new(),
-            awaits_join: Some(joining.token),
+            awaits_join: Some(request.token),
             awaits_sync: None,
             is_new: true,
             order: 0,
@@ -158,74 +158,74 @@ impl ClassicGroup {
             self.has_new_member = true;
         }
         self.insert_member(member);
-        self.extend_session(&id, NEW_MEMBER_JOIN_TIME, turn);
-        self.rebalance_or_complete(turn);
+        self.extend_session(&id, NEW_MEMBER_JOIN_TIME, context);
+        self.rebalance_or_complete(context);
     }
 
     /// Handles a join that carries the id of an existing member.
-    fn rejoin(&mut self, joining: Joining, turn: &mut Turn<'_>) {
-        let member_id = joining.member_id.as_str();
-        if let Err(error) = self.check_member(member_id, joining.instance_id.as_deref()) {
-            return turn.refuse_join(joining.token, member_id, error);
+    fn rejoin(&mut self, request: Joining, context: &mut Context<'_>) {
+        let member_id = request.member_id.as_str();
+        if let Err(error) = self.check_member(member_id, request.instance_id.as_deref()) {
+            return context.fail_join(request.token, member_id, error);
         }
         let is_unchanged = self
             .members
             .get(member_id)
-            .is_some_and(|member| member.protocols == joining.protocols);
+            .is_some_and(|member| member.protocols == request.protocols);
         let is_leader = self.is_leader(member_id);
         match self.state {
-            State::PreparingRebalance => self.update(joining, turn),
+            State::PreparingRebalance => self.update(request, context),
             // The member may have missed its join response.
             State::CompletingRebalance if is_unchanged => {
-                let response = self.joined(member_id, is_leader);
-                turn.reply_join(joining.token, response);
+                let response = self.join_response(member_id, is_leader);
+                context.reply_join(request.token, response);
             }
             // A leader's join always rebalances, because its assignment may depend on more than the
             // members' metadata.
             State::Stable if is_unchanged && !is_leader => {
-                let response = self.joined(member_id, false);
-                turn.reply_join(joining.token, response);
+                let response = self.join_response(member_id, false);
+                context.reply_join(request.token, response);
             }
-            State::CompletingRebalance | State::Stable => self.update(joining, turn),
+            State::CompletingRebalance | State::Stable => self.update(request, context),
             State::Empty => {
                 let error = ErrorCode::UnknownMemberId;
-                turn.refuse_join(joining.token, member_id, error);
+                context.fail_join(request.token, member_id, error);
             }
         }
     }
 
-    fn update(&mut self, joining: Joining, turn: &mut Turn<'_>) {
-        let id = Rc::from(joining.member_id.as_str());
-        self.update_member(&id, joining, turn);
-        self.rebalance_or_complete(turn);
+    fn update(&mut self, request: Joining, context: &mut Context<'_>) {
+        let id = Rc::from(request.member_id.as_str());
+        self.update_member(&id, request, context);
+        self.rebalance_or_complete(context);
     }
 
     /// Updates a member from its join request, which then waits for the rebalance.
     pub(super) fn update_member(
         &mut self,
         member_id: &MemberId,
-        joining: Joining,
-        turn: &mut Turn<'_>,
+        request: Joining,
+        context: &mut Context<'_>,
     ) {
         let Some(member) = self.members.get_mut(member_id) else {
             return;
         };
         self.protocol_bytes -= member.protocol_bytes();
-        member.protocols = joining.protocols;
+        member.protocols = request.protocols;
         self.protocol_bytes += member.protocol_bytes();
-        member.rebalance_timeout_ms = joining.rebalance_timeout_ms;
-        member.session_timeout_ms = joining.session_timeout_ms;
-        match member.awaits_join.replace(joining.token) {
+        member.rebalance_timeout_ms = request.rebalance_timeout_ms;
+        member.session_timeout_ms = request.session_timeout_ms;
+        match member.awaits_join.replace(request.token) {
             None => self.awaiting_join += 1,
             // Fail the earlier attempt, whose connection is most likely closed.
             Some(earlier) => {
-                turn.refuse_join(earlier, member_id, ErrorCode::RebalanceInProgress);
+                context.fail_join(earlier, member_id, ErrorCode::RebalanceInProgress);
             }
         }
     }
 
     /// Builds the successful join response for a member of this generation.
-    pub(super) fn joined(&self, member_id: &str, with_members: bool) -> JoinGroupResponse {
+    pub(super) fn join_response(&self, member_id: &str, with_members: bool) -> JoinGroupResponse {
         let protocol = self.protocol.as_deref();
         let members = if with_members {
             let members = self.in_order().into_iter();

@@ -135,7 +135,7 @@ impl Member {
 
     /// Whether the coordinator holds the member's join or sync, so that missing heartbeats are
     /// expected. New members are excluded, because their client may be gone.
-    pub(super) fn is_kept_waiting(&self) -> bool {
+    pub(super) fn is_awaiting_response(&self) -> bool {
         !self.is_new && (self.awaits_join.is_some() || self.awaits_sync.is_some())
     }
 

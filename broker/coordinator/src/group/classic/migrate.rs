@@ -6,7 +6,7 @@ use bytes::Bytes;
 use protocol::error_code::ErrorCode;
 
 use super::member::{Member, Protocol, Session};
-use super::{CONSUMER_PROTOCOL, ClassicGroup, State, Turn};
+use super::{CONSUMER_PROTOCOL, ClassicGroup, Context, State};
 use crate::group::classic::delayed::Reply;
 
 /// A member in a form that both group types understand.
@@ -29,8 +29,8 @@ impl ClassicGroup {
     }
 
     /// Returns the members in join order, each with the group's selected protocol first.
-    pub(crate) fn migrants(&self) -> Vec<MigratedMember> {
-        let migrant = |member: &Member| {
+    pub(crate) fn migrated_members(&self) -> Vec<MigratedMember> {
+        let migrated = |member: &Member| {
             let mut protocols = member.protocols.clone();
             protocols.sort_by_key(|protocol| self.protocol.as_ref() != Some(&protocol.name));
             MigratedMember {
@@ -44,12 +44,12 @@ impl ClassicGroup {
                 assignment: member.assignment.clone(),
             }
         };
-        self.in_order().into_iter().map(migrant).collect()
+        self.in_order().into_iter().map(migrated).collect()
     }
 
     /// Creates a stable group with these members.
-    pub(crate) fn of_migrants(
-        migrants: Vec<MigratedMember>,
+    pub(crate) fn from_migrated_members(
+        migrated_members: Vec<MigratedMember>,
         generation: i32,
         wall_ms: i64,
     ) -> Self {
@@ -60,16 +60,16 @@ impl ClassicGroup {
             protocol_type: Some(CONSUMER_PROTOCOL.to_owned()),
             ..Self::default()
         };
-        for migrant in migrants {
+        for migrated in migrated_members {
             group.insert_member(Member {
-                id: migrant.id.as_str().into(),
-                instance_id: migrant.instance_id,
-                client_id: migrant.client_id,
-                client_host: migrant.client_host,
-                rebalance_timeout_ms: migrant.rebalance_timeout_ms,
-                session_timeout_ms: migrant.session_timeout_ms,
-                protocols: migrant.protocols,
-                assignment: migrant.assignment,
+                id: migrated.id.as_str().into(),
+                instance_id: migrated.instance_id,
+                client_id: migrated.client_id,
+                client_host: migrated.client_host,
+                rebalance_timeout_ms: migrated.rebalance_timeout_ms,
+                session_timeout_ms: migrated.session_timeout_ms,
+                protocols: migrated.protocols,
+                assignment: migrated.assignment,
                 awaits_join: None,
                 awaits_sync: None,
                 is_new: false,
@@ -84,18 +84,18 @@ impl ClassicGroup {
 
     /// Completes a downgrade from the consumer protocol: records the group, starts the sessions,
     /// and rebalances to reassign the partitions of the members that left.
-    pub(crate) fn arrive(&mut self, turn: &mut Turn<'_>) {
-        turn.records.push(self.to_record(turn.group_id));
+    pub(crate) fn complete_downgrade(&mut self, context: &mut Context<'_>) {
+        context.records.push(self.to_record(context.group_id));
         for id in self.ids_in_order() {
-            self.renew_session(&Rc::clone(&id), turn);
+            self.renew_session(&Rc::clone(&id), context);
         }
-        self.prepare_rebalance(turn);
+        self.prepare_rebalance(context);
     }
 
     /// Prepares an upgrade to the consumer protocol by telling all waiting members to rejoin.
-    pub(crate) fn depart(&mut self) -> Vec<Reply> {
+    pub(crate) fn prepare_upgrade(&mut self) -> Vec<Reply> {
         let mut replies = Vec::new();
-        self.dismiss(ErrorCode::RebalanceInProgress, &mut replies);
+        self.fail_waiting_requests(ErrorCode::RebalanceInProgress, &mut replies);
         replies
     }
 }

@@ -33,14 +33,14 @@ pub use self::join::Joining;
 pub use self::member::Protocol;
 use self::member::{Member, MemberId, Session};
 pub(crate) use self::migrate::MigratedMember;
-use self::rebalance::Step;
+use self::rebalance::Phase;
 pub use self::session::Leaving;
 pub use self::sync::Syncing;
 use crate::group::GroupId;
 use crate::group::classic::delayed::{Answer, Reply, Token};
 use crate::group::offset_commit::Committer;
 use crate::group::record::GroupRecord;
-use crate::group::timer_queue::{Due, Timers};
+use crate::group::timer_queue::{TimerKind, TimerQueue};
 use crate::machine::Now;
 
 /// The protocol type whose metadata the broker understands.
@@ -97,38 +97,38 @@ pub struct ClassicGroup {
     is_initial: bool,
     /// Whether a member has joined since the initial delay was last started.
     has_new_member: bool,
-    step: Option<Step>,
+    phase: Option<Phase>,
     /// The topics that a stable group of consumers subscribes to, or `None` if unknown.
     subscribed: Option<BTreeSet<String>>,
 }
 
 /// The context of one operation on a classic group, and the records and responses that it produces.
 #[derive(Debug)]
-pub(crate) struct Turn<'a> {
+pub(crate) struct Context<'a> {
     pub(crate) group_id: &'a GroupId,
     pub(crate) settings: &'a GroupSettings,
     pub(crate) now: Now,
-    pub(crate) timers: &'a mut Timers,
+    pub(crate) timers: &'a mut TimerQueue,
     pub(crate) records: Vec<GroupRecord>,
     pub(crate) replies: Vec<Reply>,
 }
 
-impl Turn<'_> {
+impl Context<'_> {
     fn reply_join(&mut self, token: Token, response: JoinGroupResponse) {
-        let answer = Answer::Join(response);
-        self.replies.push(Reply { token, answer });
+        let response = Answer::Join(response);
+        self.replies.push(Reply { token, response });
     }
 
     fn reply_sync(&mut self, token: Token, response: SyncGroupResponse) {
-        let answer = Answer::Sync(response);
-        self.replies.push(Reply { token, answer });
+        let response = Answer::Sync(response);
+        self.replies.push(Reply { token, response });
     }
 
-    fn refuse_join(&mut self, token: Token, member_id: &str, error: ErrorCode) {
+    fn fail_join(&mut self, token: Token, member_id: &str, error: ErrorCode) {
         self.reply_join(token, join_error_response(member_id, error));
     }
 
-    fn refuse_sync(&mut self, token: Token, error: ErrorCode) {
+    fn fail_sync(&mut self, token: Token, error: ErrorCode) {
         self.reply_sync(token, sync_error_response(error));
     }
 }
@@ -215,12 +215,12 @@ impl ClassicGroup {
     }
 
     /// Handles an expired timer entry of this group.
-    pub(crate) fn on_timer(&mut self, due: &Due, at: Duration, turn: &mut Turn<'_>) {
-        match due {
-            Due::Session { member_id } => self.session_due(member_id, at, turn),
-            Due::Rebalance => self.step_due(at, turn),
+    pub(crate) fn on_timer(&mut self, kind: &TimerKind, at: Duration, context: &mut Context<'_>) {
+        match kind {
+            TimerKind::Session { member_id } => self.on_session_timer(member_id, at, context),
+            TimerKind::Rebalance => self.on_phase_timeout(at, context),
             // These entries date from before the group migrated to the classic protocol.
-            Due::Consumer | Due::ShareOrStreams => {}
+            TimerKind::Consumer | TimerKind::ShareOrStreams => {}
         }
     }
 
@@ -241,30 +241,30 @@ impl ClassicGroup {
 
     /// Starts the members' sessions after a load, and rebalances if the group exceeds the maximum
     /// size.
-    pub(crate) fn loaded(&mut self, turn: &mut Turn<'_>) {
+    pub(crate) fn loaded(&mut self, context: &mut Context<'_>) {
         let ids: Vec<MemberId> = self.members.keys().map(Rc::clone).collect();
         for id in ids {
-            self.renew_session(&id, turn);
+            self.renew_session(&id, context);
         }
-        if self.members.len() > turn.settings.members_max {
-            self.prepare_rebalance(turn);
+        if self.members.len() > context.settings.members_max {
+            self.prepare_rebalance(context);
         }
     }
 
     /// Fails all waiting requests with `NOT_COORDINATOR`.
     pub(crate) fn abandon(&mut self, replies: &mut Vec<Reply>) {
-        self.dismiss(ErrorCode::NotCoordinator, replies);
+        self.fail_waiting_requests(ErrorCode::NotCoordinator, replies);
     }
 
-    fn dismiss(&mut self, error: ErrorCode, replies: &mut Vec<Reply>) {
+    fn fail_waiting_requests(&mut self, error: ErrorCode, replies: &mut Vec<Reply>) {
         for member in self.members.values_mut() {
             if let Some(token) = member.awaits_join.take() {
-                let answer = Answer::Join(join_error_response(&member.id, error));
-                replies.push(Reply { token, answer });
+                let response = Answer::Join(join_error_response(&member.id, error));
+                replies.push(Reply { token, response });
             }
             if let Some(token) = member.awaits_sync.take() {
-                let answer = Answer::Sync(sync_error_response(error));
-                replies.push(Reply { token, answer });
+                let response = Answer::Sync(sync_error_response(error));
+                replies.push(Reply { token, response });
             }
         }
         self.awaiting_join = 0;
@@ -324,8 +324,8 @@ impl ClassicGroup {
         let protocol_bytes = self.members.values().map(Member::protocol_bytes);
         assert_eq!(self.protocol_bytes, protocol_bytes.sum::<usize>());
         // A preparing group may have lost all its members and still wait for a pending member.
-        let may_be_without = matches!(self.state, State::Empty | State::PreparingRebalance);
-        assert!(may_be_without || !self.members.is_empty());
+        let may_be_empty = matches!(self.state, State::Empty | State::PreparingRebalance);
+        assert!(may_be_empty || !self.members.is_empty());
         assert!(!self.is_empty() || self.members.is_empty());
         assert_eq!(self.leader.is_some(), !self.members.is_empty());
         if let Some(leader) = &self.leader {
@@ -339,8 +339,9 @@ impl ClassicGroup {
             assert!(member.awaits_sync.is_none() || syncs);
             let entry_at = member.session.entry_at;
             assert!(
-                entry_at
-                    .is_some_and(|at| at <= member.session.deadline || member.is_kept_waiting())
+                entry_at.is_some_and(
+                    |at| at <= member.session.deadline || member.is_awaiting_response()
+                )
             );
         }
         for (instance_id, member_id) in &self.static_members {
@@ -352,7 +353,7 @@ impl ClassicGroup {
             State::PreparingRebalance | State::CompletingRebalance
         );
         assert!(
-            !rebalances || self.step.is_some(),
+            !rebalances || self.phase.is_some(),
             "a rebalance always ends"
         );
     }
@@ -399,7 +400,7 @@ impl ClassicGroup {
     }
 
     /// Removes a member and fails its waiting requests with `error`.
-    fn remove_member(&mut self, member_id: &str, error: ErrorCode, turn: &mut Turn<'_>) {
+    fn remove_member(&mut self, member_id: &str, error: ErrorCode, context: &mut Context<'_>) {
         self.pending.remove(member_id);
         let Some(member) = self.members.remove(member_id) else {
             return;
@@ -411,10 +412,10 @@ impl ClassicGroup {
         }
         if let Some(token) = member.awaits_join {
             self.awaiting_join -= 1;
-            turn.refuse_join(token, "", error);
+            context.fail_join(token, "", error);
         }
         if let Some(token) = member.awaits_sync {
-            turn.refuse_sync(token, error);
+            context.fail_sync(token, error);
         }
         if self.is_leader(member_id) {
             let first = self.members.values().min_by_key(|member| member.order);
@@ -422,43 +423,48 @@ impl ClassicGroup {
         }
     }
 
-    fn enter(&mut self, state: State, turn: &Turn<'_>) {
+    fn transition_to(&mut self, state: State, context: &Context<'_>) {
         self.state = state;
-        self.state_since_ms = Some(turn.now.wall_ms);
+        self.state_since_ms = Some(context.now.wall_ms);
     }
 
     /// Restarts a member's session timeout.
-    fn renew_session(&mut self, member_id: &str, turn: &mut Turn<'_>) {
+    fn renew_session(&mut self, member_id: &str, context: &mut Context<'_>) {
         if let Some(member) = self.members.get_mut(member_id) {
             let time = member.session_timeout();
-            let due = || Due::Session {
+            let kind = || TimerKind::Session {
                 member_id: Rc::clone(&member.id),
             };
-            member.session.extend(time, due, turn);
+            member.session.extend(time, kind, context);
         }
     }
 
     /// As [`ClassicGroup::renew_session`], with an explicit timeout.
-    fn extend_session(&mut self, member_id: &str, time: Duration, turn: &mut Turn<'_>) {
+    fn extend_session(&mut self, member_id: &str, time: Duration, context: &mut Context<'_>) {
         if let Some(member) = self.members.get_mut(member_id) {
-            let due = || Due::Session {
+            let kind = || TimerKind::Session {
                 member_id: Rc::clone(&member.id),
             };
-            member.session.extend(time, due, turn);
+            member.session.extend(time, kind, context);
         }
     }
 }
 
 impl Session {
     /// Sets the deadline to `time` from now, and adds a timer entry unless one fires by then.
-    fn extend(&mut self, time: Duration, due: impl FnOnce() -> Due, turn: &mut Turn<'_>) {
-        self.deadline = turn.now.monotonic.saturating_add(time);
+    fn extend(
+        &mut self,
+        time: Duration,
+        kind: impl FnOnce() -> TimerKind,
+        context: &mut Context<'_>,
+    ) {
+        self.deadline = context.now.monotonic.saturating_add(time);
         let is_covered = self
             .entry_at
             .is_some_and(|entry_at| entry_at <= self.deadline);
         if !is_covered {
             self.entry_at = Some(self.deadline);
-            turn.timers.add(self.deadline, turn.group_id, due());
+            context.timers.add(self.deadline, context.group_id, kind());
         }
     }
 }

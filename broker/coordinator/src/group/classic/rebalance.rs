@@ -8,19 +8,19 @@ use std::time::Duration;
 use protocol::error_code::ErrorCode;
 
 use super::member::millis;
-use super::{ClassicGroup, State, Turn};
-use crate::group::timer_queue::Due;
+use super::{ClassicGroup, Context, State};
+use crate::group::timer_queue::TimerKind;
 
 /// The rebalance phase that a group waits in, with its deadline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Step {
+pub(super) struct Phase {
     /// By the monotonic clock.
     at: Duration,
-    kind: StepKind,
+    kind: PhaseKind,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum StepKind {
+enum PhaseKind {
     /// The initial rebalance delay of an empty group. New members extend it, up to `remaining`.
     Initial {
         delay: Duration,
@@ -35,86 +35,86 @@ enum StepKind {
 impl ClassicGroup {
     /// Starts a rebalance after a member was added or changed, or tries to complete the current
     /// one.
-    pub(super) fn rebalance_or_complete(&mut self, turn: &mut Turn<'_>) {
+    pub(super) fn rebalance_or_complete(&mut self, context: &mut Context<'_>) {
         match self.state {
             State::Empty | State::CompletingRebalance | State::Stable => {
-                self.prepare_rebalance(turn);
+                self.prepare_rebalance(context);
             }
-            State::PreparingRebalance => self.complete_if_all_joined(turn),
+            State::PreparingRebalance => self.complete_if_all_joined(context),
         }
     }
 
-    pub(super) fn prepare_rebalance(&mut self, turn: &mut Turn<'_>) {
+    pub(super) fn prepare_rebalance(&mut self, context: &mut Context<'_>) {
         if self.state == State::CompletingRebalance {
-            self.refuse_syncs(ErrorCode::RebalanceInProgress, turn);
+            self.fail_syncs(ErrorCode::RebalanceInProgress, context);
         }
-        self.step = None;
+        self.phase = None;
         self.is_initial = self.is_empty();
-        self.enter(State::PreparingRebalance, turn);
+        self.transition_to(State::PreparingRebalance, context);
         if self.is_initial {
             self.has_new_member = false;
-            let delay = turn.settings.initial_rebalance_delay;
+            let delay = context.settings.initial_rebalance_delay;
             let remaining = self.rebalance_timeout().saturating_sub(delay);
-            self.wait(delay, StepKind::Initial { delay, remaining }, turn);
+            self.wait(delay, PhaseKind::Initial { delay, remaining }, context);
         } else if self.have_all_joined() {
-            self.complete_join(turn);
+            self.complete_join(context);
         } else {
-            self.wait(self.rebalance_timeout(), StepKind::Join, turn);
+            self.wait(self.rebalance_timeout(), PhaseKind::Join, context);
         }
     }
 
     /// Completes the join phase early, except in an initial rebalance, which waits for unknown
     /// members.
-    pub(super) fn complete_if_all_joined(&mut self, turn: &mut Turn<'_>) {
+    pub(super) fn complete_if_all_joined(&mut self, context: &mut Context<'_>) {
         let prepares = self.state == State::PreparingRebalance && !self.is_initial;
         if prepares && self.have_all_joined() {
-            self.complete_join(turn);
+            self.complete_join(context);
         }
     }
 
     /// Handles the timeout of a rebalance phase.
-    pub(super) fn step_due(&mut self, at: Duration, turn: &mut Turn<'_>) {
-        let Some(step) = self.step.filter(|step| step.at == at) else {
+    pub(super) fn on_phase_timeout(&mut self, at: Duration, context: &mut Context<'_>) {
+        let Some(phase) = self.phase.filter(|phase| phase.at == at) else {
             return; // the phase has already ended
         };
-        self.step = None;
-        match step.kind {
-            StepKind::Initial { delay, remaining } => {
+        self.phase = None;
+        match phase.kind {
+            PhaseKind::Initial { delay, remaining } => {
                 if std::mem::take(&mut self.has_new_member) && !remaining.is_zero() {
-                    let next = turn.settings.initial_rebalance_delay.min(remaining);
+                    let next = context.settings.initial_rebalance_delay.min(remaining);
                     let remaining = remaining.saturating_sub(delay);
                     let delay = next;
-                    self.wait(next, StepKind::Initial { delay, remaining }, turn);
+                    self.wait(next, PhaseKind::Initial { delay, remaining }, context);
                 } else {
-                    self.complete_join(turn);
+                    self.complete_join(context);
                 }
             }
-            StepKind::Join => self.complete_join(turn),
-            StepKind::Sync => {
-                let silent: Vec<_> = self.unsynced.iter().map(Rc::clone).collect();
-                for member_id in silent {
-                    self.remove_member(&member_id, ErrorCode::UnknownMemberId, turn);
+            PhaseKind::Join => self.complete_join(context),
+            PhaseKind::Sync => {
+                let unsynced: Vec<_> = self.unsynced.iter().map(Rc::clone).collect();
+                for member_id in unsynced {
+                    self.remove_member(&member_id, ErrorCode::UnknownMemberId, context);
                 }
-                self.prepare_rebalance(turn);
+                self.prepare_rebalance(context);
             }
         }
     }
 
     /// Starts a generation with the members that have joined. Static members are kept even if they
     /// have not joined; only their session timeout removes them.
-    fn complete_join(&mut self, turn: &mut Turn<'_>) {
-        self.step = None;
+    fn complete_join(&mut self, context: &mut Context<'_>) {
+        self.phase = None;
         for member_id in self.ids_in_order() {
             let member = self.members.get(&member_id);
             let is_gone = member
                 .is_some_and(|member| member.awaits_join.is_none() && member.instance_id.is_none());
             if is_gone {
-                self.remove_member(&member_id, ErrorCode::UnknownMemberId, turn);
+                self.remove_member(&member_id, ErrorCode::UnknownMemberId, context);
             }
         }
         if !self.members.is_empty() && !self.elect_joined_leader() {
             // No member can be the leader. Wait until one joins or their sessions expire.
-            return self.wait(self.rebalance_timeout(), StepKind::Join, turn);
+            return self.wait(self.rebalance_timeout(), PhaseKind::Join, context);
         }
         self.generation = self.generation.checked_add(1).unwrap_or(0);
         self.is_initial = false;
@@ -122,26 +122,26 @@ impl ClassicGroup {
         if self.members.is_empty() {
             self.protocol = None;
             self.subscribed = self.subscription();
-            self.enter(State::Empty, turn);
-            turn.records.push(self.to_record(turn.group_id));
+            self.transition_to(State::Empty, context);
+            context.records.push(self.to_record(context.group_id));
             return;
         }
         self.protocol = self.select_protocol();
         self.subscribed = self.subscription();
-        self.enter(State::CompletingRebalance, turn);
+        self.transition_to(State::CompletingRebalance, context);
         for member_id in self.ids_in_order() {
-            let response = self.joined(&member_id, self.is_leader(&member_id));
+            let response = self.join_response(&member_id, self.is_leader(&member_id));
             if let Some(member) = self.members.get_mut(&member_id) {
                 member.is_new = false;
                 if let Some(token) = member.awaits_join.take() {
                     self.awaiting_join -= 1;
-                    turn.reply_join(token, response);
+                    context.reply_join(token, response);
                 }
             }
-            self.renew_session(&member_id, turn);
+            self.renew_session(&member_id, context);
             self.unsynced.insert(member_id);
         }
-        self.wait(self.rebalance_timeout(), StepKind::Sync, turn);
+        self.wait(self.rebalance_timeout(), PhaseKind::Sync, context);
     }
 
     /// Ensures that the leader has joined, because it must assign. Returns `false` if no member
@@ -191,17 +191,21 @@ impl ClassicGroup {
         millis(longest.unwrap_or(0))
     }
 
-    fn wait(&mut self, time: Duration, kind: StepKind, turn: &mut Turn<'_>) {
-        let at = turn.now.monotonic.saturating_add(time);
-        self.step = Some(Step { at, kind });
-        turn.timers.add(at, turn.group_id, Due::Rebalance);
+    fn wait(&mut self, time: Duration, kind: PhaseKind, context: &mut Context<'_>) {
+        let at = context.now.monotonic.saturating_add(time);
+        self.phase = Some(Phase { at, kind });
+        context
+            .timers
+            .add(at, context.group_id, TimerKind::Rebalance);
     }
 
     /// Cancels the sync timeout if every member has synced.
-    pub(super) fn all_have_synced(&mut self) {
-        let waits = self.step.is_some_and(|step| step.kind == StepKind::Sync);
+    pub(super) fn cancel_sync_timeout_if_done(&mut self) {
+        let waits = self
+            .phase
+            .is_some_and(|phase| phase.kind == PhaseKind::Sync);
         if waits && self.unsynced.is_empty() {
-            self.step = None;
+            self.phase = None;
         }
     }
 }

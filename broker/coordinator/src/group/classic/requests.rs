@@ -8,7 +8,7 @@ use protocol::messages::leave_group_response::MemberResponse;
 
 use crate::group::classic::delayed::{Answer, Reply};
 use crate::group::classic::{
-    ClassicGroup, Joining, Leaving, Syncing, Turn, join_error_response, sync_error_response,
+    ClassicGroup, Context, Joining, Leaving, Syncing, join_error_response, sync_error_response,
 };
 
 use crate::group::{GroupDecision, Groups, Kind};
@@ -38,44 +38,44 @@ impl Groups {
     pub fn join(
         &mut self,
         group_id: &str,
-        joining: Joining,
+        request: Joining,
         (now, image): (Now, &ClusterImage),
     ) -> GroupDecision<()> {
         if self.consumer(group_id).is_some() {
-            return self.join_consumer(group_id, &joining, (now, image));
+            return self.join_consumer(group_id, &request, (now, image));
         }
-        let refused = |member_id: &str, error: ErrorCode| {
-            let answer = Answer::Join(join_error_response(member_id, error));
-            let token = joining.token;
+        let reject = |member_id: &str, error: ErrorCode| {
+            let response = Answer::Join(join_error_response(member_id, error));
+            let token = request.token;
             GroupDecision {
-                effects: vec![Reply { token, answer }],
+                effects: vec![Reply { token, response }],
                 ..GroupDecision::only(())
             }
         };
-        let metadata = joining.protocols.iter();
+        let metadata = request.protocols.iter();
         let longest = metadata.map(|protocol| protocol.metadata.len()).max();
         if longest.is_some_and(|longest| longest > self.settings.record_bytes_max) {
             // The group's record would exceed the maximum size.
-            return refused(&joining.member_id, ErrorCode::UnknownServerError);
+            return reject(&request.member_id, ErrorCode::UnknownServerError);
         }
         if self.get(group_id).is_none() {
-            if !joining.member_id.is_empty() {
-                return refused(&joining.member_id, ErrorCode::UnknownMemberId);
+            if !request.member_id.is_empty() {
+                return reject(&request.member_id, ErrorCode::UnknownMemberId);
             }
             if self.groups.len() >= self.settings.groups_max {
-                return refused("", ErrorCode::GroupMaxSizeReached);
+                return reject("", ErrorCode::GroupMaxSizeReached);
             }
         }
-        let (group, mut ends) = (self.group_or_new(group_id), Vec::new());
+        let (group, mut tombstones) = (self.group_or_new(group_id), Vec::new());
         if matches!(group.kind, Kind::Streams(_)) && group.has_no_members() {
             // The application returns to the classic protocol and keeps its offsets.
-            (ends, group.kind) = (group.tombstones(), Kind::default());
+            (tombstones, group.kind) = (group.tombstones(), Kind::default());
         } else if !matches!(group.kind, Kind::Classic(_)) {
-            return refused(&joining.member_id, ErrorCode::InconsistentGroupProtocol);
+            return reject(&request.member_id, ErrorCode::InconsistentGroupProtocol);
         }
-        let joined = self.classic(group_id, now, |group, turn| group.join(joining, turn));
+        let joined = self.classic(group_id, now, |group, context| group.join(request, context));
         let mut joined = joined.unwrap_or_else(|| GroupDecision::only(()));
-        joined.records.splice(0..0, ends);
+        joined.records.splice(0..0, tombstones);
         joined
     }
 
@@ -83,18 +83,18 @@ impl Groups {
     pub fn sync(
         &mut self,
         group_id: &str,
-        syncing: Syncing,
+        request: Syncing,
         (now, image): (Now, &ClusterImage),
     ) -> GroupDecision<()> {
         if self.consumer(group_id).is_some() {
-            return self.sync_consumer(group_id, &syncing, (now, image));
+            return self.sync_consumer(group_id, &request, (now, image));
         }
-        let token = syncing.token;
-        let synced = self.classic(group_id, now, |group, turn| group.sync(syncing, turn));
+        let token = request.token;
+        let synced = self.classic(group_id, now, |group, context| group.sync(request, context));
         synced.unwrap_or_else(|| GroupDecision {
             effects: vec![Reply {
                 token,
-                answer: Answer::Sync(sync_error_response(ErrorCode::UnknownMemberId)),
+                response: Answer::Sync(sync_error_response(ErrorCode::UnknownMemberId)),
             }],
             ..GroupDecision::only(())
         })
@@ -108,13 +108,13 @@ impl Groups {
         let instance_id = request.group_instance_id.as_deref();
         let (member_id, generation) = (request.member_id.as_str(), request.generation_id);
         if self.consumer(&request.group_id).is_some() {
-            let who = (member_id, instance_id);
-            return self.heartbeat_consumer(&request.group_id, who, generation, (now, image));
+            let identity = (member_id, instance_id);
+            return self.heartbeat_consumer(&request.group_id, identity, generation, (now, image));
         }
-        let heard = self.classic(&request.group_id, now, |group, turn| {
-            group.heartbeat(member_id, instance_id, generation, turn)
+        let decision = self.classic(&request.group_id, now, |group, context| {
+            group.heartbeat(member_id, instance_id, generation, context)
         });
-        heard.unwrap_or_else(|| GroupDecision::only(ErrorCode::UnknownMemberId))
+        decision.unwrap_or_else(|| GroupDecision::only(ErrorCode::UnknownMemberId))
     }
 
     pub fn leave(
@@ -126,7 +126,9 @@ impl Groups {
         if self.consumer(group_id).is_some() {
             return self.leave_consumer(group_id, leaving, (now, image));
         }
-        let left = self.classic(group_id, now, |group, turn| group.leave(leaving, turn));
+        let left = self.classic(group_id, now, |group, context| {
+            group.leave(leaving, context)
+        });
         left.unwrap_or_else(|| {
             let unknown = leaving.iter().map(|leaving| MemberResponse {
                 member_id: leaving.member_id.clone(),
@@ -142,13 +144,13 @@ impl Groups {
         &mut self,
         group_id: &str,
         now: Now,
-        act: impl FnOnce(&mut ClassicGroup, &mut Turn<'_>) -> R,
+        act: impl FnOnce(&mut ClassicGroup, &mut Context<'_>) -> R,
     ) -> Option<GroupDecision<R>> {
         let group = self.groups.get_mut(group_id)?;
         let Kind::Classic(classic) = &mut group.kind else {
             return None;
         };
-        let mut turn = Turn {
+        let mut context = Context {
             group_id: &group.id,
             settings: &self.settings,
             now,
@@ -156,10 +158,10 @@ impl Groups {
             records: Vec::new(),
             replies: Vec::new(),
         };
-        let response = act(classic, &mut turn);
+        let response = act(classic, &mut context);
         Some(GroupDecision {
-            records: turn.records,
-            effects: turn.replies,
+            records: context.records,
+            effects: context.replies,
             ..GroupDecision::only(response)
         })
     }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use protocol::error_code::ErrorCode;
 use protocol::messages::leave_group_response::MemberResponse;
 
-use super::{ClassicGroup, MemberId, State, Turn};
-use crate::group::timer_queue::Due;
+use super::{ClassicGroup, Context, MemberId, State};
+use crate::group::timer_queue::TimerKind;
 
 /// A member to remove. An administrator may identify it by its instance id alone.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,7 +23,7 @@ impl ClassicGroup {
         member_id: &str,
         instance_id: Option<&str>,
         generation: i32,
-        turn: &mut Turn<'_>,
+        context: &mut Context<'_>,
     ) -> ErrorCode {
         let checked = self
             .check_member(member_id, instance_id)
@@ -34,20 +34,20 @@ impl ClassicGroup {
         match self.state {
             State::Empty => ErrorCode::UnknownMemberId,
             State::PreparingRebalance => {
-                self.renew_session(member_id, turn);
+                self.renew_session(member_id, context);
                 ErrorCode::RebalanceInProgress
             }
             State::CompletingRebalance | State::Stable => {
-                self.renew_session(member_id, turn);
+                self.renew_session(member_id, context);
                 ErrorCode::None
             }
         }
     }
 
     /// An offset commit also renews the session, except while the group waits for the assignment.
-    pub(crate) fn committed(&mut self, member_id: &str, turn: &mut Turn<'_>) {
+    pub(crate) fn on_offset_commit(&mut self, member_id: &str, context: &mut Context<'_>) {
         if matches!(self.state, State::Stable | State::PreparingRebalance) {
-            self.renew_session(member_id, turn);
+            self.renew_session(member_id, context);
         }
     }
 
@@ -55,12 +55,12 @@ impl ClassicGroup {
     pub(crate) fn leave(
         &mut self,
         leaving: &[Leaving],
-        turn: &mut Turn<'_>,
+        context: &mut Context<'_>,
     ) -> Vec<MemberResponse> {
         let mut responses = Vec::with_capacity(leaving.len());
         let mut any = false;
         for leaving in leaving {
-            let left = self.leave_one(leaving, turn);
+            let left = self.leave_one(leaving, context);
             any |= left.is_ok();
             responses.push(MemberResponse {
                 member_id: leaving.member_id.clone(),
@@ -69,12 +69,12 @@ impl ClassicGroup {
             });
         }
         if any {
-            self.rebalance_without(turn);
+            self.rebalance_without(context);
         }
         responses
     }
 
-    fn leave_one(&mut self, leaving: &Leaving, turn: &mut Turn<'_>) -> Result<(), ErrorCode> {
+    fn leave_one(&mut self, leaving: &Leaving, context: &mut Context<'_>) -> Result<(), ErrorCode> {
         let instance_id = leaving.instance_id.as_deref();
         let member_id: MemberId = if leaving.member_id.is_empty() {
             let member = instance_id.and_then(|id| self.static_members.get(id));
@@ -85,16 +85,21 @@ impl ClassicGroup {
         if !self.pending.contains_key(&member_id) {
             self.check_member(&member_id, instance_id)?;
         }
-        self.remove_member(&member_id, ErrorCode::UnknownMemberId, turn);
+        self.remove_member(&member_id, ErrorCode::UnknownMemberId, context);
         Ok(())
     }
 
     /// Checks whether a member's session has expired. `at` identifies the timer entry that fired.
-    pub(super) fn session_due(&mut self, member_id: &MemberId, at: Duration, turn: &mut Turn<'_>) {
+    pub(super) fn on_session_timer(
+        &mut self,
+        member_id: &MemberId,
+        at: Duration,
+        context: &mut Context<'_>,
+    ) {
         if let Some(session) = self.pending.get(member_id) {
             if session.entry_at == Some(at) {
                 self.pending.remove(member_id);
-                self.complete_if_all_joined(turn);
+                self.complete_if_all_joined(context);
             }
             return;
         }
@@ -105,28 +110,31 @@ impl ClassicGroup {
             return; // a stale entry: another one enforces the deadline
         }
         member.session.entry_at = None;
-        let left = if member.is_kept_waiting() {
+        let left = if member.is_awaiting_response() {
             member.session_timeout()
         } else {
-            member.session.deadline.saturating_sub(turn.now.monotonic)
+            member
+                .session
+                .deadline
+                .saturating_sub(context.now.monotonic)
         };
         if !left.is_zero() {
-            let due = || Due::Session {
+            let kind = || TimerKind::Session {
                 member_id: Rc::clone(member_id),
             };
-            member.session.extend(left, due, turn);
+            member.session.extend(left, kind, context);
             return;
         }
-        self.remove_member(member_id, ErrorCode::UnknownMemberId, turn);
-        self.rebalance_without(turn);
+        self.remove_member(member_id, ErrorCode::UnknownMemberId, context);
+        self.rebalance_without(context);
     }
 
     /// Starts or continues a rebalance after members were removed.
-    fn rebalance_without(&mut self, turn: &mut Turn<'_>) {
+    fn rebalance_without(&mut self, context: &mut Context<'_>) {
         match self.state {
             State::Empty => {}
-            State::PreparingRebalance => self.complete_if_all_joined(turn),
-            State::CompletingRebalance | State::Stable => self.prepare_rebalance(turn),
+            State::PreparingRebalance => self.complete_if_all_joined(context),
+            State::CompletingRebalance | State::Stable => self.prepare_rebalance(context),
         }
     }
 }

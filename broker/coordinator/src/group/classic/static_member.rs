@@ -6,21 +6,21 @@ use std::rc::Rc;
 use protocol::error_code::ErrorCode;
 
 use super::member::{MemberId, Session};
-use super::{ClassicGroup, Joining, State, Turn};
+use super::{ClassicGroup, Context, Joining, State};
 
 impl ClassicGroup {
     pub(super) fn replace_static(
         &mut self,
         current: &MemberId,
-        joining: Joining,
-        turn: &mut Turn<'_>,
+        request: Joining,
+        context: &mut Context<'_>,
     ) {
-        let id: MemberId = joining.fresh_id.as_str().into();
+        let id: MemberId = request.fresh_id.as_str().into();
         let leader_before = self.leader.clone();
-        self.rename(current, &id, turn);
-        let (token, can_skip) = (joining.token, joining.can_skip_assignment);
-        self.update_member(&id, joining, turn);
-        self.renew_session(&id, turn);
+        self.rename(current, &id, context);
+        let (token, can_skip) = (request.token, request.can_skip_assignment);
+        self.update_member(&id, request, context);
+        self.renew_session(&id, context);
         match self.state {
             State::Stable if self.select_protocol().as_ref() == self.protocol.as_ref() => {
                 if let Some(member) = self.members.get_mut(&id) {
@@ -28,39 +28,39 @@ impl ClassicGroup {
                     self.awaiting_join -= 1;
                 }
                 self.subscribed = self.subscription();
-                let mut response = self.joined(&id, false);
+                let mut response = self.join_response(&id, false);
                 if can_skip {
                     let is_leader = self.is_leader(&id);
-                    response = self.joined(&id, is_leader);
+                    response = self.join_response(&id, is_leader);
                     response.skip_assignment = is_leader;
                 } else if let Some(leader) = leader_before {
                     // Return the old leader id, so that the client does not consider itself the
                     // leader and assign.
                     leader.as_ref().clone_into(&mut response.leader);
                 }
-                turn.records.push(self.to_record(turn.group_id));
-                turn.reply_join(token, response);
+                context.records.push(self.to_record(context.group_id));
+                context.reply_join(token, response);
             }
             // The leader may currently be computing an assignment for the old member id.
-            State::Stable | State::CompletingRebalance => self.prepare_rebalance(turn),
-            State::PreparingRebalance => self.complete_if_all_joined(turn),
+            State::Stable | State::CompletingRebalance => self.prepare_rebalance(context),
+            State::PreparingRebalance => self.complete_if_all_joined(context),
             State::Empty => {
-                self.remove_member(&id, ErrorCode::UnknownMemberId, turn);
+                self.remove_member(&id, ErrorCode::UnknownMemberId, context);
             }
         }
     }
 
     /// Changes a member's id, and fences the requests that use the old one.
-    fn rename(&mut self, old: &MemberId, new: &MemberId, turn: &mut Turn<'_>) {
+    fn rename(&mut self, old: &MemberId, new: &MemberId, context: &mut Context<'_>) {
         let Some(mut member) = self.members.remove(old) else {
             return;
         };
         if let Some(token) = member.awaits_join.take() {
             self.awaiting_join -= 1;
-            turn.refuse_join(token, old, ErrorCode::FencedInstanceId);
+            context.fail_join(token, old, ErrorCode::FencedInstanceId);
         }
         if let Some(token) = member.awaits_sync.take() {
-            turn.refuse_sync(token, ErrorCode::FencedInstanceId);
+            context.fail_sync(token, ErrorCode::FencedInstanceId);
         }
         if self.unsynced.remove(old) {
             self.unsynced.insert(Rc::clone(new));

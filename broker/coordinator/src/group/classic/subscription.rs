@@ -8,7 +8,7 @@ use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSu
 use super::{CONSUMER_PROTOCOL, ClassicGroup};
 
 impl ClassicGroup {
-    pub(crate) fn is_of_consumers(&self) -> bool {
+    pub(crate) fn has_consumer_protocol_type(&self) -> bool {
         self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL)
     }
 
@@ -17,14 +17,14 @@ impl ClassicGroup {
     pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscribed {
             Some(topics) => topics.contains(topic),
-            None => self.is_of_consumers(),
+            None => self.has_consumer_protocol_type(),
         }
     }
 
     /// Returns all topics of this generation's members, or `None` if they are not consumers or a
     /// subscription cannot be parsed.
     pub(super) fn subscription(&self) -> Option<BTreeSet<String>> {
-        if !self.is_of_consumers() {
+        if !self.has_consumer_protocol_type() {
             return None;
         }
         if self.members.is_empty() {

@@ -5,7 +5,7 @@ use foldhash::HashMap;
 use protocol::error_code::ErrorCode;
 use protocol::messages::sync_group_response::SyncGroupResponse;
 
-use super::{ClassicGroup, State, Turn};
+use super::{ClassicGroup, Context, State};
 use crate::group::classic::delayed::Token;
 
 /// A sync request.
@@ -24,81 +24,81 @@ pub struct Syncing {
 impl ClassicGroup {
     /// Handles a sync. The response is sent immediately, or when the leader has sent the
     /// assignment.
-    pub(crate) fn sync(&mut self, syncing: Syncing, turn: &mut Turn<'_>) {
-        let (token, member_id) = (syncing.token, syncing.member_id.as_str());
-        if let Err(error) = self.check_sync(&syncing) {
-            return turn.refuse_sync(token, error);
+    pub(crate) fn sync(&mut self, request: Syncing, context: &mut Context<'_>) {
+        let (token, member_id) = (request.token, request.member_id.as_str());
+        if let Err(error) = self.check_sync(&request) {
+            return context.fail_sync(token, error);
         }
         match self.state {
-            State::Empty => turn.refuse_sync(token, ErrorCode::UnknownMemberId),
-            State::PreparingRebalance => turn.refuse_sync(token, ErrorCode::RebalanceInProgress),
+            State::Empty => context.fail_sync(token, ErrorCode::UnknownMemberId),
+            State::PreparingRebalance => context.fail_sync(token, ErrorCode::RebalanceInProgress),
             State::CompletingRebalance => {
-                self.park_sync(member_id, token, turn);
+                self.delay_sync(member_id, token, context);
                 if self.is_leader(member_id) {
-                    self.assign(syncing.assignments, turn);
+                    self.assign(request.assignments, context);
                 }
             }
             State::Stable => {
                 self.unsynced.remove(member_id);
-                self.all_have_synced();
-                let response = self.synced(member_id);
-                turn.reply_sync(token, response);
+                self.cancel_sync_timeout_if_done();
+                let response = self.sync_response(member_id);
+                context.reply_sync(token, response);
             }
         }
     }
 
-    fn check_sync(&self, syncing: &Syncing) -> Result<(), ErrorCode> {
-        self.check_member(&syncing.member_id, syncing.instance_id.as_deref())?;
-        self.check_generation(syncing.generation)?;
-        let differs = |said: &Option<String>, ours: &Option<String>| {
-            said.is_some() && ours.is_some() && said != ours
+    fn check_sync(&self, request: &Syncing) -> Result<(), ErrorCode> {
+        self.check_member(&request.member_id, request.instance_id.as_deref())?;
+        self.check_generation(request.generation)?;
+        let differs = |requested: &Option<String>, selected: &Option<String>| {
+            requested.is_some() && selected.is_some() && requested != selected
         };
-        if differs(&syncing.protocol_type, &self.protocol_type)
-            || differs(&syncing.protocol, &self.protocol)
+        if differs(&request.protocol_type, &self.protocol_type)
+            || differs(&request.protocol, &self.protocol)
         {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
         Ok(())
     }
 
-    fn park_sync(&mut self, member_id: &str, token: Token, turn: &mut Turn<'_>) {
+    fn delay_sync(&mut self, member_id: &str, token: Token, context: &mut Context<'_>) {
         self.unsynced.remove(member_id);
-        self.all_have_synced();
+        self.cancel_sync_timeout_if_done();
         if let Some(member) = self.members.get_mut(member_id)
             && let Some(earlier) = member.awaits_sync.replace(token)
         {
-            turn.refuse_sync(earlier, ErrorCode::RebalanceInProgress);
+            context.fail_sync(earlier, ErrorCode::RebalanceInProgress);
         }
     }
 
     /// Applies the leader's assignment. Members that it omits get an empty one.
-    fn assign(&mut self, assignments: Vec<(String, Bytes)>, turn: &mut Turn<'_>) {
+    fn assign(&mut self, assignments: Vec<(String, Bytes)>, context: &mut Context<'_>) {
         let mut assignments: HashMap<String, Bytes> = assignments.into_iter().collect();
         let bytes = self.record_bytes(&assignments);
-        if bytes > turn.settings.record_bytes_max {
+        if bytes > context.settings.record_bytes_max {
             // The record can never be written. Rebalance, since members may rejoin with less
             // metadata.
-            self.refuse_syncs(ErrorCode::UnknownServerError, turn);
-            return self.prepare_rebalance(turn);
+            self.fail_syncs(ErrorCode::UnknownServerError, context);
+            return self.prepare_rebalance(context);
         }
         for member in self.members.values_mut() {
             let assignment = assignments.remove(member.id.as_ref());
             // Copy the bytes, because a slice would keep the whole request in memory.
             member.assignment = assignment.map_or_else(Bytes::new, |a| Bytes::copy_from_slice(&a));
         }
-        self.enter(State::Stable, turn);
-        turn.records.push(self.to_record(turn.group_id));
+        self.transition_to(State::Stable, context);
+        context.records.push(self.to_record(context.group_id));
         for member_id in self.ids_in_order() {
-            let response = self.synced(&member_id);
+            let response = self.sync_response(&member_id);
             let member = self.members.get_mut(&member_id);
             if let Some(token) = member.and_then(|member| member.awaits_sync.take()) {
-                turn.reply_sync(token, response);
-                self.renew_session(&member_id, turn);
+                context.reply_sync(token, response);
+                self.renew_session(&member_id, context);
             }
         }
     }
 
-    fn synced(&self, member_id: &str) -> SyncGroupResponse {
+    fn sync_response(&self, member_id: &str) -> SyncGroupResponse {
         let member = self.members.get(member_id);
         SyncGroupResponse {
             protocol_type: self.protocol_type.clone(),
@@ -109,15 +109,15 @@ impl ClassicGroup {
     }
 
     /// Clears this generation's assignments and fails all waiting syncs.
-    pub(super) fn refuse_syncs(&mut self, error: ErrorCode, turn: &mut Turn<'_>) {
+    pub(super) fn fail_syncs(&mut self, error: ErrorCode, context: &mut Context<'_>) {
         for member_id in self.ids_in_order() {
             let Some(member) = self.members.get_mut(&member_id) else {
                 continue;
             };
             member.assignment = Bytes::new();
             if let Some(token) = member.awaits_sync.take() {
-                turn.refuse_sync(token, error);
-                self.renew_session(&member_id, turn);
+                context.fail_sync(token, error);
+                self.renew_session(&member_id, context);
             }
         }
     }

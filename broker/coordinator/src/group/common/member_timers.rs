@@ -48,17 +48,20 @@ pub(crate) enum TimerChange {
     },
 }
 
+/// The timers of one group's members.
 #[derive(Debug, Default)]
-pub struct Timers {
+pub struct MemberTimers {
     deadlines: BTreeMap<(String, Timer), Duration>,
     by_time: BTreeSet<(Duration, String, Timer)>,
     /// When the group's entry in the coordinator's timer queue fires, if it has one.
-    planned: Option<Duration>,
+    queued_at: Option<Duration>,
+    /// The image offset of the last metadata check, and the group epoch that resulted.
     last_checked: Option<(i64, i32)>,
+    /// The image offset and the time of the last pattern resolution.
     resolved: Option<(i64, i64)>,
 }
 
-impl Timers {
+impl MemberTimers {
     pub(crate) fn apply(&mut self, changes: impl IntoIterator<Item = TimerChange>) {
         for change in changes {
             match change {
@@ -99,12 +102,13 @@ impl Timers {
 
     pub(crate) fn stop(&mut self, key: &(String, Timer)) {
         if let Some(deadline) = self.deadlines.remove(key) {
-            self.by_time.remove(&(deadline, key.0.clone(), key.1));
+            let (member, timer) = key;
+            self.by_time.remove(&(deadline, member.clone(), *timer));
         }
     }
 
     /// Cancels all timers of a removed member.
-    pub(crate) fn forget(&mut self, member: &str) {
+    pub(crate) fn cancel_all(&mut self, member: &str) {
         for timer in [Timer::Session, Timer::Revocation, Timer::Join, Timer::Sync] {
             self.stop(&(member.to_owned(), timer));
         }
@@ -112,19 +116,22 @@ impl Timers {
 
     /// Returns the time for a new entry in the coordinator's timer queue, if one is needed.
     /// Heartbeats postpone deadlines, so an entry may fire too early, which is harmless.
-    pub(crate) fn plan(&mut self) -> Option<Duration> {
+    pub(crate) fn next_queue_entry(&mut self) -> Option<Duration> {
         let (deadline, ..) = self.by_time.first()?;
-        if self.planned.is_some_and(|planned| planned <= *deadline) {
+        if self
+            .queued_at
+            .is_some_and(|queued_at| queued_at <= *deadline)
+        {
             return None;
         }
-        self.planned = Some(*deadline);
-        self.planned
+        self.queued_at = Some(*deadline);
+        self.queued_at
     }
 
     /// Removes the expired timers and returns their members.
-    pub(crate) fn due(&mut self, now: Duration) -> BTreeSet<String> {
-        if self.planned.is_some_and(|planned| planned <= now) {
-            self.planned = None;
+    pub(crate) fn take_expired(&mut self, now: Duration) -> BTreeSet<String> {
+        if self.queued_at.is_some_and(|queued_at| queued_at <= now) {
+            self.queued_at = None;
         }
         let mut members = BTreeSet::new();
         while let Some((deadline, member, timer)) = self.by_time.first().cloned() {

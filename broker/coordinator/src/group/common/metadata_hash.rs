@@ -12,10 +12,10 @@ use twox_hash::XxHash3_64;
 const HASH_VERSION: u8 = 0;
 
 /// Hashes the existing topics. The names must be sorted.
-pub(crate) fn hash_of<'a>(names: impl Iterator<Item = &'a str>, image: &ClusterImage) -> i64 {
+pub(crate) fn hash_topics<'a>(names: impl Iterator<Item = &'a str>, image: &ClusterImage) -> i64 {
     let mut hashes = Vec::new();
     for topic in names.filter_map(|name| image.topic(name)) {
-        hashes.extend_from_slice(&hash_of_topic(topic, image).to_le_bytes());
+        hashes.extend_from_slice(&hash_topic(topic, image).to_le_bytes());
     }
     if hashes.is_empty() {
         return 0;
@@ -23,13 +23,13 @@ pub(crate) fn hash_of<'a>(names: impl Iterator<Item = &'a str>, image: &ClusterI
     XxHash3_64::oneshot(&hashes).cast_signed()
 }
 
-fn hash_of_topic(topic: &TopicImage, image: &ClusterImage) -> u64 {
+fn hash_topic(topic: &TopicImage, image: &ClusterImage) -> u64 {
     let id = topic.id.to_u128();
     let mut bytes = vec![HASH_VERSION];
     // The id is hashed as two numbers, the upper half first.
     bytes.extend_from_slice(&upper_half(id).to_le_bytes());
     bytes.extend_from_slice(&lower_half(id).to_le_bytes());
-    put_text(&mut bytes, &topic.name);
+    put_java_string(&mut bytes, &topic.name);
     bytes.extend_from_slice(&topic.partition_count().to_le_bytes());
     for (index, partition) in (0_i32..).zip(&topic.partitions) {
         bytes.extend_from_slice(&index.to_le_bytes());
@@ -43,7 +43,7 @@ fn hash_of_topic(topic: &TopicImage, image: &ClusterImage) -> u64 {
         racks.sort_unstable();
         for rack in racks {
             bytes.extend_from_slice(&utf16_len(rack).to_le_bytes());
-            put_text(&mut bytes, rack);
+            put_java_string(&mut bytes, rack);
         }
     }
     XxHash3_64::oneshot(&bytes)
@@ -58,7 +58,7 @@ fn lower_half(id: u128) -> u64 {
 }
 
 /// Appends a string as Java hashes it: its UTF-16 code units, then their count.
-fn put_text(bytes: &mut Vec<u8>, text: &str) {
+fn put_java_string(bytes: &mut Vec<u8>, text: &str) {
     for unit in text.encode_utf16() {
         bytes.extend_from_slice(&unit.to_le_bytes());
     }

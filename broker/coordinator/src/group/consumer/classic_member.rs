@@ -19,12 +19,12 @@ use crate::group::common::error::Refusal;
 use crate::group::common::member_timers::{Timer, TimerChange};
 use crate::group::consumer::embedded::{self, PROTOCOL_TYPE};
 use crate::group::consumer::group::ConsumerGroup;
-use crate::group::consumer::heartbeat::{known_member, too_many};
+use crate::group::consumer::heartbeat::{group_full, known_member};
 use crate::group::consumer::member::{ClassicMember, Member, MemberState};
 use crate::group::consumer::records::ConsumerRecord;
 use crate::group::consumer::resolution::{self, PatternChange};
 use crate::group::consumer::static_member;
-use crate::group::consumer::step::{Context, Step, Work};
+use crate::group::consumer::step::{Context, Step, StepBuilder};
 use crate::group::consumer::subscription::Preview;
 
 /// Handles `JoinGroup`. A member without an id is assigned one, and may have to rejoin with it.
@@ -43,48 +43,50 @@ pub(crate) fn join(
         &request.member_id
     };
     if group.member_count() >= context.settings.members_max && group.member(member_id).is_none() {
-        return Err(too_many(context.settings.members_max));
+        return Err(group_full(context.settings.members_max));
     }
     let subscription = check_protocols(group, request, member_id)?;
-    let mut work = Work::on(group, context);
+    let mut builder = StepBuilder::new(group, context);
     if is_unknown && request.instance_id.is_none() && request.needs_known_id {
-        return Ok(work.answer(JoinGroupResponse {
+        return Ok(builder.finish(JoinGroupResponse {
             error_code: ErrorCode::MemberIdRequired.code(),
             member_id: member_id.to_owned(),
-            ..no_join()
+            ..empty_join_response()
         }));
     }
     let before = match &request.instance_id {
-        Some(instance) if is_unknown => static_member::join(&mut work, instance, member_id, true)?,
-        Some(instance) => static_member::holder(group, instance, member_id)?.clone(),
+        Some(instance) if is_unknown => {
+            static_member::join(&mut builder, instance, member_id, true)?
+        }
+        Some(instance) => static_member::find(group, instance, member_id)?.clone(),
         None => group
             .member(member_id)
             .cloned()
             .unwrap_or_else(|| Member::new(member_id)),
     };
     let member = with_request(&before, request, &subscription, context);
-    let after = settle(&mut work, &before, &member, &subscription)?;
-    work.timers.extend([
+    let after = update_and_reconcile(&mut builder, &before, &member, &subscription)?;
+    builder.timers.extend([
         TimerChange::Stop {
             member: after.id.clone(),
             timer: Timer::Join,
         },
-        work.start(&after.id, Timer::Session, request.session_timeout_ms),
-        work.start(&after.id, Timer::Sync, request.rebalance_timeout_ms),
+        builder.start(&after.id, Timer::Session, request.session_timeout_ms),
+        builder.start(&after.id, Timer::Sync, request.rebalance_timeout_ms),
     ]);
     let response = JoinGroupResponse {
         generation_id: after.epoch,
         protocol_type: Some(PROTOCOL_TYPE.to_owned()),
         protocol_name: protocol_name(&after).map(str::to_owned),
         member_id: after.id,
-        ..no_join()
+        ..empty_join_response()
     };
-    Ok(work.answer(response))
+    Ok(builder.finish(response))
 }
 
 /// Updates the group epoch and the target assignment for the joining member, and reconciles it.
-fn settle(
-    work: &mut Work<'_>,
+fn update_and_reconcile(
+    builder: &mut StepBuilder<'_>,
     before: &Member,
     member: &Member,
     subscription: &ConsumerProtocolSubscription,
@@ -92,24 +94,24 @@ fn settle(
     let replaced = member
         .instance_id
         .as_deref()
-        .and_then(|instance| work.group.static_member(instance))
-        .filter(|holder| holder.id != member.id);
-    let gone: BTreeSet<&str> = replaced.iter().map(|member| member.id.as_str()).collect();
+        .and_then(|instance| builder.group.static_member(instance))
+        .filter(|owner| owner.id != member.id);
+    let removed: BTreeSet<&str> = replaced.iter().map(|member| member.id.as_str()).collect();
     if member != before {
-        work.records.push(ConsumerRecord::member(member));
+        builder.records.push(ConsumerRecord::member(member));
     }
     let preview = Preview {
-        group: work.group,
-        gone: &gone,
-        come: Some(member),
+        group: builder.group,
+        removed: &removed,
+        updated: Some(member),
     };
     // The member may replace a static member that subscribed with a pattern.
-    let pattern = resolution::on_heartbeat(work, preview, before.pattern(), member)?;
+    let pattern = resolution::on_heartbeat(builder, preview, before.pattern(), member)?;
     let changed = member.topic_names != before.topic_names || pattern != PatternChange::None;
-    let epoch = work.next_epoch(preview, changed);
-    let (target_epoch, target) = work.next_target(preview, member, epoch);
-    let reported = embedded::reported(subscription, work.context.image);
-    work.next_member(
+    let epoch = builder.next_epoch(preview, changed);
+    let (target_epoch, target) = builder.next_target(preview, member, epoch);
+    let reported = embedded::reported(subscription, builder.context.image);
+    builder.next_member(
         member.clone(),
         (target_epoch, &target),
         changed,
@@ -118,7 +120,7 @@ fn settle(
 }
 
 /// Returns a join response without a generation.
-fn no_join() -> JoinGroupResponse {
+fn empty_join_response() -> JoinGroupResponse {
     JoinGroupResponse {
         generation_id: -1,
         ..Default::default()
@@ -183,8 +185,8 @@ fn with_request(
 }
 
 fn protocol_name(member: &Member) -> Option<&str> {
-    let first = member.classic.as_ref()?.protocols.first()?;
-    Some(&first.0)
+    let (name, _) = member.classic.as_ref()?.protocols.first()?;
+    Some(name)
 }
 
 /// Returns an existing member that uses the classic protocol.
@@ -194,7 +196,7 @@ fn classic_member<'g>(
     (member_id, instance): (&str, Option<&str>),
 ) -> Result<(&'g Member, &'g ClassicMember), Refusal> {
     let member = match instance {
-        Some(instance) => static_member::holder(group, instance, member_id)?,
+        Some(instance) => static_member::find(group, instance, member_id)?,
         None => known_member(group, group_id, member_id)?,
     };
     let classic = member.classic.as_ref().ok_or_else(|| {
@@ -225,8 +227,8 @@ pub(crate) fn sync(
     request: &Syncing,
     context: Context<'_>,
 ) -> Result<Step<SyncGroupResponse>, Refusal> {
-    let who = (request.member_id.as_str(), request.instance_id.as_deref());
-    let (member, classic) = classic_member(group, group_id, who)?;
+    let identity = (request.member_id.as_str(), request.instance_id.as_deref());
+    let (member, classic) = classic_member(group, group_id, identity)?;
     check_generation(member, request.generation)?;
     let wrong_type = request
         .protocol_type
@@ -237,21 +239,21 @@ pub(crate) fn sync(
         let message = format!("The protocol does not match that of member {}.", member.id);
         return Err(Refusal::new(ErrorCode::InconsistentGroupProtocol, message));
     }
-    let mut work = Work::on(group, context);
+    let mut builder = StepBuilder::new(group, context);
     // A member that is revoking partitions has already joined for this epoch and must finish first.
     if group.epoch() > member.epoch && member.state != MemberState::UnrevokedPartitions {
-        work.timers.push(join_again(&work, member));
-        return Ok(work.answer(SyncGroupResponse {
+        builder.timers.push(rejoin_timer(&builder, member));
+        return Ok(builder.finish(SyncGroupResponse {
             error_code: ErrorCode::RebalanceInProgress.code(),
             ..Default::default()
         }));
     }
-    work.timers.extend([
+    builder.timers.extend([
         TimerChange::Stop {
             member: member.id.clone(),
             timer: Timer::Sync,
         },
-        work.start(&member.id, Timer::Session, classic.session_timeout_ms),
+        builder.start(&member.id, Timer::Session, classic.session_timeout_ms),
     ]);
     let response = SyncGroupResponse {
         protocol_type: request.protocol_type.clone(),
@@ -259,7 +261,7 @@ pub(crate) fn sync(
         assignment: embedded::assignment(member, context.image),
         ..Default::default()
     };
-    Ok(work.answer(response))
+    Ok(builder.finish(response))
 }
 
 /// Handles `Heartbeat`: renews the session and tells the member whether it must rejoin.
@@ -269,44 +271,48 @@ pub(crate) fn sync(
 pub(crate) fn heartbeat(
     group: &ConsumerGroup,
     group_id: &str,
-    who: (&str, Option<&str>),
+    identity: (&str, Option<&str>),
     generation: i32,
     context: Context<'_>,
 ) -> Result<Step<ErrorCode>, Refusal> {
-    let (member, classic) = classic_member(group, group_id, who)?;
+    let (member, classic) = classic_member(group, group_id, identity)?;
     check_generation(member, generation)?;
-    let mut work = Work::on(group, context);
-    work.timers
-        .push(work.start(&member.id, Timer::Session, classic.session_timeout_ms));
+    let mut builder = StepBuilder::new(group, context);
+    builder
+        .timers
+        .push(builder.start(&member.id, Timer::Session, classic.session_timeout_ms));
     let must_rejoin = member.epoch < group.epoch()
         || member.state == MemberState::UnrevokedPartitions
-        || (member.state == MemberState::UnreleasedPartitions && !waits(group, member));
+        || (member.state == MemberState::UnreleasedPartitions
+            && !has_unreleased_partitions(group, member));
     if !must_rejoin {
-        return Ok(work.answer(ErrorCode::None));
+        return Ok(builder.finish(ErrorCode::None));
     }
-    work.timers.push(join_again(&work, member));
-    Ok(work.answer(ErrorCode::RebalanceInProgress))
+    builder.timers.push(rejoin_timer(&builder, member));
+    Ok(builder.finish(ErrorCode::RebalanceInProgress))
 }
 
 /// Whether other members still own partitions of this member's target assignment.
-fn waits(group: &ConsumerGroup, member: &Member) -> bool {
+fn has_unreleased_partitions(group: &ConsumerGroup, member: &Member) -> bool {
     let targets = group.target(&member.id).iter();
     let mut missing = targets.flat_map(|(topic, partitions)| {
         let assigned = member.assigned.get(topic);
-        let is_missing = move |p: &&i32| assigned.is_none_or(|assigned| !assigned.contains_key(p));
+        let is_missing = move |partition: &&i32| {
+            assigned.is_none_or(|assigned| !assigned.contains_key(partition))
+        };
         partitions
             .iter()
             .filter(is_missing)
             .map(|partition| (*topic, *partition))
     });
-    missing.any(|(topic, partition)| group.is_held(topic, partition))
+    missing.any(|(topic, partition)| group.is_owned(topic, partition))
 }
 
-fn join_again(work: &Work<'_>, member: &Member) -> TimerChange {
+fn rejoin_timer(builder: &StepBuilder<'_>, member: &Member) -> TimerChange {
     TimerChange::StartIfIdle {
         member: member.id.clone(),
         timer: Timer::Join,
-        deadline: work.context.deadline(member.rebalance_timeout_ms),
+        deadline: builder.context.deadline(member.rebalance_timeout_ms),
     }
 }
 
@@ -316,11 +322,11 @@ pub(crate) fn leaving(
     group_id: &str,
     identities: &[Leaving],
 ) -> (BTreeSet<String>, Vec<MemberResponse>) {
-    let mut gone = BTreeSet::new();
-    let mut answers = Vec::new();
+    let mut removed = BTreeSet::new();
+    let mut responses = Vec::new();
     for identity in identities {
-        let found = leaver(group, group_id, identity);
-        answers.push(MemberResponse {
+        let found = member_to_remove(group, group_id, identity);
+        responses.push(MemberResponse {
             member_id: identity.member_id.clone(),
             group_instance_id: identity.instance_id.clone(),
             error_code: found
@@ -328,14 +334,14 @@ pub(crate) fn leaving(
                 .err()
                 .map_or(0, |refusal| refusal.error.code()),
         });
-        gone.extend(found.ok().map(|member| member.id.clone()));
+        removed.extend(found.ok().map(|member| member.id.clone()));
     }
-    (gone, answers)
+    (removed, responses)
 }
 
 /// Members of the consumer protocol may be removed too, and an administrator may remove a static
 /// member without knowing its member id.
-fn leaver<'g>(
+fn member_to_remove<'g>(
     group: &'g ConsumerGroup,
     group_id: &str,
     identity: &Leaving,
@@ -346,6 +352,6 @@ fn leaver<'g>(
     let current = group.static_member(instance);
     match current.filter(|_| identity.member_id.is_empty()) {
         Some(member) => Ok(member),
-        None => static_member::holder(group, instance, &identity.member_id),
+        None => static_member::find(group, instance, &identity.member_id),
     }
 }

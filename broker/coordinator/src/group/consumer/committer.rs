@@ -14,7 +14,7 @@ pub(crate) enum CommitScope<'a> {
     Everything,
     /// The member's epoch is stale. It may commit only partitions that it has owned since that
     /// epoch.
-    HeldSince {
+    OwnedSince {
         member: &'a Member,
         epoch: i32,
     },
@@ -22,10 +22,10 @@ pub(crate) enum CommitScope<'a> {
 
 impl CommitScope<'_> {
     pub(crate) fn check(&self, topic: Uuid, partition: i32) -> ErrorCode {
-        let Self::HeldSince { member, epoch } = self else {
+        let Self::OwnedSince { member, epoch } = self else {
             return ErrorCode::None;
         };
-        match member.held_since(topic, partition) {
+        match member.owned_since(topic, partition) {
             Some(since) if since <= *epoch => ErrorCode::None,
             Some(_) | None => stale(member),
         }
@@ -58,8 +58,8 @@ impl ConsumerGroup {
         let member = self
             .member(&committer.member_id)
             .ok_or(ErrorCode::UnknownMemberId)?;
-        let knows_epochs = in_transaction || committer.version >= EPOCHS_FROM_VERSION;
-        if member.classic.is_none() && !knows_epochs {
+        let supports_epochs = in_transaction || committer.version >= EPOCHS_FROM_VERSION;
+        if member.classic.is_none() && !supports_epochs {
             return Err(ErrorCode::UnsupportedVersion);
         }
         if epoch == member.epoch {
@@ -67,7 +67,7 @@ impl ConsumerGroup {
         } else if epoch > member.epoch {
             Err(stale(member))
         } else {
-            Ok(CommitScope::HeldSince { member, epoch })
+            Ok(CommitScope::OwnedSince { member, epoch })
         }
     }
 

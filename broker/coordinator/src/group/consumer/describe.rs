@@ -39,9 +39,9 @@ impl ConsumerGroup {
     }
 
     fn described(&self, member: &Member, image: &ClusterImage) -> DescribedMember {
-        let mut holds = Assignment::new();
-        for (topic, partition) in member.held() {
-            holds.entry(topic).or_default().insert(partition);
+        let mut owned = Assignment::new();
+        for (topic, partition) in member.owned_partitions() {
+            owned.entry(topic).or_default().insert(partition);
         }
         DescribedMember {
             member_id: member.id.clone(),
@@ -52,7 +52,7 @@ impl ConsumerGroup {
             client_host: member.client_host.clone(),
             subscribed_topic_names: member.topic_names.iter().cloned().collect(),
             subscribed_topic_regex: Some(member.topic_regex.clone().unwrap_or_default()),
-            assignment: named(&holds, image),
+            assignment: named(&owned, image),
             target_assignment: named(self.target_of(member), image),
             member_type: if member.classic.is_some() {
                 CLASSIC_MEMBER

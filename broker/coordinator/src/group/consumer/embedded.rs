@@ -74,13 +74,13 @@ pub(crate) fn assigned(
 
 /// Encodes a classic member's assignment in the version of its subscription.
 pub(crate) fn assignment(member: &Member, image: &ClusterImage) -> Bytes {
-    let spoken = member
+    let subscription_version = member
         .classic
         .as_ref()
         .and_then(|classic| classic.protocols.first())
         .and_then(|(_, metadata)| Reader::new(metadata.clone()).i16().ok())
         .unwrap_or(0);
-    let version = spoken.clamp(0, ConsumerProtocolAssignment::VERSIONS.max);
+    let version = subscription_version.clamp(0, ConsumerProtocolAssignment::VERSIONS.max);
     let topics = member.assigned.iter().filter_map(|(topic, partitions)| {
         Some(TopicPartition {
             topic: image.topic_by_id(*topic)?.name.as_ref().to_owned(),

@@ -5,44 +5,47 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::member::Member;
 use crate::group::consumer::records::ConsumerRecord;
-use crate::group::consumer::step::{Context, Step, Work};
+use crate::group::consumer::step::{Context, Step, StepBuilder};
 use crate::group::consumer::subscription::Preview;
 
 /// Removes these members, releases their partitions and bumps the group epoch.
 pub(crate) fn fence<R>(
     group: &ConsumerGroup,
-    gone: &BTreeSet<&str>,
+    removed: &BTreeSet<&str>,
     context: Context<'_>,
     response: R,
 ) -> Step<R> {
-    let mut work = Work::on(group, context);
-    if gone.is_empty() {
-        return work.answer(response);
+    let mut builder = StepBuilder::new(group, context);
+    if removed.is_empty() {
+        return builder.finish(response);
     }
-    for id in gone {
-        work.records.extend(ConsumerRecord::member_tombstones(id));
+    for id in removed {
+        builder
+            .records
+            .extend(ConsumerRecord::member_tombstones(id));
     }
-    for text in last_subscribed(group, gone) {
-        work.records
+    for text in orphaned_patterns(group, removed) {
+        builder
+            .records
             .push(ConsumerRecord::Pattern(text.to_owned(), None));
     }
     let preview = Preview {
         group,
-        gone,
-        come: None,
+        removed,
+        updated: None,
     };
     let hash = preview.metadata_hash(context.image);
     let epoch = group.epoch().saturating_add(1);
-    work.records.push(ConsumerRecord::epoch(epoch, hash));
+    builder.records.push(ConsumerRecord::epoch(epoch, hash));
     Step {
-        gone: gone.iter().map(|id| (*id).to_owned()).collect(),
-        ..work.answer(response)
+        removed: removed.iter().map(|id| (*id).to_owned()).collect(),
+        ..builder.finish(response)
     }
 }
 
 /// Returns the patterns to which only these members subscribe.
-fn last_subscribed<'g>(group: &'g ConsumerGroup, gone: &BTreeSet<&str>) -> Vec<&'g str> {
-    let members = gone.iter().filter_map(|id| group.member(id));
+fn orphaned_patterns<'g>(group: &'g ConsumerGroup, removed: &BTreeSet<&str>) -> Vec<&'g str> {
+    let members = removed.iter().filter_map(|id| group.member(id));
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     for text in members.filter_map(Member::pattern) {
         *counts.entry(text).or_default() += 1;
@@ -52,7 +55,7 @@ fn last_subscribed<'g>(group: &'g ConsumerGroup, gone: &BTreeSet<&str>) -> Vec<&
 }
 
 /// Returns the tombstones of the group and all its records.
-pub(crate) fn end(group: &ConsumerGroup) -> Vec<ConsumerRecord> {
+pub(crate) fn group_tombstones(group: &ConsumerGroup) -> Vec<ConsumerRecord> {
     let ids = || group.members().map(|member| member.id.clone());
     let mut records: Vec<_> = ids().map(|id| ConsumerRecord::Current(id, None)).collect();
     records.extend(ids().map(|id| ConsumerRecord::Target(id, None)));

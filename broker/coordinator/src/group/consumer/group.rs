@@ -2,14 +2,14 @@
 //!
 //! Steps (`heartbeat`, `fence`, ...) read the state and return records. These are appended, and
 //! replayed here both at run time and after a restart. State that may be lost in a crash
-//! (deadlines, and when the topic metadata was last checked) is in [`Timers`] and is not replayed.
+//! (deadlines, and when the topic metadata was last checked) is in [`MemberTimers`] and is not replayed.
 
 use std::collections::BTreeMap;
 
 use config::consumer_groups::Assignor;
 use protocol::types::Uuid;
 
-use crate::group::common::member_timers::Timers;
+use crate::group::common::member_timers::MemberTimers;
 use crate::group::consumer::assignor::Assignment;
 use crate::group::consumer::matched::{Matched, Resolved};
 use crate::group::consumer::member::Member;
@@ -50,12 +50,12 @@ pub struct ConsumerGroup {
     target_timestamp_ms: i64,
     targets: BTreeMap<String, Assignment>,
     /// The current owner of each partition. No other member may be assigned it.
-    holders: BTreeMap<Uuid, BTreeMap<i32, String>>,
+    owners: BTreeMap<Uuid, BTreeMap<i32, String>>,
     matched: Matched,
     /// How many members subscribe to each name, and to each pattern.
     topic_counts: BTreeMap<String, usize>,
     pattern_counts: BTreeMap<String, usize>,
-    pub(crate) timers: Timers,
+    pub(crate) timers: MemberTimers,
 }
 
 /// The epoch of a new group.
@@ -72,17 +72,17 @@ impl Default for ConsumerGroup {
             target_epoch: FIRST_EPOCH,
             target_timestamp_ms: 0,
             targets: BTreeMap::new(),
-            holders: BTreeMap::new(),
+            owners: BTreeMap::new(),
             matched: Matched::default(),
             topic_counts: BTreeMap::new(),
             pattern_counts: BTreeMap::new(),
-            timers: Timers::default(),
+            timers: MemberTimers::default(),
         }
     }
 }
 
 /// The assignment of a member without a target.
-static NOTHING: Assignment = Assignment::new();
+static NO_ASSIGNMENT: Assignment = Assignment::new();
 
 impl ConsumerGroup {
     pub(crate) fn member(&self, id: &str) -> Option<&Member> {
@@ -126,7 +126,7 @@ impl ConsumerGroup {
     }
 
     pub(crate) fn target(&self, member_id: &str) -> &Assignment {
-        self.targets.get(member_id).unwrap_or(&NOTHING)
+        self.targets.get(member_id).unwrap_or(&NO_ASSIGNMENT)
     }
 
     /// Returns a member's target assignment, or `None` if it has no such record.
@@ -137,12 +137,12 @@ impl ConsumerGroup {
     /// Returns the target assignment of a member, or of the static member that it replaces.
     pub(crate) fn target_of(&self, member: &Member) -> &Assignment {
         let instance = member.instance_id.as_deref();
-        let holder = instance.and_then(|instance| self.static_members.get(instance));
-        self.target(holder.map_or(member.id.as_str(), String::as_str))
+        let owner = instance.and_then(|instance| self.static_members.get(instance));
+        self.target(owner.map_or(member.id.as_str(), String::as_str))
     }
 
-    pub(crate) fn is_held(&self, topic: Uuid, partition: i32) -> bool {
-        self.holders
+    pub(crate) fn is_owned(&self, topic: Uuid, partition: i32) -> bool {
+        self.owners
             .get(&topic)
             .is_some_and(|partitions| partitions.contains_key(&partition))
     }
@@ -250,10 +250,10 @@ impl ConsumerGroup {
                 self.targets.remove(&id);
             }
             ConsumerRecord::Current(id, Some(value)) => {
-                self.change_holding(&id, |member| member.set_current(&value));
+                self.change_assignment(&id, |member| member.set_current(&value));
             }
             ConsumerRecord::Current(id, None) if self.members.contains_key(&id) => {
-                self.change_holding(&id, Member::clear_current);
+                self.change_assignment(&id, Member::clear_current);
             }
             ConsumerRecord::Current(_, None) => {}
             ConsumerRecord::Pattern(text, Some(value)) => {
@@ -279,7 +279,7 @@ impl ConsumerGroup {
             &self.members,
             &self.static_members,
             &self.targets,
-            &self.holders,
+            &self.owners,
         );
         let counts = (&self.topic_counts, &self.pattern_counts, &self.matched);
         format!("{epochs:?} {members:?} {counts:?}")
@@ -303,10 +303,10 @@ impl ConsumerGroup {
 
     fn forget_subscription(&mut self, member: &Member) {
         for name in &member.topic_names {
-            drop_one(&mut self.topic_counts, name);
+            decrement(&mut self.topic_counts, name);
         }
         if let Some(text) = member.pattern() {
-            drop_one(&mut self.pattern_counts, text);
+            decrement(&mut self.pattern_counts, text);
         }
         if let Some(instance) = &member.instance_id
             && self.static_members.get(instance) == Some(&member.id)
@@ -315,13 +315,13 @@ impl ConsumerGroup {
         }
     }
 
-    fn change_holding(&mut self, id: &str, change: impl FnOnce(&mut Member)) {
+    fn change_assignment(&mut self, id: &str, change: impl FnOnce(&mut Member)) {
         let mut member = self.members.remove(id).unwrap_or_else(|| Member::new(id));
         self.release(&member);
         change(&mut member);
-        for (topic, partition) in member.held() {
-            let holders = self.holders.entry(topic).or_default();
-            holders.insert(partition, id.to_owned());
+        for (topic, partition) in member.owned_partitions() {
+            let owners = self.owners.entry(topic).or_default();
+            owners.insert(partition, id.to_owned());
         }
         self.members.insert(id.to_owned(), member);
     }
@@ -329,15 +329,15 @@ impl ConsumerGroup {
     /// Releases the member's partitions, except those that another member now owns. After
     /// compaction, a member's records may follow those of the partition's next owner.
     fn release(&mut self, member: &Member) {
-        for (topic, partition) in member.held() {
-            let Some(holders) = self.holders.get_mut(&topic) else {
+        for (topic, partition) in member.owned_partitions() {
+            let Some(owners) = self.owners.get_mut(&topic) else {
                 continue;
             };
-            if holders.get(&partition) == Some(&member.id) {
-                holders.remove(&partition);
+            if owners.get(&partition) == Some(&member.id) {
+                owners.remove(&partition);
             }
-            if holders.is_empty() {
-                self.holders.remove(&topic);
+            if owners.is_empty() {
+                self.owners.remove(&topic);
             }
         }
     }
@@ -347,11 +347,11 @@ impl ConsumerGroup {
             self.forget_subscription(&member);
             self.release(&member);
         }
-        self.timers.forget(id);
+        self.timers.cancel_all(id);
     }
 }
 
-fn drop_one(counts: &mut BTreeMap<String, usize>, key: &str) {
+fn decrement(counts: &mut BTreeMap<String, usize>, key: &str) {
     if let Some(count) = counts.get_mut(key) {
         *count -= 1;
         if *count == 0 {

@@ -20,7 +20,7 @@ use crate::group::consumer::member::{LEAVE_EPOCH, LEAVE_STATIC_EPOCH, Member};
 use crate::group::consumer::records::ConsumerRecord;
 use crate::group::consumer::resolution::{self, PatternChange};
 use crate::group::consumer::static_member;
-use crate::group::consumer::step::{Context, Step, Work};
+use crate::group::consumer::step::{Context, Step, StepBuilder};
 use crate::group::consumer::subscription::Preview;
 
 /// Validates the fields that do not depend on the group.
@@ -36,7 +36,7 @@ pub(crate) fn validate(
     let needs_id = version >= 1 || epoch > 0 || epoch == LEAVE_EPOCH;
     let is_blank = |text: &str| text.trim().is_empty();
     let is_blank_option = |text: &Option<String>| text.as_deref().is_some_and(is_blank);
-    let wrong = if needs_id && is_blank(&request.member_id) {
+    let message = if needs_id && is_blank(&request.member_id) {
         "MemberId can't be empty."
     } else if is_blank(&request.group_id) {
         "GroupId can't be empty."
@@ -62,7 +62,7 @@ pub(crate) fn validate(
     } else {
         return validate_assignor(request, settings);
     };
-    Err(Refusal::new(ErrorCode::InvalidRequest, wrong))
+    Err(Refusal::new(ErrorCode::InvalidRequest, message))
 }
 
 fn is_subscribed(request: &Request) -> bool {
@@ -100,7 +100,7 @@ pub(crate) fn heartbeat(
     if request.member_epoch < 0 {
         leave(group, request, context)
     } else {
-        stay(group, request, context)
+        join_or_update(group, request, context)
     }
 }
 
@@ -123,7 +123,7 @@ fn leave(
             response,
         ));
     };
-    let member = static_member::holder(group, instance, &request.member_id)?;
+    let member = static_member::find(group, instance, &request.member_id)?;
     if request.member_epoch == LEAVE_EPOCH {
         return Ok(fence::fence(
             group,
@@ -132,15 +132,15 @@ fn leave(
             response,
         ));
     }
-    let mut work = Work::on(group, context);
-    let mut gone = member.clone();
-    gone.epoch = LEAVE_STATIC_EPOCH;
-    gone.pending_revocation.clear();
-    work.records.push(ConsumerRecord::current(&gone));
-    Ok(work.answer(response))
+    let mut builder = StepBuilder::new(group, context);
+    let mut left = member.clone();
+    left.epoch = LEAVE_STATIC_EPOCH;
+    left.pending_revocation.clear();
+    builder.records.push(ConsumerRecord::current(&left));
+    Ok(builder.finish(response))
 }
 
-fn stay(
+fn join_or_update(
     group: &ConsumerGroup,
     request: &Request,
     context: Context<'_>,
@@ -151,39 +151,40 @@ fn stay(
         &request.member_id
     };
     if group.member_count() >= context.settings.members_max && group.member(member_id).is_none() {
-        return Err(too_many(context.settings.members_max));
+        return Err(group_full(context.settings.members_max));
     }
-    let mut work = Work::on(group, context);
-    let before = find_or_create(&mut work, request, member_id)?;
+    let mut builder = StepBuilder::new(group, context);
+    let before = find_or_create(&mut builder, request, member_id)?;
     let replaced = request
         .instance_id
         .as_deref()
         .and_then(|instance| group.static_member(instance))
-        .filter(|holder| holder.id != before.id);
-    let gone: BTreeSet<&str> = replaced.iter().map(|member| member.id.as_str()).collect();
+        .filter(|owner| owner.id != before.id);
+    let removed: BTreeSet<&str> = replaced.iter().map(|member| member.id.as_str()).collect();
 
     let member = with_request(&before, request, context);
     if member != before {
-        work.records.push(ConsumerRecord::member(&member));
+        builder.records.push(ConsumerRecord::member(&member));
     }
     let preview = Preview {
         group,
-        gone: &gone,
-        come: Some(&member),
+        removed: &removed,
+        updated: Some(&member),
     };
     let names_changed = member.topic_names != before.topic_names;
-    let pattern = resolution::on_heartbeat(&mut work, preview, before.pattern(), &member)?;
+    let pattern = resolution::on_heartbeat(&mut builder, preview, before.pattern(), &member)?;
     let bump = names_changed || pattern == PatternChange::Resolved;
-    let epoch = work.next_epoch(preview, bump);
-    let (target_epoch, target) = work.next_target(preview, &member, epoch);
+    let epoch = builder.next_epoch(preview, bump);
+    let (target_epoch, target) = builder.next_target(preview, &member, epoch);
     let reported = request.topic_partitions.as_deref();
     let subscription_changed = names_changed || pattern != PatternChange::None;
     let target = (target_epoch, &target);
-    let after = work.next_member(member.clone(), target, subscription_changed, reported)?;
+    let after = builder.next_member(member.clone(), target, subscription_changed, reported)?;
 
     let session = context.settings.session_timeout_ms;
-    work.timers
-        .push(work.start(&after.id, Timer::Session, session));
+    builder
+        .timers
+        .push(builder.start(&after.id, Timer::Session, session));
     let response = Response {
         member_id: Some(after.id.clone()),
         member_epoch: after.epoch,
@@ -192,7 +193,7 @@ fn stay(
             .then(|| assignment_of(&after)),
         ..Default::default()
     };
-    Ok(work.answer(response))
+    Ok(builder.finish(response))
 }
 
 /// Whether to send the assignment even if it is unchanged. A full request comes from a member that
@@ -216,7 +217,7 @@ fn assignment_of(member: &Member) -> ResponseAssignment {
     ResponseAssignment { topic_partitions }
 }
 
-pub(super) fn too_many(members_max: usize) -> Refusal {
+pub(super) fn group_full(members_max: usize) -> Refusal {
     Refusal::new(
         ErrorCode::GroupMaxSizeReached,
         format!("The consumer group has reached its maximum capacity of {members_max} members."),
@@ -240,7 +241,7 @@ pub(super) fn known_member<'g>(
 
 /// Returns the current state of the member that sent the request.
 fn find_or_create(
-    work: &mut Work<'_>,
+    builder: &mut StepBuilder<'_>,
     request: &Request,
     member_id: &str,
 ) -> Result<Member, Refusal> {
@@ -248,13 +249,13 @@ fn find_or_create(
     let reported = request.topic_partitions.as_deref();
     if let Some(instance) = &request.instance_id {
         if joins {
-            return static_member::join(work, instance, member_id, false);
+            return static_member::join(builder, instance, member_id, false);
         }
-        let member = static_member::holder(work.group, instance, member_id)?;
+        let member = static_member::find(builder.group, instance, member_id)?;
         check_epoch(member, request.member_epoch, reported)?;
         return Ok(member.clone());
     }
-    match known_member(work.group, &request.group_id, member_id) {
+    match known_member(builder.group, &request.group_id, member_id) {
         Err(_) if joins => Ok(Member::new(member_id)),
         Err(unknown) => Err(unknown),
         Ok(member) => {

@@ -59,14 +59,14 @@ impl Matched {
         &'m self,
         patterns: &[&str],
     ) -> impl Iterator<Item = &'m str> + 'm {
-        let mut gone: BTreeMap<&'m str, usize> = BTreeMap::new();
+        let mut removed: BTreeMap<&'m str, usize> = BTreeMap::new();
         for resolved in patterns.iter().filter_map(|text| self.get(text)) {
             for name in resolved.topics.iter() {
-                *gone.entry(name).or_default() += 1;
+                *removed.entry(name).or_default() += 1;
             }
         }
         let left = self.counts.iter();
-        let left = left.filter(move |(name, count)| gone.get(name.as_ref()) != Some(count));
+        let left = left.filter(move |(name, count)| removed.get(name.as_ref()) != Some(count));
         left.map(|(name, _)| name.as_ref())
     }
 

@@ -111,13 +111,13 @@ impl Member {
 
     /// Sets the member epoch and remembers the previous one. If the response is lost, the member
     /// retries with the previous epoch.
-    pub(crate) fn enter(&mut self, epoch: i32) {
+    pub(crate) fn set_epoch(&mut self, epoch: i32) {
         self.previous_epoch = self.epoch;
         self.epoch = epoch;
     }
 
     /// Returns the partitions that the member owns: assigned or pending revocation.
-    pub(crate) fn held(&self) -> impl Iterator<Item = (Uuid, i32)> + '_ {
+    pub(crate) fn owned_partitions(&self) -> impl Iterator<Item = (Uuid, i32)> + '_ {
         [&self.assigned, &self.pending_revocation]
             .into_iter()
             .flatten()
@@ -125,7 +125,7 @@ impl Member {
     }
 
     /// Returns the epoch in which the partition was assigned, if the member owns it.
-    pub(crate) fn held_since(&self, topic: Uuid, partition: i32) -> Option<i32> {
+    pub(crate) fn owned_since(&self, topic: Uuid, partition: i32) -> Option<i32> {
         [&self.assigned, &self.pending_revocation]
             .into_iter()
             .find_map(|owned| owned.get(&topic)?.get(&partition).copied())

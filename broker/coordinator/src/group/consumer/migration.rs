@@ -28,53 +28,54 @@ pub(crate) fn upgraded(
     classic: &ClassicGroup,
     context: Context<'_>,
 ) -> Result<(ConsumerGroup, Vec<ConsumerRecord>), Refusal> {
-    let stays = |cause: &str| {
+    let cannot_upgrade = |cause: &str| {
         let message =
             format!("Cannot upgrade classic group {group_id} to consumer group because {cause}.");
         Refusal::new(ErrorCode::GroupIdNotFound, message)
     };
     if !context.settings.migration.upgrade {
-        return Err(stays("online upgrade is disabled"));
+        return Err(cannot_upgrade("online upgrade is disabled"));
     }
-    if !classic.is_of_consumers() {
-        return Err(stays(
+    if !classic.has_consumer_protocol_type() {
+        return Err(cannot_upgrade(
             "the group does not use the consumer embedded protocol",
         ));
     }
     if classic.member_count() > context.settings.members_max {
-        return Err(stays(
+        return Err(cannot_upgrade(
             "the group size exceeds the consumer group maximum size",
         ));
     }
     let epoch = classic.generation();
     let members: Result<Vec<Member>, DecodeError> = classic
-        .migrants()
+        .migrated_members()
         .into_iter()
-        .map(|migrant| member_of(migrant, epoch, context))
+        .map(|migrated| member_of(migrated, epoch, context))
         .collect();
-    let members = members.map_err(|_| stays("the embedded consumer protocol is malformed"))?;
+    let members =
+        members.map_err(|_| cannot_upgrade("the embedded consumer protocol is malformed"))?;
     Ok(group_of(&members, epoch, context))
 }
 
 fn member_of(
-    migrant: MigratedMember,
+    migrated: MigratedMember,
     epoch: i32,
     context: Context<'_>,
 ) -> Result<Member, DecodeError> {
-    let mut member = Member::new(&migrant.id);
-    if let Some(first) = migrant.protocols.first() {
+    let mut member = Member::new(&migrated.id);
+    if let Some(first) = migrated.protocols.first() {
         let subscription = embedded::subscription(&first.metadata)?;
         member.topic_names = subscription.topics.into_iter().collect();
         member.rack_id = subscription.rack_id;
     }
-    member.assigned = embedded::assigned(&migrant.assignment, epoch, context.image)?;
-    member.instance_id = migrant.instance_id;
-    member.client_id = migrant.client_id;
-    member.client_host = migrant.client_host;
-    member.rebalance_timeout_ms = migrant.rebalance_timeout_ms;
-    let protocols = migrant.protocols.into_iter();
+    member.assigned = embedded::assigned(&migrated.assignment, epoch, context.image)?;
+    member.instance_id = migrated.instance_id;
+    member.client_id = migrated.client_id;
+    member.client_host = migrated.client_host;
+    member.rebalance_timeout_ms = migrated.rebalance_timeout_ms;
+    let protocols = migrated.protocols.into_iter();
     member.classic = Some(ClassicMember {
-        session_timeout_ms: migrant.session_timeout_ms,
+        session_timeout_ms: migrated.session_timeout_ms,
         protocols: protocols
             .map(|protocol| (protocol.name, protocol.metadata))
             .collect(),
@@ -115,8 +116,8 @@ fn group_of(
         .for_each(|record| group.replay(record.clone()));
     let preview = Preview {
         group: &group,
-        gone: &BTreeSet::new(),
-        come: None,
+        removed: &BTreeSet::new(),
+        updated: None,
     };
     let record = ConsumerRecord::epoch(epoch, preview.metadata_hash(context.image));
     group.replay(record.clone());
@@ -145,8 +146,8 @@ pub(crate) fn loaded_timers(
     member: &Member,
     context: Context<'_>,
 ) -> impl Iterator<Item = TimerChange> {
-    let gives_up = member.classic.is_none() && member.state == MemberState::UnrevokedPartitions;
-    let revocation = gives_up.then(|| TimerChange::Start {
+    let is_revoking = member.classic.is_none() && member.state == MemberState::UnrevokedPartitions;
+    let revocation = is_revoking.then(|| TimerChange::Start {
         member: member.id.clone(),
         timer: Timer::Revocation,
         deadline: context.deadline(member.rebalance_timeout_ms),
@@ -156,28 +157,29 @@ pub(crate) fn loaded_timers(
         .chain(revocation)
 }
 
-/// Returns the members of the classic group that results when `gone` leave, or `None` if the group
+/// Returns the members of the classic group that results without `removed`, or `None` if the group
 /// is not downgraded.
 pub(crate) fn downgraded(
     group: &ConsumerGroup,
-    gone: &BTreeSet<String>,
+    removed: &BTreeSet<String>,
     context: Context<'_>,
 ) -> Option<Vec<MigratedMember>> {
-    let stay: Vec<&Member> = group
+    let remaining: Vec<&Member> = group
         .members()
-        .filter(|member| !gone.contains(&member.id))
+        .filter(|member| !removed.contains(&member.id))
         .collect();
     let allowed = context.settings.migration.downgrade
-        && (1..=context.settings.classic_members_max).contains(&stay.len());
-    if gone.is_empty() || !allowed {
+        && (1..=context.settings.classic_members_max).contains(&remaining.len());
+    if removed.is_empty() || !allowed {
         return None;
     }
-    stay.into_iter()
-        .map(|member| migrant_of(member, context))
+    remaining
+        .into_iter()
+        .map(|member| to_migrated(member, context))
         .collect()
 }
 
-fn migrant_of(member: &Member, context: Context<'_>) -> Option<MigratedMember> {
+fn to_migrated(member: &Member, context: Context<'_>) -> Option<MigratedMember> {
     let classic = member.classic.as_ref()?;
     let protocols = classic.protocols.iter();
     Some(MigratedMember {

@@ -31,7 +31,7 @@ pub(crate) struct Reconciliation<'a> {
     /// The owned partitions that the member reports, or `None` if the request omits them.
     pub(crate) reported: Option<&'a [ReportedPartitions]>,
     /// Whether some member, this one included, holds the partition.
-    pub(crate) is_held: &'a dyn Fn(Uuid, i32) -> bool,
+    pub(crate) is_owned: &'a dyn Fn(Uuid, i32) -> bool,
 }
 
 /// The member's state is unknown to this release, so the member must rejoin.
@@ -44,25 +44,27 @@ pub(crate) struct UnknownState;
 /// The state is unknown and the member still owns partitions.
 pub(crate) fn reconcile(
     member: &Member,
-    with: &Reconciliation<'_>,
+    inputs: &Reconciliation<'_>,
 ) -> Result<Member, UnknownState> {
     let next = match member.state {
-        MemberState::Stable if member.epoch != with.target_epoch => advance(member, with),
-        MemberState::Stable if with.subscription_changed => strip(member, with),
+        MemberState::Stable if member.epoch != inputs.target_epoch => advance(member, inputs),
+        MemberState::Stable if inputs.subscription_changed => revoke_unsubscribed(member, inputs),
         MemberState::Stable => member.clone(),
-        MemberState::UnrevokedPartitions if !owns_any(with, &member.pending_revocation) => {
-            advance(member, with)
+        MemberState::UnrevokedPartitions if !owns_any(inputs, &member.pending_revocation) => {
+            advance(member, inputs)
         }
-        MemberState::UnrevokedPartitions if with.subscription_changed => strip(member, with),
+        MemberState::UnrevokedPartitions if inputs.subscription_changed => {
+            revoke_unsubscribed(member, inputs)
+        }
         MemberState::UnrevokedPartitions => member.clone(),
-        MemberState::UnreleasedPartitions => advance(member, with),
+        MemberState::UnreleasedPartitions => advance(member, inputs),
         MemberState::Unknown => {
-            if with.reported.is_none_or(|reported| !reported.is_empty()) {
+            if inputs.reported.is_none_or(|reported| !reported.is_empty()) {
                 return Err(UnknownState);
             }
             let mut in_target_epoch = member.clone();
-            in_target_epoch.epoch = with.target_epoch;
-            advance(&in_target_epoch, with)
+            in_target_epoch.epoch = inputs.target_epoch;
+            advance(&in_target_epoch, inputs)
         }
     };
     debug_assert!(
@@ -73,8 +75,8 @@ pub(crate) fn reconcile(
 }
 
 /// Whether the member may still own one of these partitions: it reports one, or reports nothing.
-fn owns_any(with: &Reconciliation<'_>, owned: &Owned) -> bool {
-    let Some(reported) = with.reported else {
+fn owns_any(inputs: &Reconciliation<'_>, owned: &Owned) -> bool {
+    let Some(reported) = inputs.reported else {
         return true;
     };
     reported.iter().any(|topic| {
@@ -87,12 +89,12 @@ fn owns_any(with: &Reconciliation<'_>, owned: &Owned) -> bool {
 
 /// Revokes the topics that the member no longer subscribes to. Everything else is unchanged,
 /// because the new target has not been computed yet.
-fn strip(member: &Member, with: &Reconciliation<'_>) -> Member {
+fn revoke_unsubscribed(member: &Member, inputs: &Reconciliation<'_>) -> Member {
     let mut next = member.clone();
     let dropped: Owned;
     (next.assigned, dropped) = std::mem::take(&mut next.assigned)
         .into_iter()
-        .partition(|(topic, _)| (with.is_subscribed)(*topic));
+        .partition(|(topic, _)| (inputs.is_subscribed)(*topic));
     if dropped.is_empty() {
         return next;
     }
@@ -100,8 +102,8 @@ fn strip(member: &Member, with: &Reconciliation<'_>) -> Member {
     for (topic, partitions) in dropped {
         revoked.entry(topic).or_default().extend(partitions);
     }
-    next.enter(member.epoch);
-    if owns_any(with, &revoked) {
+    next.set_epoch(member.epoch);
+    if owns_any(inputs, &revoked) {
         next.state = MemberState::UnrevokedPartitions;
         next.pending_revocation = revoked;
     }
@@ -116,26 +118,30 @@ struct Split {
     /// Partitions of the target that no other member owns.
     added: Assignment,
     /// Whether other members still own part of the target.
-    waits: bool,
+    has_unreleased: bool,
 }
 
-fn advance(member: &Member, with: &Reconciliation<'_>) -> Member {
-    let split = split(member, with);
+fn advance(member: &Member, inputs: &Reconciliation<'_>) -> Member {
+    let split = split(member, inputs);
     let mut next = member.clone();
     next.assigned = split.kept;
-    if !split.revoked.is_empty() && owns_any(with, &split.revoked) {
-        next.enter(member.epoch);
+    if !split.revoked.is_empty() && owns_any(inputs, &split.revoked) {
+        next.set_epoch(member.epoch);
         next.state = MemberState::UnrevokedPartitions;
         next.pending_revocation = split.revoked;
         return next;
     }
     for (topic, partitions) in split.added {
         let assigned = next.assigned.entry(topic).or_default();
-        assigned.extend(partitions.into_iter().map(|p| (p, with.target_epoch)));
+        assigned.extend(
+            partitions
+                .into_iter()
+                .map(|partition| (partition, inputs.target_epoch)),
+        );
     }
-    next.enter(with.target_epoch);
+    next.set_epoch(inputs.target_epoch);
     next.pending_revocation.clear();
-    next.state = if split.waits {
+    next.state = if split.has_unreleased {
         MemberState::UnreleasedPartitions
     } else {
         MemberState::Stable
@@ -143,13 +149,13 @@ fn advance(member: &Member, with: &Reconciliation<'_>) -> Member {
     next
 }
 
-fn split(member: &Member, with: &Reconciliation<'_>) -> Split {
+fn split(member: &Member, inputs: &Reconciliation<'_>) -> Split {
     let nothing = BTreeMap::new();
     let none = BTreeSet::new();
     let mut split = Split::default();
     for (topic, partitions) in &member.assigned {
-        let target = if (with.is_subscribed)(*topic) {
-            with.target.get(topic).unwrap_or(&none)
+        let target = if (inputs.is_subscribed)(*topic) {
+            inputs.target.get(topic).unwrap_or(&none)
         } else {
             &none
         };
@@ -163,8 +169,8 @@ fn split(member: &Member, with: &Reconciliation<'_>) -> Split {
             split.revoked.insert(*topic, revoked);
         }
     }
-    for (topic, target) in with.target {
-        if !(with.is_subscribed)(*topic) {
+    for (topic, target) in inputs.target {
+        if !(inputs.is_subscribed)(*topic) {
             continue;
         }
         let assigned = member.assigned.get(topic).unwrap_or(&nothing);
@@ -175,8 +181,8 @@ fn split(member: &Member, with: &Reconciliation<'_>) -> Split {
             .iter()
             .filter(|partition| !assigned.contains_key(partition))
         {
-            if (with.is_held)(*topic, *partition) && !own.contains_key(partition) {
-                split.waits = true;
+            if (inputs.is_owned)(*topic, *partition) && !own.contains_key(partition) {
+                split.has_unreleased = true;
             } else {
                 split.added.entry(*topic).or_default().insert(*partition);
             }

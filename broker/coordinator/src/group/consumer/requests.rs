@@ -26,7 +26,7 @@ use crate::group::consumer::records::ConsumerRecord;
 use crate::group::consumer::step::{Context, Step};
 use crate::group::consumer::{classic_member, fence, migration, resolution};
 use crate::group::record::GroupRecord;
-use crate::group::timer_queue::Due;
+use crate::group::timer_queue::TimerKind;
 use crate::group::{GroupDecision, GroupId, Groups, Kind};
 use crate::machine::Now;
 
@@ -43,7 +43,7 @@ pub struct Heard {
 }
 
 /// A new or converted consumer group. It is added only when its first step succeeds.
-struct Fresh {
+struct NewGroup {
     group: ConsumerGroup,
     records: Vec<GroupRecord>,
 }
@@ -61,44 +61,51 @@ impl Groups {
         let context = context(&settings, sender, now, image);
         let joins = request.member_epoch == 0;
         let begun = validate(request, version, &settings)
-            .and_then(|()| self.fresh(group_id, joins, context));
-        let mut fresh = match begun {
-            Ok(fresh) => fresh,
+            .and_then(|()| self.new_group(group_id, joins, context));
+        let mut new_group = match begun {
+            Ok(new_group) => new_group,
             Err(refusal) => return GroupDecision::only(Err(refusal)),
         };
         let known = self.consumer(group_id);
-        let Some(group) = fresh.as_ref().map(|fresh| &fresh.group).or(known) else {
+        let Some(group) = new_group
+            .as_ref()
+            .map(|new_group| &new_group.group)
+            .or(known)
+        else {
             return GroupDecision::only(Err(not_found(group_id)));
         };
         let step = match heartbeat(group, request, context) {
             Ok(step) => step,
             Err(refusal) => return GroupDecision::only(Err(refusal)),
         };
-        let records = fresh.iter().flat_map(|fresh| fresh.records.iter());
-        if fresh.is_some() && !self.fits(group_id, records, &step.records) {
+        let records = new_group
+            .iter()
+            .flat_map(|new_group| new_group.records.iter());
+        if new_group.is_some() && !self.fits(group_id, records, &step.records) {
             return GroupDecision::only(Err(too_large()));
         }
-        let replaced = fresh
+        let replaced = new_group
             .take()
-            .map(|fresh| self.install_consumer_group(group_id, fresh));
+            .map(|new_group| self.install_consumer_group(group_id, new_group));
         let (records, replies) = replaced.unwrap_or_default();
         let mut decision = self.apply_step(group_id, step, context);
         decision.records.splice(0..0, records);
         decision.effects.splice(0..0, replies);
-        let heard = |(response, resolve)| Ok(Heard { response, resolve });
-        with_response(decision, heard)
+        with_response(decision, |(response, resolve)| {
+            Ok(Heard { response, resolve })
+        })
     }
 
     /// Creates the consumer group for a join. Returns `None` if it already exists.
-    fn fresh(
+    fn new_group(
         &self,
         group_id: &str,
         joins: bool,
         context: Context<'_>,
-    ) -> Result<Option<Fresh>, Refusal> {
+    ) -> Result<Option<NewGroup>, Refusal> {
         let empty = |records| {
             let group = ConsumerGroup::default();
-            Ok(Some(Fresh { group, records }))
+            Ok(Some(NewGroup { group, records }))
         };
         match self.get(group_id).map(|group| &group.kind) {
             Some(Kind::Consumer(_)) => Ok(None),
@@ -113,19 +120,17 @@ impl Groups {
             }
             None => empty(Vec::new()),
             Some(Kind::Classic(classic)) if classic.is_empty() => {
-                let has_record = !classic.has_no_history();
-                empty(
-                    has_record
-                        .then(|| classic_tombstone(group_id))
-                        .into_iter()
-                        .collect(),
-                )
+                let mut records = Vec::new();
+                if !classic.has_no_history() {
+                    records.push(classic_tombstone(group_id));
+                }
+                empty(records)
             }
             Some(Kind::Classic(classic)) => {
                 let (group, records) = migration::upgraded(group_id, classic, context)?;
                 let mut all = vec![classic_tombstone(group_id)];
                 all.extend(of_group(group_id, records));
-                Ok(Some(Fresh {
+                Ok(Some(NewGroup {
                     group,
                     records: all,
                 }))
@@ -137,15 +142,15 @@ impl Groups {
     fn install_consumer_group(
         &mut self,
         group_id: &str,
-        fresh: Fresh,
+        new_group: NewGroup,
     ) -> (Vec<GroupRecord>, Vec<Reply>) {
         let group = self.group_or_new(group_id);
-        let before = std::mem::replace(&mut group.kind, Kind::Consumer(fresh.group));
+        let before = std::mem::replace(&mut group.kind, Kind::Consumer(new_group.group));
         let replies = match before {
-            Kind::Classic(mut classic) => classic.depart(),
+            Kind::Classic(mut classic) => classic.prepare_upgrade(),
             Kind::Consumer(_) | Kind::Share(_) | Kind::Streams(_) => Vec::new(),
         };
-        (fresh.records, replies)
+        (new_group.records, replies)
     }
 
     /// Whether the records fit in one batch. The write must not fail after the group's type has
@@ -191,24 +196,28 @@ impl Groups {
         let Kind::Consumer(consumer) = &mut group.kind else {
             return GroupDecision::only(response);
         };
-        if let Some(migrants) = migration::downgraded(consumer, &step.gone, context) {
-            let records = of_group(group_id, fence::end(consumer));
+        if let Some(migrated_members) = migration::downgraded(consumer, &step.removed, context) {
+            let records = of_group(group_id, fence::group_tombstones(consumer));
             let (generation, wall_ms) = (consumer.epoch(), context.now.wall_ms);
-            group.kind = Kind::Classic(ClassicGroup::of_migrants(migrants, generation, wall_ms));
-            let arrived = self.classic(group_id, context.now, ClassicGroup::arrive);
-            let mut decision = arrived.unwrap_or_else(|| GroupDecision::only(()));
+            group.kind = Kind::Classic(ClassicGroup::from_migrated_members(
+                migrated_members,
+                generation,
+                wall_ms,
+            ));
+            let downgraded = self.classic(group_id, context.now, ClassicGroup::complete_downgrade);
+            let mut decision = downgraded.unwrap_or_else(|| GroupDecision::only(()));
             decision.records.splice(0..0, records);
             return with_response(decision, |()| response);
         }
         consumer.timers.apply(step.timers);
-        if let Some(at) = consumer.timers.plan() {
-            self.timers.add(at, &group.id, Due::Consumer);
+        if let Some(at) = consumer.timers.next_queue_entry() {
+            self.timers.add(at, &group.id, TimerKind::Consumer);
         }
         GroupDecision::with(of_group(group_id, step.records).collect(), response)
     }
 
     /// Runs a step on an existing consumer group.
-    fn in_consumer<R>(
+    fn run_consumer_step<R>(
         &mut self,
         group_id: &str,
         sender: &Sender,
@@ -241,7 +250,7 @@ impl Groups {
             client_host: joining.client_host.clone(),
             fresh_id: joining.fresh_id.clone(),
         };
-        let joined = self.in_consumer(group_id, &sender, at, |group, context| {
+        let joined = self.run_consumer_step(group_id, &sender, at, |group, context| {
             classic_member::join(group, joining, context)
         });
         let member_id = joining.member_id.as_str();
@@ -256,7 +265,7 @@ impl Groups {
         syncing: &Syncing,
         at: (Now, &ClusterImage),
     ) -> GroupDecision<()> {
-        let synced = self.in_consumer(group_id, &Sender::default(), at, |group, context| {
+        let synced = self.run_consumer_step(group_id, &Sender::default(), at, |group, context| {
             classic_member::sync(group, group_id, syncing, context)
         });
         reply(synced, syncing.token, |synced| {
@@ -267,14 +276,16 @@ impl Groups {
     pub(in crate::group) fn heartbeat_consumer(
         &mut self,
         group_id: &str,
-        who: (&str, Option<&str>),
+        identity: (&str, Option<&str>),
         generation: i32,
         at: (Now, &ClusterImage),
     ) -> GroupDecision<ErrorCode> {
-        let heard = self.in_consumer(group_id, &Sender::default(), at, |group, context| {
-            classic_member::heartbeat(group, group_id, who, generation, context)
+        let result = self.run_consumer_step(group_id, &Sender::default(), at, |group, context| {
+            classic_member::heartbeat(group, group_id, identity, generation, context)
         });
-        with_response(heard, |heard| heard.unwrap_or_else(|refusal| refusal.error))
+        with_response(result, |result| {
+            result.unwrap_or_else(|refusal| refusal.error)
+        })
     }
 
     pub(in crate::group) fn leave_consumer(
@@ -283,10 +294,10 @@ impl Groups {
         leaving: &[Leaving],
         at: (Now, &ClusterImage),
     ) -> GroupDecision<Vec<MemberResponse>> {
-        let left = self.in_consumer(group_id, &Sender::default(), at, |group, context| {
-            let (gone, responses) = classic_member::leaving(group, group_id, leaving);
-            let gone = gone.iter().map(String::as_str).collect();
-            Ok(fence::fence(group, &gone, context, responses))
+        let left = self.run_consumer_step(group_id, &Sender::default(), at, |group, context| {
+            let (removed, responses) = classic_member::leaving(group, group_id, leaving);
+            let removed = removed.iter().map(String::as_str).collect();
+            Ok(fence::fence(group, &removed, context, responses))
         });
         with_response(left, Result::unwrap_or_default)
     }
@@ -298,23 +309,26 @@ impl Groups {
         topics: BTreeMap<String, Vec<String>>,
         at: (Now, &ClusterImage),
     ) -> GroupDecision<()> {
-        let resolved = self.in_consumer(group_id, &Sender::default(), at, |group, context| {
-            Ok(resolution::resolved(group, topics, context))
-        });
+        let resolved =
+            self.run_consumer_step(group_id, &Sender::default(), at, |group, context| {
+                Ok(resolution::resolved(group, topics, context))
+            });
         // The group may have been deleted in the meantime.
         with_response(resolved, |resolved| resolved.unwrap_or(()))
     }
 
     /// Fences the members whose deadlines have passed.
-    pub(in crate::group) fn consumer_due(
+    pub(in crate::group) fn fence_expired_consumers(
         &mut self,
         group_id: &GroupId,
-        at: (Now, &ClusterImage),
+        (now, image): (Now, &ClusterImage),
     ) -> GroupDecision<()> {
-        let Some(Kind::Consumer(group)) = self.groups.get_mut(group_id).map(|g| &mut g.kind) else {
+        let Some(Kind::Consumer(group)) =
+            self.groups.get_mut(group_id).map(|group| &mut group.kind)
+        else {
             return GroupDecision::only(());
         };
-        let due = group.timers.due(at.0.monotonic);
+        let due = group.timers.take_expired(now.monotonic);
         for member in &due {
             tracing::info!(
                 group = &**group_id,
@@ -322,10 +336,13 @@ impl Groups {
                 "fenced group member after a session or rebalance timeout"
             );
         }
-        let gone = due.iter().map(String::as_str).collect();
-        let fenced = self.in_consumer(group_id, &Sender::default(), at, |group, context| {
-            Ok(fence::fence(group, &gone, context, ()))
-        });
+        let removed = due.iter().map(String::as_str).collect();
+        let fenced = self.run_consumer_step(
+            group_id,
+            &Sender::default(),
+            (now, image),
+            |group, context| Ok(fence::fence(group, &removed, context, ())),
+        );
         with_response(fenced, |fenced| fenced.unwrap_or(()))
     }
 
@@ -333,15 +350,17 @@ impl Groups {
     pub(in crate::group) fn consumer_loaded(
         &mut self,
         group_id: &GroupId,
-        at: (Now, &ClusterImage),
+        (now, image): (Now, &ClusterImage),
     ) {
         if self.consumer(group_id).is_none() {
             return;
         }
-        let settings = self.settings.consumer.of(group_id, at.1);
+        let settings = self.settings.consumer.of(group_id, image);
         let sender = Sender::default();
-        let context = context(&settings, &sender, at.0, at.1);
-        let Some(Kind::Consumer(group)) = self.groups.get_mut(group_id).map(|g| &mut g.kind) else {
+        let context = context(&settings, &sender, now, image);
+        let Some(Kind::Consumer(group)) =
+            self.groups.get_mut(group_id).map(|group| &mut group.kind)
+        else {
             return;
         };
         let timers: Vec<_> = group
@@ -349,8 +368,8 @@ impl Groups {
             .flat_map(|member| migration::loaded_timers(member, context))
             .collect();
         group.timers.apply(timers);
-        if let Some(at) = group.timers.plan() {
-            self.timers.add(at, group_id, Due::Consumer);
+        if let Some(at) = group.timers.next_queue_entry() {
+            self.timers.add(at, group_id, TimerKind::Consumer);
         }
     }
 
@@ -442,14 +461,14 @@ fn with_response<R, S>(
 fn reply<R>(
     decision: GroupDecision<Result<R, Refusal>>,
     token: Token,
-    answer: impl FnOnce(Result<R, ErrorCode>) -> Answer,
+    respond: impl FnOnce(Result<R, ErrorCode>) -> Answer,
 ) -> GroupDecision<()> {
-    let mut answered = None;
-    let mut decision = with_response(decision, |response| {
-        answered = Some(answer(response.map_err(|refusal| refusal.error)));
+    let mut delayed = None;
+    let mut decision = with_response(decision, |result| {
+        delayed = Some(respond(result.map_err(|refusal| refusal.error)));
     });
     decision
         .effects
-        .extend(answered.map(|answer| Reply { token, answer }));
+        .extend(delayed.map(|response| Reply { token, response }));
     decision
 }

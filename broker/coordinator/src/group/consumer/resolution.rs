@@ -14,12 +14,12 @@ use protocol::error_code::ErrorCode;
 
 use crate::group::common::error::Refusal;
 use crate::group::common::member_timers::TimerChange;
-use crate::group::common::metadata_hash::hash_of;
+use crate::group::common::metadata_hash::hash_topics;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::matched::Resolved;
 use crate::group::consumer::member::Member;
 use crate::group::consumer::records::ConsumerRecord;
-use crate::group::consumer::step::{Context, Step, Work};
+use crate::group::consumer::step::{Context, Step, StepBuilder};
 use crate::group::consumer::subscription::Preview;
 
 /// The minimum interval between two resolutions for one group.
@@ -40,20 +40,20 @@ pub(super) enum PatternChange {
 /// # Errors
 /// The pattern is new and invalid.
 pub(super) fn on_heartbeat(
-    work: &mut Work<'_>,
+    builder: &mut StepBuilder<'_>,
     preview: Preview<'_>,
     before: Option<&str>,
     member: &Member,
 ) -> Result<PatternChange, Refusal> {
-    let group = work.group;
+    let group = builder.group;
     let after = member.pattern();
     let mut is_new = false;
     let change = if before == after {
         PatternChange::None
     } else {
         if let Some(dropped) = before.filter(|text| group.pattern_count(text) == 1) {
-            let end = ConsumerRecord::Pattern(dropped.to_owned(), None);
-            work.records.push(end);
+            let tombstone = ConsumerRecord::Pattern(dropped.to_owned(), None);
+            builder.records.push(tombstone);
         }
         is_new = after.is_some_and(|text| group.pattern_count(text) == 0);
         match after {
@@ -70,15 +70,15 @@ pub(super) fn on_heartbeat(
     };
     let patterns = preview.patterns();
     if !patterns.is_empty() && (is_new || !group.pattern_counts().is_empty()) {
-        schedule(work, &patterns, is_new);
+        schedule(builder, &patterns, is_new);
     }
     Ok(change)
 }
 
 /// Requests a resolution if one is due.
-fn schedule(work: &mut Work<'_>, patterns: &BTreeSet<&str>, is_new: bool) {
-    let context = work.context;
-    let (resolved_with, resolved_at) = last_resolved(work.group);
+fn schedule(builder: &mut StepBuilder<'_>, patterns: &BTreeSet<&str>, is_new: bool) {
+    let context = builder.context;
+    let (resolved_with, resolved_at) = last_resolved(builder.group);
     let age = resolved_at.map(|at| context.now.wall_ms.saturating_sub(at));
     // A negative age means that the clock was set back, and does not delay the resolution.
     if age.is_some_and(|age| (0..=INTERVAL_MS_MIN).contains(&age)) {
@@ -89,14 +89,14 @@ fn schedule(work: &mut Work<'_>, patterns: &BTreeSet<&str>, is_new: bool) {
     let is_old = context.now.wall_ms > at.saturating_add(context.settings.pattern_refresh_ms);
     let is_missing = patterns
         .iter()
-        .any(|text| work.group.resolved(text).is_none());
+        .any(|text| builder.group.resolved(text).is_none());
     let all = is_old || resolved_with < image_offset;
     if is_new || is_missing || all {
         // Patterns that were already resolved with this image are skipped.
-        let due = |text: &&&str| all || work.group.resolved(text).is_none();
+        let due = |text: &&&str| all || builder.group.resolved(text).is_none();
         let due = patterns.iter().filter(due).map(|text| (*text).to_owned());
-        work.resolve = due.collect();
-        work.timers.push(TimerChange::Resolved {
+        builder.resolve = due.collect();
+        builder.timers.push(TimerChange::Resolved {
             image_offset,
             at_ms: context.now.wall_ms,
         });
@@ -119,7 +119,7 @@ pub(crate) fn resolved(
     topics: BTreeMap<String, Vec<String>>,
     context: Context<'_>,
 ) -> Step<()> {
-    let mut work = Work::on(group, context);
+    let mut builder = StepBuilder::new(group, context);
     // The last member with a pattern may have left in the meantime.
     let topics: BTreeMap<_, _> = topics
         .into_iter()
@@ -130,27 +130,27 @@ pub(crate) fn resolved(
     let mut names: BTreeSet<&str> = group.topic_counts().into_keys().collect();
     names.extend(group.matched().topics_without(&renewed));
     names.extend(topics.values().flatten().map(String::as_str));
-    let hash = hash_of(names.into_iter(), context.image);
-    let mut moved = hash != group.metadata_hash();
+    let hash = hash_topics(names.into_iter(), context.image);
+    let mut bumps_epoch = hash != group.metadata_hash();
     for (text, topics) in topics {
         let known = group.resolved(&text);
         let changed = known.is_none_or(|known| {
             let known = known.topics.iter().map(Rc::as_ref);
             !known.eq(topics.iter().map(String::as_str))
         });
-        moved |= changed;
+        bumps_epoch |= changed;
         let refresh_ms = context.settings.pattern_refresh_ms;
-        let is_young =
+        let is_recent =
             |known: &Resolved| context.now.wall_ms < known.timestamp_ms.saturating_add(refresh_ms);
-        if changed || !known.is_some_and(is_young) {
+        if changed || !known.is_some_and(is_recent) {
             let when = (context.image.applied.offset, context.now.wall_ms);
             let record = ConsumerRecord::pattern(&text, topics, when);
-            work.records.push(record);
+            builder.records.push(record);
         }
     }
-    if moved {
+    if bumps_epoch {
         let epoch = group.epoch().saturating_add(1);
-        work.records.push(ConsumerRecord::epoch(epoch, hash));
+        builder.records.push(ConsumerRecord::epoch(epoch, hash));
     }
-    work.answer(())
+    builder.finish(())
 }

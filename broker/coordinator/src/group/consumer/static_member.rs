@@ -7,13 +7,13 @@ use crate::group::common::error::Refusal;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::member::{LEAVE_STATIC_EPOCH, Member};
 use crate::group::consumer::records::ConsumerRecord;
-use crate::group::consumer::step::Work;
+use crate::group::consumer::step::StepBuilder;
 
 /// Returns the static member with this instance id, if it has `member_id`.
 ///
 /// # Errors
 /// The instance id is unknown or belongs to another member.
-pub(super) fn holder<'g>(
+pub(super) fn find<'g>(
     group: &'g ConsumerGroup,
     instance: &str,
     member_id: &str,
@@ -39,14 +39,14 @@ pub(super) fn holder<'g>(
 /// # Errors
 /// The old member has not left.
 pub(super) fn join(
-    work: &mut Work<'_>,
+    builder: &mut StepBuilder<'_>,
     instance: &str,
     member_id: &str,
     joins_by_classic: bool,
 ) -> Result<Member, Refusal> {
-    let Some(old) = work.group.static_member(instance) else {
+    let Some(old) = builder.group.static_member(instance) else {
         // An existing member that only now sends an instance id keeps its state.
-        return Ok(work
+        return Ok(builder
             .group
             .member(member_id)
             .cloned()
@@ -65,11 +65,14 @@ pub(super) fn join(
     member_id.clone_into(&mut new.id);
     new.epoch = 0;
     new.previous_epoch = 0;
-    work.records
+    builder
+        .records
         .extend(ConsumerRecord::member_tombstones(&old.id));
-    work.records.push(ConsumerRecord::member(&new));
-    let target = work.group.target(&old.id);
-    work.records.push(ConsumerRecord::target(&new.id, target));
-    work.records.push(ConsumerRecord::current(&new));
+    builder.records.push(ConsumerRecord::member(&new));
+    let target = builder.group.target(&old.id);
+    builder
+        .records
+        .push(ConsumerRecord::target(&new.id, target));
+    builder.records.push(ConsumerRecord::current(&new));
     Ok(new)
 }

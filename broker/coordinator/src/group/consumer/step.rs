@@ -48,12 +48,12 @@ pub(crate) struct Step<R> {
     /// Patterns to resolve in the background; see `resolution`.
     pub(crate) resolve: BTreeSet<String>,
     /// Members that are removed.
-    pub(crate) gone: BTreeSet<String>,
+    pub(crate) removed: BTreeSet<String>,
     pub(crate) response: R,
 }
 
 /// A step in progress, with its results so far.
-pub(super) struct Work<'a> {
+pub(super) struct StepBuilder<'a> {
     pub(super) group: &'a ConsumerGroup,
     pub(super) context: Context<'a>,
     pub(super) records: Vec<ConsumerRecord>,
@@ -61,8 +61,8 @@ pub(super) struct Work<'a> {
     pub(super) resolve: BTreeSet<String>,
 }
 
-impl<'a> Work<'a> {
-    pub(super) fn on(group: &'a ConsumerGroup, context: Context<'a>) -> Self {
+impl<'a> StepBuilder<'a> {
+    pub(super) fn new(group: &'a ConsumerGroup, context: Context<'a>) -> Self {
         Self {
             group,
             context,
@@ -72,12 +72,12 @@ impl<'a> Work<'a> {
         }
     }
 
-    pub(super) fn answer<R>(self, response: R) -> Step<R> {
+    pub(super) fn finish<R>(self, response: R) -> Step<R> {
         Step {
             records: self.records,
             timers: self.timers,
             resolve: self.resolve,
-            gone: BTreeSet::new(),
+            removed: BTreeSet::new(),
             response,
         }
     }
@@ -91,13 +91,13 @@ impl<'a> Work<'a> {
             return epoch;
         }
         let hash = preview.metadata_hash(self.context.image);
-        let moved = bump || hash != self.group.metadata_hash();
-        let next = if moved {
+        let bumps_epoch = bump || hash != self.group.metadata_hash();
+        let next = if bumps_epoch {
             epoch.saturating_add(1)
         } else {
             epoch
         };
-        if moved {
+        if bumps_epoch {
             self.records.push(ConsumerRecord::epoch(next, hash));
         }
         self.timers.push(TimerChange::MetadataChecked {
@@ -123,8 +123,8 @@ impl<'a> Work<'a> {
         let interval = i64::from(self.context.settings.assignment_interval_ms);
         let last = self.group.target_timestamp_ms();
         let age = self.context.now.wall_ms.saturating_sub(last);
-        let waits = (0..interval).contains(&age);
-        if self.group.target_epoch() >= group_epoch || waits {
+        let is_delayed = (0..interval).contains(&age);
+        if self.group.target_epoch() >= group_epoch || is_delayed {
             return (
                 self.group.target_epoch(),
                 self.group.target_of(member).clone(),
@@ -166,7 +166,7 @@ impl<'a> Work<'a> {
                 },
                 subscription_changed,
                 reported,
-                is_held: &|topic, partition| self.group.is_held(topic, partition),
+                is_owned: &|topic, partition| self.group.is_owned(topic, partition),
             },
         )
         .map_err(|_| {

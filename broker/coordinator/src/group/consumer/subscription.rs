@@ -6,32 +6,33 @@ use std::rc::Rc;
 use metadata::image::ClusterImage;
 use protocol::types::Uuid;
 
-use crate::group::common::metadata_hash::hash_of;
+use crate::group::common::metadata_hash::hash_topics;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::member::Member;
 
-/// A view of a group with a request's pending changes: the `gone` members are removed, and `come`
-/// is added or replaces the member with its id.
+/// A view of a group with a request's pending changes: the `removed` members are left out, and
+/// `updated` is added or replaces the member with its id.
 #[derive(Clone, Copy)]
 pub(crate) struct Preview<'a> {
     pub(crate) group: &'a ConsumerGroup,
-    pub(crate) gone: &'a BTreeSet<&'a str>,
-    pub(crate) come: Option<&'a Member>,
+    pub(crate) removed: &'a BTreeSet<&'a str>,
+    pub(crate) updated: Option<&'a Member>,
 }
 
 impl<'a> Preview<'a> {
     pub(crate) fn members(self) -> impl Iterator<Item = &'a Member> {
-        let come = self.come;
+        let updated = self.updated;
         let stays = move |member: &&Member| {
-            !self.gone.contains(member.id.as_str()) && come.is_none_or(|come| come.id != member.id)
+            !self.removed.contains(member.id.as_str())
+                && updated.is_none_or(|updated| updated.id != member.id)
         };
-        self.group.members().filter(stays).chain(come)
+        self.group.members().filter(stays).chain(updated)
     }
 
     /// Returns the current members that are being removed or replaced.
     fn leaving(self) -> impl Iterator<Item = &'a Member> {
-        let replaced = self.come.map(|come| come.id.as_str());
-        let ids = self.gone.iter().copied().chain(replaced);
+        let replaced = self.updated.map(|updated| updated.id.as_str());
+        let ids = self.removed.iter().copied().chain(replaced);
         ids.filter_map(move |id| self.group.member(id))
     }
 
@@ -42,17 +43,20 @@ impl<'a> Preview<'a> {
             member
                 .topic_names
                 .iter()
-                .for_each(|name| drop_one(&mut names, name));
+                .for_each(|name| decrement(&mut names, name));
         }
-        let come = self.come.into_iter().flat_map(|come| &come.topic_names);
-        let by_name = names.into_keys().chain(come.map(String::as_str));
+        let updated = self
+            .updated
+            .into_iter()
+            .flat_map(|updated| &updated.topic_names);
+        let by_name = names.into_keys().chain(updated.map(String::as_str));
         let patterns = self.patterns();
         let known = self
             .group
             .resolved_patterns()
             .map(|(text, _)| text.as_str());
-        let gone: Vec<&str> = known.filter(|text| !patterns.contains(text)).collect();
-        let by_pattern = self.group.matched().topics_without(&gone);
+        let removed: Vec<&str> = known.filter(|text| !patterns.contains(text)).collect();
+        let by_pattern = self.group.matched().topics_without(&removed);
         by_name.chain(by_pattern).collect()
     }
 
@@ -60,19 +64,19 @@ impl<'a> Preview<'a> {
     pub(crate) fn patterns(self) -> BTreeSet<&'a str> {
         let mut patterns = self.group.pattern_counts();
         for text in self.leaving().filter_map(Member::pattern) {
-            drop_one(&mut patterns, text);
+            decrement(&mut patterns, text);
         }
-        let come = self.come.and_then(Member::pattern);
-        patterns.into_keys().chain(come).collect()
+        let updated = self.updated.and_then(Member::pattern);
+        patterns.into_keys().chain(updated).collect()
     }
 
     /// The hash over all topics that the group subscribes to and that exist.
     pub(crate) fn metadata_hash(self, image: &ClusterImage) -> i64 {
-        hash_of(self.topic_names().into_iter(), image)
+        hash_topics(self.topic_names().into_iter(), image)
     }
 }
 
-fn drop_one(counts: &mut BTreeMap<&str, usize>, key: &str) {
+fn decrement(counts: &mut BTreeMap<&str, usize>, key: &str) {
     if let Some(count) = counts.get_mut(key) {
         *count -= 1;
         if *count == 0 {

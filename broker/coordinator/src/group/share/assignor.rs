@@ -12,50 +12,51 @@ use super::Partitions;
 
 pub(super) struct Subscriber {
     pub(super) topics: BTreeSet<Uuid>,
+    /// Its current target assignment.
     pub(super) before: Partitions,
 }
 
 /// Returns the assignments in member order. Topics with the same subscribers are balanced together.
 pub(super) fn assign(members: &[Subscriber], ready: &Partitions) -> Vec<Partitions> {
-    let mut readers: BTreeMap<Uuid, Vec<usize>> = BTreeMap::new();
+    let mut subscribers: BTreeMap<Uuid, Vec<usize>> = BTreeMap::new();
     for (member_index, member) in members.iter().enumerate() {
         for topic in &member.topics {
-            readers.entry(*topic).or_default().push(member_index);
+            subscribers.entry(*topic).or_default().push(member_index);
         }
     }
     let mut pools: BTreeMap<Vec<usize>, Vec<PartitionId>> = BTreeMap::new();
-    for (topic, readers) in readers {
+    for (topic, subscribers) in subscribers {
         pools
-            .entry(readers)
+            .entry(subscribers)
             .or_default()
             .extend(ready.range((topic, 0)..=(topic, i32::MAX)));
     }
     let mut assigned = vec![Partitions::new(); members.len()];
-    for (mut readers, pool) in pools.into_iter().filter(|(_, pool)| !pool.is_empty()) {
-        let sharing = readers.len().div_ceil(pool.len());
-        let (each, extra) = (
-            sharing * pool.len() / readers.len(),
-            sharing * pool.len() % readers.len(),
-        );
+    for (mut subscribers, pool) in pools.into_iter().filter(|(_, pool)| !pool.is_empty()) {
+        // Each partition has this many slots, so that there is a slot for every member.
+        let sharing = subscribers.len().div_ceil(pool.len());
+        let slots = sharing * pool.len();
+        let each = slots / subscribers.len();
+        let extra = slots % subscribers.len();
         let mut open: BTreeMap<PartitionId, usize> =
             pool.into_iter().map(|id| (id, sharing)).collect();
-        let mut short = Vec::new();
-        readers.sort_by_key(|member_index| Reverse(members[*member_index].before.len()));
-        for (rank, member_index) in readers.into_iter().enumerate() {
+        let mut vacancies = Vec::new();
+        subscribers.sort_by_key(|member_index| Reverse(members[*member_index].before.len()));
+        for (rank, member_index) in subscribers.into_iter().enumerate() {
             let mut room = each + usize::from(rank < extra);
             for id in &members[member_index].before {
                 if let Some(left @ 1..) = open.get_mut(id).filter(|_| room > 0) {
-                    (*left, room) = (*left - 1, room - 1);
+                    *left -= 1;
+                    room -= 1;
                     assigned[member_index].insert(*id);
                 }
             }
-            short.extend((0..room).map(|round| (round, member_index)));
+            vacancies.extend((0..room).map(|round| (round, member_index)));
         }
-        short.sort_unstable();
-        for ((_, member_index), id) in short
-            .into_iter()
-            .zip(open.into_iter().flat_map(|(id, left)| repeat_n(id, left)))
-        {
+        // Deal the remaining slots in rounds, so that those of one partition go to different members.
+        vacancies.sort_unstable();
+        let remaining = open.into_iter().flat_map(|(id, left)| repeat_n(id, left));
+        for ((_, member_index), id) in vacancies.into_iter().zip(remaining) {
             assigned[member_index].insert(id);
         }
     }

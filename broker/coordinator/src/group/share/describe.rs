@@ -11,10 +11,8 @@ impl ShareGroup {
     /// Describes the group. The caller fills in the group id.
     pub fn describe(&self, image: &ClusterImage) -> DescribedGroup {
         let members = self.stored.members.iter().map(|(id, member)| {
-            let (member, current) = (
-                member.clone(),
-                self.stored.current.get(id).cloned().unwrap_or_default(),
-            );
+            let member = member.clone();
+            let current = self.stored.current.get(id).cloned().unwrap_or_default();
             let topics = current.assigned_partitions.into_iter().filter_map(|topic| {
                 Some(TopicPartitions {
                     topic_id: topic.topic_id,

@@ -15,35 +15,36 @@ use protocol::messages::share_group_heartbeat_response::{
 
 use super::assignor::{self, Subscriber};
 use super::states::Change;
-use super::{Assigned, Current, ShareGroup, ShareRecord, Target, each_of};
+use super::{Assigned, Current, ShareGroup, ShareRecord, Target, partition_ids};
 use crate::group::common::client::Sender;
 use crate::group::common::error::Refusal;
 use crate::group::common::lists::by_key;
 use crate::group::common::validation::{check_epoch, check_ids, require};
 use crate::group::turn::{Turn, TurnBasedGroup as _};
 
-const LEAVING: i32 = -1;
+const LEAVE_EPOCH: i32 = -1;
 
 /// Validates the fields that do not depend on the group.
 ///
 /// # Errors
 /// A field is missing or invalid.
 pub fn validate(request: &Request) -> Result<(), Refusal> {
-    let check = |holds, message| require(holds, ErrorCode::InvalidRequest, message);
+    let check = |condition, message| require(condition, ErrorCode::InvalidRequest, message);
     check_ids(
         &request.member_id,
         &request.group_id,
         request.rack_id.as_deref(),
     )?;
+    let names = request.subscribed_topic_names.as_ref();
+    let has_topics = names.is_some_and(|names| !names.is_empty());
     check(
-        request.member_epoch != 0
-            || request
-                .subscribed_topic_names
-                .as_ref()
-                .is_some_and(|names| !names.is_empty()),
+        request.member_epoch != 0 || has_topics,
         "SubscribedTopicNames must be set in first request.",
     )?;
-    check(request.member_epoch >= LEAVING, "MemberEpoch is invalid.")
+    check(
+        request.member_epoch >= LEAVE_EPOCH,
+        "MemberEpoch is invalid.",
+    )
 }
 
 impl ShareGroup {
@@ -53,18 +54,18 @@ impl ShareGroup {
     /// The member is unknown or fenced, the group is full, or a record would be too large.
     pub fn hear(
         &mut self,
-        turn: &mut Turn<'_>,
+        context: &mut Turn<'_>,
         request: &Request,
         sender: &Sender,
     ) -> Result<Change, Refusal> {
         let id = &request.member_id;
         let before = self.stored.members.get(id);
         match (before, request.member_epoch) {
-            (None, 0) => turn.check_room(self.stored.members.len())?,
-            (None, _) => return Err(turn.unknown_member(id)),
+            (None, 0) => context.check_group_size(self.stored.members.len())?,
+            (None, _) => return Err(context.unknown_member(id)),
             (Some(_), 0) => {}
-            (Some(_), LEAVING) => {
-                self.remove_member(turn, id);
+            (Some(_), LEAVE_EPOCH) => {
+                self.remove_member(context, id);
                 return Ok(Change::new());
             }
             (Some(_), epoch) => check_epoch(self.stored.current.get(id).is_some_and(|current| {
@@ -85,54 +86,56 @@ impl ShareGroup {
                 previous.subscribed_topic_names != member.subscribed_topic_names
             });
             let record = ShareRecord::Member(id.clone(), Some(member));
-            turn.check_fits(&record.encode(turn.group_id))?;
-            self.stored.write(turn, record);
+            context.check_fits(&record.encode(context.group_id))?;
+            self.stored.write(context, record);
             if has_other_topics {
-                self.bump_epoch(turn);
+                self.bump_epoch(context);
             }
         }
-        turn.renew_session(&mut self.timers, id);
-        self.follow_topics(turn)
+        context.renew_session(&mut self.timers, id);
+        self.refresh_topics(context)
     }
 
     /// The second phase: gives the member its target assignment and builds the response.
     ///
     /// # Errors
     /// The member was removed after the first phase.
-    pub fn answer(&mut self, turn: &mut Turn<'_>, request: &Request) -> Result<Response, Refusal> {
+    pub fn answer(
+        &mut self,
+        context: &mut Turn<'_>,
+        request: &Request,
+    ) -> Result<Response, Refusal> {
         let id = &request.member_id;
-        if request.member_epoch == LEAVING {
+        if request.member_epoch == LEAVE_EPOCH {
             return Ok(Response {
                 member_id: Some(id.clone()),
-                member_epoch: LEAVING,
+                member_epoch: LEAVE_EPOCH,
                 ..Default::default()
             });
         }
         if !self.stored.members.contains_key(id) {
-            return Err(turn.unknown_member(id));
+            return Err(context.unknown_member(id));
         }
         let is_behind = self.stored.assignment_epoch() < self.stored.group_epoch();
-        let is_waiting =
-            is_behind && (self.is_busy(turn) || !turn.may_assign(self.stored.assigned_at_ms()));
+        let is_waiting = is_behind
+            && (self.is_busy(context) || !context.may_assign(self.stored.assigned_at_ms()));
         if is_behind && !is_waiting {
-            self.assign(turn);
+            self.assign(context);
         }
-        let (member_epoch, before) = (
-            self.stored.assignment_epoch(),
-            self.stored.current.get(id).cloned().unwrap_or_default(),
-        );
-        let assigned_partitions = self.next_partitions(turn, request, &before);
+        let member_epoch = self.stored.assignment_epoch();
+        let before = self.stored.current.get(id).cloned().unwrap_or_default();
+        let assigned_partitions = self.next_partitions(context, request, &before);
         let is_changed = assigned_partitions != before.assigned_partitions;
         // A member that sends its previous epoch has missed a response.
         let must_send_assignment = is_changed
             || request.subscribed_topic_names.is_some()
             || request.member_epoch != before.member_epoch;
-        let told = assigned_partitions.iter().map(|topic| TopicPartitions {
+        let topic_partitions = assigned_partitions.iter().map(|topic| TopicPartitions {
             topic_id: topic.topic_id,
             partitions: topic.partitions.clone(),
         });
         let assignment = must_send_assignment.then(|| Assignment {
-            topic_partitions: told.collect(),
+            topic_partitions: topic_partitions.collect(),
         });
         if is_changed || member_epoch != before.member_epoch {
             let current = Current {
@@ -142,12 +145,12 @@ impl ShareGroup {
                 assigned_partitions,
             };
             self.stored
-                .write(turn, ShareRecord::Current(id.clone(), Some(current)));
+                .write(context, ShareRecord::Current(id.clone(), Some(current)));
         }
         Ok(Response {
             member_id: Some(id.clone()),
             member_epoch,
-            heartbeat_interval_ms: turn.heartbeat_interval_ms(is_waiting),
+            heartbeat_interval_ms: context.heartbeat_interval_ms(is_waiting),
             assignment,
             ..Default::default()
         })
@@ -157,42 +160,44 @@ impl ShareGroup {
     /// computed.
     fn next_partitions(
         &self,
-        turn: &Turn<'_>,
+        context: &Turn<'_>,
         request: &Request,
         before: &Current,
     ) -> Vec<current::TopicPartitions> {
-        let mut assigned = match self.stored.assignment_epoch() == before.member_epoch {
-            true => before.assigned_partitions.clone(),
-            false => {
-                let target = self
-                    .stored
-                    .targets
-                    .get(&request.member_id)
-                    .into_iter()
-                    .flat_map(|target| &target.topic_partitions);
-                target
-                    .map(|topic| current::TopicPartitions {
-                        topic_id: topic.topic_id,
-                        partitions: topic.partitions.clone(),
-                    })
-                    .collect()
-            }
+        let mut assigned = if self.stored.assignment_epoch() == before.member_epoch {
+            before.assigned_partitions.clone()
+        } else {
+            let target = self
+                .stored
+                .targets
+                .get(&request.member_id)
+                .into_iter()
+                .flat_map(|target| &target.topic_partitions);
+            target
+                .map(|topic| current::TopicPartitions {
+                    topic_id: topic.topic_id,
+                    partitions: topic.partitions.clone(),
+                })
+                .collect()
         };
         let names: Option<BTreeSet<&str>> = request
             .subscribed_topic_names
             .as_ref()
             .map(|names| names.iter().map(String::as_str).collect());
         assigned.retain(|entry| {
-            turn.image.topic_by_id(entry.topic_id).is_some_and(|topic| {
-                names
-                    .as_ref()
-                    .is_none_or(|names| names.contains(&*topic.name))
-            })
+            context
+                .image
+                .topic_by_id(entry.topic_id)
+                .is_some_and(|topic| {
+                    names
+                        .as_ref()
+                        .is_none_or(|names| names.contains(&*topic.name))
+                })
         });
         assigned
     }
 
-    fn assign(&mut self, turn: &mut Turn<'_>) {
+    fn assign(&mut self, context: &mut Turn<'_>) {
         let subscribers = self.stored.members.iter().map(|(id, member)| {
             let target = self
                 .stored
@@ -203,22 +208,20 @@ impl ShareGroup {
             let topics = member
                 .subscribed_topic_names
                 .iter()
-                .filter_map(|name| Some(turn.image.topic(name)?.id));
+                .filter_map(|name| Some(context.image.topic(name)?.id));
             (
                 id.clone(),
                 Subscriber {
                     topics: topics.collect(),
                     before: target
-                        .flat_map(|topic| each_of(topic.topic_id, &topic.partitions))
+                        .flat_map(|topic| partition_ids(topic.topic_id, &topic.partitions))
                         .collect(),
                 },
             )
         });
         let (ids, subscribers): (Vec<_>, Vec<_>) = subscribers.unzip();
-        for (id, partitions) in ids.into_iter().zip(assignor::assign(
-            &subscribers,
-            &self.initialized(turn.image),
-        )) {
+        let assignments = assignor::assign(&subscribers, &self.initialized(context.image));
+        for (id, partitions) in ids.into_iter().zip(assignments) {
             let target = Target {
                 topic_partitions: by_key(partitions, |topic_id, partitions| TopicPartition {
                     topic_id,
@@ -227,14 +230,14 @@ impl ShareGroup {
             };
             if self.stored.targets.get(&id) != Some(&target) {
                 self.stored
-                    .write(turn, ShareRecord::Target(id, Some(target)));
+                    .write(context, ShareRecord::Target(id, Some(target)));
             }
         }
         let assigned = Assigned {
             assignment_epoch: self.stored.group_epoch(),
-            assignment_timestamp: turn.now.wall_ms,
+            assignment_timestamp: context.now.wall_ms,
         };
         self.stored
-            .write(turn, ShareRecord::Assigned(Some(assigned)));
+            .write(context, ShareRecord::Assigned(Some(assigned)));
     }
 }

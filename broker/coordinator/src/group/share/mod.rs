@@ -26,8 +26,8 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use crate::group::Kind;
-use crate::group::common::member_timers::Timers;
-use crate::group::common::metadata_hash::hash_of;
+use crate::group::common::member_timers::MemberTimers;
+use crate::group::common::metadata_hash::hash_topics;
 use crate::group::stored::stored_records;
 use crate::group::turn::{Turn, TurnBasedGroup};
 
@@ -50,7 +50,7 @@ type Partitions = BTreeSet<PartitionId>;
 #[derive(Debug, Default)]
 pub struct ShareGroup {
     pub(super) stored: Stored,
-    timers: Timers,
+    timers: MemberTimers,
     /// The deadline of the share state initialization or deletion in progress. Only one runs at a
     /// time.
     busy_until: Duration,
@@ -78,15 +78,15 @@ impl ShareGroup {
     }
 
     fn metadata_hash(&self, image: &ClusterImage) -> i64 {
-        hash_of(self.topic_names().into_iter(), image)
+        hash_topics(self.topic_names().into_iter(), image)
     }
 
-    fn bump_epoch(&mut self, turn: &mut Turn<'_>) {
+    fn bump_epoch(&mut self, context: &mut Turn<'_>) {
         let epoch = Epoch {
             epoch: self.stored.group_epoch() + 1,
-            metadata_hash: self.metadata_hash(turn.image),
+            metadata_hash: self.metadata_hash(context.image),
         };
-        self.stored.write(turn, ShareRecord::Epoch(Some(epoch)));
+        self.stored.write(context, ShareRecord::Epoch(Some(epoch)));
     }
 }
 
@@ -118,25 +118,25 @@ impl TurnBasedGroup for ShareGroup {
         settings.share.membership.of(group_id, image)
     }
 
-    fn timers(&mut self) -> &mut Timers {
+    fn timers(&mut self) -> &mut MemberTimers {
         &mut self.timers
     }
 
-    fn remove_member(&mut self, turn: &mut Turn<'_>, member_id: &str) {
-        for end in ShareRecord::member_tombstones(member_id) {
-            self.stored.write(turn, end);
+    fn remove_member(&mut self, context: &mut Turn<'_>, member_id: &str) {
+        for tombstone in ShareRecord::member_tombstones(member_id) {
+            self.stored.write(context, tombstone);
         }
-        self.timers.forget(member_id);
-        self.bump_epoch(turn);
+        self.timers.cancel_all(member_id);
+        self.bump_epoch(context);
     }
 
-    fn loaded(&mut self, turn: &Turn<'_>) {
+    fn loaded(&mut self, context: &Turn<'_>) {
         for member_id in self.stored.members.keys() {
-            turn.renew_session(&mut self.timers, member_id);
+            context.renew_session(&mut self.timers, member_id);
         }
     }
 }
 
-fn each_of(topic: Uuid, indexes: &[i32]) -> impl Iterator<Item = PartitionId> {
+fn partition_ids(topic: Uuid, indexes: &[i32]) -> impl Iterator<Item = PartitionId> {
     indexes.iter().map(move |index| (topic, *index))
 }

@@ -22,7 +22,7 @@ use protocol::messages::coordinator::share_group_state_partition_metadata_value:
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
-use super::{Partitions, ShareGroup, ShareRecord, States, each_of};
+use super::{Partitions, ShareGroup, ShareRecord, States, partition_ids};
 use crate::group::common::error::Refusal;
 use crate::group::common::lists::by_key;
 use crate::group::common::validation::require;
@@ -34,13 +34,13 @@ use crate::share::state::{NO_OFFSET, Operation};
 pub type Change = Vec<(PartitionId, Operation)>;
 
 /// The group's state partition metadata, restricted to existing topics.
-struct Known {
+struct StateMetadata {
     initializing: Partitions,
     initialized: Partitions,
     deleting: BTreeSet<Uuid>,
 }
 
-impl Known {
+impl StateMetadata {
     fn has_topic(&self, topic_id: Uuid) -> bool {
         let of_topic = |set: &Partitions| {
             set.range((topic_id, 0)..=(topic_id, i32::MAX))
@@ -58,17 +58,17 @@ impl Known {
 }
 
 impl ShareGroup {
-    fn known(&self, image: &ClusterImage) -> Known {
+    fn metadata(&self, image: &ClusterImage) -> StateMetadata {
         let exists = |topic| image.topic_by_id(topic).is_some();
         let set = |list: &[TopicPartitionsInfo]| {
             list.iter()
                 .filter(|topic| exists(topic.topic_id))
-                .flat_map(|topic| each_of(topic.topic_id, &topic.partitions))
+                .flat_map(|topic| partition_ids(topic.topic_id, &topic.partitions))
                 .collect()
         };
         let none = States::default();
         let states = self.stored.states.as_ref().unwrap_or(&none);
-        Known {
+        StateMetadata {
             initializing: set(&states.initializing_topics),
             initialized: set(&states.initialized_topics),
             deleting: states
@@ -81,14 +81,15 @@ impl ShareGroup {
     }
 
     pub fn initialized(&self, image: &ClusterImage) -> Partitions {
-        self.known(image).initialized
+        self.metadata(image).initialized
     }
 
     /// Records the metadata and bumps the group epoch, so that a later change fences one still in
     /// flight.
-    fn record(&mut self, turn: &mut Turn<'_>, known: Known) -> Result<(), Refusal> {
+    fn record(&mut self, context: &mut Turn<'_>, metadata: StateMetadata) -> Result<(), Refusal> {
         let name = |id| {
-            turn.image
+            context
+                .image
                 .topic_by_id(id)
                 .map(|topic| topic.name.to_string())
                 .unwrap_or_default()
@@ -101,9 +102,9 @@ impl ShareGroup {
             })
         };
         let record = ShareRecord::States(Some(States {
-            initializing_topics: list(known.initializing),
-            initialized_topics: list(known.initialized),
-            deleting_topics: known
+            initializing_topics: list(metadata.initializing),
+            initialized_topics: list(metadata.initialized),
+            deleting_topics: metadata
                 .deleting
                 .into_iter()
                 .map(|topic_id| TopicInfo {
@@ -112,41 +113,42 @@ impl ShareGroup {
                 })
                 .collect(),
         }));
-        turn.check_fits(&record.encode(turn.group_id))?;
-        self.bump_epoch(turn);
-        self.stored.write(turn, record);
+        context.check_fits(&record.encode(context.group_id))?;
+        self.bump_epoch(context);
+        self.stored.write(context, record);
         Ok(())
     }
 
-    pub(super) fn is_busy(&self, turn: &Turn<'_>) -> bool {
-        turn.now.monotonic < self.busy_until
+    pub(super) fn is_busy(&self, context: &Turn<'_>) -> bool {
+        context.now.monotonic < self.busy_until
     }
 
     fn begin(
         &mut self,
-        turn: &mut Turn<'_>,
-        known: Known,
+        context: &mut Turn<'_>,
+        metadata: StateMetadata,
         change: Change,
     ) -> Result<Change, Refusal> {
         if !change.is_empty() {
-            self.record(turn, known)?;
-            self.busy_until = turn.now.monotonic + turn.settings.share.initialize_retry;
+            self.record(context, metadata)?;
+            self.busy_until = context.now.monotonic + context.settings.share.initialize_retry;
         }
         Ok(change)
     }
 
     fn initialize(
         &mut self,
-        turn: &mut Turn<'_>,
+        context: &mut Turn<'_>,
         starts: Vec<(PartitionId, i64)>,
     ) -> Result<Change, Refusal> {
-        let (mut known, state_epoch) = (self.known(turn.image), self.stored.group_epoch() + 1);
+        let mut metadata = self.metadata(context.image);
+        let state_epoch = self.stored.group_epoch() + 1;
         for ((topic_id, _), _) in &starts {
-            if !known.has_topic(*topic_id)
-                && let Some(topic) = turn.image.topic_by_id(*topic_id)
+            if !metadata.has_topic(*topic_id)
+                && let Some(topic) = context.image.topic_by_id(*topic_id)
             {
-                known.deleting.remove(topic_id);
-                known.initializing.extend(all_of(topic));
+                metadata.deleting.remove(topic_id);
+                metadata.initializing.extend(all_partitions(topic));
             }
         }
         let change = starts.into_iter().map(|(id, start_offset)| {
@@ -158,46 +160,44 @@ impl ShareGroup {
                 },
             )
         });
-        self.begin(turn, known, change.collect())
+        self.begin(context, metadata, change.collect())
     }
 
     /// Handles subscribed topics that were created, deleted or expanded.
-    pub(super) fn follow_topics(&mut self, turn: &mut Turn<'_>) -> Result<Change, Refusal> {
-        if self.is_busy(turn)
-            || self.complete_at == Some((turn.image.applied.offset, self.stored.group_epoch()))
-        {
+    pub(super) fn refresh_topics(&mut self, context: &mut Turn<'_>) -> Result<Change, Refusal> {
+        let position = (context.image.applied.offset, self.stored.group_epoch());
+        if self.is_busy(context) || self.complete_at == Some(position) {
             return Ok(Change::new());
         }
-        let known = self.known(turn.image);
+        let metadata = self.metadata(context.image);
         let subscribed = self
             .topic_names()
             .into_iter()
-            .filter_map(|name| turn.image.topic(name))
-            .flat_map(|topic| all_of(topic));
+            .filter_map(|name| context.image.topic(name))
+            .flat_map(|topic| all_partitions(topic));
         let missing: Vec<_> = subscribed
-            .filter(|id| !known.initialized.contains(id))
-            .map(|id| (id, known.start_offset(id)))
+            .filter(|id| !metadata.initialized.contains(id))
+            .map(|id| (id, metadata.start_offset(id)))
             .collect();
         if !missing.is_empty() {
-            return self.initialize(turn, missing);
+            return self.initialize(context, missing);
         }
-        if self.stored.epoch.as_ref().map(|epoch| epoch.metadata_hash)
-            != Some(self.metadata_hash(turn.image))
-        {
-            self.bump_epoch(turn);
+        let recorded_hash = self.stored.epoch.as_ref().map(|epoch| epoch.metadata_hash);
+        if recorded_hash != Some(self.metadata_hash(context.image)) {
+            self.bump_epoch(context);
         }
-        self.complete_at = Some((turn.image.applied.offset, self.stored.group_epoch()));
+        self.complete_at = Some((context.image.applied.offset, self.stored.group_epoch()));
         Ok(Change::new())
     }
 
-    fn check_idle(&self, turn: &Turn<'_>) -> Result<(), Refusal> {
+    fn check_idle(&self, context: &Turn<'_>) -> Result<(), Refusal> {
         require(
             self.stored.is_empty(),
             ErrorCode::NonEmptyGroup,
             ErrorCode::NonEmptyGroup.message(),
         )?;
         require(
-            !self.is_busy(turn),
+            !self.is_busy(context),
             ErrorCode::CoordinatorLoadInProgress,
             "Another change of the group's offsets is in progress.",
         )
@@ -209,11 +209,11 @@ impl ShareGroup {
     /// The group has members, or another change is in progress.
     pub fn begin_reset(
         &mut self,
-        turn: &mut Turn<'_>,
+        context: &mut Turn<'_>,
         starts: Vec<(PartitionId, i64)>,
     ) -> Result<Change, Refusal> {
-        self.check_idle(turn)?;
-        self.initialize(turn, starts)
+        self.check_idle(context)?;
+        self.initialize(context, starts)
     }
 
     /// Starts deleting the share state of the selected topics.
@@ -222,27 +222,27 @@ impl ShareGroup {
     /// As [`Self::begin_reset`].
     pub fn begin_deletion(
         &mut self,
-        turn: &mut Turn<'_>,
+        context: &mut Turn<'_>,
         is_selected: impl Fn(&Uuid) -> bool,
     ) -> Result<Change, Refusal> {
-        self.check_idle(turn)?;
-        let mut known = self.known(turn.image);
-        for set in [&mut known.initializing, &mut known.initialized] {
-            known
+        self.check_idle(context)?;
+        let mut metadata = self.metadata(context.image);
+        for set in [&mut metadata.initializing, &mut metadata.initialized] {
+            metadata
                 .deleting
                 .extend(set.iter().map(|id| id.0).filter(&is_selected));
             set.retain(|id| !is_selected(&id.0));
         }
-        let topics = known
+        let topics = metadata
             .deleting
             .iter()
             .filter(|topic_id| is_selected(topic_id))
-            .filter_map(|id| turn.image.topic_by_id(*id));
+            .filter_map(|id| context.image.topic_by_id(*id));
         let change = topics
-            .flat_map(|topic| all_of(topic))
+            .flat_map(|topic| all_partitions(topic))
             .map(|id| (id, Operation::Delete))
             .collect();
-        self.begin(turn, known, change)
+        self.begin(context, metadata, change)
     }
 
     /// Cancels a started change whose record was not committed in time. The next request may
@@ -258,11 +258,11 @@ impl ShareGroup {
     /// The record would exceed the maximum batch size.
     pub fn end_change(
         &mut self,
-        turn: &mut Turn<'_>,
+        context: &mut Turn<'_>,
         change: &Change,
         has_failed: impl Fn(&PartitionId) -> bool,
     ) -> Result<(), Refusal> {
-        let mut known = self.known(turn.image);
+        let mut metadata = self.metadata(context.image);
         let unfinished: BTreeSet<Uuid> = change
             .iter()
             .filter(|(id, _)| has_failed(id))
@@ -271,31 +271,33 @@ impl ShareGroup {
         for (id, operation) in change.iter().filter(|(id, _)| !has_failed(id)) {
             if *operation != Operation::Delete {
                 // The topic's state may have been deleted in the meantime.
-                if known.has_topic(id.0) {
-                    known.initializing.remove(id);
-                    known.initialized.insert(*id);
+                if metadata.has_topic(id.0) {
+                    metadata.initializing.remove(id);
+                    metadata.initialized.insert(*id);
                 }
             } else if !unfinished.contains(&id.0) {
-                known.deleting.remove(&id.0);
+                metadata.deleting.remove(&id.0);
             }
         }
         if !unfinished.is_empty() {
             tracing::warn!(
-                group = turn.group_id,
+                group = context.group_id,
                 "failed to update share group state; check that __share_group_state is available"
             );
         }
         self.busy_until = Duration::ZERO;
-        self.record(turn, known)
+        self.record(context, metadata)
     }
 
     /// Whether the group can be deleted without leaving share state behind.
     pub fn has_no_states(&self, image: &ClusterImage) -> bool {
-        let known = self.known(image);
-        known.initializing.is_empty() && known.initialized.is_empty() && known.deleting.is_empty()
+        let metadata = self.metadata(image);
+        metadata.initializing.is_empty()
+            && metadata.initialized.is_empty()
+            && metadata.deleting.is_empty()
     }
 }
 
-fn all_of(topic: &TopicImage) -> impl Iterator<Item = PartitionId> {
+fn all_partitions(topic: &TopicImage) -> impl Iterator<Item = PartitionId> {
     (0..topic.partition_count()).map(|index| (topic.id, index))
 }

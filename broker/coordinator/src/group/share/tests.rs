@@ -13,12 +13,12 @@ use protocol::types::Uuid;
 use super::assignor::{Subscriber, assign};
 use super::{Partitions, ShareGroup};
 use crate::group::common::client::Sender;
-use crate::group::harness::{Bed, GROUP};
+use crate::group::harness::{GROUP, Harness};
 use crate::share::state::{NO_OFFSET, Operation};
 
 /// Returns the member's epoch and partition count. With `fails`, state initialization fails.
-fn beat(
-    bed: &mut Bed,
+fn send_heartbeat(
+    harness: &mut Harness,
     member: &str,
     member_epoch: i32,
     fails: bool,
@@ -30,16 +30,16 @@ fn beat(
         rack_id: None,
         subscribed_topic_names: Some(vec!["t".into()]),
     };
-    let answer = bed.turn(|group: &mut ShareGroup, turn| {
-        let change = group.hear(turn, &request, &Sender::default())?;
+    let response = harness.run_operation(|group: &mut ShareGroup, context| {
+        let change = group.hear(context, &request, &Sender::default())?;
         if !change.is_empty() {
-            group.end_change(turn, &change, |_| fails)?;
+            group.end_change(context, &change, |_| fails)?;
         }
-        group.answer(turn, &request)
+        group.answer(context, &request)
     })?;
     Ok((
-        answer.member_epoch,
-        answer
+        response.member_epoch,
+        response
             .assignment
             .iter()
             .flat_map(|assignment| &assignment.topic_partitions)
@@ -50,29 +50,32 @@ fn beat(
 
 #[test]
 fn a_partition_is_assigned_once_its_state_exists() {
-    let mut bed = Bed::new();
-    let (epoch, partitions) = beat(&mut bed, "a", 0, true).unwrap();
+    let mut harness = Harness::new();
+    let (epoch, partitions) = send_heartbeat(&mut harness, "a", 0, true).unwrap();
     assert_eq!(partitions, 0);
-    bed.restart();
-    bed.pass(Duration::from_secs(1));
+    harness.restart();
+    harness.advance(Duration::from_secs(1));
     assert_eq!(
-        beat(&mut bed, "a", epoch + 1, false),
+        send_heartbeat(&mut harness, "a", epoch + 1, false),
         Err(ErrorCode::FencedMemberEpoch)
     );
-    assert_eq!(beat(&mut bed, "a", epoch, false).unwrap().1, 4);
+    assert_eq!(
+        send_heartbeat(&mut harness, "a", epoch, false).unwrap().1,
+        4
+    );
 }
 
 /// The partitions and start offsets of the states that a joining member has initialized; `fails` says which fail.
-fn initialized_by_join(bed: &mut Bed, fails: impl Fn(i32) -> bool) -> Vec<(i32, i64)> {
+fn initialized_by_join(harness: &mut Harness, fails: impl Fn(i32) -> bool) -> Vec<(i32, i64)> {
     let request = ShareGroupHeartbeatRequest {
         group_id: GROUP.into(),
         member_id: "a".into(),
         subscribed_topic_names: Some(vec!["t".into()]),
         ..Default::default()
     };
-    let change = bed.turn(|group: &mut ShareGroup, turn| {
-        let change = group.hear(turn, &request, &Sender::default())?;
-        group.end_change(turn, &change, |id| fails(id.1))?;
+    let change = harness.run_operation(|group: &mut ShareGroup, context| {
+        let change = group.hear(context, &request, &Sender::default())?;
+        group.end_change(context, &change, |id| fails(id.1))?;
         Ok(change)
     });
     let start_of = |((_, index), operation)| {
@@ -86,15 +89,15 @@ fn initialized_by_join(bed: &mut Bed, fails: impl Fn(i32) -> bool) -> Vec<(i32, 
 
 #[test]
 fn only_added_partitions_start_at_offset_zero() {
-    let mut bed = Bed::new();
-    let topic_id = bed.image.topic("t").unwrap().id;
+    let mut harness = Harness::new();
+    let topic_id = harness.image.topic("t").unwrap().id;
     // neither a reset of one partition nor a failed attempt makes the others count as added
-    let reset = bed.turn(|group: &mut ShareGroup, turn| {
-        let change = group.begin_reset(turn, vec![((topic_id, 0), 7)])?;
-        group.end_change(turn, &change, |_| false)
+    let reset = harness.run_operation(|group: &mut ShareGroup, context| {
+        let change = group.begin_reset(context, vec![((topic_id, 0), 7)])?;
+        group.end_change(context, &change, |_| false)
     });
     reset.unwrap();
-    let first = initialized_by_join(&mut bed, |index| index == 3);
+    let first = initialized_by_join(&mut harness, |index| index == 3);
     assert_eq!(first, [(1, NO_OFFSET), (2, NO_OFFSET), (3, NO_OFFSET)]);
 
     let added = MetadataRecord::Partition(PartitionRecord {
@@ -105,30 +108,31 @@ fn only_added_partitions_start_at_offset_zero() {
         leader: 1,
         ..Default::default()
     });
-    bed.image = Arc::new(fixtures::apply(&bed.image, &[added]));
+    harness.image = Arc::new(fixtures::apply(&harness.image, &[added]));
     for fails in [true, false] {
-        bed.restart();
-        let starts = initialized_by_join(&mut bed, |_| fails);
+        harness.restart();
+        let starts = initialized_by_join(&mut harness, |_| fails);
         assert_eq!(starts, [(3, NO_OFFSET), (4, 0)]);
     }
-    assert_eq!(initialized_by_join(&mut bed, |_| false), []);
+    assert_eq!(initialized_by_join(&mut harness, |_| false), []);
 }
 
 #[test]
-fn a_silent_member_goes_and_the_group_stays() {
-    let mut bed = Bed::new();
-    let (epoch, _) = beat(&mut bed, "a", 0, false).unwrap();
-    bed.restart();
-    bed.pass(Duration::from_secs(100_000));
+fn a_session_timeout_removes_the_member_and_keeps_the_group() {
+    let mut harness = Harness::new();
+    let (epoch, _) = send_heartbeat(&mut harness, "a", 0, false).unwrap();
+    harness.restart();
+    harness.advance(Duration::from_secs(100_000));
     assert_eq!(
-        beat(&mut bed, "a", epoch, false),
+        send_heartbeat(&mut harness, "a", epoch, false),
         Err(ErrorCode::UnknownMemberId)
     );
     assert_eq!(
-        bed.groups
+        harness
+            .groups
             .find::<ShareGroup>(GROUP)
             .unwrap()
-            .initialized(&bed.image)
+            .initialized(&harness.image)
             .len(),
         4
     );
@@ -136,35 +140,41 @@ fn a_silent_member_goes_and_the_group_stays() {
 
 #[test]
 fn an_interrupted_deletion_is_remembered() {
-    let mut bed = Bed::new();
-    let begin = |bed: &mut Bed| {
-        bed.turn(|group: &mut ShareGroup, turn| group.begin_deletion(turn, |_| true))
+    let mut harness = Harness::new();
+    let begin = |harness: &mut Harness| {
+        harness.run_operation(|group: &mut ShareGroup, context| {
+            group.begin_deletion(context, |_| true)
+        })
     };
-    beat(&mut bed, "a", 0, false).unwrap();
-    assert_eq!(begin(&mut bed), Err(ErrorCode::NonEmptyGroup));
-    beat(&mut bed, "a", -1, false).unwrap();
-    let change = begin(&mut bed).unwrap();
+    send_heartbeat(&mut harness, "a", 0, false).unwrap();
+    assert_eq!(begin(&mut harness), Err(ErrorCode::NonEmptyGroup));
+    send_heartbeat(&mut harness, "a", -1, false).unwrap();
+    let change = begin(&mut harness).unwrap();
     assert_eq!(
-        (change.len(), begin(&mut bed)),
+        (change.len(), begin(&mut harness)),
         (4, Err(ErrorCode::CoordinatorLoadInProgress))
     );
-    bed.restart();
-    assert_eq!(begin(&mut bed).unwrap(), change);
-    bed.turn(|group: &mut ShareGroup, turn| group.end_change(turn, &change, |_| false))
+    harness.restart();
+    assert_eq!(begin(&mut harness).unwrap(), change);
+    harness
+        .run_operation(|group: &mut ShareGroup, context| {
+            group.end_change(context, &change, |_| false)
+        })
         .unwrap();
     assert!(
-        bed.groups
+        harness
+            .groups
             .find::<ShareGroup>(GROUP)
             .unwrap()
-            .has_no_states(&bed.image)
+            .has_no_states(&harness.image)
     );
-    bed.take(bed.groups.delete_group(GROUP, 1).0);
-    bed.restart();
-    assert_eq!(bed.groups.len(), 0);
+    harness.apply(harness.groups.delete_group(GROUP, 1).0);
+    harness.restart();
+    assert_eq!(harness.groups.len(), 0);
 }
 
 #[test]
-fn everybody_reads_and_everything_is_read() {
+fn every_member_and_every_partition_is_assigned() {
     for count in 1..20 {
         let ready: Partitions = (0..count).map(|index| (Uuid::ZERO, index)).collect();
         let mut assigned = Vec::new();

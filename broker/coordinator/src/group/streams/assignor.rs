@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use super::layout::Part;
+use super::layout::SubtopologyLayout;
 use super::tasks::{Role, Task, Tasks};
 
 pub(super) struct Candidate<'a> {
@@ -21,13 +21,14 @@ struct AssignmentBuilder<'a> {
     ranks: Vec<usize>,
     /// The members, sorted by load, rank and index.
     by_load: BTreeSet<(usize, usize, usize)>,
+    /// The tasks that each process has, in any role.
     copies: BTreeSet<(Task, &'a str)>,
 }
 
 /// Returns the assignments in member order. With too few processes there are fewer standby tasks.
 pub(super) fn assign(
     members: &[Candidate<'_>],
-    subtopologies: &BTreeMap<Rc<str>, Part>,
+    subtopologies: &BTreeMap<Rc<str>, SubtopologyLayout>,
     standbys: i32,
 ) -> Vec<Tasks> {
     let tasks = |has_state: bool| {
@@ -73,17 +74,19 @@ impl<'a> AssignmentBuilder<'a> {
     /// Assigns one copy of each task. Prefers its previous owner in this role, then in the other
     /// role, then the least loaded member.
     fn assign_role(&mut self, role: Role, mut tasks: Vec<Task>) {
-        let (total, members) = (self.copies.len() + tasks.len(), self.members.len().max(1));
-        let (each, mut extra) = (total / members, total % members);
+        let total = self.copies.len() + tasks.len();
+        let members = self.members.len().max(1);
+        let each = total / members;
+        let mut extra = total % members;
         // Sort by partition, so that a member that must give up tasks keeps some of every
         // subtopology.
         let order = tasks.clone();
-        tasks.sort_by_key(|task| task.1);
-        for former in if role == Role::Active {
-            [Role::Active, Role::Standby]
-        } else {
-            [Role::Standby, Role::Active]
-        } {
+        tasks.sort_by_key(|(_, partition)| *partition);
+        let former_roles = match role {
+            Role::Active => [Role::Active, Role::Standby],
+            Role::Standby => [Role::Standby, Role::Active],
+        };
+        for former in former_roles {
             tasks.retain(|task| {
                 let key = (former, task.clone());
                 let holders = self
@@ -91,7 +94,7 @@ impl<'a> AssignmentBuilder<'a> {
                     .get(&key)
                     .into_iter()
                     .flatten()
-                    .filter(|member_index| self.may_take(**member_index, task));
+                    .filter(|member_index| self.can_assign(**member_index, task));
                 let least = holders
                     .map(|member_index| (self.assigned[*member_index].len(), *member_index))
                     .min();
@@ -101,7 +104,7 @@ impl<'a> AssignmentBuilder<'a> {
                     return true;
                 };
                 extra -= usize::from(load == each);
-                self.give(member_index, role, task);
+                self.assign_task(member_index, role, task);
                 false
             });
         }
@@ -110,20 +113,20 @@ impl<'a> AssignmentBuilder<'a> {
             if let Some(&(.., member_index)) = self
                 .by_load
                 .iter()
-                .find(|(.., member_index)| self.may_take(*member_index, task))
+                .find(|(.., member_index)| self.can_assign(*member_index, task))
             {
-                self.give(member_index, role, task);
+                self.assign_task(member_index, role, task);
             }
         }
     }
 
-    fn may_take(&self, member_index: usize, task: &Task) -> bool {
+    fn can_assign(&self, member_index: usize, task: &Task) -> bool {
         !self
             .copies
             .contains(&(task.clone(), self.members[member_index].process))
     }
 
-    fn give(&mut self, member_index: usize, role: Role, task: &Task) {
+    fn assign_task(&mut self, member_index: usize, role: Role, task: &Task) {
         let (load, rank) = (self.assigned[member_index].len(), self.ranks[member_index]);
         self.by_load.remove(&(load, rank, member_index));
         self.by_load.insert((load + 1, rank, member_index));

@@ -9,7 +9,7 @@ use crate::group::common::validation::EPOCHS_FROM_VERSION;
 use crate::group::offset_commit::{Committer, OffsetToCommit};
 
 impl StreamsGroup {
-    fn readers_of<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a str> {
+    fn subtopologies_reading<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a str> {
         let all = self
             .stored
             .topology
@@ -20,7 +20,7 @@ impl StreamsGroup {
     }
 
     pub(in crate::group) fn subscribes_to(&self, topic: &str) -> bool {
-        !self.stored.is_empty() && self.readers_of(topic).next().is_some()
+        !self.stored.is_empty() && self.subtopologies_reading(topic).next().is_some()
     }
 
     /// A member with a stale epoch may commit only for tasks that it has owned since that epoch.
@@ -45,16 +45,19 @@ impl StreamsGroup {
         if epoch == current.member_epoch {
             return Ok(());
         }
-        let held = tasks::held(current);
-        let is_held = |offset: &OffsetToCommit| {
-            self.readers_of(&offset.topic).any(|id| {
-                held.get(&(Role::Active, (id.into(), offset.partition)))
+        let owned = tasks::owned(current);
+        let is_owned = |offset: &OffsetToCommit| {
+            self.subtopologies_reading(&offset.topic).any(|id| {
+                owned
+                    .get(&(Role::Active, (id.into(), offset.partition)))
                     .is_some_and(|since| *since <= epoch)
             })
         };
-        (epoch < current.member_epoch && offsets.iter().all(is_held))
-            .then_some(())
-            .ok_or(ErrorCode::StaleMemberEpoch)
+        if epoch < current.member_epoch && offsets.iter().all(is_owned) {
+            Ok(())
+        } else {
+            Err(ErrorCode::StaleMemberEpoch)
+        }
     }
 
     pub(in crate::group) fn check_fetcher(
@@ -65,9 +68,8 @@ impl StreamsGroup {
         match member_id.and_then(|id| self.stored.current.get(id)) {
             None if member_id.is_none() && epoch < 0 => Ok(()),
             None => Err(ErrorCode::UnknownMemberId),
-            Some(current) => (current.member_epoch == epoch)
-                .then_some(())
-                .ok_or(ErrorCode::StaleMemberEpoch),
+            Some(current) if current.member_epoch == epoch => Ok(()),
+            Some(_) => Err(ErrorCode::StaleMemberEpoch),
         }
     }
 }

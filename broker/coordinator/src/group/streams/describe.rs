@@ -10,7 +10,7 @@ use protocol::messages::streams_group_describe_response::{
     Topology,
 };
 use protocol::messages::streams_group_heartbeat_response::{
-    self as heard, EndpointToPartitions, TopicPartition,
+    self as response, EndpointToPartitions, TopicPartition,
 };
 
 use super::StreamsGroup;
@@ -21,7 +21,8 @@ impl StreamsGroup {
     /// Describes the group. The caller fills in the group id.
     pub fn describe(&self, image: &ClusterImage) -> DescribedGroup {
         let members = self.stored.members.iter().map(|(id, member)| {
-            let (member, current) = (member.clone(), self.stored.current.get(id));
+            let member = member.clone();
+            let current = self.stored.current.get(id);
             Member {
                 member_id: id.clone(),
                 member_epoch: current.map_or(0, |current| current.member_epoch),
@@ -92,7 +93,7 @@ impl StreamsGroup {
             let [active, standby] =
                 tasks::lists(&tasks::assigned(self.stored.current.get(id)?), read_by);
             Some(EndpointToPartitions {
-                user_endpoint: heard::Endpoint {
+                user_endpoint: response::Endpoint {
                     host: endpoint.host,
                     port: endpoint.port,
                 },
@@ -119,7 +120,7 @@ fn assignment(tasks: &Tasks) -> Assignment {
 
 /// Describes a topology. Once it is ready, its internal topics show their actual partition counts.
 fn topology(topology: &super::Topology, image: &ClusterImage) -> Topology {
-    let is_ready = Layout::new(topology, image).is_ok_and(|layout| layout.obstacle.is_none());
+    let is_ready = Layout::new(topology, image).is_ok_and(|layout| layout.not_ready.is_none());
     let topic = |info: stored::TopicInfo| TopicInfo {
         partitions: image
             .topic(&info.name)

@@ -14,7 +14,7 @@ use protocol::messages::streams_group_heartbeat_response::{
 use super::assignor::{self, Candidate};
 use super::layout::Layout;
 use super::reconcile::UNRELEASED;
-use super::request::{self, LEAVING};
+use super::request::{self, LEAVE_EPOCH};
 use super::tasks::{self, Tasks};
 use super::{Assigned, Epoch, StreamsGroup, StreamsRecord, Target, Topology};
 use crate::group::common::client::Sender;
@@ -34,16 +34,17 @@ impl StreamsGroup {
     /// record would be too large.
     pub fn heartbeat(
         &mut self,
-        turn: &mut Turn<'_>,
+        context: &mut Turn<'_>,
         request: &Request,
         sender: &Sender,
     ) -> Result<(Response, Vec<CreatableTopic>), Refusal> {
-        let (id, owned) = (&request.member_id, request::owned_tasks(request));
+        let id = &request.member_id;
+        let owned = request::owned_tasks(request);
         let before = self.stored.current.get(id).cloned().unwrap_or_default();
-        let had = tasks::assigned(&before);
+        let previous_tasks = tasks::assigned(&before);
         let mut response = Response {
             member_id: id.clone(),
-            member_epoch: LEAVING,
+            member_epoch: LEAVE_EPOCH,
             status: Some(Vec::new()),
             active_tasks: None,
             standby_tasks: None,
@@ -52,37 +53,37 @@ impl StreamsGroup {
             ..Default::default()
         };
         match (self.stored.members.contains_key(id), request.member_epoch) {
-            (false, 0) => turn.check_room(self.stored.members.len())?,
-            (false, _) => return Err(turn.unknown_member(id)),
+            (false, 0) => context.check_group_size(self.stored.members.len())?,
+            (false, _) => return Err(context.unknown_member(id)),
             (true, 0) => {}
-            (true, LEAVING) => {
-                self.note_shutdown(request);
-                self.remove_member(turn, id);
+            (true, LEAVE_EPOCH) => {
+                self.record_shutdown_request(request);
+                self.remove_member(context, id);
                 return Ok((response, Vec::new()));
             }
-            (true, epoch) => check_epoch(
-                epoch == before.member_epoch
-                    || (epoch == before.previous_member_epoch
-                        && owned
-                            .as_ref()
-                            .is_some_and(|owned| owned.keys().all(|key| had.contains_key(key)))),
-            )?,
+            (true, epoch) => {
+                let owns_only_assigned =
+                    |owned: &Tasks| owned.keys().all(|key| previous_tasks.contains_key(key));
+                let missed_response = epoch == before.previous_member_epoch
+                    && owned.as_ref().is_some_and(owns_only_assigned);
+                check_epoch(epoch == before.member_epoch || missed_response)?;
+            }
         }
-        let layout = self.admit(turn, request, sender, owned.as_ref())?;
-        self.note_shutdown(request);
-        let delay = self.assign_if_due(turn, &layout);
-        let after = self.reconcile(turn, id, &before, owned.as_ref());
-        let has = tasks::assigned(&after);
-        if request.member_epoch == 0 || has != had {
-            self.note_changed_tasks(id);
+        let layout = self.update_member(context, request, sender, owned.as_ref())?;
+        self.record_shutdown_request(request);
+        let delay = self.assign_if_due(context, &layout);
+        let after = self.reconcile(context, id, &before, owned.as_ref());
+        let current_tasks = tasks::assigned(&after);
+        if request.member_epoch == 0 || current_tasks != previous_tasks {
+            self.bump_endpoint_epoch(id);
         }
         // A member that reports tasks other than its assigned ones may have missed a response.
         if request.member_epoch == 0
-            || has != had
-            || owned.is_some_and(|owned| !owned.keys().eq(has.keys()))
+            || current_tasks != previous_tasks
+            || owned.is_some_and(|owned| !owned.keys().eq(current_tasks.keys()))
         {
             [response.active_tasks, response.standby_tasks] =
-                tasks::lists(&has, |subtopology_id, partitions, _| TaskIds {
+                tasks::lists(&current_tasks, |subtopology_id, partitions, _| TaskIds {
                     subtopology_id,
                     partitions,
                 })
@@ -91,35 +92,38 @@ impl StreamsGroup {
         }
         response.member_epoch = after.member_epoch;
         response.heartbeat_interval_ms =
-            turn.heartbeat_interval_ms(delay.is_some() || after.state == UNRELEASED);
+            context.heartbeat_interval_ms(delay.is_some() || after.state == UNRELEASED);
         response.endpoint_information_epoch = self.endpoint_epoch;
         response.partitions_by_user_endpoint = (request.endpoint_information_epoch
             != self.endpoint_epoch)
-            .then(|| self.endpoints(turn.image));
+            .then(|| self.endpoints(context.image));
         response.status = Some(self.statuses(id, delay, &layout));
         Ok((response, layout.to_create.clone()))
     }
 
-    fn note_shutdown(&mut self, request: &Request) {
+    fn record_shutdown_request(&mut self, request: &Request) {
         if request.shutdown_application {
-            self.stopped_by
+            self.shutdown_requested_by
                 .get_or_insert_with(|| request.member_id.clone());
         }
     }
 
     /// Records the member and the first topology, and bumps the epoch if an input of the assignment
     /// changed.
-    fn admit(
+    fn update_member(
         &mut self,
-        turn: &mut Turn<'_>,
+        context: &mut Turn<'_>,
         request: &Request,
         sender: &Sender,
         owned: Option<&Tasks>,
     ) -> Result<Rc<Layout>, Refusal> {
-        let (id, brought) = (&request.member_id, request::topology(request));
+        let id = &request.member_id;
+        let sent_topology = request::topology(request);
         let member = request::member(request, sender, self.stored.members.get(id));
         let is_changed = self.stored.members.get(id) != Some(&member);
-        let first = brought.clone().filter(|_| self.stored.topology.is_none());
+        let first = sent_topology
+            .clone()
+            .filter(|_| self.stored.topology.is_none());
         let records = [
             first.map(|topology| StreamsRecord::Topology(Some(topology))),
             is_changed.then(|| StreamsRecord::Member(id.clone(), Some(member))),
@@ -127,71 +131,72 @@ impl StreamsGroup {
         records
             .iter()
             .flatten()
-            .try_for_each(|record| turn.check_fits(&record.encode(turn.group_id)))?;
+            .try_for_each(|record| context.check_fits(&record.encode(context.group_id)))?;
         let topology = self
             .stored
             .topology
             .as_ref()
-            .or(brought.as_ref())
-            .ok_or_else(|| turn.unknown_member(id))?;
+            .or(sent_topology.as_ref())
+            .ok_or_else(|| context.unknown_member(id))?;
         require(
-            brought
+            sent_topology
                 .as_ref()
-                .is_none_or(|sent| sent.epoch < topology.epoch || is_same(sent, topology)),
+                .is_none_or(|sent| sent.epoch < topology.epoch || is_same_topology(sent, topology)),
             ErrorCode::InvalidRequest,
             "Topology updates are not supported yet.",
         )?;
         let layout = match &self.layout {
-            Some((offset, layout)) if *offset == turn.image.applied.offset => Rc::clone(layout),
-            _ => Rc::new(Layout::new(topology, turn.image)?),
+            Some((offset, layout)) if *offset == context.image.applied.offset => Rc::clone(layout),
+            _ => Rc::new(Layout::new(topology, context.image)?),
         };
         owned.map_or(Ok(()), |owned| layout.check_tasks(owned))?;
         let standbys = LastAssignmentConfig {
             key: String::from("num.standby.replicas"),
-            value: turn
+            value: context
                 .settings
                 .streams
-                .standbys(turn.group_id, turn.image)
+                .standbys(context.group_id, context.image)
                 .to_string(),
         };
         let mut epoch = Epoch {
             epoch: self.stored.group_epoch(),
             metadata_hash: layout.metadata_hash,
-            validated_topology_epoch: if layout.obstacle.is_none() {
+            validated_topology_epoch: if layout.not_ready.is_none() {
                 topology.epoch
             } else {
                 -1
             },
             last_assignment_configs: Some(vec![standbys]),
         };
-        if self.stored.is_empty() && self.delayed_until <= turn.now.monotonic {
-            self.delayed_until = turn.now.monotonic
-                + turn
-                    .settings
-                    .streams
-                    .initial_delay(turn.group_id, turn.image);
+        if self.stored.is_empty() && self.delayed_until <= context.now.monotonic {
+            let delay = context
+                .settings
+                .streams
+                .initial_delay(context.group_id, context.image);
+            self.delayed_until = context.now.monotonic + delay;
         }
         if is_changed || self.stored.epoch.as_ref() != Some(&epoch) {
             epoch.epoch += 1;
-            self.stored.write(turn, StreamsRecord::Epoch(Some(epoch)));
+            self.stored
+                .write(context, StreamsRecord::Epoch(Some(epoch)));
         }
         for record in records.into_iter().flatten() {
-            self.stored.write(turn, record);
+            self.stored.write(context, record);
         }
-        turn.renew_session(&mut self.timers, id);
-        self.layout = Some((turn.image.applied.offset, Rc::clone(&layout)));
+        context.renew_session(&mut self.timers, id);
+        self.layout = Some((context.image.applied.offset, Rc::clone(&layout)));
         Ok(layout)
     }
 
     /// Computes a new target assignment if one is due. Returns the reason if it is delayed.
-    fn assign_if_due(&mut self, turn: &mut Turn<'_>, layout: &Layout) -> Option<&'static str> {
-        if turn.now.monotonic < self.delayed_until {
+    fn assign_if_due(&mut self, context: &mut Turn<'_>, layout: &Layout) -> Option<&'static str> {
+        if context.now.monotonic < self.delayed_until {
             return Some("initial rebalance delay");
         }
         if self.stored.assignment_epoch() >= self.stored.group_epoch() {
             return None;
         }
-        if !turn.may_assign(self.stored.assigned_at_ms()) {
+        if !context.may_assign(self.stored.assigned_at_ms()) {
             return Some("assignment interval");
         }
         let members = self.stored.members.iter().map(|(id, member)| {
@@ -207,7 +212,10 @@ impl StreamsGroup {
         let assigned = assignor::assign(
             &members,
             &layout.subtopologies,
-            turn.settings.streams.standbys(turn.group_id, turn.image),
+            context
+                .settings
+                .streams
+                .standbys(context.group_id, context.image),
         );
         for (id, tasks) in ids.into_iter().zip(assigned) {
             let [active_tasks, standby_tasks] =
@@ -222,15 +230,15 @@ impl StreamsGroup {
             };
             if self.stored.targets.get(&id) != Some(&target) {
                 self.stored
-                    .write(turn, StreamsRecord::Target(id, Some(target)));
+                    .write(context, StreamsRecord::Target(id, Some(target)));
             }
         }
         let assigned = Assigned {
             assignment_epoch: self.stored.group_epoch(),
-            assignment_timestamp: turn.now.wall_ms,
+            assignment_timestamp: context.now.wall_ms,
         };
         self.stored
-            .write(turn, StreamsRecord::Assigned(Some(assigned)));
+            .write(context, StreamsRecord::Assigned(Some(assigned)));
         None
     }
 
@@ -239,21 +247,26 @@ impl StreamsGroup {
             status_code,
             status_detail,
         };
-        let epochs = self
+        let own = self
             .stored
             .members
             .get(id)
-            .map(|member| member.topology_epoch)
-            .zip(self.stored.topology.as_ref().map(|topology| topology.epoch));
-        let stale = epochs.filter(|(own, of_group)| own < of_group).map(|(own, of_group)| format!("The member's topology epoch {own} is behind the group's topology epoch {of_group}."));
-        let stopped = self.stopped_by.as_ref().map(|member| {
+            .map(|member| member.topology_epoch);
+        let of_group = self.stored.topology.as_ref().map(|topology| topology.epoch);
+        let behind = own.zip(of_group).filter(|(own, of_group)| own < of_group);
+        let stale = behind.map(|(own, of_group)| {
+            format!(
+                "The member's topology epoch {own} is behind the group's topology epoch {of_group}."
+            )
+        });
+        let stopped = self.shutdown_requested_by.as_ref().map(|member| {
             format!("Member {member} has asked for the whole application to shut down.")
         });
         let delay = delay.map(|cause| format!("Assignment delayed due to the configured {cause}."));
         [
             stale.map(|detail| status(STALE_TOPOLOGY, detail)),
             delay.map(|detail| status(ASSIGNMENT_DELAYED, detail)),
-            layout.obstacle.clone(),
+            layout.not_ready.clone(),
             stopped.map(|detail| status(SHUTDOWN_APPLICATION, detail)),
         ]
         .into_iter()
@@ -263,7 +276,7 @@ impl StreamsGroup {
 }
 
 /// Compares topologies, ignoring the order of their subtopologies.
-fn is_same(one: &Topology, other: &Topology) -> bool {
+fn is_same_topology(one: &Topology, other: &Topology) -> bool {
     let [one, other] = [one, other].map(|topology| {
         let mut parts: Vec<_> = topology.subtopologies.iter().collect();
         parts.sort_by_key(|subtopology| &subtopology.subtopology_id);

@@ -14,7 +14,7 @@ use super::request::TASKS_MAX;
 use super::tasks::Tasks;
 use super::{MISSING_INTERNAL_TOPICS, Topology};
 use crate::group::common::error::Refusal;
-use crate::group::common::metadata_hash::hash_of;
+use crate::group::common::metadata_hash::hash_topics;
 use crate::group::common::validation::require;
 
 const MISSING_SOURCE_TOPICS: i8 = 1;
@@ -26,20 +26,22 @@ const DEPTH_MAX: usize = 200;
 pub(super) struct Layout {
     pub(super) metadata_hash: i64,
     /// Why there are no tasks yet.
-    pub(super) obstacle: Option<Status>,
+    pub(super) not_ready: Option<Status>,
     pub(super) to_create: Vec<CreatableTopic>,
-    pub(super) subtopologies: BTreeMap<Rc<str>, Part>,
+    pub(super) subtopologies: BTreeMap<Rc<str>, SubtopologyLayout>,
 }
 
 #[derive(Debug)]
-pub(super) struct Part {
+pub(super) struct SubtopologyLayout {
     pub(super) tasks: i32,
     pub(super) has_state: bool,
 }
 
-enum Stop {
+/// Why a topology has no tasks.
+enum LayoutError {
     Invalid(&'static str),
-    Waits(i8, String),
+    /// The topics are missing or incorrectly partitioned: a status code and its detail.
+    NotReady(i8, String),
 }
 
 /// Partition counts by topic.
@@ -72,18 +74,18 @@ impl Layout {
             .map(|topic| topic.name.as_str());
         let names: BTreeSet<&str> = all.iter().flat_map(inputs).chain(changelogs).collect();
         let mut layout = Self {
-            metadata_hash: hash_of(names.into_iter(), image),
+            metadata_hash: hash_topics(names.into_iter(), image),
             ..Self::default()
         };
         match layout.compute(all, image) {
             Ok(()) => {}
-            Err(Stop::Waits(status_code, status_detail)) => {
-                layout.obstacle = Some(Status {
+            Err(LayoutError::NotReady(status_code, status_detail)) => {
+                layout.not_ready = Some(Status {
                     status_code,
                     status_detail,
                 })
             }
-            Err(Stop::Invalid(message)) => {
+            Err(LayoutError::Invalid(message)) => {
                 return Err(Refusal::new(ErrorCode::StreamsInvalidTopology, message));
             }
         }
@@ -91,30 +93,30 @@ impl Layout {
     }
 
     pub(super) fn check_tasks(&self, owned: &Tasks) -> Result<(), Refusal> {
-        let are_known = owned.keys().all(|(_, task)| {
+        let are_known = owned.keys().all(|(_, (subtopology, partition))| {
             self.subtopologies
-                .get(&task.0)
-                .is_some_and(|part| (0..part.tasks).contains(&task.1))
+                .get(subtopology)
+                .is_some_and(|part| (0..part.tasks).contains(partition))
         });
         require(
-            are_known || self.obstacle.is_some(),
+            are_known || self.not_ready.is_some(),
             ErrorCode::InvalidRequest,
             "The member lists a task that the topology does not have.",
         )
     }
 
-    fn compute(&mut self, all: &[Subtopology], image: &ClusterImage) -> Result<(), Stop> {
+    fn compute(&mut self, all: &[Subtopology], image: &ClusterImage) -> Result<(), LayoutError> {
         let mut counts = source_counts(all, image)?;
         add_repartition_counts(all, &mut counts)?;
         all.iter()
             .try_for_each(|subtopology| copartition(subtopology, &mut counts))?;
         let (mut subtopologies, mut internal) = (BTreeMap::new(), BTreeMap::new());
         for subtopology in all {
-            let tasks = widest(subtopology, &counts)
-                .ok_or(Stop::Invalid("A subtopology has no source topics."))?;
+            let tasks = max_input_partitions(subtopology, &counts)
+                .ok_or(LayoutError::Invalid("A subtopology has no source topics."))?;
             subtopologies.insert(
                 subtopology.subtopology_id.as_str().into(),
-                Part {
+                SubtopologyLayout {
                     tasks,
                     has_state: !subtopology.state_changelog_topics.is_empty(),
                 },
@@ -123,23 +125,17 @@ impl Layout {
                 .repartition_source_topics
                 .iter()
                 .filter_map(|topic| Some((topic, *counts.get(topic.name.as_str())?)));
-            for (topic, count) in repartitions.chain(
-                subtopology
-                    .state_changelog_topics
-                    .iter()
-                    .map(|topic| (topic, tasks)),
-            ) {
+            let changelogs = subtopology.state_changelog_topics.iter();
+            for (topic, count) in repartitions.chain(changelogs.map(|topic| (topic, tasks))) {
                 let (_, most) = internal.entry(&topic.name).or_insert((topic, count));
                 *most = count.max(*most);
             }
         }
-        if subtopologies
+        let task_counts = subtopologies
             .values()
-            .map(|part| part.tasks.unsigned_abs() as usize)
-            .sum::<usize>()
-            > TASKS_MAX
-        {
-            return Err(Stop::Invalid(
+            .map(|part| part.tasks.unsigned_abs() as usize);
+        if task_counts.sum::<usize>() > TASKS_MAX {
+            return Err(LayoutError::Invalid(
                 "The topology has more tasks than a group may have.",
             ));
         }
@@ -149,7 +145,7 @@ impl Layout {
                 None => missing.push(creatable(topic, expected)),
                 Some(found) if found == expected => {}
                 Some(found) => {
-                    return Err(Stop::Waits(
+                    return Err(LayoutError::NotReady(
                         INCORRECTLY_PARTITIONED_TOPICS,
                         format!(
                             "Existing topic {name} has different number of partitions: expected {expected}, found {found}"
@@ -162,16 +158,19 @@ impl Layout {
             self.subtopologies = subtopologies;
             return Ok(());
         }
-        let names = some_of(missing.iter().map(|topic| topic.name.as_str()));
+        let names = abbreviate(missing.iter().map(|topic| topic.name.as_str()));
         self.to_create = missing;
-        Err(Stop::Waits(
+        Err(LayoutError::NotReady(
             MISSING_INTERNAL_TOPICS,
             format!("Internal topics are missing: {names}"),
         ))
     }
 }
 
-fn source_counts<'t>(all: &'t [Subtopology], image: &ClusterImage) -> Result<Counts<'t>, Stop> {
+fn source_counts<'t>(
+    all: &'t [Subtopology],
+    image: &ClusterImage,
+) -> Result<Counts<'t>, LayoutError> {
     let sources = || {
         all.iter()
             .flat_map(|subtopology| &subtopology.source_topics)
@@ -181,11 +180,11 @@ fn source_counts<'t>(all: &'t [Subtopology], image: &ClusterImage) -> Result<Cou
         .filter(|name| image.topic(name).is_none())
         .collect();
     if !missing.is_empty() {
-        return Err(Stop::Waits(
+        return Err(LayoutError::NotReady(
             MISSING_SOURCE_TOPICS,
             format!(
                 "Source topics {} are missing.",
-                some_of(missing.into_iter())
+                abbreviate(missing.into_iter())
             ),
         ));
     }
@@ -194,7 +193,7 @@ fn source_counts<'t>(all: &'t [Subtopology], image: &ClusterImage) -> Result<Cou
         .collect())
 }
 
-fn widest(subtopology: &Subtopology, counts: &Counts<'_>) -> Option<i32> {
+fn max_input_partitions(subtopology: &Subtopology, counts: &Counts<'_>) -> Option<i32> {
     inputs(subtopology)
         .filter_map(|name| counts.get(name).copied())
         .max()
@@ -202,7 +201,10 @@ fn widest(subtopology: &Subtopology, counts: &Counts<'_>) -> Option<i32> {
 
 /// A repartition topic without an explicit partition count gets the task count of the first
 /// subtopology that is found to write it.
-fn add_repartition_counts<'t>(all: &'t [Subtopology], counts: &mut Counts<'t>) -> Result<(), Stop> {
+fn add_repartition_counts<'t>(
+    all: &'t [Subtopology],
+    counts: &mut Counts<'t>,
+) -> Result<(), LayoutError> {
     let repartitions = || {
         all.iter()
             .flat_map(|subtopology| &subtopology.repartition_source_topics)
@@ -215,7 +217,7 @@ fn add_repartition_counts<'t>(all: &'t [Subtopology], counts: &mut Counts<'t>) -
     for _ in 0..DEPTH_MAX {
         let known = counts.len();
         for subtopology in all {
-            let Some(count) = widest(subtopology, counts) else {
+            let Some(count) = max_input_partitions(subtopology, counts) else {
                 continue;
             };
             for sink in &subtopology.repartition_sink_topics {
@@ -231,17 +233,25 @@ fn add_repartition_counts<'t>(all: &'t [Subtopology], counts: &mut Counts<'t>) -
             .get(topic.name.as_str())
             .is_some_and(|count| *count > 0)
     });
-    is_known.then_some(()).ok_or(Stop::Invalid("A repartition topic has no number of partitions: nothing writes it, or the topology has a loop."))
+    if is_known {
+        return Ok(());
+    }
+    Err(LayoutError::Invalid(
+        "A repartition topic has no number of partitions: nothing writes it, or the topology has a loop.",
+    ))
 }
 
 /// Enforces co-partitioning: joined topics must have the same partition count, and repartition
 /// topics without an explicit count adopt it.
-fn copartition<'t>(subtopology: &'t Subtopology, counts: &mut Counts<'t>) -> Result<(), Stop> {
+fn copartition<'t>(
+    subtopology: &'t Subtopology,
+    counts: &mut Counts<'t>,
+) -> Result<(), LayoutError> {
     for group in &subtopology.copartition_groups {
-        let sources = at(&subtopology.source_topics, &group.source_topics)?
+        let sources = select(&subtopology.source_topics, &group.source_topics)?
             .into_iter()
             .map(|name| (name.as_str(), true));
-        let repartitions = at(
+        let repartitions = select(
             &subtopology.repartition_source_topics,
             &group.repartition_source_topics,
         )?
@@ -261,11 +271,11 @@ fn copartition<'t>(subtopology: &'t Subtopology, counts: &mut Counts<'t>) -> Res
                 .iter()
                 .map(|(name, count)| format!("{name}={count}"))
                 .collect();
-            return Err(Stop::Waits(
+            return Err(LayoutError::NotReady(
                 INCORRECTLY_PARTITIONED_TOPICS,
                 format!(
                     "Following topics do not have the same number of partitions: [{{{}}}]",
-                    some_of(each.iter().map(String::as_str))
+                    abbreviate(each.iter().map(String::as_str))
                 ),
             ));
         }
@@ -276,12 +286,12 @@ fn copartition<'t>(subtopology: &'t Subtopology, counts: &mut Counts<'t>) -> Res
     Ok(())
 }
 
-fn at<'t, T>(list: &'t [T], indexes: &[i16]) -> Result<Vec<&'t T>, Stop> {
+fn select<'t, T>(list: &'t [T], indexes: &[i16]) -> Result<Vec<&'t T>, LayoutError> {
     let found: Option<_> = indexes
         .iter()
         .map(|index| list.get(usize::try_from(*index).ok()?))
         .collect();
-    found.ok_or(Stop::Invalid(
+    found.ok_or(LayoutError::Invalid(
         "A copartition group refers to a topic that its subtopology does not have.",
     ))
 }
@@ -307,7 +317,7 @@ fn creatable(topic: &TopicInfo, num_partitions: i32) -> CreatableTopic {
     }
 }
 
-fn some_of<'n>(mut names: impl Iterator<Item = &'n str>) -> String {
+fn abbreviate<'n>(mut names: impl Iterator<Item = &'n str>) -> String {
     let first = names.by_ref().take(3).collect::<Vec<_>>().join(", ");
     match names.count() {
         0 => first,

@@ -26,7 +26,7 @@ use protocol::messages::coordinator::streams_group_topology_value::StreamsGroupT
 
 use self::layout::Layout;
 use crate::group::Kind;
-use crate::group::common::member_timers::Timers;
+use crate::group::common::member_timers::MemberTimers;
 use crate::group::stored::stored_records;
 use crate::group::turn::{Turn, TurnBasedGroup};
 
@@ -50,7 +50,7 @@ pub const MISSING_INTERNAL_TOPICS: i8 = 3;
 #[derive(Debug, Default)]
 pub struct StreamsGroup {
     pub(super) stored: Stored,
-    timers: Timers,
+    timers: MemberTimers,
     /// The cached layout, with the offset of the image that it was computed from.
     layout: Option<(i64, Rc<Layout>)>,
     /// The end of the initial rebalance delay, during which the first member waits for others.
@@ -58,40 +58,36 @@ pub struct StreamsGroup {
     /// Bumped when the tasks of a member with an interactive query endpoint change.
     endpoint_epoch: i32,
     /// The member that requested the shutdown of the whole application.
-    stopped_by: Option<String>,
+    shutdown_requested_by: Option<String>,
 }
 
 impl StreamsGroup {
     pub(super) fn state(&self) -> &'static str {
         let stored = &self.stored;
-        let is_settled = |current: &Current| {
+        let is_reconciled = |current: &Current| {
             current.state == reconcile::STABLE && current.member_epoch == stored.assignment_epoch()
         };
-        if stored.is_empty() {
-            "Empty"
-        } else if stored
+        let validated_epoch = stored
             .epoch
             .as_ref()
-            .map(|epoch| epoch.validated_topology_epoch)
-            != stored.topology.as_ref().map(|topology| topology.epoch)
-        {
+            .map(|epoch| epoch.validated_topology_epoch);
+        let topology_epoch = stored.topology.as_ref().map(|topology| topology.epoch);
+        if stored.is_empty() {
+            "Empty"
+        } else if validated_epoch != topology_epoch {
             "NotReady"
         } else if stored.group_epoch() > stored.assignment_epoch() {
             "Assigning"
-        } else if stored.current.values().all(is_settled) {
+        } else if stored.current.values().all(is_reconciled) {
             "Stable"
         } else {
             "Reconciling"
         }
     }
 
-    fn note_changed_tasks(&mut self, member_id: &str) {
-        if self
-            .stored
-            .members
-            .get(member_id)
-            .is_some_and(|member| member.user_endpoint.is_some())
-        {
+    fn bump_endpoint_epoch(&mut self, member_id: &str) {
+        let member = self.stored.members.get(member_id);
+        if member.is_some_and(|member| member.user_endpoint.is_some()) {
             self.endpoint_epoch = self.endpoint_epoch.wrapping_add(1);
         }
     }
@@ -125,35 +121,34 @@ impl TurnBasedGroup for StreamsGroup {
         settings.streams.membership.of(group_id, image)
     }
 
-    fn timers(&mut self) -> &mut Timers {
+    fn timers(&mut self) -> &mut MemberTimers {
         &mut self.timers
     }
 
-    fn remove_member(&mut self, turn: &mut Turn<'_>, member_id: &str) {
-        self.note_changed_tasks(member_id);
+    fn remove_member(&mut self, context: &mut Turn<'_>, member_id: &str) {
+        self.bump_endpoint_epoch(member_id);
         let epoch = Epoch {
             epoch: self.stored.group_epoch() + 1,
             ..self.stored.epoch.clone().unwrap_or_default()
         };
-        for record in StreamsRecord::member_tombstones(member_id)
-            .into_iter()
-            .chain([StreamsRecord::Epoch(Some(epoch))])
-        {
-            self.stored.write(turn, record);
+        for tombstone in StreamsRecord::member_tombstones(member_id) {
+            self.stored.write(context, tombstone);
         }
-        self.timers.forget(member_id);
+        self.stored
+            .write(context, StreamsRecord::Epoch(Some(epoch)));
+        self.timers.cancel_all(member_id);
         if self.stored.is_empty() {
-            self.stopped_by = None;
+            self.shutdown_requested_by = None;
         }
     }
 
-    fn loaded(&mut self, turn: &Turn<'_>) {
+    fn loaded(&mut self, context: &Turn<'_>) {
         for member_id in self.stored.members.keys() {
-            turn.renew_session(&mut self.timers, member_id);
+            context.renew_session(&mut self.timers, member_id);
             self.stored
-                .time_revocation(turn, &mut self.timers, member_id);
+                .update_revocation_timer(context, &mut self.timers, member_id);
         }
         // Start at an epoch that members are unlikely to have from the previous coordinator.
-        self.endpoint_epoch = i32::try_from(turn.now.wall_ms % i64::from(i32::MAX)).unwrap_or(0);
+        self.endpoint_epoch = i32::try_from(context.now.wall_ms % i64::from(i32::MAX)).unwrap_or(0);
     }
 }

@@ -8,7 +8,7 @@ use protocol::messages::coordinator::streams_group_current_member_assignment_val
 
 use super::tasks::{self, Role, Tasks};
 use super::{Current, Stored, StreamsGroup, StreamsRecord};
-use crate::group::common::member_timers::{Timer, Timers};
+use crate::group::common::member_timers::{MemberTimers, Timer};
 use crate::group::turn::Turn;
 
 pub(super) const STABLE: i8 = 1;
@@ -22,7 +22,7 @@ impl StreamsGroup {
     /// any.
     pub(super) fn reconcile(
         &mut self,
-        turn: &mut Turn<'_>,
+        context: &mut Turn<'_>,
         id: &str,
         before: &Current,
         owned: Option<&Tasks>,
@@ -59,39 +59,39 @@ impl StreamsGroup {
                 .filter(|key| !kept.contains_key(key))
                 .map(|key| (key.clone(), epoch))
                 .collect();
-            kept.extend(self.free_of(id, wanted));
-            (after.member_epoch, after.state) = (
-                epoch,
-                if kept.len() == target.len() {
-                    STABLE
-                } else {
-                    UNRELEASED
-                },
-            );
+            kept.extend(self.free_tasks(id, wanted));
+            after.member_epoch = epoch;
+            after.state = if kept.len() == target.len() {
+                STABLE
+            } else {
+                UNRELEASED
+            };
         }
         [after.active_tasks, after.standby_tasks] = recorded(&kept);
         if after != *before {
             self.stored.write(
-                turn,
+                context,
                 StreamsRecord::Current(id.to_owned(), Some(after.clone())),
             );
-            self.stored.time_revocation(turn, &mut self.timers, id);
+            self.stored
+                .update_revocation_timer(context, &mut self.timers, id);
         }
         after
     }
 
-    fn free_of(&self, id: &str, mut wanted: Tasks) -> Tasks {
+    /// Returns those of the `wanted` tasks that no other member blocks.
+    fn free_tasks(&self, id: &str, mut wanted: Tasks) -> Tasks {
         let process = |id: &str| self.stored.members.get(id).map(|member| &member.process_id);
         for (other, current) in self.stored.current.iter().filter(|(other, _)| *other != id) {
             if wanted.is_empty() {
                 break;
             }
-            let is_neighbour = process(other) == process(id);
-            for (role, task) in tasks::held(current).into_keys() {
-                if is_neighbour {
+            let is_same_process = process(other) == process(id);
+            for (role, task) in tasks::owned(current).into_keys() {
+                if is_same_process {
                     wanted.remove(&(Role::Standby, task.clone()));
                 }
-                if is_neighbour || role == Role::Active {
+                if is_same_process || role == Role::Active {
                     wanted.remove(&(Role::Active, task));
                 }
             }
@@ -101,12 +101,17 @@ impl StreamsGroup {
 }
 
 impl Stored {
-    pub(super) fn time_revocation(&self, turn: &Turn<'_>, timers: &mut Timers, id: &str) {
+    pub(super) fn update_revocation_timer(
+        &self,
+        context: &Turn<'_>,
+        timers: &mut MemberTimers,
+        id: &str,
+    ) {
         match self.members.get(id).zip(self.current.get(id)) {
             Some((member, current)) if current.state == UNREVOKED => timers.start(
                 id.to_owned(),
                 Timer::Revocation,
-                turn.now.monotonic + millis(member.rebalance_timeout_ms),
+                context.now.monotonic + millis(member.rebalance_timeout_ms),
             ),
             _ => timers.stop(&(id.to_owned(), Timer::Revocation)),
         }

@@ -19,7 +19,7 @@ use crate::group::common::validation::{check_ids, require};
 
 /// The epoch with which a member leaves. The next lower one would be a static member's temporary
 /// leave.
-pub(super) const LEAVING: i32 = -1;
+pub(super) const LEAVE_EPOCH: i32 = -1;
 /// The maximum number of tasks in a group. This many, with an epoch each, fit in one record.
 pub(super) const TASKS_MAX: usize = 50_000;
 
@@ -51,7 +51,8 @@ pub fn topics(request: &Request) -> impl Iterator<Item = &String> {
 /// # Errors
 /// A field or the topology is invalid or unsupported.
 pub fn validate(request: &Request) -> Result<(), Refusal> {
-    let of_topology = |holds, message| require(holds, ErrorCode::StreamsInvalidTopology, message);
+    let of_topology =
+        |condition, message| require(condition, ErrorCode::StreamsInvalidTopology, message);
     of_topology(
         !topics(request).any(|name| is_internal_topic(name)),
         "A topology may not use Kafka's internal topics.",
@@ -70,7 +71,7 @@ pub fn validate(request: &Request) -> Result<(), Refusal> {
 }
 
 fn validate_member(request: &Request) -> Result<(), Refusal> {
-    let check = |holds, message| require(holds, ErrorCode::InvalidRequest, message);
+    let check = |condition, message| require(condition, ErrorCode::InvalidRequest, message);
     check(
         request.instance_id.is_none(),
         "Static membership is not yet supported.",
@@ -92,7 +93,10 @@ fn validate_member(request: &Request) -> Result<(), Refusal> {
         &request.group_id,
         request.rack_id.as_deref(),
     )?;
-    check(request.member_epoch >= LEAVING, "MemberEpoch is invalid.")?;
+    check(
+        request.member_epoch >= LEAVE_EPOCH,
+        "MemberEpoch is invalid.",
+    )?;
     let lists = [
         &request.active_tasks,
         &request.standby_tasks,
@@ -104,14 +108,10 @@ fn validate_member(request: &Request) -> Result<(), Refusal> {
             .all(|list| list.is_some() == lists[0].is_some()),
         "If one task-type is non-null, all must be non-null.",
     )?;
+    let reported = lists.into_iter().flatten().flatten();
+    let task_count: usize = reported.map(|ids| ids.partitions.len()).sum();
     check(
-        lists
-            .into_iter()
-            .flatten()
-            .flatten()
-            .map(|ids| ids.partitions.len())
-            .sum::<usize>()
-            <= TASKS_MAX,
+        task_count <= TASKS_MAX,
         "The request exceeds the maximum number of tasks in a group.",
     )?;
     let joins = request.member_epoch == 0;

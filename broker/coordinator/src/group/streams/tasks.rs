@@ -64,7 +64,7 @@ pub(super) fn revoked(current: &Current) -> Tasks {
     )
 }
 
-pub(super) fn held(current: &Current) -> Tasks {
+pub(super) fn owned(current: &Current) -> Tasks {
     assigned(current)
         .into_iter()
         .chain(revoked(current))
@@ -90,8 +90,8 @@ pub(super) fn lists<T>(
     [Role::Active, Role::Standby].map(|role| {
         let of_role = tasks
             .iter()
-            .filter(|(key, _)| key.0 == role)
-            .map(|((_, task), epoch)| (&*task.0, (task.1, *epoch)));
+            .filter(|((task_role, _), _)| *task_role == role)
+            .map(|((_, (subtopology, partition)), epoch)| (&**subtopology, (*partition, *epoch)));
         by_key(of_role, |subtopology, each| {
             let (partitions, epochs) = each.into_iter().unzip();
             entry(subtopology.to_owned(), partitions, epochs)

@@ -10,11 +10,11 @@ use protocol::messages::streams_group_heartbeat_request::{
 };
 
 use super::assignor::{Candidate, assign};
-use super::layout::{Layout, Part};
+use super::layout::{Layout, SubtopologyLayout};
 use super::tasks::{Role, Tasks};
 use super::{StreamsGroup, request};
 use crate::group::common::client::Sender;
-use crate::group::harness::{Bed, GROUP, joining};
+use crate::group::harness::{GROUP, Harness, joining};
 
 fn reading(id: &str, topic: &str) -> Subtopology {
     Subtopology {
@@ -25,8 +25,8 @@ fn reading(id: &str, topic: &str) -> Subtopology {
 }
 
 /// Returns the epoch, and the active tasks if the response has any.
-fn beat(
-    bed: &mut Bed,
+fn send_heartbeat(
+    harness: &mut Harness,
     member: &str,
     member_epoch: i32,
     owned: &[i32],
@@ -47,12 +47,12 @@ fn beat(
         standby_tasks: Some(Vec::new()),
         ..Default::default()
     };
-    let (answer, _) = bed.turn(|group: &mut StreamsGroup, turn| {
-        group.heartbeat(turn, &request, &Sender::default())
+    let (response, _) = harness.run_operation(|group: &mut StreamsGroup, context| {
+        group.heartbeat(context, &request, &Sender::default())
     })?;
     Ok((
-        answer.member_epoch,
-        answer
+        response.member_epoch,
+        response
             .active_tasks
             .into_iter()
             .flatten()
@@ -62,60 +62,78 @@ fn beat(
 }
 
 /// `a` has been told to give two of its four tasks to `b`.
-fn moving() -> Bed {
-    let mut bed = Bed::new();
-    assert_eq!(beat(&mut bed, "a", 0, &[]), Ok((1, vec![])));
-    bed.pass(Duration::from_secs(3));
-    assert_eq!(beat(&mut bed, "a", 1, &[]), Ok((2, vec![0, 1, 2, 3])));
-    bed.pass(Duration::from_secs(1));
-    assert_eq!(beat(&mut bed, "b", 0, &[]), Ok((3, vec![])));
-    assert_eq!(beat(&mut bed, "a", 2, &[0, 1, 2, 3]), Ok((2, vec![0, 1])));
-    bed.restart();
-    bed
+fn moving() -> Harness {
+    let mut harness = Harness::new();
+    assert_eq!(send_heartbeat(&mut harness, "a", 0, &[]), Ok((1, vec![])));
+    harness.advance(Duration::from_secs(3));
+    assert_eq!(
+        send_heartbeat(&mut harness, "a", 1, &[]),
+        Ok((2, vec![0, 1, 2, 3]))
+    );
+    harness.advance(Duration::from_secs(1));
+    assert_eq!(send_heartbeat(&mut harness, "b", 0, &[]), Ok((3, vec![])));
+    assert_eq!(
+        send_heartbeat(&mut harness, "a", 2, &[0, 1, 2, 3]),
+        Ok((2, vec![0, 1]))
+    );
+    harness.restart();
+    harness
 }
 
 #[test]
-fn a_task_moves_when_it_is_given_up_and_its_commits_with_it() {
-    let mut bed = moving();
-    assert_eq!(beat(&mut bed, "b", 3, &[]), Ok((3, vec![])));
-    assert_eq!(beat(&mut bed, "a", 2, &[0, 1]), Ok((3, vec![])));
-    assert_eq!(beat(&mut bed, "b", 3, &[]), Ok((3, vec![2, 3])));
+fn a_task_moves_once_revoked_and_its_old_owner_cannot_commit() {
+    let mut harness = moving();
+    assert_eq!(send_heartbeat(&mut harness, "b", 3, &[]), Ok((3, vec![])));
     assert_eq!(
-        bed.commit("a", 2, &[("t", 1, 5)]),
+        send_heartbeat(&mut harness, "a", 2, &[0, 1]),
+        Ok((3, vec![]))
+    );
+    assert_eq!(
+        send_heartbeat(&mut harness, "b", 3, &[]),
+        Ok((3, vec![2, 3]))
+    );
+    assert_eq!(
+        harness.commit("a", 2, &[("t", 1, 5)]),
         Ok(vec![ErrorCode::None])
     );
     assert_eq!(
-        bed.commit("a", 2, &[("t", 2, 5)]),
+        harness.commit("a", 2, &[("t", 2, 5)]),
         Err(ErrorCode::StaleMemberEpoch)
     );
 }
 
 #[test]
 fn a_member_that_keeps_a_task_too_long_is_fenced() {
-    let mut bed = moving();
-    bed.pass(Duration::from_secs(11));
+    let mut harness = moving();
+    harness.advance(Duration::from_secs(11));
     assert_eq!(
-        beat(&mut bed, "a", 2, &[0, 1]),
+        send_heartbeat(&mut harness, "a", 2, &[0, 1]),
         Err(ErrorCode::UnknownMemberId)
     );
-    assert_eq!(beat(&mut bed, "b", 3, &[]), Ok((4, vec![0, 1, 2, 3])));
+    assert_eq!(
+        send_heartbeat(&mut harness, "b", 3, &[]),
+        Ok((4, vec![0, 1, 2, 3]))
+    );
 }
 
 #[test]
 fn offsets_stay_when_an_application_changes_its_protocol() {
-    let mut bed = Bed::new();
-    bed.commit("", -1, &[("t", 0, 7)]).unwrap();
-    beat(&mut bed, "a", 0, &[]).unwrap();
-    let refused = bed.join(joining());
+    let mut harness = Harness::new();
+    harness.commit("", -1, &[("t", 0, 7)]).unwrap();
+    send_heartbeat(&mut harness, "a", 0, &[]).unwrap();
+    let rejected = harness.join(joining());
     assert_eq!(
-        bed.joined(refused).error_code,
+        harness.joined(rejected).error_code,
         ErrorCode::InconsistentGroupProtocol.code()
     );
-    beat(&mut bed, "a", -1, &[]).unwrap();
-    bed.stable(vec![joining()]);
-    bed.restart();
-    assert_eq!(beat(&mut bed, "a", 0, &[]), Err(ErrorCode::GroupIdNotFound));
-    assert_eq!(bed.groups.offset_count(GROUP, 9), 1);
+    send_heartbeat(&mut harness, "a", -1, &[]).unwrap();
+    harness.stable(vec![joining()]);
+    harness.restart();
+    assert_eq!(
+        send_heartbeat(&mut harness, "a", 0, &[]),
+        Err(ErrorCode::GroupIdNotFound)
+    );
+    assert_eq!(harness.groups.offset_count(GROUP, 9), 1);
 }
 
 #[test]
@@ -127,13 +145,13 @@ fn internal_topics_follow_their_sources() {
             ..Default::default()
         }]
     };
-    let layout = |source, partitions, place| {
+    let layout = |source, partitions, index| {
         let first = Subtopology {
             repartition_sink_topics: vec!["r".into()],
             ..reading("0", source)
         };
         let joined = CopartitionGroup {
-            source_topics: vec![place],
+            source_topics: vec![index],
             repartition_source_topics: vec![0],
             ..Default::default()
         };
@@ -150,10 +168,10 @@ fn internal_topics_follow_their_sources() {
             }),
             ..Default::default()
         };
-        let layout = Layout::new(&request::topology(&sent).unwrap(), &Bed::new().image)
+        let layout = Layout::new(&request::topology(&sent).unwrap(), &Harness::new().image)
             .map_err(|refusal| refusal.error)?;
         Ok((
-            layout.obstacle.unwrap().status_code,
+            layout.not_ready.unwrap().status_code,
             layout
                 .to_create
                 .iter()
@@ -181,14 +199,14 @@ fn assignments_are_even_and_sticky_and_keep_copies_apart() {
         let parts = BTreeMap::from([
             (
                 "0".into(),
-                Part {
+                SubtopologyLayout {
                     tasks,
                     has_state: true,
                 },
             ),
             (
                 "1".into(),
-                Part {
+                SubtopologyLayout {
                     tasks: 3,
                     has_state: false,
                 },

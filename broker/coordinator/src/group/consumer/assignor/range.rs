@@ -61,7 +61,11 @@ pub(super) fn assign<'a>(group: &Group<'a>) -> BTreeMap<&'a str, Assignment> {
 
 /// Static members by instance id, then the others by member id.
 fn in_order<'g, 'a>(group: &'g Group<'a>) -> Vec<(&'a str, &'g Subscriber<'a>)> {
-    let mut members: Vec<_> = group.members.iter().map(|(id, m)| (*id, m)).collect();
+    let mut members: Vec<_> = group
+        .members
+        .iter()
+        .map(|(id, member)| (*id, member))
+        .collect();
     members.sort_by_key(|(id, member)| (member.instance_id.is_none(), member.instance_id, *id));
     members
 }

@@ -36,7 +36,7 @@ impl Owned {
             .collect()
     }
 
-    fn take_over(&mut self, assigned: BTreeMap<String, Assignment>) {
+    fn apply_assignment(&mut self, assigned: BTreeMap<String, Assignment>) {
         for (id, assignment) in assigned {
             self.members.get_mut(&id).unwrap().1 = assignment;
         }
@@ -94,8 +94,8 @@ fn topic(number: u128) -> Uuid {
     Uuid::from_u128(number)
 }
 
-/// Up to 12 members and 6 topics; with `alike` all members subscribe to all topics.
-fn groups(alike: bool) -> impl Strategy<Value = Owned> {
+/// Up to 12 members and 6 topics; with `is_homogeneous` all members subscribe to all topics.
+fn groups(is_homogeneous: bool) -> impl Strategy<Value = Owned> {
     let counts = prop::collection::vec(1..12_i32, 1..6);
     let choices = prop::collection::vec(prop::collection::vec(any::<bool>(), 6), 1..12);
     (counts, choices).prop_map(move |(counts, choices)| {
@@ -103,7 +103,7 @@ fn groups(alike: bool) -> impl Strategy<Value = Owned> {
         let subscribed = |chosen: Vec<bool>| -> BTreeSet<Uuid> {
             let topics = partition_counts.keys().zip(chosen);
             topics
-                .filter(|(_, chosen)| alike || *chosen)
+                .filter(|(_, chosen)| is_homogeneous || *chosen)
                 .map(|(topic, _)| *topic)
                 .collect()
         };
@@ -132,7 +132,7 @@ proptest! {
     ) {
         let first = group.assign(Assignor::Uniform);
         group.check_complete(&first);
-        group.take_over(first);
+        group.apply_assignment(first);
         for index in leaving {
             if group.members.len() > 1 {
                 let id = index.get(&group.members.keys().cloned().collect::<Vec<_>>()).clone();
@@ -162,15 +162,15 @@ proptest! {
             least_moves += over - usize::from(keeps_one_more);
         }
         prop_assert_eq!(group.moves(&next), least_moves);
-        group.take_over(next.clone());
+        group.apply_assignment(next.clone());
         prop_assert_eq!(group.assign(Assignor::Uniform), next, "and then it stays");
     }
 
     #[test]
-    fn uniform_is_complete_and_stays_put_for_mixed_subscriptions(mut group in groups(false)) {
+    fn uniform_is_complete_and_sticky_for_mixed_subscriptions(mut group in groups(false)) {
         let first = group.assign(Assignor::Uniform);
         group.check_complete(&first);
-        group.take_over(first.clone());
+        group.apply_assignment(first.clone());
         prop_assert_eq!(group.moves(&group.assign(Assignor::Uniform)), 0);
         // no partition could go to a subscriber that has two fewer than its owner
         for (id, assignment) in &first {
@@ -188,7 +188,7 @@ proptest! {
     }
 
     #[test]
-    fn range_is_complete_and_cuts_every_topic_evenly(group in groups(false)) {
+    fn range_is_complete_and_splits_every_topic_evenly(group in groups(false)) {
         let assigned = group.assign(Assignor::Range);
         group.check_complete(&assigned);
         for topic in group.partition_counts.keys() {
@@ -205,7 +205,7 @@ proptest! {
 }
 
 #[test]
-fn range_keeps_equal_numbers_together() {
+fn range_assigns_equal_partition_indexes_to_one_member() {
     let topics = BTreeSet::from([topic(1), topic(2)]);
     let member = || (topics.clone(), Assignment::new());
     let group = Owned {

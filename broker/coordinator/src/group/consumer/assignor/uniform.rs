@@ -53,17 +53,9 @@ impl<'a> Shares<'a> {
     fn of(partitions: usize, group: &Group<'a>) -> Self {
         let floor = partitions / group.members.len();
         let extra = partitions % group.members.len();
-        let (full, others): (Vec<&'a str>, Vec<&'a str>) = group
-            .members
-            .iter()
-            .map(|(id, member)| (*id, group.kept(member).nth(floor).is_some()))
-            .fold(
-                (Vec::new(), Vec::new()),
-                |(mut full, mut others), (id, more)| {
-                    if more { &mut full } else { &mut others }.push(id);
-                    (full, others)
-                },
-            );
+        let has_more = |id: &&'a str| group.kept(&group.members[*id]).nth(floor).is_some();
+        let (full, others): (Vec<&'a str>, Vec<&'a str>) =
+            group.members.keys().copied().partition(has_more);
         Self {
             floor,
             larger: full.into_iter().chain(others).take(extra).collect(),

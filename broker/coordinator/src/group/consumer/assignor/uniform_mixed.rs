@@ -16,19 +16,19 @@ use crate::group::consumer::assignor::{Assignment, Group};
 const PASSES_MAX: usize = 16;
 
 pub(super) fn assign<'a>(group: &Group<'a>) -> BTreeMap<&'a str, Assignment> {
-    let mut spread = Spread::of(group);
-    spread.assign_unowned(group);
+    let mut builder = AssignmentBuilder::of(group);
+    builder.assign_unowned(group);
     for _ in 0..PASSES_MAX {
-        if !spread.even_out() {
+        if !builder.balance() {
             break;
         }
     }
     let ids = group.members.keys().copied();
-    ids.zip(spread.assignments).collect()
+    ids.zip(builder.assignments).collect()
 }
 
 /// An assignment in progress. Members are identified by their index in member id order.
-struct Spread {
+struct AssignmentBuilder {
     assignments: Vec<Assignment>,
     /// How many partitions each member has.
     loads: Vec<usize>,
@@ -39,7 +39,7 @@ struct Spread {
     topics: Vec<(Uuid, Vec<usize>)>,
 }
 
-impl Spread {
+impl AssignmentBuilder {
     /// Starts with the partitions that each member may keep.
     fn of(group: &Group<'_>) -> Self {
         let mut subscribers: BTreeMap<Uuid, Vec<usize>> = BTreeMap::new();
@@ -93,17 +93,17 @@ impl Spread {
     }
 
     /// Makes one balancing pass over the topics. Returns whether any partition moved.
-    fn even_out(&mut self) -> bool {
+    fn balance(&mut self) -> bool {
         let topics = std::mem::take(&mut self.topics);
         let mut moved = false;
         for (topic, subscribers) in &topics {
-            moved |= self.even_out_topic(*topic, subscribers);
+            moved |= self.balance_topic(*topic, subscribers);
         }
         self.topics = topics;
         moved
     }
 
-    fn even_out_topic(&mut self, topic: Uuid, subscribers: &[usize]) -> bool {
+    fn balance_topic(&mut self, topic: Uuid, subscribers: &[usize]) -> bool {
         let loads = || subscribers.iter().map(|member| self.loads[*member]);
         if loads().max() <= loads().min().map(|least| least + 1) {
             return false;
@@ -119,17 +119,20 @@ impl Spread {
             .collect();
         let mut moved = false;
         while let (Some(least), Some(most)) = (by_load.first().copied(), owners.last().copied()) {
-            if least.0 + 1 >= most.0 {
+            let (least_load, receiver) = least;
+            let (most_load, donor) = most;
+            if least_load + 1 >= most_load {
                 break;
             }
-            let (lighter, heavier) = ((least.0 + 1, least.1), (most.0 - 1, most.1));
+            let lighter = (least_load + 1, receiver);
+            let heavier = (most_load - 1, donor);
             by_load.remove(&least);
             by_load.remove(&most);
             by_load.extend([lighter, heavier]);
             owners.remove(&least);
             owners.remove(&most);
             owners.insert(lighter);
-            if self.move_one(topic, most.1, least.1) {
+            if self.move_one(topic, donor, receiver) {
                 owners.insert(heavier);
             }
             moved = true;

@@ -49,12 +49,12 @@ fn join_request(member: &str, topics: &[&str], owned: &[(&str, &[i32])]) -> Join
     }
 }
 
-fn join(world: &mut World, request: &Joining) -> Result<JoinGroupResponse, Refusal> {
-    world.step(|group, context| classic_member::join(group, request, context))
+fn join(harness: &mut Harness, request: &Joining) -> Result<JoinGroupResponse, Refusal> {
+    harness.step(|group, context| classic_member::join(group, request, context))
 }
 
 fn sync(
-    world: &mut World,
+    harness: &mut Harness,
     member: &str,
     generation: i32,
 ) -> Result<Vec<(String, Vec<i32>)>, ErrorCode> {
@@ -67,7 +67,7 @@ fn sync(
         protocol: Some("cooperative-sticky".to_owned()),
         assignments: Vec::new(),
     };
-    let response = world
+    let response = harness
         .step(|group, context| classic_member::sync(group, GROUP, &request, context))
         .map_err(|refusal| refusal.error)?;
     if response.error_code != 0 {
@@ -82,8 +82,8 @@ fn sync(
         .collect())
 }
 
-fn beat(world: &mut World, member: &str, generation: i32) -> ErrorCode {
-    let result = world.step(|group, context| {
+fn send_heartbeat(harness: &mut Harness, member: &str, generation: i32) -> ErrorCode {
+    let result = harness.step(|group, context| {
         classic_member::heartbeat(group, GROUP, (member, None), generation, context)
     });
     result.unwrap_or_else(|refusal| refusal.error)
@@ -91,137 +91,153 @@ fn beat(world: &mut World, member: &str, generation: i32) -> ErrorCode {
 
 #[test]
 fn a_classic_member_shares_a_topic_with_one_of_the_new_protocol() {
-    let mut world = World::new(&[("t", 4)]);
-    let topic = world.topic("t");
-    world.send(&joining("a", &["t"])).unwrap();
-    let sent_away = join(&mut world, &join_request("", &["t"], &[])).unwrap();
-    assert_eq!(sent_away.error_code, ErrorCode::MemberIdRequired.code());
-    let classic = sent_away.member_id;
-    let joined = join(&mut world, &join_request(&classic, &["t"], &[])).unwrap();
+    let mut harness = Harness::new(&[("t", 4)]);
+    let topic = harness.topic("t");
+    harness.send(&joining("a", &["t"])).unwrap();
+    let rejected = join(&mut harness, &join_request("", &["t"], &[])).unwrap();
+    assert_eq!(rejected.error_code, ErrorCode::MemberIdRequired.code());
+    let classic = rejected.member_id;
+    let joined = join(&mut harness, &join_request(&classic, &["t"], &[])).unwrap();
     assert_eq!((joined.generation_id, joined.leader.as_str()), (3, ""));
     assert_eq!(joined.protocol_name.as_deref(), Some("cooperative-sticky"));
-    assert_eq!(sync(&mut world, &classic, 3), Ok(vec![]));
+    assert_eq!(sync(&mut harness, &classic, 3), Ok(vec![]));
     assert_eq!(
-        beat(&mut world, &classic, 3),
+        send_heartbeat(&mut harness, &classic, 3),
         ErrorCode::None,
         "a still has all"
     );
-    world.send(&idle("a", 2)).unwrap();
-    world.send(&alive("a", 2, &[(topic, &[0, 1])])).unwrap();
+    harness.send(&idle("a", 2)).unwrap();
+    harness.send(&alive("a", 2, &[(topic, &[0, 1])])).unwrap();
     assert_eq!(
-        beat(&mut world, &classic, 3),
+        send_heartbeat(&mut harness, &classic, 3),
         ErrorCode::RebalanceInProgress,
-        "now there is news"
+        "its partitions are free now"
     );
-    let again = join(&mut world, &join_request(&classic, &["t"], &[])).unwrap();
+    let again = join(&mut harness, &join_request(&classic, &["t"], &[])).unwrap();
     assert_eq!(again.generation_id, 3);
     assert_eq!(
-        sync(&mut world, &classic, 3),
+        sync(&mut harness, &classic, 3),
         Ok(vec![("t".to_owned(), vec![2, 3])])
     );
-    assert_eq!(beat(&mut world, &classic, 3), ErrorCode::None);
+    assert_eq!(send_heartbeat(&mut harness, &classic, 3), ErrorCode::None);
 
     // a third member comes: the classic one must give up a partition by joining without it
-    world.send(&joining("c", &["t"])).unwrap();
+    harness.send(&joining("c", &["t"])).unwrap();
     assert_eq!(
-        beat(&mut world, &classic, 3),
+        send_heartbeat(&mut harness, &classic, 3),
         ErrorCode::RebalanceInProgress
     );
-    let told = join(
-        &mut world,
+    let response = join(
+        &mut harness,
         &join_request(&classic, &["t"], &[("t", &[2, 3])]),
     )
     .unwrap();
-    assert_eq!(told.generation_id, 3);
-    let kept = sync(&mut world, &classic, 3).unwrap();
+    assert_eq!(response.generation_id, 3);
+    let kept = sync(&mut harness, &classic, 3).unwrap();
     assert_eq!(kept, vec![("t".to_owned(), vec![2])]);
     assert_eq!(
-        beat(&mut world, &classic, 3),
+        send_heartbeat(&mut harness, &classic, 3),
         ErrorCode::RebalanceInProgress
     );
-    let done = join(&mut world, &join_request(&classic, &["t"], &[("t", &[2])])).unwrap();
+    let done = join(
+        &mut harness,
+        &join_request(&classic, &["t"], &[("t", &[2])]),
+    )
+    .unwrap();
     assert_eq!(done.generation_id, 4);
     assert_eq!(
-        sync(&mut world, &classic, 4),
+        sync(&mut harness, &classic, 4),
         Ok(vec![("t".to_owned(), vec![2])])
     );
-    world.check_replay();
+    harness.check_replay();
 }
 
 #[test]
 fn a_classic_member_that_does_not_join_again_is_fenced() {
-    let mut world = World::new(&[("t", 4)]);
-    world.send(&joining("a", &["t"])).unwrap();
-    let joined = join(&mut world, &join_request("b", &["t"], &[])).unwrap();
-    sync(&mut world, "b", joined.generation_id).unwrap();
-    world.send(&joining("c", &["t"])).unwrap();
+    let mut harness = Harness::new(&[("t", 4)]);
+    harness.send(&joining("a", &["t"])).unwrap();
+    let joined = join(&mut harness, &join_request("b", &["t"], &[])).unwrap();
+    sync(&mut harness, "b", joined.generation_id).unwrap();
+    harness.send(&joining("c", &["t"])).unwrap();
     assert_eq!(
-        sync(&mut world, "b", 3),
+        sync(&mut harness, "b", 3),
         Err(ErrorCode::RebalanceInProgress)
     );
     for _ in 0..6 {
-        world.pass(9_000);
-        assert_eq!(beat(&mut world, "b", 3), ErrorCode::RebalanceInProgress);
+        harness.advance(9_000);
+        assert_eq!(
+            send_heartbeat(&mut harness, "b", 3),
+            ErrorCode::RebalanceInProgress
+        );
     }
-    world.pass(6_000);
-    world.expire();
-    assert!(world.group.member("b").is_none());
-    assert_eq!(beat(&mut world, "b", 3), ErrorCode::UnknownMemberId);
+    harness.advance(6_000);
+    harness.expire();
+    assert!(harness.group.member("b").is_none());
+    assert_eq!(
+        send_heartbeat(&mut harness, "b", 3),
+        ErrorCode::UnknownMemberId
+    );
 }
 
 #[test]
-fn wrong_generations_members_and_protocols_are_told_apart() {
-    let mut world = World::new(&[("t", 4)]);
-    world.send(&joining("a", &["t"])).unwrap();
-    join(&mut world, &join_request("b", &["t"], &[])).unwrap();
-    assert_eq!(beat(&mut world, "b", 2), ErrorCode::IllegalGeneration);
+fn wrong_generations_members_and_protocols_get_distinct_errors() {
+    let mut harness = Harness::new(&[("t", 4)]);
+    harness.send(&joining("a", &["t"])).unwrap();
+    join(&mut harness, &join_request("b", &["t"], &[])).unwrap();
     assert_eq!(
-        beat(&mut world, "a", 2),
+        send_heartbeat(&mut harness, "b", 2),
+        ErrorCode::IllegalGeneration
+    );
+    assert_eq!(
+        send_heartbeat(&mut harness, "a", 2),
         ErrorCode::UnknownMemberId,
         "not a classic member"
     );
     assert_eq!(
-        sync(&mut world, "nobody", 3),
+        sync(&mut harness, "nobody", 3),
         Err(ErrorCode::UnknownMemberId)
     );
     let mut other = join_request("c", &["t"], &[]);
     other.protocols[0].name = "custom".to_owned();
     assert_eq!(
-        join(&mut world, &other).unwrap_err().error,
+        join(&mut harness, &other).unwrap_err().error,
         ErrorCode::InconsistentGroupProtocol
     );
     other.protocols.clear();
     assert_eq!(
-        join(&mut world, &other).unwrap_err().error,
+        join(&mut harness, &other).unwrap_err().error,
         ErrorCode::InconsistentGroupProtocol
     );
     let mut connect = join_request("c", &["t"], &[]);
     connect.protocol_type = "connect".to_owned();
     assert_eq!(
-        join(&mut world, &connect).unwrap_err().error,
+        join(&mut harness, &connect).unwrap_err().error,
         ErrorCode::InconsistentGroupProtocol
     );
     let mut garbage = join_request("c", &["t"], &[]);
     garbage.protocols[0].metadata = Bytes::from_static(&[0, 3, 127, 255, 255, 255]);
     assert_eq!(
-        join(&mut world, &garbage).unwrap_err().error,
+        join(&mut harness, &garbage).unwrap_err().error,
         ErrorCode::UnknownServerError
     );
 }
 
 #[test]
 fn members_leave_in_one_request() {
-    let mut world = World::new(&[("t", 4)]);
-    world.send(&joining("a", &["t"])).unwrap();
-    join(&mut world, &join_request("b", &["t"], &[])).unwrap();
+    let mut harness = Harness::new(&[("t", 4)]);
+    harness.send(&joining("a", &["t"])).unwrap();
+    join(&mut harness, &join_request("b", &["t"], &[])).unwrap();
     let identity = |member: &str| Leaving {
         member_id: member.to_owned(),
         instance_id: None,
     };
     let identities = ["a", "b", "nobody"].map(identity);
-    let (gone, answers) = classic_member::leaving(&world.group, GROUP, &identities);
+    let (gone, responses) = classic_member::leaving(&harness.group, GROUP, &identities);
     assert_eq!(gone, BTreeSet::from(["a".to_owned(), "b".to_owned()]));
-    let codes: Vec<i16> = answers.iter().map(|answer| answer.error_code).collect();
+    let codes: Vec<i16> = responses
+        .iter()
+        .map(|response| response.error_code)
+        .collect();
     let unknown = ErrorCode::UnknownMemberId.code();
     assert_eq!(codes, [0, 0, unknown]);
 }

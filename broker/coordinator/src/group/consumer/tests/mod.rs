@@ -52,7 +52,7 @@ fn settings() -> Settings {
 }
 
 /// The group, its log and its environment.
-struct World {
+struct Harness {
     image: ClusterImage,
     settings: Settings,
     group: ConsumerGroup,
@@ -67,9 +67,9 @@ struct World {
     to_resolve: BTreeSet<String>,
 }
 
-impl World {
+impl Harness {
     fn new(topics: &[(&str, i32)]) -> Self {
-        let mut world = Self {
+        let mut harness = Self {
             image: fixtures::cluster(1),
             settings: settings(),
             group: ConsumerGroup::default(),
@@ -81,9 +81,9 @@ impl World {
             to_resolve: BTreeSet::new(),
         };
         for (name, partitions) in topics {
-            world.create_topic(name, *partitions);
+            harness.create_topic(name, *partitions);
         }
-        world
+        harness
     }
 
     fn create_topic(&mut self, name: &str, partitions: i32) {
@@ -106,7 +106,7 @@ impl World {
         self.image.topic(name).unwrap().id
     }
 
-    fn pass(&mut self, millis: u64) {
+    fn advance(&mut self, millis: u64) {
         self.clock += Duration::from_millis(millis);
     }
 
@@ -139,7 +139,7 @@ impl World {
             self.group.replay(read);
             self.log.push((key, value));
         }
-        self.check_holders();
+        self.check_owners();
         step.response
     }
 
@@ -158,13 +158,13 @@ impl World {
         self.step(|group, context| heartbeat(group, request, context))
     }
 
-    fn refused(&mut self, request: &Request) -> ErrorCode {
+    fn rejected(&mut self, request: &Request) -> ErrorCode {
         self.send(request).unwrap_err().error
     }
 
     /// Fences the members whose deadlines have passed.
     fn expire(&mut self) -> usize {
-        let due = self.group.timers.due(self.clock);
+        let due = self.group.timers.take_expired(self.clock);
         let gone = due.iter().map(String::as_str).collect();
         self.step(|group, context| Ok(fence::fence(group, &gone, context, ())))
             .unwrap();
@@ -198,12 +198,12 @@ impl World {
     }
 
     /// No partition is held twice, and the group knows who holds what.
-    fn check_holders(&self) {
-        let mut held = BTreeMap::new();
+    fn check_owners(&self) {
+        let mut owned_partitions = BTreeMap::new();
         for member in self.group.members() {
-            for partition in member.held() {
-                assert!(self.group.is_held(partition.0, partition.1));
-                let other = held.insert(partition, &member.id);
+            for partition in member.owned_partitions() {
+                assert!(self.group.is_owned(partition.0, partition.1));
+                let other = owned_partitions.insert(partition, &member.id);
                 assert_eq!(other, None, "{partition:?} is held twice");
             }
         }

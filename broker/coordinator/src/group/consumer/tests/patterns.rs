@@ -15,106 +15,118 @@ fn by_pattern(member: &str, pattern: &str) -> Request {
 }
 
 #[test]
-fn a_new_pattern_is_resolved_beside_the_heartbeats() {
-    let mut world = World::new(&[("orders", 2), ("other", 1)]);
-    let topic = world.topic("orders");
-    let joined = world.send(&by_pattern("a", "ord.*")).unwrap();
+fn a_new_pattern_is_resolved_in_the_background() {
+    let mut harness = Harness::new(&[("orders", 2), ("other", 1)]);
+    let topic = harness.topic("orders");
+    let joined = harness.send(&by_pattern("a", "ord.*")).unwrap();
     assert_eq!(
         (joined.member_epoch, assigned(&joined, topic)),
         (1, Some(vec![]))
     );
-    world.resolve();
-    let gets = world.send(&idle("a", 1)).unwrap();
+    harness.resolve();
+    let assigned_now = harness.send(&idle("a", 1)).unwrap();
     assert_eq!(
-        (gets.member_epoch, assigned(&gets, topic)),
+        (assigned_now.member_epoch, assigned(&assigned_now, topic)),
         (2, Some(vec![0, 1]))
     );
-    assert!(world.group.subscribes_to("orders") && !world.group.subscribes_to("other"));
+    assert!(harness.group.subscribes_to("orders") && !harness.group.subscribes_to("other"));
     // a second member with a known pattern needs no resolution
-    let second = world.send(&by_pattern("b", "ord.*")).unwrap();
+    let second = harness.send(&by_pattern("b", "ord.*")).unwrap();
     assert_eq!(second.member_epoch, 3);
-    assert!(world.to_resolve.is_empty());
-    world.check_replay();
+    assert!(harness.to_resolve.is_empty());
+    harness.check_replay();
 }
 
 #[test]
 fn a_topic_that_matches_is_found_after_at_most_ten_seconds() {
-    let mut world = World::new(&[("orders", 2)]);
-    world.send(&by_pattern("a", "ord.*")).unwrap();
-    world.resolve();
-    world.send(&idle("a", 1)).unwrap();
-    world.create_topic("orders-2", 1);
-    world.send(&idle("a", 2)).unwrap();
-    assert!(world.to_resolve.is_empty(), "not so soon");
-    world.pass(10_001);
-    world.send(&idle("a", 2)).unwrap();
-    world.resolve();
-    let gets = world.send(&idle("a", 2)).unwrap();
-    assert_eq!(assigned(&gets, world.topic("orders-2")), Some(vec![0]));
-    world.check_replay();
+    let mut harness = Harness::new(&[("orders", 2)]);
+    harness.send(&by_pattern("a", "ord.*")).unwrap();
+    harness.resolve();
+    harness.send(&idle("a", 1)).unwrap();
+    harness.create_topic("orders-2", 1);
+    harness.send(&idle("a", 2)).unwrap();
+    assert!(harness.to_resolve.is_empty(), "not so soon");
+    harness.advance(10_001);
+    harness.send(&idle("a", 2)).unwrap();
+    harness.resolve();
+    let assigned_now = harness.send(&idle("a", 2)).unwrap();
+    assert_eq!(
+        assigned(&assigned_now, harness.topic("orders-2")),
+        Some(vec![0])
+    );
+    harness.check_replay();
 }
 
 #[test]
 fn a_pattern_ends_with_its_last_subscriber() {
-    let mut world = World::new(&[("orders", 2), ("other", 1)]);
-    world.send(&by_pattern("a", "ord.*")).unwrap();
-    world.send(&by_pattern("b", "ord.*")).unwrap();
-    world.resolve();
-    world.send(&idle("a", -1)).unwrap();
-    assert!(world.group.resolved("ord.*").is_some());
+    let mut harness = Harness::new(&[("orders", 2), ("other", 1)]);
+    harness.send(&by_pattern("a", "ord.*")).unwrap();
+    harness.send(&by_pattern("b", "ord.*")).unwrap();
+    harness.resolve();
+    harness.send(&idle("a", -1)).unwrap();
+    assert!(harness.group.resolved("ord.*").is_some());
     let mut other = alive("b", 2, &[]);
-    other.member_epoch = world.group.member("b").unwrap().epoch;
+    other.member_epoch = harness.group.member("b").unwrap().epoch;
     other.subscribed_topic_regex = Some("oth.*".to_owned());
-    world.send(&other).unwrap();
-    assert!(world.group.resolved("ord.*").is_none());
-    world.pass(10_001);
-    let epoch = world.group.member("b").unwrap().epoch;
-    world.send(&idle("b", epoch)).unwrap();
-    world.resolve();
-    let gets = world.send(&idle("b", epoch)).unwrap();
-    assert_eq!(assigned(&gets, world.topic("other")), Some(vec![0]));
-    world.send(&idle("b", -1)).unwrap();
-    assert_eq!(world.group.resolved_patterns().count(), 0);
-    world.check_replay();
+    harness.send(&other).unwrap();
+    assert!(harness.group.resolved("ord.*").is_none());
+    harness.advance(10_001);
+    let epoch = harness.group.member("b").unwrap().epoch;
+    harness.send(&idle("b", epoch)).unwrap();
+    harness.resolve();
+    let assigned_now = harness.send(&idle("b", epoch)).unwrap();
+    assert_eq!(
+        assigned(&assigned_now, harness.topic("other")),
+        Some(vec![0])
+    );
+    harness.send(&idle("b", -1)).unwrap();
+    assert_eq!(harness.group.resolved_patterns().count(), 0);
+    harness.check_replay();
 }
 
 #[test]
-fn a_pattern_that_is_none_or_too_large_is_refused() {
-    let mut world = World::new(&[("orders", 2)]);
+fn an_invalid_or_oversized_pattern_is_rejected() {
+    let mut harness = Harness::new(&[("orders", 2)]);
     for pattern in ["[", "((a{1000}){1000}){1000}", "(?=a)"] {
-        let error = world.refused(&by_pattern("a", pattern));
+        let error = harness.rejected(&by_pattern("a", pattern));
         assert_eq!(error, ErrorCode::InvalidRegularExpression);
     }
-    assert!(world.group.is_empty());
+    assert!(harness.group.is_empty());
     // an empty pattern clears the subscription
-    world.send(&by_pattern("a", "")).unwrap();
-    assert!(world.to_resolve.is_empty());
+    harness.send(&by_pattern("a", "")).unwrap();
+    assert!(harness.to_resolve.is_empty());
 }
 
 #[test]
 fn names_and_a_pattern_add_up() {
-    let mut world = World::new(&[("orders", 1), ("other", 1)]);
+    let mut harness = Harness::new(&[("orders", 1), ("other", 1)]);
     let mut request = by_pattern("a", "ord.*");
     request.subscribed_topic_names = Some(vec!["other".to_owned()]);
-    world.send(&request).unwrap();
-    world.resolve();
-    let gets = world.send(&idle("a", 2)).unwrap();
-    assert_eq!(assigned(&gets, world.topic("orders")), Some(vec![0]));
-    assert_eq!(assigned(&gets, world.topic("other")), Some(vec![0]));
+    harness.send(&request).unwrap();
+    harness.resolve();
+    let assigned_now = harness.send(&idle("a", 2)).unwrap();
+    assert_eq!(
+        assigned(&assigned_now, harness.topic("orders")),
+        Some(vec![0])
+    );
+    assert_eq!(
+        assigned(&assigned_now, harness.topic("other")),
+        Some(vec![0])
+    );
 }
 
 #[test]
 fn a_pattern_is_matched_once_with_the_same_topics() {
-    let mut world = World::new(&[("orders", 2), ("other", 1)]);
-    world.send(&by_pattern("a", "ord.*")).unwrap();
-    world.resolve();
-    world.pass(10_001);
-    world.send(&by_pattern("b", "orders?")).unwrap();
-    assert_eq!(world.to_resolve, BTreeSet::from(["orders?".to_owned()]));
-    world.resolve();
-    let list = |pattern: &str| &world.group.resolved(pattern).unwrap().topics;
+    let mut harness = Harness::new(&[("orders", 2), ("other", 1)]);
+    harness.send(&by_pattern("a", "ord.*")).unwrap();
+    harness.resolve();
+    harness.advance(10_001);
+    harness.send(&by_pattern("b", "orders?")).unwrap();
+    assert_eq!(harness.to_resolve, BTreeSet::from(["orders?".to_owned()]));
+    harness.resolve();
+    let list = |pattern: &str| &harness.group.resolved(pattern).unwrap().topics;
     assert!(Rc::ptr_eq(list("ord.*"), list("orders?")));
-    let epoch = world.group.member("a").unwrap().epoch;
-    world.send(&idle("a", epoch)).unwrap();
-    assert!(world.to_resolve.is_empty());
+    let epoch = harness.group.member("a").unwrap().epoch;
+    harness.send(&idle("a", epoch)).unwrap();
+    assert!(harness.to_resolve.is_empty());
 }

@@ -1,18 +1,18 @@
-//! Many members that come, leave, die and are slow, with a seed; heartbeats and answers are late or
-//! lost. A partition never has two owners, every group comes to rest, and a crash loses nothing.
+//! A seeded simulation of members that join, leave, crash and stall, while heartbeats and responses
+//! are delayed or lost. A partition never has two owners, every group converges, and a crash loses
+//! nothing.
 //!
-//! A member owns a partition from the answer that assigns it until it has given it up, or is dead.
-//! One that the broker has fenced may still believe that it owns something: that cannot be helped,
-//! and its commits are refused; so it is the members that the broker counts as such that must not
-//! overlap.
+//! A member owns a partition from the response that assigns it until it revokes it or crashes. A
+//! fenced member may still believe that it owns partitions. That is unavoidable, and its commits
+//! are rejected, so only the current members of the group must not overlap.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::*;
 
-struct Numbers(u64);
+struct Random(u64);
 
-impl Numbers {
+impl Random {
     fn below(&mut self, limit: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -35,18 +35,18 @@ struct Client {
     epoch: i32,
     owned: Partitions,
     /// Its latest assignment. It revokes partitions before it takes new ones.
-    told: Option<Partitions>,
+    pending_assignment: Option<Partitions>,
     /// When it next does something.
     wakes_at: Duration,
     /// The last response may have been lost, so the next request is a full one.
-    is_unsure: bool,
-    answers: VecDeque<(Duration, Result<Response, Refusal>)>,
+    needs_full_request: bool,
+    responses: VecDeque<(Duration, Result<Response, Refusal>)>,
 }
 
 impl Client {
     fn request(&self) -> Request {
         let joins = self.epoch == 0;
-        let mut request = if joins || self.is_unsure {
+        let mut request = if joins || self.needs_full_request {
             self.subscription.clone()
         } else {
             idle(&self.id, self.epoch)
@@ -60,59 +60,65 @@ impl Client {
         }
         let owned: Vec<(Uuid, &[i32])> = topics.iter().map(|(t, ps)| (*t, &ps[..])).collect();
         // It reports no owned partitions while it is reconciling.
-        if self.told.is_some() {
+        if self.pending_assignment.is_some() {
             return request;
         }
         request.topic_partitions = alive(&self.id, self.epoch, &owned).topic_partitions;
         request
     }
 
-    fn hear(&mut self, answer: Result<Response, Refusal>) {
-        self.is_unsure = false;
-        match answer {
+    fn handle_response(&mut self, response: Result<Response, Refusal>) {
+        self.needs_full_request = false;
+        match response {
             Ok(response) => {
                 self.epoch = response.member_epoch;
                 if let Some(assignment) = response.assignment {
                     let topics = assignment.topic_partitions.iter();
                     let all = topics.flat_map(|t| t.partitions.iter().map(|p| (t.topic_id, *p)));
-                    self.told = Some(all.collect());
+                    self.pending_assignment = Some(all.collect());
                 }
             }
             Err(_) => {
                 self.epoch = 0;
                 self.owned.clear();
-                self.told = None;
+                self.pending_assignment = None;
             }
         }
     }
 
     /// Revokes and takes partitions at different times, as real consumers do.
     fn reconcile(&mut self) {
-        let Some(told) = &self.told else { return };
-        if self.owned.is_subset(told) {
-            self.owned.clone_from(told);
-            self.told = None;
+        let Some(pending_assignment) = &self.pending_assignment else {
+            return;
+        };
+        if self.owned.is_subset(pending_assignment) {
+            self.owned.clone_from(pending_assignment);
+            self.pending_assignment = None;
         } else {
-            self.owned = self.owned.intersection(told).copied().collect();
+            self.owned = self
+                .owned
+                .intersection(pending_assignment)
+                .copied()
+                .collect();
         }
     }
 }
 
 struct Simulation {
-    world: World,
-    numbers: Numbers,
+    harness: Harness,
+    random: Random,
     clients: Vec<Client>,
     named: u32,
 }
 
 impl Simulation {
     fn new(seed: u64) -> Self {
-        let mut world = World::new(&[("t0", 7), ("t1", 1), ("u0", 12)]);
-        let mut numbers = Numbers(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
-        world.settings.assignment_interval_ms = [0, 1_000][usize::from(numbers.one_in(2))];
+        let mut harness = Harness::new(&[("t0", 7), ("t1", 1), ("u0", 12)]);
+        let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
+        harness.settings.assignment_interval_ms = [0, 1_000][usize::from(random.one_in(2))];
         Self {
-            world,
-            numbers,
+            harness,
+            random,
             clients: Vec::new(),
             named: 0,
         }
@@ -121,7 +127,7 @@ impl Simulation {
     fn join(&mut self) {
         self.named += 1;
         let id = format!("m{}", self.named);
-        let mut subscription = match self.numbers.below(4) {
+        let mut subscription = match self.random.below(4) {
             0 => joining(&id, &["t0", "t1", "u0"]),
             1 => joining(&id, &["t0"]),
             2 => joining(&id, &["t0", "missing"]),
@@ -134,9 +140,9 @@ impl Simulation {
         subscription.server_assignor =
             [None, Some("range".to_owned()), Some("uniform".to_owned())][self.index(3)].clone();
         let instance = self
-            .numbers
+            .random
             .one_in(3)
-            .then(|| format!("i{}", self.numbers.below(4)));
+            .then(|| format!("i{}", self.random.below(4)));
         let is_free = |instance: &String| {
             self.clients
                 .iter()
@@ -148,22 +154,22 @@ impl Simulation {
             subscription,
             epoch: 0,
             owned: BTreeSet::new(),
-            told: None,
-            wakes_at: self.world.clock,
-            is_unsure: false,
-            answers: VecDeque::new(),
+            pending_assignment: None,
+            wakes_at: self.harness.clock,
+            needs_full_request: false,
+            responses: VecDeque::new(),
         });
     }
 
     fn index(&mut self, length: usize) -> usize {
         let length = u64::try_from(length).unwrap();
-        usize::try_from(self.numbers.below(length)).unwrap()
+        usize::try_from(self.random.below(length)).unwrap()
     }
 
     /// Something happens to the members or the topics.
-    fn disturb(&mut self) {
+    fn inject_event(&mut self) {
         let count = self.clients.len();
-        match self.numbers.below(8) {
+        match self.random.below(8) {
             _ if count == 0 => self.join(),
             0..4 if count < 12 => self.join(),
             4 => {
@@ -174,82 +180,82 @@ impl Simulation {
             5 | 6 => {
                 let index = self.index(count);
                 let client = self.clients.remove(index);
-                let is_static = client.instance.is_some() && self.numbers.one_in(2);
+                let is_static = client.instance.is_some() && self.random.one_in(2);
                 let epoch = if is_static { -2 } else { -1 };
                 let mut request = idle(&client.id, epoch);
                 request.instance_id = client.instance;
-                drop(self.world.send(&request));
+                drop(self.harness.send(&request));
             }
             _ => {
-                let number = self.world.image.topics.len();
+                let number = self.harness.image.topics.len();
                 if number < 12 {
-                    self.world.create_topic(&format!("t{number}"), 3);
+                    self.harness.create_topic(&format!("t{number}"), 3);
                 }
             }
         }
     }
 
     /// One client acts; afterwards nothing may overlap.
-    fn act(&mut self, index: usize, is_calm: bool) {
-        let clock = self.world.clock;
+    fn act(&mut self, index: usize, is_fault_free: bool) {
+        let clock = self.harness.clock;
         let client = &mut self.clients[index];
         client.reconcile();
-        let due = client.answers.front().is_some_and(|(at, _)| *at <= clock);
-        if due && let Some((_, answer)) = client.answers.pop_front() {
-            client.hear(answer);
-        } else if client.answers.is_empty() {
-            if client.is_unsure {
+        let due = client.responses.front().is_some_and(|(at, _)| *at <= clock);
+        if due && let Some((_, response)) = client.responses.pop_front() {
+            client.handle_response(response);
+        } else if client.responses.is_empty() {
+            if client.needs_full_request {
                 // It will receive its full assignment again.
-                client.told = None;
+                client.pending_assignment = None;
             }
-            let answer = self.world.send(&client.request());
-            let delay = if is_calm {
+            let response = self.harness.send(&client.request());
+            let delay = if is_fault_free {
                 10
             } else {
-                self.numbers.below(8_000)
+                self.random.below(8_000)
             };
-            if !is_calm && self.numbers.one_in(6) {
-                client.is_unsure = true;
+            if !is_fault_free && self.random.one_in(6) {
+                client.needs_full_request = true;
             } else {
                 client
-                    .answers
-                    .push_back((clock + Duration::from_millis(delay), answer));
+                    .responses
+                    .push_back((clock + Duration::from_millis(delay), response));
             }
         }
-        let pause = if is_calm {
+        let pause = if is_fault_free {
             500
         } else {
-            self.numbers.below(6_000)
+            self.random.below(6_000)
         };
         client.wakes_at = clock + Duration::from_millis(pause);
     }
 
     /// Advances time to `end`.
-    fn run(&mut self, end: Duration, is_calm: bool) {
-        while self.world.clock < end {
-            self.world.pass(100);
-            let clock = self.world.clock;
-            self.world.expire();
-            if self.numbers.one_in(20) {
-                self.world.resolve();
+    fn run(&mut self, end: Duration, is_fault_free: bool) {
+        while self.harness.clock < end {
+            self.harness.advance(100);
+            let clock = self.harness.clock;
+            self.harness.expire();
+            if self.random.one_in(20) {
+                self.harness.resolve();
             }
-            if !is_calm && self.numbers.one_in(40) {
-                self.disturb();
+            if !is_fault_free && self.random.one_in(40) {
+                self.inject_event();
             }
             for index in 0..self.clients.len() {
                 if self.clients[index].wakes_at <= clock {
-                    self.act(index, is_calm);
+                    self.act(index, is_fault_free);
                     self.check_owners();
                 }
             }
         }
-        self.world.check_replay();
+        self.harness.check_replay();
     }
 
     fn check_owners(&self) {
         let mut owners = BTreeMap::new();
         let known = self.clients.iter().filter(|client| {
-            self.world
+            self.harness
                 .group
                 .member(&client.id)
                 .is_some_and(|member| member.epoch >= 0)
@@ -267,17 +273,20 @@ impl Simulation {
     }
 
     /// Asserts that every member has its target, and that the targets cover all partitions.
-    fn check_at_rest(&self) {
-        let group = &self.world.group;
+    fn check_converged(&self) {
+        let group = &self.harness.group;
         assert_eq!(group.member_count(), self.clients.len());
         let mut all = Partitions::new();
         for client in &self.clients {
             let member = group.member(&client.id).unwrap();
             assert!(member.is_reconciled_to(group.epoch()), "{member:?}");
-            assert_eq!(client.owned, member.held().collect::<Partitions>());
+            assert_eq!(
+                client.owned,
+                member.owned_partitions().collect::<Partitions>()
+            );
             all.extend(&client.owned);
         }
-        let topics = self.world.image.topics.iter();
+        let topics = self.harness.image.topics.iter();
         let subscribed = topics.filter(|topic| group.subscribes_to(&topic.name));
         let partitions = subscribed
             .flat_map(|topic| (0..topic.partition_count()).map(|partition| (topic.id, partition)));
@@ -288,20 +297,20 @@ impl Simulation {
 fn simulate(seed: u64) {
     let mut simulation = Simulation::new(seed);
     for _ in 0..3 {
-        let end = simulation.world.clock + Duration::from_secs(120);
+        let end = simulation.harness.clock + Duration::from_secs(120);
         simulation.run(end, false);
         if simulation.clients.is_empty() {
             simulation.join();
         }
         // Expired members are fenced, and the remaining ones converge.
-        let end = simulation.world.clock + Duration::from_secs(120);
+        let end = simulation.harness.clock + Duration::from_secs(120);
         simulation.run(end, true);
-        simulation.check_at_rest();
+        simulation.check_converged();
     }
 }
 
 #[test]
-fn a_partition_never_has_two_owners_and_every_group_comes_to_rest() {
+fn a_partition_never_has_two_owners_and_every_group_converges() {
     let count = std::env::var("SIMULATIONS")
         .ok()
         .and_then(|text| text.parse().ok());

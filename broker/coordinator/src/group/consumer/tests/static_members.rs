@@ -10,80 +10,83 @@ fn with_instance(mut request: Request, instance: &str) -> Request {
 }
 
 /// Static members `i` and `j` with two partitions each.
-fn two_statics() -> (World, Uuid) {
-    let mut world = World::new(&[("t", 4)]);
-    let topic = world.topic("t");
-    world
+fn two_static_members() -> (Harness, Uuid) {
+    let mut harness = Harness::new(&[("t", 4)]);
+    let topic = harness.topic("t");
+    harness
         .send(&with_instance(joining("a", &["t"]), "i"))
         .unwrap();
-    world
+    harness
         .send(&with_instance(joining("b", &["t"]), "j"))
         .unwrap();
-    world.send(&with_instance(idle("a", 2), "i")).unwrap();
-    world
+    harness.send(&with_instance(idle("a", 2), "i")).unwrap();
+    harness
         .send(&with_instance(alive("a", 2, &[(topic, &[0, 1])]), "i"))
         .unwrap();
-    let last = world.send(&with_instance(idle("b", 3), "j")).unwrap();
+    let last = harness.send(&with_instance(idle("b", 3), "j")).unwrap();
     assert_eq!(assigned(&last, topic), Some(vec![2, 3]));
-    (world, topic)
+    (harness, topic)
 }
 
 #[test]
-fn a_static_member_comes_back_under_a_new_id_without_a_rebalance() {
-    let (mut world, topic) = two_statics();
-    let left = world.send(&with_instance(idle("a", -2), "i")).unwrap();
+fn a_static_member_rejoins_with_a_new_id_without_a_rebalance() {
+    let (mut harness, topic) = two_static_members();
+    let left = harness.send(&with_instance(idle("a", -2), "i")).unwrap();
     assert_eq!(left.member_epoch, -2);
-    assert_eq!(world.group.member("a").unwrap().epoch, -2);
-    let back = world
+    assert_eq!(harness.group.member("a").unwrap().epoch, -2);
+    let back = harness
         .send(&with_instance(joining("a2", &["t"]), "i"))
         .unwrap();
     assert_eq!(
         (back.member_epoch, assigned(&back, topic)),
         (3, Some(vec![0, 1]))
     );
-    assert_eq!((world.group.epoch(), world.group.member_count()), (3, 2));
-    let other = world.send(&with_instance(idle("b", 3), "j")).unwrap();
+    assert_eq!(
+        (harness.group.epoch(), harness.group.member_count()),
+        (3, 2)
+    );
+    let other = harness.send(&with_instance(idle("b", 3), "j")).unwrap();
     assert_eq!(other.assignment, None);
-    world.check_replay();
+    harness.check_replay();
 }
 
 #[test]
 fn an_instance_that_has_not_left_is_not_taken_over() {
-    let (mut world, _) = two_statics();
+    let (mut harness, _) = two_static_members();
     let second = with_instance(joining("a2", &["t"]), "i");
-    assert_eq!(world.refused(&second), ErrorCode::UnreleasedInstanceId);
+    assert_eq!(harness.rejected(&second), ErrorCode::UnreleasedInstanceId);
     let fenced = with_instance(idle("a2", 3), "i");
-    assert_eq!(world.refused(&fenced), ErrorCode::FencedInstanceId);
+    assert_eq!(harness.rejected(&fenced), ErrorCode::FencedInstanceId);
     assert_eq!(
-        world.refused(&with_instance(idle("a2", -1), "i")),
+        harness.rejected(&with_instance(idle("a2", -1), "i")),
         ErrorCode::FencedInstanceId
     );
     let unknown = with_instance(idle("a", 3), "nobody");
-    assert_eq!(world.refused(&unknown), ErrorCode::UnknownMemberId);
+    assert_eq!(harness.rejected(&unknown), ErrorCode::UnknownMemberId);
 }
 
 #[test]
 fn a_static_member_that_stays_away_loses_its_partitions() {
-    let (mut world, topic) = two_statics();
-    world.send(&with_instance(idle("a", -2), "i")).unwrap();
-    world.pass(44_000);
-    world.send(&with_instance(idle("b", 3), "j")).unwrap();
-    world.pass(1_000);
-    assert_eq!(world.expire(), 1);
-    let gets = world.send(&with_instance(idle("b", 3), "j")).unwrap();
-    assert_eq!(assigned(&gets, topic), Some(vec![0, 1, 2, 3]));
+    let (mut harness, topic) = two_static_members();
+    harness.send(&with_instance(idle("a", -2), "i")).unwrap();
+    harness.advance(44_000);
+    harness.send(&with_instance(idle("b", 3), "j")).unwrap();
+    harness.advance(1_000);
+    assert_eq!(harness.expire(), 1);
+    let assigned_now = harness.send(&with_instance(idle("b", 3), "j")).unwrap();
+    assert_eq!(assigned(&assigned_now, topic), Some(vec![0, 1, 2, 3]));
 }
 
 #[test]
-fn a_static_member_that_comes_back_with_other_topics_moves_the_epoch() {
-    let (mut world, topic) = two_statics();
-    world.create_topic("u", 1);
-    world.send(&with_instance(idle("a", -2), "i")).unwrap();
-    let back = world
+fn a_static_member_that_rejoins_with_other_topics_bumps_the_epoch() {
+    let (mut harness, topic) = two_static_members();
+    harness.create_topic("u", 1);
+    harness.send(&with_instance(idle("a", -2), "i")).unwrap();
+    let back = harness
         .send(&with_instance(joining("a2", &["u"]), "i"))
         .unwrap();
     assert_eq!(back.member_epoch, 4);
     assert_eq!(assigned(&back, topic), Some(vec![]));
-    assert_eq!(assigned(&back, world.topic("u")), Some(vec![0]));
-    world.check_replay();
+    assert_eq!(assigned(&back, harness.topic("u")), Some(vec![0]));
+    harness.check_replay();
 }
