@@ -1,5 +1,5 @@
-//! Reads along on every replica: who leads it, that it keeps what was committed, and each batch as soon as it lies below the
-//! high watermark there.
+//! Audits every replica: its leadership, that it never truncates committed records, and each batch as soon as it is below
+//! the high watermark.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -11,11 +11,11 @@ use protocol::records::{BatchHeader, BatchIter, RecordIter, records_of};
 use runtime::tasks;
 use storage::log::Log;
 
-use super::broker::Surroundings;
+use super::broker::Environment;
 use super::clients::consumer::Positions;
 use super::clients::values::{Key, Value};
-use super::finale::Progress;
-use super::holders::Holders;
+use super::electable::ElectableReplicas;
+use super::liveness::Progress;
 use super::machine::Machine;
 use super::plan::TABLE;
 use super::world::MachineId;
@@ -24,43 +24,43 @@ use crate::shard::Shard;
 
 const BYTES_MAX: usize = 1 << 20;
 
-/// A replica that is read along.
-struct Watched {
-    around: Surroundings,
+/// A replica that is being audited.
+struct AuditedReplica {
+    env: Environment,
     broker: MachineId,
     id: PartitionId,
     partition: Weak<Partition>,
     /// Everything before it was committed and compared.
     next: Cell<i64>,
-    seen: Cell<Option<Seen>>,
+    state: Cell<Option<ReplicaState>>,
 }
 
 /// A replica at one moment.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Seen {
+struct ReplicaState {
     start: i64,
     end: i64,
     durable: i64,
     high_watermark: i64,
     /// The epoch that it leads.
-    leads: Option<i32>,
+    leading_in: Option<i32>,
 }
 
 /// The replicas of one process, as far as they are open.
 pub(crate) struct Audit {
-    around: Surroundings,
+    env: Environment,
     broker: MachineId,
-    watched: RefCell<HashMap<PartitionId, Rc<Watched>>>,
+    audited: RefCell<HashMap<PartitionId, Rc<AuditedReplica>>>,
     /// Of the clean shutdown before this process, for the replicas that have not been opened yet.
     high_watermarks: RefCell<Positions>,
 }
 
 impl Audit {
-    pub(crate) fn new(broker: MachineId, around: &Surroundings) -> Self {
+    pub(crate) fn new(broker: MachineId, env: &Environment) -> Self {
         Self {
-            around: around.clone(),
+            env: env.clone(),
             broker,
-            watched: RefCell::default(),
+            audited: RefCell::default(),
             high_watermarks: RefCell::default(),
         }
     }
@@ -77,18 +77,18 @@ impl Audit {
             && before <= log.end_offset()
         {
             let detail = format!("{id:?}: broker {broker} had {before} and starts with {now}");
-            self.around.world.report("HighWatermarkSurvives", detail);
+            self.env.world.report("HighWatermarkSurvives", detail);
         }
     }
 
-    /// Looks at every partition that a shard has open; asked after every event on its machine. What a replaced process has
+    /// Checks every partition that a shard has open; called after every event on its machine. What a replaced process has
     /// does not count as the broker's.
-    pub(crate) fn look(&self, machine: &mut Machine, shard: &Rc<Shard>, is_replaced: bool) {
+    pub(crate) fn check_shard(&self, machine: &mut Machine, shard: &Rc<Shard>, is_replaced: bool) {
         let mut open = shard.partitions.all_open();
         open.sort_unstable_by_key(|(id, _)| *id);
         for (id, partition) in open {
-            let watched = self.watch(machine, shard, id, &partition);
-            watched.check(machine.id, &partition, is_replaced);
+            let audited = self.watch(machine, shard, id, &partition);
+            audited.check(machine.id, &partition, is_replaced);
         }
     }
 
@@ -98,26 +98,27 @@ impl Audit {
         shard: &Rc<Shard>,
         id: PartitionId,
         partition: &Rc<Partition>,
-    ) -> Rc<Watched> {
-        let mut all = self.watched.borrow_mut();
-        if let Some(watched) = all.get(&id)
-            && std::ptr::eq(watched.partition.as_ptr(), &**partition)
+    ) -> Rc<AuditedReplica> {
+        let mut all = self.audited.borrow_mut();
+        if let Some(audited) = all.get(&id)
+            && std::ptr::eq(audited.partition.as_ptr(), &**partition)
         {
-            return Rc::clone(watched);
+            return Rc::clone(audited);
         }
         self.check_high_watermark(id, partition.log());
-        let watched = Rc::new(Watched {
-            around: self.around.clone(),
+        let audited = Rc::new(AuditedReplica {
+            env: self.env.clone(),
             broker: self.broker,
             id,
             partition: Rc::downgrade(partition),
             next: Cell::new(partition.log().start_offset()),
-            seen: Cell::default(),
+            state: Cell::default(),
         });
-        all.insert(id, Rc::clone(&watched));
-        let reading = Rc::clone(&watched).read_along(Rc::clone(shard), Rc::clone(partition.log()));
+        all.insert(id, Rc::clone(&audited));
+        let reading =
+            Rc::clone(&audited).verify_committed(Rc::clone(shard), Rc::clone(partition.log()));
         machine.run(|| tasks::spawn(reading).detach());
-        watched
+        audited
     }
 
     /// Starts a task that compares a replica of the compacted topic with the last committed record of each key.
@@ -126,7 +127,7 @@ impl Audit {
         (shard, partition): (Rc<Shard>, Rc<Partition>),
         progress: Rc<Progress>,
     ) {
-        let (around, broker) = (self.around.clone(), self.broker);
+        let (env, broker) = (self.env.clone(), self.broker);
         progress.wait_for(format!("the table of broker {broker}"));
         let check = async move {
             let log = partition.log();
@@ -145,10 +146,10 @@ impl Audit {
                 }
                 next = end;
             }
-            let expected = around.truth.table(log.id().partition_id());
+            let expected = env.checker.table(log.id().partition_id());
             if table != expected {
                 let detail = format!("broker {broker} has {table:?} instead of {expected:?}");
-                around.world.report("CompactedKeepsLatest", detail);
+                env.world.report("CompactedKeepsLatest", detail);
             }
             progress.finish();
         };
@@ -178,49 +179,49 @@ fn keyed_records(header: &BatchHeader, batch: &[u8]) -> Vec<(i64, Key, Option<Va
     records.collect()
 }
 
-impl Watched {
+impl AuditedReplica {
     fn check(&self, machine: MachineId, partition: &Partition, is_replaced: bool) {
-        let (id, broker, truth) = (self.id, i32::from(self.broker), &self.around.truth);
+        let (id, broker, checker) = (self.id, i32::from(self.broker), &self.env.checker);
         let end = partition.log().end_offset();
-        let seen = Seen {
+        let state = ReplicaState {
             start: partition.log().start_offset(),
             end,
             durable: partition.log().durable().get(),
             high_watermark: partition.high_watermark().get(),
-            leads: partition.is_led_here().then(|| partition.leader_epoch()),
+            leading_in: partition.is_led_here().then(|| partition.leader_epoch()),
         };
-        let before = self.seen.replace(Some(seen));
-        if before == Some(seen) {
+        let before = self.state.replace(Some(state));
+        if before == Some(state) {
             return;
         }
-        if let Some(epoch) = seen.leads {
-            truth.led(machine, id, epoch);
+        if let Some(epoch) = state.leading_in {
+            checker.record_leader(machine, id, epoch);
         }
         if is_replaced {
             return;
         }
-        if seen.leads.is_some() {
-            truth.check_leader_log(broker, id, &(seen.start..end));
+        if state.leading_in.is_some() {
+            checker.check_leader_log(broker, id, &(state.start..end));
         }
-        truth.change_holders(id, |holders| {
-            holders.note(broker, seen.durable, seen.high_watermark);
+        checker.update_electable(id, |electable| {
+            electable.record_offsets(broker, state.durable, state.high_watermark);
         });
         if before.is_some_and(|before| before.end > end) {
-            self.around.world.tally.count("replicas cut");
+            self.env.world.coverage.count("replicas truncated");
         }
         if end < self.next.get() {
             let next = self.next.replace(end);
             // a follower that may have missed tombstones replicates a compacted topic again
             let topic = &*partition.log().id().topic;
             let is_compacted = topic == TABLE || topic.starts_with("__");
-            let starts_over = is_compacted && end <= seen.start;
-            if next > truth.deleted_before(id) && !starts_over {
-                truth.cut(self.broker, id, (end, next));
+            let starts_over = is_compacted && end <= state.start;
+            if next > checker.deleted_before(id) && !starts_over {
+                checker.report_truncation(self.broker, id, (end, next));
             }
         }
     }
 
-    async fn read_along(self: Rc<Self>, shard: Rc<Shard>, log: Rc<Log>) {
+    async fn verify_committed(self: Rc<Self>, shard: Rc<Shard>, log: Rc<Log>) {
         let mut verified = 0;
         loop {
             let next = self.next.get();
@@ -244,29 +245,30 @@ impl Watched {
                 verified = header.next_offset();
             }
             self.next.set(self.next.get().max(end));
-            let note = |holders: &mut Holders| holders.verified(self.broker.into(), end);
-            self.around.truth.change_holders(self.id, note);
+            let note =
+                |electable: &mut ElectableReplicas| electable.verified(self.broker.into(), end);
+            self.env.checker.update_electable(self.id, note);
         }
     }
 
     /// Compaction rewrites batches, so only their records can be compared.
     fn compare_records(&self, header: &BatchHeader, batch: &[u8]) {
         if header.records_count <= header.last_offset_delta {
-            self.around.world.tally.count("compacted batches read");
+            self.env.world.coverage.count("compacted batches read");
         }
         for (offset, key, value) in keyed_records(header, batch) {
-            self.around.truth.committed_key(self.id, offset, key, value);
+            self.env.checker.committed_key(self.id, offset, key, value);
         }
     }
 
     /// `previous_end` is where the batch before it ends in this replica.
     fn compare_batch(&self, header: &BatchHeader, previous_end: i64) {
-        let (id, broker, truth) = (self.id, self.broker, &self.around.truth);
+        let (id, broker, checker) = (self.id, self.broker, &self.env.checker);
         let base = header.base_offset;
-        if base > previous_end.max(truth.deleted_before(id)) {
+        if base > previous_end.max(checker.deleted_before(id)) {
             let detail = format!("{id:?}: broker {broker} lacks {previous_end}..{base}");
-            self.around.world.report("CommittedHasNoHole", detail);
+            self.env.world.report("CommittedHasNoHole", detail);
         }
-        truth.committed(broker, id, header);
+        checker.committed(broker, id, header);
     }
 }

@@ -10,41 +10,41 @@ use runtime::ring::Ring;
 use runtime::tasks::{self, Scheduler};
 
 use super::audit::Audit;
+use super::checker::Checker;
 use super::clients::consumer::Positions;
 use super::controller::Controller;
 use super::network::Listeners;
 use super::observer::{Identity, Observer};
 use super::settings::{self, Tuning};
 use super::shards::{Assembly, Shards};
-use super::truth::Truth;
 use super::world::{MachineId, World};
 use crate::shard::Shard;
 
-/// Of a thousand starts with several shards, so many have another number of them than the plan says.
+/// How often a broker with several shards restarts with a different number of them.
 const RESIZED_PERMILLE: u64 = 200;
 
-/// What a broker lives among.
+/// The parts of the simulation that all brokers share.
 #[derive(Clone, Debug)]
-pub(crate) struct Surroundings {
+pub(crate) struct Environment {
     pub(crate) world: Rc<World>,
     pub(crate) listeners: Rc<Listeners>,
     pub(crate) controller: Rc<Controller>,
-    pub(crate) truth: Rc<Truth>,
+    pub(crate) checker: Rc<Checker>,
     pub(crate) pool: ExtentPool,
     pub(crate) tuning: Tuning,
 }
 
-/// How a process has ended by itself.
+/// How a process has exited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Exit {
-    /// It was asked to stop.
+    /// After a controlled shutdown.
     Clean,
     Failed,
 }
 
 pub(crate) struct Broker {
     machine: MachineId,
-    around: Surroundings,
+    env: Environment,
     settings: Arc<Settings>,
     observer: Rc<Observer>,
     shards: RefCell<Option<Rc<Shards>>>,
@@ -58,20 +58,20 @@ impl Broker {
     /// Begins a process, on the machine's own thread.
     pub(crate) fn start(
         (id, machine): (MachineId, MachineId),
-        around: &Surroundings,
+        env: &Environment,
         identity: &Rc<Cell<Identity>>,
         (ring, scheduler): (&Ring, &Rc<Scheduler>),
     ) -> Rc<Self> {
-        let settings = settings::of_broker(id, &tuning_of_start(around));
+        let settings = settings::of_broker(id, &tuning_of_start(env));
         let broker = Rc::new(Self {
             machine,
-            around: around.clone(),
-            observer: Observer::start(machine, around, &settings, identity),
+            env: env.clone(),
+            observer: Observer::start(machine, env, &settings, identity),
             settings,
             shards: RefCell::default(),
             exit: Cell::default(),
             last_high_watermarks: RefCell::default(),
-            audit: Audit::new(id, around),
+            audit: Audit::new(id, env),
         });
         let (process, ring, scheduler) = (Rc::clone(&broker), ring.clone(), Rc::clone(scheduler));
         let main = async move {
@@ -91,15 +91,15 @@ impl Broker {
         self.exit.get()
     }
 
-    /// Has others lead what it leads, and then stops cleanly.
-    pub(crate) fn leave(&self) {
-        self.observer.leave();
+    /// Starts a controlled shutdown.
+    pub(crate) fn shut_down(&self) {
+        self.observer.shut_down();
     }
 
-    /// Lets go of the shards, whose process is gone; what is left of them.
+    /// Drops the shards of a process that has ended. The weak references let the caller check for leaks.
     pub(crate) fn forget(&self) -> Vec<Weak<Shard>> {
-        self.around.controller.unfollow(self.machine);
-        self.around.listeners.stop(self.machine);
+        self.env.controller.unfollow(self.machine);
+        self.env.listeners.stop(self.machine);
         let shards = self.shards.take();
         shards.map(|shards| shards.abandon()).unwrap_or_default()
     }
@@ -108,7 +108,7 @@ impl Broker {
         let (broker_epoch, control) = self.observer.join().await;
         let image = self.observer.image();
         let assembly = Assembly {
-            around: &self.around,
+            env: &self.env,
             settings: &self.settings,
             ring,
             dirs: &self.observer.dirs,
@@ -132,7 +132,7 @@ impl Broker {
             is_flushed &= shard.await;
         }
         if is_flushed {
-            self.observer.note_clean_shutdown();
+            self.observer.record_clean_shutdown();
             self.last_high_watermarks.replace(high_watermarks);
         }
         exit
@@ -145,12 +145,12 @@ impl Broker {
                 shards.accept(socket, peer);
             }
         };
-        self.around.listeners.listen(self.machine, Box::new(accept));
+        self.env.listeners.listen(self.machine, Box::new(accept));
     }
 }
 
-fn tuning_of_start(around: &Surroundings) -> Tuning {
-    let (mut tuning, random) = (around.tuning, &mut *around.world.random.borrow_mut());
+fn tuning_of_start(env: &Environment) -> Tuning {
+    let (mut tuning, random) = (env.tuning, &mut *env.world.random.borrow_mut());
     if tuning.shards > 1 && random.chance(RESIZED_PERMILLE) {
         tuning.shards = random.choose(&[1, 2, 3, 4]);
     }

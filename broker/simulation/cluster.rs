@@ -1,4 +1,4 @@
-//! The whole cluster in one thread: whichever machine has something to do first does it.
+//! The whole cluster in one thread: the earliest event of any machine runs next.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -6,8 +6,9 @@ use std::time::Duration;
 use runtime::extent::ExtentPool;
 use runtime::tasks;
 
-use super::broker::Surroundings;
-use super::clients::Site;
+use super::broker::Environment;
+use super::checker::Checker;
+use super::clients::ClientContext;
 use super::controller::Controller;
 use super::host::Stop;
 use super::machine::Machine;
@@ -15,48 +16,47 @@ use super::network::Listeners;
 use super::node::Node;
 use super::plan::Plan;
 use super::settings;
-use super::truth::Truth;
-use super::world::{Letter, MachineId, World};
+use super::world::{MachineId, Message, World};
 
 /// The machine of all clients.
 pub(crate) const CLIENTS: MachineId = 100;
-/// What arrives at a machine that stands still is looked at again after this time.
-const LATER: Duration = Duration::from_millis(50);
+/// Delivery to a paused machine is retried after this time.
+const REDELIVERY_DELAY: Duration = Duration::from_millis(50);
 
 pub(crate) struct Cluster<'a> {
     pub(crate) plan: &'a Plan,
-    pub(crate) around: Surroundings,
+    pub(crate) env: Environment,
     /// In the order of their machines' numbers.
     pub(crate) nodes: Vec<Node>,
     clients: Machine,
-    pub(crate) site: Rc<Site>,
+    pub(crate) context: Rc<ClientContext>,
     pub(crate) events: u64,
 }
 
 impl<'a> Cluster<'a> {
     pub(crate) fn new(plan: &'a Plan, world: &Rc<World>, pool: &ExtentPool) -> Self {
         let listeners = Rc::new(Listeners::default());
-        let truth = Truth::new(world);
+        let checker = Checker::new(world);
         let settings = settings::of_controller(plan.tuning.timeouts);
-        let around = Surroundings {
+        let env = Environment {
             world: Rc::clone(world),
-            controller: Controller::new(world, &truth, settings),
-            truth,
+            controller: Controller::new(world, &checker, settings),
+            checker,
             pool: pool.clone(),
             listeners: Rc::clone(&listeners),
             tuning: plan.tuning,
         };
-        let nodes = (1..=plan.brokers).map(|id| Node::new(id, id, &around));
+        let nodes = (1..=plan.brokers).map(|id| Node::new(id, id, &env));
         let nodes = nodes.collect();
         let mut clients = Machine::new(CLIENTS, world, &listeners);
-        let mut site = None;
-        clients.start(|ring, _| site = Some(Site::new(ring, &around, plan)));
+        let mut context = None;
+        clients.start(|ring, _| context = Some(ClientContext::new(ring, &env, plan)));
         Self {
             plan,
-            around,
+            env,
             nodes,
             clients,
-            site: site.unwrap(),
+            context: context.unwrap(),
             events: 0,
         }
     }
@@ -72,9 +72,9 @@ impl<'a> Cluster<'a> {
         self.clients.run(move || tasks::spawn(task).detach());
     }
 
-    /// Lets the next thing happen that is due before a time; false when there is none.
+    /// Runs the next event that is due before `limit`. Returns false if there is none.
     pub(crate) fn step_before(&mut self, limit: Duration) -> bool {
-        let world = Rc::clone(&self.around.world);
+        let world = Rc::clone(&self.env.world);
         let starts = self.nodes.iter().enumerate();
         let starts = starts.filter_map(|(at, node)| Some((node.starts_at?, at)));
         let start = starts.min();
@@ -83,24 +83,24 @@ impl<'a> Cluster<'a> {
         let due = dues
             .filter_map(|(at, machine)| Some((machine.next_due()?, at)))
             .min();
-        let letter = world.next_letter();
-        let times = [start.map(|(at, _)| at), due.map(|(at, _)| at), letter];
+        let message = world.next_message_at();
+        let times = [start.map(|(at, _)| at), due.map(|(at, _)| at), message];
         let next = times.into_iter().flatten().min();
         let Some(next) = next.filter(|next| *next < limit) else {
             return false;
         };
         self.events += 1;
         world.advance(next);
-        if letter == Some(next) {
-            if let Some((to, letter)) = world.take_letter() {
-                world.note_event(to.into());
-                self.deliver(to, letter);
+        if message == Some(next) {
+            if let Some((to, message)) = world.take_message() {
+                world.record_event(to.into());
+                self.deliver(to, message);
             }
         } else if let Some((_, at)) = start.filter(|(at, _)| *at == next) {
             self.carry_out_loss(at);
             self.nodes[at].start();
         } else if let Some((_, at)) = due {
-            world.note_event(at as u64);
+            world.record_event(at as u64);
             match self.nodes.get_mut(at) {
                 Some(node) => node.run(|| {}),
                 None => self.clients.run(|| {}),
@@ -109,20 +109,20 @@ impl<'a> Cluster<'a> {
         true
     }
 
-    fn deliver(&mut self, to: MachineId, letter: Letter) {
-        let now = self.around.world.now();
+    fn deliver(&mut self, to: MachineId, message: Message) {
+        let now = self.env.world.now();
         if to == CLIENTS {
-            return self.clients.run(letter);
+            return self.clients.run(message);
         }
         let Some(node) = self.nodes.get_mut(usize::from(to).wrapping_sub(1)) else {
             let _span = tracing::info_span!("at", ?now, machine = to).entered();
-            return letter(); // a controller
+            return message(); // a controller
         };
         if node.machine.paused_until > now {
-            let at = node.machine.paused_until.min(now + LATER);
-            return self.around.world.send_at(at, (to, to), letter);
+            let at = node.machine.paused_until.min(now + REDELIVERY_DELAY);
+            return self.env.world.send_at(at, (to, to), message);
         }
-        node.run(letter);
+        node.run(message);
     }
 
     pub(crate) fn stop(&mut self) {
@@ -130,6 +130,6 @@ impl<'a> Cluster<'a> {
             node.stop(Stop::Process);
         }
         self.clients.stop(Stop::Process);
-        self.around.world.close_post();
+        self.env.world.drop_all_messages();
     }
 }

@@ -1,5 +1,5 @@
 //! The controllers as one service: the real rules decide, and what they decide is committed some time later and read by
-//! every broker. Another node can become active: what was not committed is lost or kept, and who is alive is not known.
+//! every broker. After a failover, uncommitted records may be lost, and the broker sessions start again.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -17,21 +17,21 @@ use metadata::image::{ClusterImage, LogPosition, NO_LEADER};
 use metadata::records::MetadataRecord;
 use quorum::{ControlRequest, ControlResponse};
 
+use super::checker::Checker;
 use super::random::Random;
 use super::settings;
-use super::truth::Truth;
 use super::world::{MachineId, World};
 
 /// The machines of the controllers.
 pub(crate) const CONTROLLERS: [MachineId; 3] = [201, 202, 203];
 /// How long an entry takes to the disks of a majority, in microseconds.
-const COMMIT_TAKES: (u64, u64) = (300, 5_000);
+const COMMIT_LATENCY: (u64, u64) = (300, 5_000);
 /// Until another controller is active, in microseconds.
-const ELECTION_TAKES: (u64, u64) = (50_000, 2_000_000);
-/// Duties are looked at no more often.
+const ELECTION_DURATION: (u64, u64) = (50_000, 2_000_000);
+/// The minimum interval between runs of the periodic tasks.
 const TICK_MIN: Duration = Duration::from_millis(20);
 
-/// What a controller answers; `None` when it is not active, or is no more.
+/// Receives a controller's response; `None` if it is not, or no longer, active.
 type Reply = Box<dyn FnOnce(Option<ControlResponse>)>;
 
 /// An entry of the metadata log. Those of a new controller have no record.
@@ -41,8 +41,8 @@ struct Entry {
     record: Option<MetadataRecord>,
 }
 
-/// An answer that waits until everything before it is committed.
-struct Parked {
+/// A response that waits until everything before it is committed.
+struct Proposal {
     records: Vec<MetadataRecord>,
     from: MachineId,
     reply: Option<(Reply, ControlResponse)>,
@@ -54,7 +54,7 @@ struct Active {
     image: ClusterImage,
     sessions: Sessions,
     upkeep: Upkeep,
-    parked: VecDeque<Parked>,
+    proposals: VecDeque<Proposal>,
 }
 
 struct State {
@@ -70,7 +70,7 @@ struct State {
 
 pub(crate) struct Controller {
     world: Rc<World>,
-    truth: Rc<Truth>,
+    checker: Rc<Checker>,
     settings: ControllerSettings,
     state: RefCell<State>,
 }
@@ -84,7 +84,7 @@ impl fmt::Debug for Controller {
 impl Controller {
     pub(crate) fn new(
         world: &Rc<World>,
-        truth: &Rc<Truth>,
+        checker: &Rc<Checker>,
         settings: ControllerSettings,
     ) -> Rc<Self> {
         let empty = ClusterImage::empty(Arc::from(settings::CLUSTER_ID));
@@ -98,7 +98,7 @@ impl Controller {
         };
         let controller = Rc::new(Self {
             world: Rc::clone(world),
-            truth: Rc::clone(truth),
+            checker: Rc::clone(checker),
             settings,
             state: RefCell::new(state),
         });
@@ -113,14 +113,18 @@ impl Controller {
         Arc::clone(&self.state.borrow().committed)
     }
 
-    /// Whether something is so in what is committed, and in what is proposed.
-    pub(crate) fn is_sure(&self, is_so: impl Fn(&ClusterImage) -> bool) -> bool {
+    /// Whether a condition holds in both the committed and the proposed metadata.
+    pub(crate) fn holds(&self, condition: impl Fn(&ClusterImage) -> bool) -> bool {
         let state = self.state.borrow();
-        is_so(&state.committed) && state.active.as_ref().is_some_and(|it| is_so(&it.image))
+        condition(&state.committed)
+            && state
+                .active
+                .as_ref()
+                .is_some_and(|active| condition(&active.image))
     }
 
-    /// Where a broker finds the active one, or looks for it.
-    pub(crate) fn active_at(&self) -> MachineId {
+    /// The machine of the active controller; during an election, the first controller.
+    pub(crate) fn active_machine(&self) -> MachineId {
         let state = self.state.borrow();
         state
             .active
@@ -128,10 +132,10 @@ impl Controller {
             .map_or(CONTROLLERS[0], |active| active.at)
     }
 
-    /// Calls `hear` on a machine whenever something is committed.
-    pub(crate) fn follow(&self, machine: MachineId, hear: Rc<dyn Fn()>) {
+    /// Calls `on_commit` on a machine whenever something is committed.
+    pub(crate) fn follow(&self, machine: MachineId, on_commit: Rc<dyn Fn()>) {
         self.unfollow(machine);
-        self.state.borrow_mut().followers.push((machine, hear));
+        self.state.borrow_mut().followers.push((machine, on_commit));
     }
 
     pub(crate) fn unfollow(&self, machine: MachineId) {
@@ -143,7 +147,7 @@ impl Controller {
     }
 
     /// Applies what an image lacks.
-    pub(crate) fn bring_up(&self, delta: &mut MetadataDelta, applied: i64) {
+    pub(crate) fn apply_committed(&self, delta: &mut MetadataDelta, applied: i64) {
         let state = self.state.borrow();
         let known = state
             .log
@@ -151,31 +155,31 @@ impl Controller {
         apply(delta, &state.log[known..]);
     }
 
-    /// Answers a request that has come to the controller at `to`.
+    /// Handles a request that has arrived at the controller at `to`.
     pub(crate) fn handle(
         self: &Rc<Self>,
         (from, to): (MachineId, MachineId),
         request: &ControlRequest,
         reply: Reply,
     ) {
-        let is_active = |state: &State| state.active.as_ref().is_some_and(|it| it.at == to);
+        let is_active = |state: &State| state.active.as_ref().is_some_and(|active| active.at == to);
         if !is_active(&self.state.borrow()) {
             return self.world.send(to, from, Box::new(move || reply(None)));
         }
         let (records, response) =
-            self.decide(|image, situation, random| request.decide(image, situation, random));
+            self.decide(|image, context, random| request.decide(image, context, random));
         self.propose(records, from, Some((reply, response)));
-        self.do_duties();
+        self.run_periodic_tasks();
     }
 
-    /// Asks a rule of the active controller.
+    /// Runs a rule on the state of the active controller.
     fn decide<R>(
         &self,
         rule: impl FnOnce(&ClusterImage, &mut ControllerContext<'_>, &mut dyn FnMut() -> u64) -> R,
     ) -> R {
         let State { active, random, .. } = &mut *self.state.borrow_mut();
         let active = active.as_mut().unwrap();
-        let mut situation = ControllerContext {
+        let mut context = ControllerContext {
             settings: &self.settings,
             sessions: &mut active.sessions,
             now: self.world.now(),
@@ -183,17 +187,17 @@ impl Controller {
             forwarded: true,
             is_sole_controller: false,
         };
-        rule(&active.image, &mut situation, &mut || random.next_u64())
+        rule(&active.image, &mut context, &mut || random.next_u64())
     }
 
-    /// Appends records; the answer goes out when they are committed.
+    /// Appends records; the response is sent when they are committed.
     fn propose(
         self: &Rc<Self>,
         records: Vec<MetadataRecord>,
         from: MachineId,
         reply: Option<(Reply, ControlResponse)>,
     ) {
-        let (epoch, at, takes) = {
+        let (epoch, at, latency) = {
             let state = &mut *self.state.borrow_mut();
             let active = state.active.as_mut().unwrap();
             let mut delta = MetadataDelta::new(&active.image);
@@ -202,85 +206,87 @@ impl Controller {
                 &entries(active.image.applied, state.epoch, &records),
             );
             active.image = delta.finish().0;
-            active.parked.push_back(Parked {
+            active.proposals.push_back(Proposal {
                 records,
                 from,
                 reply,
             });
-            (state.epoch, active.at, state.random.between(COMMIT_TAKES))
+            (state.epoch, active.at, state.random.between(COMMIT_LATENCY))
         };
-        let (here, due) = (
+        let (controller, due) = (
             Rc::clone(self),
-            self.world.now() + Duration::from_micros(takes),
+            self.world.now() + Duration::from_micros(latency),
         );
         self.world
-            .send_at(due, (at, at), Box::new(move || here.commit(epoch)));
+            .send_at(due, (at, at), Box::new(move || controller.commit(epoch)));
     }
 
     /// The oldest proposal is on the disks of a majority.
     fn commit(self: &Rc<Self>, epoch: i32) {
         let before = self.image();
-        let (at, parked, change) = {
+        let (at, proposal, change) = {
             let state = &mut *self.state.borrow_mut();
             let Some(active) = state.active.as_mut().filter(|_| state.epoch == epoch) else {
                 return;
             };
-            let Some(parked) = active.parked.pop_front() else {
+            let Some(proposal) = active.proposals.pop_front() else {
                 return;
             };
             let at = active.at;
-            let change = state.append(&parked.records);
-            (at, parked, change)
+            let change = state.append(&proposal.records);
+            (at, proposal, change)
         };
-        self.world.tally.metadata(&before, &change);
-        if let Some((reply, response)) = parked.reply {
+        self.world.coverage.metadata(&before, &change);
+        if let Some((reply, response)) = proposal.reply {
             self.world
-                .send(at, parked.from, Box::new(move || reply(Some(response))));
+                .send(at, proposal.from, Box::new(move || reply(Some(response))));
         }
-        if !parked.records.is_empty() {
-            tracing::info!("committed: {:?}", parked.records);
+        if !proposal.records.is_empty() {
+            tracing::info!("committed: {:?}", proposal.records);
             self.check();
-            self.tell_followers(at);
+            self.notify_followers(at);
         }
     }
 
-    /// Looks at every partition as it is committed now.
+    /// Checks the invariants of every partition in the committed metadata.
     fn check(&self) {
         let image = self.image();
         for topic in image.topics.iter() {
             for (index, partition) in (0..).zip(&topic.partitions) {
                 let detail = || format!("{} {index}: {partition:?}", topic.name);
                 let is_replica = |id: &i32| partition.replicas.contains(id);
-                let is_led =
+                let is_leader_in_isr =
                     partition.leader == NO_LEADER || partition.isr.contains(&partition.leader);
-                if !partition.isr.iter().all(is_replica) || !is_led {
-                    self.world.report("InSyncAreReplicas", detail());
+                if !partition.isr.iter().all(is_replica) || !is_leader_in_isr {
+                    self.world.report("IsrIsValid", detail());
                 }
                 if !partition.isr.iter().all(|id| image.is_active(*id)) {
-                    self.world.report("InSyncAreActive", detail());
+                    self.world.report("IsrIsActive", detail());
                 }
-                self.truth
-                    .change_holders((topic.id, index), |it| it.place(partition));
+                self.checker
+                    .update_electable((topic.id, index), |electable| {
+                        electable.set_assignment(partition)
+                    });
             }
         }
     }
 
-    fn tell_followers(&self, at: MachineId) {
+    fn notify_followers(&self, at: MachineId) {
         let followers = self.state.borrow().followers.clone();
-        for (machine, hear) in followers {
-            self.world.send(at, machine, Box::new(move || hear()));
+        for (machine, on_commit) in followers {
+            self.world.send(at, machine, Box::new(move || on_commit()));
         }
     }
 
-    /// What the active controller does unasked.
-    fn do_duties(self: &Rc<Self>) {
+    /// Runs the periodic tasks of the active controller.
+    fn run_periodic_tasks(self: &Rc<Self>) {
         loop {
             let duty = {
                 let State { active, .. } = &mut *self.state.borrow_mut();
                 let Some(active) = active.as_mut() else {
                     return;
                 };
-                let mut situation = ControllerContext {
+                let mut context = ControllerContext {
                     settings: &self.settings,
                     sessions: &mut active.sessions,
                     now: self.world.now(),
@@ -288,14 +294,14 @@ impl Controller {
                     forwarded: true,
                     is_sole_controller: false,
                 };
-                active.upkeep.next_duty(&active.image, &mut situation)
+                active.upkeep.next_duty(&active.image, &mut context)
             };
             let Some((duty, records)) = duty else {
                 return;
             };
-            self.world.tally.duty(duty);
+            self.world.coverage.duty(duty);
             tracing::info!("{duty:?}");
-            self.propose(records, self.active_at(), None);
+            self.propose(records, self.active_machine(), None);
         }
     }
 
@@ -303,7 +309,7 @@ impl Controller {
         if self.state.borrow().epoch != epoch {
             return;
         }
-        self.do_duties();
+        self.run_periodic_tasks();
         let (at, due) = {
             let state = self.state.borrow();
             let Some(active) = &state.active else {
@@ -314,37 +320,37 @@ impl Controller {
                 active.upkeep.next_due().max(self.world.now() + TICK_MIN),
             )
         };
-        let here = Rc::clone(self);
+        let controller = Rc::clone(self);
         self.world
-            .send_at(due, (at, at), Box::new(move || here.tick(epoch)));
+            .send_at(due, (at, at), Box::new(move || controller.tick(epoch)));
     }
 
     /// The active controller is gone; another one follows it after a while.
     pub(crate) fn move_to(self: &Rc<Self>, at: MachineId) {
         let Some(mut former) = self.state.borrow_mut().active.take() else {
-            return; // an election is under way
+            return; // an election is in progress
         };
-        tracing::info!("controller {} is active no more", former.at);
-        let takes = {
+        tracing::info!("controller {} is no longer active", former.at);
+        let latency = {
             let state = &mut *self.state.borrow_mut();
-            // some of the others have got the first of them
-            let kept = state.random.below(former.parked.len() as u64 + 1);
-            let kept = former.parked.iter().take(usize::try_from(kept).unwrap());
-            let records: Vec<_> = kept.flat_map(|parked| parked.records.clone()).collect();
+            // a prefix of the uncommitted records may have reached the next leader
+            let kept = state.random.below(former.proposals.len() as u64 + 1);
+            let kept = former.proposals.iter().take(usize::try_from(kept).unwrap());
+            let records: Vec<_> = kept.flat_map(|proposal| proposal.records.clone()).collect();
             state.append(&records);
-            Duration::from_micros(state.random.between(ELECTION_TAKES))
+            Duration::from_micros(state.random.between(ELECTION_DURATION))
         };
         self.check();
-        for parked in former.parked.drain(..) {
-            if let Some((reply, _)) = parked.reply {
+        for proposal in former.proposals.drain(..) {
+            if let Some((reply, _)) = proposal.reply {
                 self.world
-                    .send(former.at, parked.from, Box::new(move || reply(None)));
+                    .send(former.at, proposal.from, Box::new(move || reply(None)));
             }
         }
-        let here = Rc::clone(self);
-        let due = self.world.now() + takes;
+        let controller = Rc::clone(self);
+        let due = self.world.now() + latency;
         self.world
-            .send_at(due, (at, at), Box::new(move || here.elect(at)));
+            .send_at(due, (at, at), Box::new(move || controller.elect(at)));
     }
 
     fn elect(self: &Rc<Self>, at: MachineId) {
@@ -352,7 +358,7 @@ impl Controller {
         let epoch = {
             let state = &mut *self.state.borrow_mut();
             state.epoch += 1;
-            state.append_nothing();
+            state.append_empty_entry();
             let mut sessions =
                 Sessions::new(self.settings.session_timeout(), self.settings.node_id);
             sessions.begin(&state.committed, now);
@@ -361,12 +367,12 @@ impl Controller {
                 image: (*state.committed).clone(),
                 sessions,
                 upkeep: Upkeep::new(&self.settings, now),
-                parked: VecDeque::new(),
+                proposals: VecDeque::new(),
             });
             state.epoch
         };
         tracing::info!("controller {at} is active in epoch {epoch}");
-        self.tell_followers(at);
+        self.notify_followers(at);
         self.tick(epoch);
     }
 }
@@ -377,8 +383,8 @@ impl State {
         self.commit(new)
     }
 
-    /// A new controller begins its epoch with an entry that says nothing.
-    fn append_nothing(&mut self) {
+    /// A new controller begins its epoch with an empty entry.
+    fn append_empty_entry(&mut self) {
         let position = LogPosition {
             offset: self.committed.applied.offset + 1,
             epoch: self.epoch,
@@ -399,12 +405,12 @@ impl State {
     }
 }
 
-fn entries(behind: LogPosition, epoch: i32, records: &[MetadataRecord]) -> Vec<Entry> {
-    let place = |(offset, record): (i64, &MetadataRecord)| Entry {
+fn entries(after: LogPosition, epoch: i32, records: &[MetadataRecord]) -> Vec<Entry> {
+    let entry_at = |(offset, record): (i64, &MetadataRecord)| Entry {
         position: LogPosition { offset, epoch },
         record: Some(record.clone()),
     };
-    (behind.offset + 1..).zip(records).map(place).collect()
+    (after.offset + 1..).zip(records).map(entry_at).collect()
 }
 
 fn apply(delta: &mut MetadataDelta, entries: &[Entry]) {

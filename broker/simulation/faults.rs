@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::cluster::{CLIENTS, Cluster};
 use super::controller::CONTROLLERS;
-use super::damage::Loss;
+use super::data_loss::Loss;
 use super::host::{DiskFault, Stop, USUAL_LATENCY};
-use super::network::Weather;
+use super::network::NetworkLatency;
 use super::plan::Fault;
 use super::world::MachineId;
 
@@ -18,13 +18,13 @@ const OPERATOR_DELAY: Duration = Duration::from_millis(400);
 
 impl Cluster<'_> {
     pub(crate) fn begin_fault(&mut self, fault: &Fault, lasts: Duration) {
-        let world = Rc::clone(&self.around.world);
+        let world = Rc::clone(&self.env.world);
         tracing::info!("at {:?} begins {fault:?} for {lasts:?}", world.now());
         let until = world.now() + lasts;
         match *fault {
             Fault::Crash { broker, stop } => {
                 if self.node(broker).machine.is_running() {
-                    world.tally.count("brokers crashed");
+                    world.coverage.count("brokers crashed");
                 }
                 self.kill(broker, stop, until);
             }
@@ -36,7 +36,7 @@ impl Cluster<'_> {
                 self.shut_down(broker, until);
                 self.node(broker).loss = Some(Loss::Replica(damage));
             }
-            Fault::Leave { broker } => self.shut_down(broker, until),
+            Fault::ControlledShutdown { broker } => self.shut_down(broker, until),
             Fault::Pause { broker } => self.node(broker).machine.paused_until = until,
             Fault::Replace { broker } => {
                 let replaced_at = self.when_fenced();
@@ -50,24 +50,24 @@ impl Cluster<'_> {
                 let disk = node.machine.host.with_disk(|disk, _| disk.clone());
                 node.snapshot = Some(Box::new((disk, node.identity.get())));
             }
-            Fault::Cut {
+            Fault::NetworkPartition {
                 one,
                 other,
                 both_ways,
             } => {
                 let (one, other) = (self.machine_of(one), self.machine_of(other));
-                world.cut(one, other);
+                world.cut_link(one, other);
                 if both_ways {
-                    world.cut(other, one);
+                    world.cut_link(other, one);
                 }
             }
             Fault::Isolate { broker } => {
                 for (machine, other) in self.links_of(broker) {
-                    world.cut(machine, other);
-                    world.cut(other, machine);
+                    world.cut_link(machine, other);
+                    world.cut_link(other, machine);
                 }
             }
-            Fault::MoveController { to } => self.around.controller.move_to(CONTROLLERS[to]),
+            Fault::MoveController { to } => self.env.controller.move_to(CONTROLLERS[to]),
             Fault::SlowDisk { broker } => self.node(broker).machine.host.set_latency(SLOW_LATENCY),
             Fault::Disk {
                 broker,
@@ -78,21 +78,21 @@ impl Cluster<'_> {
     }
 
     pub(crate) fn end_fault(&mut self, fault: &Fault) {
-        let world = Rc::clone(&self.around.world);
+        let world = Rc::clone(&self.env.world);
         tracing::info!("at {:?} ends {fault:?}", world.now());
         match *fault {
-            Fault::Cut { one, other, .. } => {
-                world.mend(self.machine_of(one), self.machine_of(other));
+            Fault::NetworkPartition { one, other, .. } => {
+                world.restore_link(self.machine_of(one), self.machine_of(other));
             }
             Fault::Isolate { broker } => {
                 for (machine, other) in self.links_of(broker) {
-                    world.mend(machine, other);
+                    world.restore_link(machine, other);
                 }
             }
             Fault::SlowDisk { broker } => self.node(broker).machine.host.set_latency(USUAL_LATENCY),
             Fault::Disk { broker, fault, .. } => {
                 let node = self.node(broker);
-                node.machine.host.mend_disks();
+                node.machine.host.repair_disks();
                 if fault == DiskFault::Failed {
                     node.restart();
                 }
@@ -106,23 +106,23 @@ impl Cluster<'_> {
             Fault::Crash { .. }
             | Fault::LoseDisk { .. }
             | Fault::DamageReplica { .. }
-            | Fault::Leave { .. }
+            | Fault::ControlledShutdown { .. }
             | Fault::Pause { .. }
             | Fault::MoveController { .. } => {}
         }
     }
 
-    /// From now on nothing goes wrong.
+    /// Ends all faults.
     pub(crate) fn heal(&mut self) {
-        let world = Rc::clone(&self.around.world);
+        let world = Rc::clone(&self.env.world);
         tracing::info!("at {:?} the faults are over", world.now());
-        world.mend_all();
-        *world.weather.borrow_mut() = Weather::calm();
+        world.restore_all_links();
+        *world.network_latency.borrow_mut() = NetworkLatency::low();
         self.wake_replaced();
         for node in &mut self.nodes {
             node.machine.paused_until = Duration::ZERO;
             node.machine.host.set_latency(USUAL_LATENCY);
-            node.machine.host.mend_disks();
+            node.machine.host.repair_disks();
             if node.machine.is_running() {
                 node.loss = None;
             } else {
@@ -137,16 +137,16 @@ impl Cluster<'_> {
         node.starts_at = Some(until);
     }
 
-    /// The signal is a letter, so that a paused process gets it when it resumes.
+    /// The signal is a message, so that a paused process gets it when it resumes.
     fn shut_down(&mut self, broker: MachineId, until: Duration) {
-        let world = Rc::clone(&self.around.world);
+        let world = Rc::clone(&self.env.world);
         let node = self.node(broker);
         let Some(process) = node.broker.as_ref().map(Rc::downgrade) else {
             return;
         };
         let signal = move || {
             if let Some(process) = process.upgrade() {
-                process.leave();
+                process.shut_down();
             }
         };
         let machine = node.machine.id;
@@ -155,7 +155,7 @@ impl Cluster<'_> {
     }
 
     fn break_disk(&mut self, broker: MachineId, directory: usize, fault: DiskFault) {
-        self.around.world.tally.count(match fault {
+        self.env.world.coverage.count(match fault {
             DiskFault::Failed => "disks failed",
             DiskFault::Full => "disks full",
             DiskFault::Hung => "disks hung",
@@ -163,20 +163,20 @@ impl Cluster<'_> {
         self.node(broker).machine.host.break_disk(directory, fault);
     }
 
-    /// A time by which a broker that falls silent now has been fenced.
+    /// A time by which a broker that stops its heartbeats now has been fenced.
     fn when_fenced(&self) -> Duration {
-        self.around.world.now() + self.plan.tuning.timeouts.session() + OPERATOR_DELAY
+        self.env.world.now() + self.plan.tuning.timeouts.session() + OPERATOR_DELAY
     }
 
     /// A replaced process wakes up if its successor has registered. Else it could keep the node id, so the operator kills it.
     fn wake_replaced(&mut self) {
-        let (world, image) = (&self.around.world, self.around.controller.image());
+        let (world, image) = (&self.env.world, self.env.controller.image());
         let replaced = self.nodes.iter_mut().filter(|node| node.is_replaced);
         for node in replaced.filter(|node| node.machine.paused_until > world.now()) {
             node.machine.paused_until = Duration::ZERO;
             let registered = image.brokers.get(&node.broker_id.into());
             if registered.map(|broker| broker.epoch) > node.lost_in_epoch {
-                world.tally.count("replaced processes that woke up");
+                world.coverage.count("replaced processes that woke up");
             } else {
                 node.stop(Stop::Process);
             }

@@ -29,7 +29,7 @@ const FEATURES: &[(&str, u64, Feature)] = &[
 
 /// Longer than a coordinator waits for its followers, and shorter than [`Timeouts::Long`].
 const COORDINATOR_STALL: Duration = Duration::from_millis(6_500);
-/// Clients go on for so long after a fault that has to run its course.
+/// How long the clients keep running after a fault has ended.
 const AFTERMATH: Duration = Duration::from_secs(1);
 
 /// Adds the features that the seed draws, or else exactly those that are named.
@@ -106,7 +106,7 @@ fn compacted_topic(plan: &mut Plan, _: &mut Random) {
         name: TABLE.to_owned(),
         partitions: 1,
         replicas: 3,
-        in_sync_min: 1,
+        min_isr: 1,
         has_short_segments: true,
     });
 }

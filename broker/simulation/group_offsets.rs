@@ -35,14 +35,15 @@ impl GroupOffsets {
         self.0.borrow_mut()[number].acknowledged_at = Some(now);
     }
 
-    /// A partition for which a fetch that began at `asked_at` has returned no offset, or one that was overwritten by then.
-    pub(crate) fn stale(&self, fetched: &Positions, asked_at: Duration) -> Option<PartitionId> {
+    /// A partition for which a fetch that began at `requested_at` has returned no offset, or one that was overwritten by then.
+    pub(crate) fn stale(&self, fetched: &Positions, requested_at: Duration) -> Option<PartitionId> {
         let commits = self.0.borrow();
         let ids = commits.iter().flat_map(|commit| commit.positions.keys());
         let ids: BTreeSet<PartitionId> = ids.copied().collect();
         ids.into_iter().find(|id| {
             let has_partition = |commit: &&Commit| commit.positions.contains_key(id);
-            let is_done = |commit: &&Commit| commit.acknowledged_at.is_some_and(|at| at < asked_at);
+            let is_done =
+                |commit: &&Commit| commit.acknowledged_at.is_some_and(|at| at < requested_at);
             let of_partition = commits.iter().filter(has_partition);
             let done = of_partition.clone().filter(is_done);
             let Some(overwritten_before) = done.map(|commit| commit.sent_at).max() else {

@@ -1,4 +1,4 @@
-//! A machine's disk and its way to the network, in the kernel's place under its ring.
+//! A machine's disk and network interface. They replace the kernel under its ring.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use super::network::{self, Listeners};
 use super::random::Random;
 use super::world::{MachineId, World};
 
-/// How a process ends that is not told to.
+/// How a process crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stop {
     /// It is killed; the kernel and its page cache stay.
@@ -54,10 +54,10 @@ struct State {
     random: Random,
     /// How long an operation takes, in microseconds.
     latency: (u64, u64),
-    /// Operations under way, by when they are done: each with the disk's moment at which it began.
-    under_way: BTreeMap<(Duration, u64), u64>,
+    /// The ids of the operations in flight, by completion time.
+    in_flight: BTreeMap<(Duration, u64), u64>,
     begun: BTreeMap<u64, u64>,
-    /// The process ends: of what is under way some is done, some not, and some in part.
+    /// The process ends: each operation in flight completes fully, partly or not at all.
     is_stopping: bool,
     /// By log directory.
     faults: BTreeMap<usize, DiskFault>,
@@ -75,7 +75,7 @@ impl Host {
             disk: empty_disk(),
             random,
             latency: USUAL_LATENCY,
-            under_way: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             begun: BTreeMap::new(),
             is_stopping: false,
             faults: BTreeMap::new(),
@@ -94,10 +94,10 @@ impl Host {
     /// When the next operation is done.
     pub(crate) fn next_due(&self) -> Option<Duration> {
         let state = self.state.borrow();
-        state.under_way.first_key_value().map(|((due, _), _)| *due)
+        state.in_flight.first_key_value().map(|((due, _), _)| *due)
     }
 
-    /// The process ends now; its ring is asked for what was under way.
+    /// The process ends now; its ring then reaps the operations in flight.
     pub(crate) fn begin_stop(&self) {
         self.state.borrow_mut().is_stopping = true;
     }
@@ -106,7 +106,7 @@ impl Host {
     pub(crate) fn stop(&self, stop: Stop) {
         let state = &mut *self.state.borrow_mut();
         // whatever the end of its tasks has begun
-        state.under_way.clear();
+        state.in_flight.clear();
         state.begun.clear();
         state.hung.clear();
         state.is_stopping = false;
@@ -129,7 +129,7 @@ impl Host {
     }
 
     /// Ends all faults of the devices; hung operations complete.
-    pub(crate) fn mend_disks(&self) {
+    pub(crate) fn repair_disks(&self) {
         let state = &mut *self.state.borrow_mut();
         state.faults.clear();
         for id in std::mem::take(&mut state.hung) {
@@ -161,7 +161,7 @@ pub(crate) fn empty_disk() -> Disk {
 
 impl State {
     /// What a stop leaves of an operation.
-    fn cut_short(&mut self, request: Request<'_>, moment: u64) {
+    fn interrupt(&mut self, request: Request<'_>, moment: u64) {
         let is_sync = matches!(request, Request::Sync { .. });
         if !is_sync && self.random.chance(500) {
             self.disk.half_done(request, &mut self.random);
@@ -171,8 +171,8 @@ impl State {
     }
 
     fn schedule(&mut self, id: u64, now: Duration) {
-        let takes = Duration::from_micros(self.random.between(self.latency));
-        self.under_way.insert((now + takes, id), id);
+        let latency = Duration::from_micros(self.random.between(self.latency));
+        self.in_flight.insert((now + latency, id), id);
     }
 
     fn directory_of(&self, request: &Request<'_>) -> Option<usize> {
@@ -233,7 +233,7 @@ impl Simulator for Host {
 
     fn next_due(&self) -> Option<u64> {
         let state = &mut *self.state.borrow_mut();
-        let first = state.under_way.first_entry()?;
+        let first = state.in_flight.first_entry()?;
         let is_due = first.key().0 <= self.world.now() || state.is_stopping;
         is_due.then(|| first.remove())
     }
@@ -243,7 +243,7 @@ impl Simulator for Host {
         let moment = state.begun.remove(&id).unwrap_or_default();
         state.disk.now = self.world.now();
         if state.is_stopping {
-            state.cut_short(request, moment);
+            state.interrupt(request, moment);
             return -libc::EIO;
         }
         state.carry_out(request, moment)

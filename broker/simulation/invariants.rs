@@ -1,30 +1,30 @@
-//! What must hold, by name.
+//! The invariants that the simulation checks.
 //!
 //! | name | it says |
 //! |---|---|
-//! | `AcknowledgedSurvives` | what a producer was told to be written is read at its offset in the end, unless a client asked for its deletion |
+//! | `AcknowledgedSurvives` | an acknowledged record is read at its offset in the end, unless a client asked for its deletion |
 //! | `CommittedIsEqual` | below the high watermarks all replicas have the same batches |
-//! | `CommittedIsNeverCut` | no replica of a topic that is not compacted truncates what was below its high watermark |
+//! | `CommittedIsNeverTruncated` | no replica of a topic that is not compacted truncates what was below its high watermark |
 //! | `HighWatermarkSurvives` | after a clean shutdown every replica starts with the high watermark that it had |
 //! | `CommittedHasNoHole` | below its high watermark a replica lacks no offset, except by compaction or `DeleteRecords` |
 //! | `LeaderHasAll` | no broker leads with a log that starts later than a client asked for, or that lacks records which it has lost |
 //! | `CompactedKeepsLatest` | in the end every replica of a compacted topic has the last value of each key, and no deleted key |
 //! | `GroupOffsetsSurvive` | a group gets back the offset that it last committed |
-//! | `OneLeaderAnEpoch` | of two processes that lead a partition in one leader epoch there is none |
-//! | `InSyncAreReplicas` | the in-sync replicas are replicas, and the leader is one of them |
-//! | `InSyncAreActive` | no broker is in sync that is fenced or on its way out |
+//! | `OneLeaderPerEpoch` | at most one process leads a partition in a leader epoch |
+//! | `IsrIsValid` | the in-sync replicas are replicas, and the leader is one of them |
+//! | `IsrIsActive` | no broker in the ISR is fenced or in controlled shutdown |
 //! | `ElectableHaveAll` | every replica that is in sync or eligible has on its disk what is below any high watermark |
 //! | `ReadsAgree` | consumers see the same record at an offset, whenever and from whomever they read |
-//! | `ExactlyOnce` | a record of an idempotent producer is in one place, behind those that were sent before |
-//! | `TransactionsAreWhole` | who reads committed records sees all of a committed transaction, and nothing of an aborted one |
+//! | `ExactlyOnce` | a record of an idempotent producer has one offset, after those that were sent before |
+//! | `TransactionsAreAtomic` | a `read_committed` consumer sees all of a committed transaction, and nothing of an aborted one |
 //! | `TransformedOnce` | each record that was consumed and transformed has one result that is committed |
-//! | `OffsetsGoOn` | a consumer gets records in the order of their offsets, and none twice |
+//! | `OffsetsAreSequential` | a consumer gets records in the order of their offsets, and none twice |
 //! | `NothingPanics` | no assertion fails, in a broker or in a client |
 //! | `NoStallWithoutFault` | before the first fault no write of a burst with `acks=all` times out (1.5 s), however scarce the resources |
 //! | `HealthyReplicasServe` | while one broker is down, hung, cut off or has a bad disk, each partition with enough other replicas accepts a write, with all of them in the ISR, within the session timeout, the replica lag time and 10 s |
-//! | `ItGoesOn` | within 60 s after the faults stop, every client finishes, every partition takes records and gives them out, and all replicas are equal |
+//! | `ClusterRecovers` | within 60 s after the faults stop, every client finishes, every partition accepts and serves records, and all replicas are equal |
 
-/// A broken one.
+/// A broken invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Violation {
     pub(crate) name: &'static str,

@@ -19,9 +19,9 @@ pub(crate) struct Machine {
     process: Option<Process>,
     /// Its monotonic clock when the world began, and how much too fast it goes, in millionths.
     clock: (Duration, u32),
-    /// How far somebody has set the wall clock ahead.
+    /// How far the wall clock is set ahead.
     pub(crate) wall_ahead_ms: i64,
-    /// It stands still until then.
+    /// It is paused until then.
     pub(crate) paused_until: Duration,
 }
 
@@ -102,7 +102,7 @@ impl Machine {
         Some(due.max(self.paused_until))
     }
 
-    /// Ends the process where it stands.
+    /// Kills the process.
     pub(crate) fn stop(&mut self, stop: Stop) {
         let Some(Process {
             thread,

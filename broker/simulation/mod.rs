@@ -3,20 +3,22 @@
 
 mod audit;
 mod broker;
+mod checker;
 mod clients;
 mod cluster;
 mod controller;
-mod damage;
+mod coverage;
+mod data_loss;
 #[expect(dead_code, reason = "the simulation of the storage needs more of it")]
 #[path = "../../storage/simulation/disk/mod.rs"]
 mod disk;
+mod electable;
 mod faults;
 mod features;
-mod finale;
 mod group_offsets;
-mod holders;
 mod host;
 mod invariants;
+mod liveness;
 mod machine;
 mod network;
 mod node;
@@ -31,7 +33,5 @@ mod seeds;
 mod settings;
 mod shards;
 mod shrink;
-mod tally;
 mod tests;
-mod truth;
 mod world;

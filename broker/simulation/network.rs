@@ -1,5 +1,5 @@
-//! Connections between machines: bytes arrive in order and late, or not at all while the way is cut. A machine whose
-//! process is gone answers with a reset, one without power not at all.
+//! Connections between machines: bytes arrive in order and late, or not at all during a network partition.
+//! A machine whose process is gone responds with a reset, one without power not at all.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
@@ -20,7 +20,7 @@ pub(crate) const PORT: u16 = 9092;
 
 /// How long packets take.
 #[derive(Clone, Debug)]
-pub(crate) struct Weather {
+pub(crate) struct NetworkLatency {
     /// In microseconds.
     pub(crate) usual: (u64, u64),
     /// So many of a thousand take longer.
@@ -28,8 +28,8 @@ pub(crate) struct Weather {
     pub(crate) slow_by: (u64, u64),
 }
 
-impl Weather {
-    pub(crate) fn calm() -> Self {
+impl NetworkLatency {
+    pub(crate) fn low() -> Self {
         Self {
             usual: (100, 300),
             slow: 0,
@@ -37,7 +37,7 @@ impl Weather {
         }
     }
 
-    pub(crate) fn takes(&self, random: &mut Random) -> Duration {
+    pub(crate) fn draw(&self, random: &mut Random) -> Duration {
         let mut micros = random.between(self.usual);
         if random.chance(self.slow) {
             micros += random.between(self.slow_by);
@@ -53,7 +53,7 @@ pub(crate) fn address_of(machine: MachineId) -> IpAddr {
 /// Takes a connection that another machine opens.
 pub(crate) type Accept = Box<dyn Fn(Rc<dyn SimulatedSocket>, SocketAddr)>;
 
-/// Who listens on each machine.
+/// The listener of each machine.
 #[derive(Default)]
 pub(crate) struct Listeners {
     accepting: RefCell<Vec<(MachineId, Rc<Accept>)>>,
@@ -119,27 +119,27 @@ enum Segment {
 /// One direction of a connection.
 #[derive(Debug)]
 struct Pipe {
-    way: (MachineId, MachineId),
-    under_way: RefCell<VecDeque<Segment>>,
+    link: (MachineId, MachineId),
+    in_flight: RefCell<VecDeque<Segment>>,
     /// When the last of them arrives.
     last_at: Cell<Duration>,
     arrived: RefCell<VecDeque<u8>>,
     end: Cell<Option<End>>,
     reader: RefCell<Option<Waker>>,
-    /// Whoever would read it is gone.
-    is_deserted: Cell<bool>,
+    /// The reading end is closed.
+    is_reader_closed: Cell<bool>,
 }
 
 impl Pipe {
     fn new(from: MachineId, to: MachineId) -> Rc<Self> {
         Rc::new(Self {
-            way: (from, to),
-            under_way: RefCell::default(),
+            link: (from, to),
+            in_flight: RefCell::default(),
             last_at: Cell::default(),
             arrived: RefCell::default(),
             end: Cell::default(),
             reader: RefCell::default(),
-            is_deserted: Cell::default(),
+            is_reader_closed: Cell::default(),
         })
     }
 
@@ -147,27 +147,16 @@ impl Pipe {
         if end == End::Reset {
             self.arrived.borrow_mut().clear();
         }
-        self.end.set(self.end.get().max_by_weight(end));
+        // a reset overrides a close
+        if self.end.get() != Some(End::Reset) {
+            self.end.set(Some(end));
+        }
         self.wake();
     }
 
     fn wake(&self) {
         if let Some(reader) = self.reader.take() {
             reader.wake();
-        }
-    }
-}
-
-trait Weigh {
-    fn max_by_weight(self, other: End) -> Self;
-}
-
-impl Weigh for Option<End> {
-    /// A reset comes over a close.
-    fn max_by_weight(self, other: End) -> Self {
-        match self {
-            Some(End::Reset) => self,
-            Some(End::Closed) | None => Some(other),
         }
     }
 }
@@ -181,7 +170,7 @@ pub(crate) struct Socket {
 
 impl fmt::Debug for Socket {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Socket").field(&self.outgoing.way).finish()
+        f.debug_tuple("Socket").field(&self.outgoing.link).finish()
     }
 }
 
@@ -205,21 +194,28 @@ impl Socket {
 
 /// Sends a segment behind those before it.
 fn put(world: &Rc<World>, pipe: &Rc<Pipe>, back: &Rc<Pipe>, segment: Segment) {
-    pipe.under_way.borrow_mut().push_back(segment);
-    let takes = world.weather.borrow().takes(&mut world.random.borrow_mut());
-    let at = (world.now() + takes).max(pipe.last_at.get());
+    pipe.in_flight.borrow_mut().push_back(segment);
+    let latency = world
+        .network_latency
+        .borrow()
+        .draw(&mut world.random.borrow_mut());
+    let at = (world.now() + latency).max(pipe.last_at.get());
     pipe.last_at.set(at);
-    let (here, pipe, back) = (Rc::clone(world), Rc::clone(pipe), Rc::clone(back));
-    world.send_at(at, pipe.way, Box::new(move || arrive(&here, &pipe, &back)));
+    let (shared_world, pipe, back) = (Rc::clone(world), Rc::clone(pipe), Rc::clone(back));
+    world.send_at(
+        at,
+        pipe.link,
+        Box::new(move || arrive(&shared_world, &pipe, &back)),
+    );
 }
 
-/// A letter for each segment comes; it takes the oldest, so that their order stays.
+/// Called once for each segment. It delivers the oldest, which preserves their order.
 fn arrive(world: &Rc<World>, pipe: &Rc<Pipe>, back: &Rc<Pipe>) {
-    let Some(segment) = pipe.under_way.borrow_mut().pop_front() else {
+    let Some(segment) = pipe.in_flight.borrow_mut().pop_front() else {
         return;
     };
     match segment {
-        Segment::Bytes(_) if pipe.is_deserted.get() => {
+        Segment::Bytes(_) if pipe.is_reader_closed.get() => {
             if back.end.get() != Some(End::Reset) {
                 put(world, back, pipe, Segment::End(End::Reset));
             }
@@ -279,9 +275,9 @@ impl SimulatedSocket for Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        self.incoming.is_deserted.set(true);
-        // a machine that lost its power says nothing more
-        if self.world.has_power(self.outgoing.way.0) {
+        self.incoming.is_reader_closed.set(true);
+        // a machine that lost its power sends nothing more
+        if self.world.has_power(self.outgoing.link.0) {
             self.put(Segment::End(End::Closed));
         }
     }
@@ -289,12 +285,12 @@ impl Drop for Socket {
 
 /// A connection that is being opened.
 #[derive(Default)]
-struct Dial {
-    answer: RefCell<Option<io::Result<Rc<Socket>>>>,
+struct PendingConnect {
+    result: RefCell<Option<io::Result<Rc<Socket>>>>,
     waker: RefCell<Option<Waker>>,
 }
 
-/// Connects from one machine to another, where somebody must listen.
+/// Connects from one machine to another, which must have a listener.
 pub(crate) fn connect(
     world: &Rc<World>,
     listeners: &Rc<Listeners>,
@@ -306,26 +302,33 @@ pub(crate) fn connect(
             io::ErrorKind::AddrNotAvailable.into()
         )));
     };
-    let dial = Rc::new(Dial::default());
-    let (here, listeners, dialling) =
-        (Rc::clone(world), Rc::clone(listeners), Rc::downgrade(&dial));
-    let knock = move || {
-        let answer = match listeners.of(to) {
+    let pending = Rc::new(PendingConnect::default());
+    let (shared_world, listeners, weak_pending) = (
+        Rc::clone(world),
+        Rc::clone(listeners),
+        Rc::downgrade(&pending),
+    );
+    let on_syn = move || {
+        let result = match listeners.of(to) {
             Some(accept) => {
-                let (near, far) = Socket::pair(&here, from, to);
+                let (near, far) = Socket::pair(&shared_world, from, to);
                 accept(far, SocketAddr::new(address_of(from), PORT));
                 Ok(near)
             }
             None => Err(io::ErrorKind::ConnectionRefused.into()),
         };
-        here.send(to, from, Box::new(move || pick_up(&dialling, answer)));
+        shared_world.send(
+            to,
+            from,
+            Box::new(move || complete_connect(&weak_pending, result)),
+        );
     };
-    world.send(from, to, Box::new(knock));
+    world.send(from, to, Box::new(on_syn));
     Box::pin(async move {
-        poll_fn(|context| match dial.answer.take() {
-            Some(answer) => Poll::Ready(answer.map(|socket| socket as Rc<dyn SimulatedSocket>)),
+        poll_fn(|context| match pending.result.take() {
+            Some(result) => Poll::Ready(result.map(|socket| socket as Rc<dyn SimulatedSocket>)),
             None => {
-                *dial.waker.borrow_mut() = Some(context.waker().clone());
+                *pending.waker.borrow_mut() = Some(context.waker().clone());
                 Poll::Pending
             }
         })
@@ -333,12 +336,12 @@ pub(crate) fn connect(
     })
 }
 
-fn pick_up(dialling: &Weak<Dial>, answer: io::Result<Rc<Socket>>) {
-    let Some(dial) = dialling.upgrade() else {
+fn complete_connect(weak_pending: &Weak<PendingConnect>, result: io::Result<Rc<Socket>>) {
+    let Some(pending) = weak_pending.upgrade() else {
         return; // given up
     };
-    *dial.answer.borrow_mut() = Some(answer);
-    if let Some(waker) = dial.waker.take() {
+    *pending.result.borrow_mut() = Some(result);
+    if let Some(waker) = pending.waker.take() {
         waker.wake();
     }
 }

@@ -4,9 +4,9 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::broker::{Broker, Exit, Surroundings};
+use super::broker::{Broker, Environment, Exit};
 use super::clients::consumer::Positions;
-use super::damage::Loss;
+use super::data_loss::Loss;
 use super::disk::Disk;
 use super::host::Stop;
 use super::machine::Machine;
@@ -23,7 +23,7 @@ pub(crate) struct Node {
     pub(crate) broker: Option<Rc<Broker>>,
     /// It is started again then.
     pub(crate) starts_at: Option<Duration>,
-    /// What happens to its data before the next start, if the cluster can bear that.
+    /// What happens to its data before the next start, if the cluster can tolerate that.
     pub(crate) loss: Option<Loss>,
     /// The broker epoch that was registered when it last lost data.
     pub(crate) lost_in_epoch: Option<i64>,
@@ -33,24 +33,24 @@ pub(crate) struct Node {
     pub(crate) is_replaced: bool,
     /// Those of its last process, if that has shut down cleanly: the next one has to start with them.
     pub(crate) high_watermarks: Positions,
-    around: Surroundings,
+    env: Environment,
 }
 
 impl Node {
     /// With an empty disk, and about to start.
-    pub(crate) fn new(broker_id: MachineId, machine: MachineId, around: &Surroundings) -> Self {
+    pub(crate) fn new(broker_id: MachineId, machine: MachineId, env: &Environment) -> Self {
         Self {
             broker_id,
-            machine: Machine::new(machine, &around.world, &around.listeners),
-            identity: Rc::new(Cell::new(Identity::new(&around.world))),
+            machine: Machine::new(machine, &env.world, &env.listeners),
+            identity: Rc::new(Cell::new(Identity::new(&env.world))),
             broker: None,
-            starts_at: Some(around.world.now()),
+            starts_at: Some(env.world.now()),
             loss: None,
             lost_in_epoch: None,
             snapshot: None,
             is_replaced: false,
             high_watermarks: Positions::default(),
-            around: around.clone(),
+            env: env.clone(),
         }
     }
 
@@ -60,12 +60,12 @@ impl Node {
             return;
         }
         let ids = (self.broker_id, self.machine.id);
-        self.around.world.set_power(self.machine.id, true);
+        self.env.world.set_power(self.machine.id, true);
         tracing::info!("broker {} starts", self.broker_id);
         let mut broker = None;
         self.machine.start(|ring, scheduler| {
             let runtime = (ring, scheduler);
-            let started = Broker::start(ids, &self.around, &self.identity, runtime);
+            let started = Broker::start(ids, &self.env, &self.identity, runtime);
             let high_watermarks = std::mem::take(&mut self.high_watermarks);
             started.audit.expect_high_watermarks(high_watermarks);
             broker = Some(started);
@@ -86,7 +86,7 @@ impl Node {
             }
             for shard in shards.iter() {
                 let machine = &mut self.machine;
-                broker.audit.look(machine, shard, self.is_replaced);
+                broker.audit.check_shard(machine, shard, self.is_replaced);
             }
             needs_restart = shards.have_failed_directory() && !self.machine.host.has_disk_fault();
         }
@@ -96,9 +96,9 @@ impl Node {
         }
         drop(broker);
         match exit {
-            Some(Exit::Clean) => self.around.world.tally.count("brokers stopped cleanly"),
-            Some(Exit::Failed) => self.around.world.tally.count("brokers that exited"),
-            None if needs_restart => self.around.world.tally.count("restarts for a disk"),
+            Some(Exit::Clean) => self.env.world.coverage.count("brokers stopped cleanly"),
+            Some(Exit::Failed) => self.env.world.coverage.count("brokers that exited"),
+            None if needs_restart => self.env.world.coverage.count("restarts for a disk"),
             None => return,
         }
         self.restart();
@@ -107,11 +107,11 @@ impl Node {
     /// Kills the process; the next one starts soon, unless its start is planned already.
     pub(crate) fn restart(&mut self) {
         self.stop(Stop::Process);
-        let soon = self.around.world.now() + RESTART_DELAY;
+        let soon = self.env.world.now() + RESTART_DELAY;
         self.starts_at.get_or_insert(soon);
     }
 
-    /// Ends the process where it stands.
+    /// Kills the process.
     pub(crate) fn stop(&mut self, stop: Stop) {
         let broker = self.broker.take();
         self.machine.stop(stop);

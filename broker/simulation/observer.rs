@@ -1,5 +1,5 @@
 //! A model of the observer thread: it follows the metadata, keeps the broker registered, and forwards the shards' requests to
-//! the controller. Letters take the place of its connections, and [`Identity`] that of its files.
+//! the controller. Messages replace its connections, and [`Identity`] replaces its files.
 
 use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};
@@ -26,22 +26,22 @@ use quorum::{
 use runtime::event::Event;
 use runtime::tasks;
 
-use super::broker::{Exit, Surroundings};
+use super::broker::{Environment, Exit};
 use super::network::{PORT, address_of};
 use super::settings::{self, LISTENER};
 use super::shards::Shards;
 use super::world::{MachineId, World};
 
-/// Before a controller is asked again.
-const RETRY_PAUSE: Duration = Duration::from_millis(200);
-/// How long it is asked again and again.
-const TIME_LIMIT: Duration = Duration::from_secs(60);
+/// The backoff before a request to the controller is retried.
+const RETRY_BACKOFF: Duration = Duration::from_millis(200);
+/// How long a request is retried.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// Between heartbeats while a broker waits for what they bring about.
-const SOON: Duration = Duration::from_millis(50);
-/// How long the answer to a change waits until this broker has it.
-const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
+const SHORT_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
+/// How long the response to a change waits for this broker to apply the change.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What a broker's directories say of it.
+/// The broker's identity, as stored in its log directories.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Identity {
     /// The id of the first directory; the next has the next number.
@@ -68,22 +68,22 @@ fn random_id(world: &World) -> u128 {
 enum Phase {
     Starting,
     Serving,
-    Leaving,
-    /// The controllers have let it go.
-    Left,
+    ShuttingDown,
+    /// The controller has allowed it to shut down.
+    ShutDown,
     /// Another process has registered with its node id.
     Replaced,
 }
 
 pub(crate) struct Observer {
     machine: MachineId,
-    around: Surroundings,
+    env: Environment,
     settings: Arc<Settings>,
     identity: Rc<Cell<Identity>>,
     pub(crate) dirs: LogDirs,
     /// The metadata as far as it has come here.
     image: RefCell<Arc<ClusterImage>>,
-    /// Those that hear of its changes.
+    /// The shards to which new images are published.
     shards: RefCell<Weak<Shards>>,
     changed: Event,
     phase: Cell<Phase>,
@@ -95,7 +95,7 @@ impl Observer {
     /// Begins to follow the metadata.
     pub(crate) fn start(
         machine: MachineId,
-        around: &Surroundings,
+        env: &Environment,
         settings: &Arc<Settings>,
         identity: &Rc<Cell<Identity>>,
     ) -> Rc<Self> {
@@ -107,7 +107,7 @@ impl Observer {
         });
         let observer = Rc::new(Self {
             machine,
-            around: around.clone(),
+            env: env.clone(),
             settings: Arc::clone(settings),
             identity: Rc::clone(identity),
             dirs: dirs.collect(),
@@ -123,7 +123,7 @@ impl Observer {
                 observer.catch_up();
             }
         };
-        around.controller.follow(machine, Rc::new(catch_up));
+        env.controller.follow(machine, Rc::new(catch_up));
         observer
     }
 
@@ -140,13 +140,13 @@ impl Observer {
         let is_registered = || self.image().is_registered(self.settings.node_id, epoch);
         self.changed.until(is_registered).await;
         let (handle, queue) = quorum::channel();
-        tasks::spawn(Rc::clone(self).beat(epoch)).detach();
+        tasks::spawn(Rc::clone(self).send_heartbeats(epoch)).detach();
         tasks::spawn(Rc::clone(self).forward(queue)).detach();
         (epoch, handle)
     }
 
     /// The shards have flushed their logs.
-    pub(crate) fn note_clean_shutdown(&self) {
+    pub(crate) fn record_clean_shutdown(&self) {
         self.set_clean_shutdown(self.epoch.get());
     }
 
@@ -175,35 +175,35 @@ impl Observer {
         self.changed.until(is_unfenced).await;
     }
 
-    /// Asks for a controlled shutdown.
-    pub(crate) fn leave(&self) {
+    /// Requests a controlled shutdown.
+    pub(crate) fn shut_down(&self) {
         if self.phase.get() == Phase::Serving {
-            self.phase.set(Phase::Leaving);
+            self.phase.set(Phase::ShuttingDown);
             self.changed.notify();
         }
     }
 
     /// Returns when the broker has to stop its shards, and why.
     pub(crate) async fn stopping(&self) -> Exit {
-        let is_over = || matches!(self.phase.get(), Phase::Left | Phase::Replaced);
+        let is_over = || matches!(self.phase.get(), Phase::ShutDown | Phase::Replaced);
         self.changed.until(is_over).await;
-        if self.phase.get() == Phase::Left {
+        if self.phase.get() == Phase::ShutDown {
             Exit::Clean
         } else {
             Exit::Failed
         }
     }
 
-    /// Registers until the controllers take it; its epoch.
+    /// Retries the registration until it succeeds, and returns the broker epoch.
     async fn register(&self) -> i64 {
         let request = self.registration();
         loop {
-            if let Some(answer) = self.ask(request.clone(), 4).await
-                && answer.error_code == ErrorCode::None.code()
+            if let Some(response) = self.call(request.clone(), 4).await
+                && response.error_code == ErrorCode::None.code()
             {
-                return answer.broker_epoch;
+                return response.broker_epoch;
             }
-            tasks::sleep(RETRY_PAUSE).await;
+            tasks::sleep(RETRY_BACKOFF).await;
         }
     }
 
@@ -217,7 +217,7 @@ impl Observer {
         BrokerRegistrationRequest {
             broker_id,
             cluster_id: settings::CLUSTER_ID.to_owned(),
-            incarnation_id: Uuid::from_u128(random_id(&self.around.world)),
+            incarnation_id: Uuid::from_u128(random_id(&self.env.world)),
             listeners: vec![Listener {
                 name: LISTENER.to_owned(),
                 host: address_of(MachineId::try_from(broker_id).unwrap()).to_string(),
@@ -235,8 +235,8 @@ impl Observer {
     fn catch_up(&self) {
         let before = self.image();
         let mut delta = MetadataDelta::new(&before);
-        let controller = &self.around.controller;
-        controller.bring_up(&mut delta, before.applied.offset);
+        let controller = &self.env.controller;
+        controller.apply_committed(&mut delta, before.applied.offset);
         let (image, change) = delta.finish();
         if image.applied == before.applied {
             return;
@@ -252,8 +252,8 @@ impl Observer {
         self.changed.notify();
     }
 
-    /// Sends heartbeats until the controllers let this broker go.
-    async fn beat(self: Rc<Self>, epoch: i64) {
+    /// Sends heartbeats until the controller allows this broker to shut down.
+    async fn send_heartbeats(self: Rc<Self>, epoch: i64) {
         let interval = self.settings.cluster.heartbeat_interval;
         loop {
             let phase = self.phase.get();
@@ -262,86 +262,94 @@ impl Observer {
                 broker_epoch: epoch,
                 current_metadata_offset: self.image.borrow().applied.offset,
                 want_fence: phase == Phase::Starting,
-                want_shut_down: phase == Phase::Leaving,
+                want_shut_down: phase == Phase::ShuttingDown,
                 offline_log_dirs: ids(&self.dirs, LogDir::is_offline),
                 ..Default::default()
             };
-            let answer = self.ask(request, 2).await;
-            let is_served = answer.as_ref().is_some_and(|answer| !answer.is_fenced);
+            let response = self.call(request, 2).await;
+            let is_served = response
+                .as_ref()
+                .is_some_and(|response| !response.is_fenced);
             let pause = match phase {
-                Phase::Leaving if answer.is_some_and(|answer| answer.should_shut_down) => break,
+                Phase::ShuttingDown
+                    if response.is_some_and(|response| response.should_shut_down) =>
+                {
+                    break;
+                }
                 Phase::Serving if is_served => interval,
-                Phase::Starting | Phase::Serving | Phase::Leaving => SOON,
-                Phase::Left | Phase::Replaced => return,
+                Phase::Starting | Phase::Serving | Phase::ShuttingDown => SHORT_HEARTBEAT_INTERVAL,
+                Phase::ShutDown | Phase::Replaced => return,
             };
             let has_changed = || self.phase.get() != phase;
             let _ = tasks::timeout(pause, self.changed.until(has_changed)).await;
         }
-        self.phase.set(Phase::Left);
+        self.phase.set(Phase::ShutDown);
         self.changed.notify();
     }
 
-    /// Hands the shards' requests on to the controllers.
+    /// Forwards the shards' requests to the controllers.
     async fn forward(self: Rc<Self>, queue: ControlQueue) {
         while !queue.is_stopped() {
             queue.ready().await;
-            while let Some(quorum::Event::Asked(envelope)) = queue.take() {
-                tasks::spawn(Rc::clone(&self).answer(envelope)).detach();
+            while let Some(quorum::Event::Asked(call)) = queue.take() {
+                tasks::spawn(Rc::clone(&self).handle(call)).detach();
             }
         }
     }
 
-    async fn answer(self: Rc<Self>, envelope: ControllerCall) {
-        let ControllerCall { request, reply, .. } = envelope;
+    async fn handle(self: Rc<Self>, call: ControllerCall) {
+        let ControllerCall { request, reply, .. } = call;
         let is_change = !matches!(
             request,
             ControlRequest::AllocateProducerIds(..) | ControlRequest::AlterPartition(..)
         );
         let response = self.send_to_controller(&request).await;
         if is_change {
-            let committed = self.around.controller.image().applied.offset;
-            let has_it = || self.image.borrow().applied.offset >= committed;
-            let _ = tasks::timeout(CATCH_UP_LIMIT, self.changed.until(has_it)).await;
+            let committed = self.env.controller.image().applied.offset;
+            let is_applied = || self.image.borrow().applied.offset >= committed;
+            let _ = tasks::timeout(CATCH_UP_TIMEOUT, self.changed.until(is_applied)).await;
         }
         reply(response);
     }
 
-    async fn ask<R: ControllerApi>(&self, request: R, version: i16) -> Option<R::Response> {
+    async fn call<R: ControllerApi>(&self, request: R, version: i16) -> Option<R::Response> {
         R::answer(
             self.send_to_controller(&request.into_control(version))
                 .await,
         )
     }
 
-    /// Asks whoever is active, again when that changes.
+    /// Sends a request to the active controller, and retries after a failover.
     async fn send_to_controller(&self, request: &ControlRequest) -> ControlResponse {
-        let asked = tasks::timeout(TIME_LIMIT, async {
+        let pending = tasks::timeout(REQUEST_TIMEOUT, async {
             loop {
-                if let Some(response) = self.ask_once(request).await {
+                if let Some(response) = self.call_once(request).await {
                     return response;
                 }
-                tasks::sleep(RETRY_PAUSE).await;
+                tasks::sleep(RETRY_BACKOFF).await;
             }
         });
-        asked.await.unwrap_or(ControlResponse::Unavailable)
+        pending.await.unwrap_or(ControlResponse::Unavailable)
     }
 
-    async fn ask_once(&self, request: &ControlRequest) -> Option<ControlResponse> {
+    async fn call_once(&self, request: &ControlRequest) -> Option<ControlResponse> {
         #[derive(Default)]
         struct Slot {
-            answer: RefCell<Option<Option<ControlResponse>>>,
-            is_there: Event,
+            response: RefCell<Option<Option<ControlResponse>>>,
+            arrived: Event,
         }
         let slot = Rc::new(Slot::default());
-        let (controller, answered) = (Rc::clone(&self.around.controller), Rc::clone(&slot));
-        let (from, to, request) = (self.machine, controller.active_at(), request.clone());
+        let (controller, filled) = (Rc::clone(&self.env.controller), Rc::clone(&slot));
+        let (from, to, request) = (self.machine, controller.active_machine(), request.clone());
         let reply = Box::new(move |response| {
-            *answered.answer.borrow_mut() = Some(response);
-            answered.is_there.notify();
+            *filled.response.borrow_mut() = Some(response);
+            filled.arrived.notify();
         });
-        let letter = move || controller.handle((from, to), &request, reply);
-        self.around.world.send(from, to, Box::new(letter));
-        slot.is_there.until(|| slot.answer.borrow().is_some()).await;
-        slot.answer.take().flatten()
+        let message = move || controller.handle((from, to), &request, reply);
+        self.env.world.send(from, to, Box::new(message));
+        slot.arrived
+            .until(|| slot.response.borrow().is_some())
+            .await;
+        slot.response.take().flatten()
     }
 }

@@ -9,24 +9,24 @@ use runtime::extent::ExtentPool;
 
 use super::clients::{burst, workload};
 use super::cluster::Cluster;
-use super::finale::{self, Progress};
 use super::host::DiskFault;
 use super::invariants::Violation;
+use super::liveness::{self, Progress};
 use super::plan::{Fault, Plan, Planned, TABLE};
 use super::random::Random;
 use super::world::{MachineId, World};
 
-/// How long a cluster may take to be whole again.
+/// How long a cluster may take to recover.
 const RECOVERY_MAX: Duration = Duration::from_secs(60);
-/// How long the other replicas may take to serve, beyond the timeouts that tell them of an outage.
+/// How long the other replicas may take to serve, beyond the timeouts that detect an outage.
 const FAILOVER_MARGIN: Duration = Duration::from_secs(10);
 
-/// What came of a plan.
+/// The result of running a plan.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Report {
     pub(crate) violation: Option<Violation>,
     pub(crate) events: u64,
-    pub(crate) tally: BTreeMap<&'static str, u64>,
+    pub(crate) coverage: BTreeMap<&'static str, u64>,
     /// Of everything that happened.
     pub(crate) digest: u64,
 }
@@ -40,7 +40,7 @@ enum Event<'a> {
 /// Runs a plan to its end, or to the first broken invariant.
 pub(crate) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
     let mut random = Random::new(plan.seed ^ 0x5EED);
-    let world = Rc::new(World::new(random.fork(), plan.weather.clone()));
+    let world = Rc::new(World::new(random.fork(), plan.network_latency.clone()));
     let mut cluster = Cluster::new(plan, &world, pool);
     if plan.workload.has_bursts {
         cluster.saturate();
@@ -48,19 +48,19 @@ pub(crate) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
     cluster.run_faults();
     cluster.recover();
     if let Some((broker, fault)) = &plan.outage {
-        cluster.bear_outage(*broker, fault);
+        cluster.run_outage(*broker, fault);
         cluster.recover();
     }
     cluster.check_tables();
-    let truth = &cluster.around.truth;
-    truth.check_acknowledged();
-    truth.check_order();
-    truth.check_transactions();
+    let checker = &cluster.env.checker;
+    checker.check_acknowledged();
+    checker.check_order();
+    checker.check_transactions();
     cluster.stop();
     Report {
         violation: world.violation(),
         events: cluster.events,
-        tally: world.tally.take(),
+        coverage: world.coverage.take(),
         digest: world.digest(),
     }
 }
@@ -73,7 +73,7 @@ impl Cluster<'_> {
         limit: Duration,
         missing: impl Fn(&Self) -> Option<String>,
     ) {
-        let world = Rc::clone(&self.around.world);
+        let world = Rc::clone(&self.env.world);
         let deadline = world.now() + limit;
         while world.violation().is_none()
             && let Some(missing) = missing(self)
@@ -86,16 +86,16 @@ impl Cluster<'_> {
 
     fn saturate(&mut self) {
         let progress = Rc::new(Progress::default());
-        let (site, topics) = (Rc::clone(&self.site), self.plan.topics.clone());
-        self.spawn_client(burst::without_fault(site, topics, Rc::clone(&progress)));
+        let (context, topics) = (Rc::clone(&self.context), self.plan.topics.clone());
+        self.spawn_client(burst::without_fault(context, topics, Rc::clone(&progress)));
         self.wait_for("NoStallWithoutFault", RECOVERY_MAX, |_| progress.missing());
     }
 
     fn run_faults(&mut self) {
-        let (world, plan) = (Rc::clone(&self.around.world), self.plan);
+        let (world, plan) = (Rc::clone(&self.env.world), self.plan);
         let began = world.now();
-        self.site.began.set(began);
-        self.spawn_client(workload::run(Rc::clone(&self.site), plan.clone()));
+        self.context.began.set(began);
+        self.spawn_client(workload::run(Rc::clone(&self.context), plan.clone()));
         let planned = plan.faults.iter().enumerate();
         let mut events: BTreeMap<(Duration, usize), Event<'_>> = planned
             .map(|(number, planned)| ((began + planned.at, number), Event::Begin(planned)))
@@ -118,22 +118,25 @@ impl Cluster<'_> {
         }
     }
 
-    /// Ends all faults, and waits until the cluster is whole again.
+    /// Ends all faults, and waits until the cluster has recovered.
     fn recover(&mut self) {
         self.heal();
-        self.site.is_over.set(true);
+        self.context.is_over.set(true);
         let progress = Rc::new(Progress::default());
-        self.spawn_client(finale::settle(Rc::clone(&self.site), Rc::clone(&progress)));
-        self.wait_for("ItGoesOn", RECOVERY_MAX, |cluster| {
+        self.spawn_client(liveness::check_recovery(
+            Rc::clone(&self.context),
+            Rc::clone(&progress),
+        ));
+        self.wait_for("ClusterRecovers", RECOVERY_MAX, |cluster| {
             progress.missing().or_else(|| cluster.difference())
         });
     }
 
-    /// One broker of a whole cluster is at fault until the others have taken over.
-    fn bear_outage(&mut self, broker: MachineId, fault: &Fault) {
+    /// One broker of a healthy cluster has a fault until the others have taken over.
+    fn run_outage(&mut self, broker: MachineId, fault: &Fault) {
         let timeouts = self.plan.tuning.timeouts;
         let limit = timeouts.session() + timeouts.replica_lag() + FAILOVER_MARGIN;
-        self.around.world.tally.count("outages");
+        self.env.world.coverage.count("outages");
         self.begin_fault(fault, limit);
         // all at once: a replica of an idle partition is found to lag only after a write
         let (plan, mut probes) = (self.plan, Vec::new());
@@ -141,8 +144,10 @@ impl Cluster<'_> {
             for index in 0..topic.partitions {
                 let progress = Rc::new(Progress::default());
                 probes.push(Rc::clone(&progress));
-                let (site, partition) = (Rc::clone(&self.site), (topic.clone(), index));
-                self.spawn_client(finale::write_without(site, partition, broker, progress));
+                let (context, partition) = (Rc::clone(&self.context), (topic.clone(), index));
+                self.spawn_client(liveness::write_without(
+                    context, partition, broker, progress,
+                ));
             }
         }
         self.wait_for("HealthyReplicasServe", limit, |_| {
@@ -155,7 +160,7 @@ impl Cluster<'_> {
 
     /// A partition of which some replica lacks a record, or does not know it to be committed.
     fn difference(&self) -> Option<String> {
-        let image = self.around.controller.image();
+        let image = self.env.controller.image();
         let mut partitions = image.topics.iter().flat_map(|topic| {
             let indexes = 0..topic.partition_count();
             indexes.map(move |index| (topic, index))
@@ -170,15 +175,16 @@ impl Cluster<'_> {
                 Some((log.end_offset(), log.high_watermark().get()))
             });
             let ends: Vec<_> = ends.collect();
-            let is_whole = |end: Option<(i64, i64)>| end.is_some_and(|(end, known)| end == known);
-            let differs = !ends.iter().all(|end| is_whole(*end) && *end == ends[0]);
+            let is_committed =
+                |end: Option<(i64, i64)>| end.is_some_and(|(end, known)| end == known);
+            let differs = !ends.iter().all(|end| is_committed(*end) && *end == ends[0]);
             differs.then(|| format!("{} {index}: {replicas:?} end at {ends:?}", topic.name))
         })
     }
 
     /// Reads every replica of the compacted topic from its start.
     fn check_tables(&mut self) {
-        let Some(table) = self.around.controller.image().topic(TABLE).cloned() else {
+        let Some(table) = self.env.controller.image().topic(TABLE).cloned() else {
             return;
         };
         let mut readings = Vec::new();

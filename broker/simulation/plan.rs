@@ -1,10 +1,10 @@
-//! What a seed makes happen. Plain data: what fails can be made smaller, and run again.
+//! The workload and the faults of a seed. It is plain data, so a failing plan can be shrunk and run again.
 
 use std::time::Duration;
 
 use super::features;
 use super::host::{DiskFault, Stop};
-use super::network::Weather;
+use super::network::NetworkLatency;
 use super::random::Random;
 use super::settings::Tuning;
 use super::world::MachineId;
@@ -24,14 +24,14 @@ pub(crate) struct TopicPlan {
     pub(crate) name: String,
     pub(crate) partitions: i32,
     pub(crate) replicas: i16,
-    pub(crate) in_sync_min: i16,
+    pub(crate) min_isr: i16,
     /// Its segments roll several times a second.
     pub(crate) has_short_segments: bool,
 }
 
 impl TopicPlan {
     pub(crate) fn configs(&self) -> Vec<(&'static str, String)> {
-        let mut configs = vec![("min.insync.replicas", self.in_sync_min.to_string())];
+        let mut configs = vec![("min.insync.replicas", self.min_isr.to_string())];
         if self.has_short_segments {
             configs.push(("segment.ms", "300".to_owned()));
         }
@@ -50,7 +50,7 @@ impl TopicPlan {
             name: OUTPUT.to_owned(),
             partitions: 2,
             replicas: 3,
-            in_sync_min: 2,
+            min_isr: 2,
             has_short_segments: false,
         }
     }
@@ -67,20 +67,20 @@ pub(crate) enum Fault {
     LoseDisk {
         broker: MachineId,
     },
-    /// It is told to stop, and has others lead before it does.
-    Leave {
+    /// A controlled shutdown.
+    ControlledShutdown {
         broker: MachineId,
     },
     Pause {
         broker: MachineId,
     },
-    /// Nothing gets from one to the other, and back.
-    Cut {
+    /// A network partition between two machines.
+    NetworkPartition {
         one: MachineId,
         other: MachineId,
         both_ways: bool,
     },
-    /// A broker is cut off from everybody.
+    /// A broker is cut off from all other machines.
     Isolate {
         broker: MachineId,
     },
@@ -105,7 +105,8 @@ pub(crate) enum Fault {
     RestoreSnapshot {
         broker: MachineId,
     },
-    /// The broker is shut down, so that its journal cannot replace anything, and one of its partition directories is damaged before it starts again.
+    /// The broker is shut down, so that its journal cannot replace anything, and one of its partition directories is
+    /// damaged before it starts again.
     DamageReplica {
         broker: MachineId,
         damage: ReplicaDamage,
@@ -149,13 +150,13 @@ pub(crate) struct Plan {
     pub(crate) topics: Vec<TopicPlan>,
     pub(crate) producers: u64,
     pub(crate) consumers: u64,
-    /// Of each whether it speaks the newer protocol of transactions.
+    /// For each transformer, whether it uses transaction version 2.
     pub(crate) transforms: Vec<bool>,
     /// How often a partition is given other replicas.
     pub(crate) moves: u64,
     /// The longest pause of a client while no fault is about to begin, in milliseconds.
     pub(crate) idle_ms: u64,
-    pub(crate) weather: Weather,
+    pub(crate) network_latency: NetworkLatency,
     /// When the faults stop.
     pub(crate) end: Duration,
     pub(crate) faults: Vec<Planned>,
@@ -186,7 +187,7 @@ impl Plan {
             name: format!("topic-{number}"),
             partitions: random.choose(&[1, 2]),
             replicas: random.choose(&[2, 3, 3]),
-            in_sync_min: random.choose(&[1, 2]),
+            min_isr: random.choose(&[1, 2]),
             has_short_segments: false,
         });
         let mut topics: Vec<_> = topics.collect();
@@ -212,7 +213,7 @@ impl Plan {
             transforms,
             moves: random.choose(&[0, 0, 2, 6]),
             idle_ms: if random.chance(30) { 60 } else { 900 },
-            weather: Weather {
+            network_latency: NetworkLatency {
                 usual: (50, random.choose(&[200, 2_000])),
                 slow: random.choose(&[0, 20, 100]),
                 slow_by: (1_000, 100_000),
@@ -241,10 +242,10 @@ impl Fault {
                 broker,
                 stop: random.choose(&[Stop::Process, Stop::Power]),
             },
-            4 => Self::Leave { broker },
+            4 => Self::ControlledShutdown { broker },
             5 | 6 => Self::Pause { broker },
             7 => Self::Isolate { broker },
-            8 => Self::Cut {
+            8 => Self::NetworkPartition {
                 one: broker,
                 other,
                 both_ways: random.chance(500),

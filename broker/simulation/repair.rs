@@ -17,7 +17,7 @@ pub(crate) fn run(disk: &mut Disk, partition: &Path) {
     let journals = Journals::read(scratch.path()).unwrap();
     let listed = Listed::read(scratch.path()).unwrap().topic_of(&copy);
     if listed.is_none() && !copy.exists() {
-        return; // the command refuses: it knows no such partition
+        return; // the command fails for an unknown partition
     }
     let report = check_partition(&copy, listed, &journals, &mut |_| {}).unwrap();
     let options = RepairOptions {

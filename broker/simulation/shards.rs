@@ -20,7 +20,7 @@ use storage::journal::JOURNAL_BYTES_MIN;
 use storage::recovery::{RecoveryReport, Topics, recover};
 use storage::store::{Durability, Store, StoreOptions};
 
-use super::broker::Surroundings;
+use super::broker::Environment;
 use super::clients::consumer::Positions;
 use super::world::World;
 use crate::disks::assignment;
@@ -31,7 +31,7 @@ use crate::partition::Partition;
 use crate::shard::mailbox::{Lanes, Mailbox};
 use crate::shard::{ACCEPTOR, Parts, Shard, run};
 
-/// Of a thousand changes of the metadata, so many find one shard busy.
+/// How often one shard is late with a metadata change.
 const LATE_PERMILLE: u64 = 300;
 /// For how long, in microseconds.
 const LATE_BY: (u64, u64) = (100, 20_000);
@@ -40,14 +40,14 @@ type Stores = Vec<(Arc<LogDir>, Option<Rc<Store>>)>;
 
 pub(crate) struct Shards {
     all: Vec<Rc<Shard>>,
-    /// The one that takes no mail just now.
+    /// The shard that is not draining its mailbox.
     late: Cell<Option<usize>>,
     world: Rc<World>,
 }
 
 /// What the shards of a process are made of.
 pub(crate) struct Assembly<'a> {
-    pub(crate) around: &'a Surroundings,
+    pub(crate) env: &'a Environment,
     pub(crate) settings: &'a Arc<Settings>,
     pub(crate) ring: &'a Ring,
     pub(crate) dirs: &'a LogDirs,
@@ -85,7 +85,7 @@ impl Assembly<'_> {
             name_of: &|id| image.topic_by_id(id).map(|topic| topic.name.to_string()),
             is_deleted: &|id| image.topic_by_id(id).is_none(),
         };
-        let recovered = recover(self.ring, &self.around.pool, &dir.path, topics).await;
+        let recovered = recover(self.ring, &self.env.pool, &dir.path, topics).await;
         let recovered = recovered.inspect_err(|error| dir.take_offline(error));
         recovered.unwrap_or_default()
     }
@@ -103,7 +103,7 @@ impl Assembly<'_> {
             };
             let mut store = None;
             if !dir.is_offline() {
-                let (ring, pool) = (self.ring.clone(), self.around.pool.clone());
+                let (ring, pool) = (self.ring.clone(), self.env.pool.clone());
                 let opened = Store::open(ring, pool, options, Arc::clone(&recovered.listed)).await;
                 store = opened.inspect_err(|error| dir.take_offline(error)).ok();
             }
@@ -113,7 +113,7 @@ impl Assembly<'_> {
     }
 
     fn assemble(&self, stores: Vec<Stores>, recovered: &[RecoveryReport]) -> Shards {
-        let (settings, world) = (self.settings, &self.around.world);
+        let (settings, world) = (self.settings, &self.env.world);
         let notifiers = vec![self.ring.notifier(); stores.len()];
         let lanes = Lanes::new(notifiers, settings.limits.mailbox_messages as usize);
         let fenced = recovered.iter().flat_map(|report| &report.fenced);
@@ -122,7 +122,7 @@ impl Assembly<'_> {
         let shard = |(index, stores)| {
             let parts = Parts {
                 ring: self.ring.clone(),
-                pool: self.around.pool.clone(),
+                pool: self.env.pool.clone(),
                 stores,
                 mailbox: Mailbox::new(index, Arc::clone(&lanes), self.ring.clone()),
                 control: self.control.clone(),

@@ -2,7 +2,7 @@
 
 use runtime::extent::ExtentPool;
 
-use super::network::Weather;
+use super::network::NetworkLatency;
 use super::phases;
 use super::plan::{Plan, Workload};
 
@@ -35,20 +35,20 @@ pub(crate) fn shrink(plan: &Plan, name: &str, pool: &ExtentPool, runs_max: usize
         }
         piece /= 2;
     }
-    let calmer: [fn(&mut Plan); 9] = [
+    let simplifications: [fn(&mut Plan); 9] = [
         |plan| plan.outage = None,
         |plan| plan.workload = Workload::default(),
         |plan| plan.transforms.clear(),
         |plan| plan.tuning.shards = 1,
-        |plan| plan.weather = Weather::calm(),
+        |plan| plan.network_latency = NetworkLatency::low(),
         |plan| plan.topics.truncate(1),
         |plan| plan.moves = 0,
         |plan| plan.consumers = 0,
         |plan| plan.producers = 1,
     ];
-    for calm in calmer {
+    for simplify in simplifications {
         let mut candidate = best.clone();
-        calm(&mut candidate);
+        simplify(&mut candidate);
         attempt(candidate, &mut best);
     }
     best

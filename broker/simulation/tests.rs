@@ -1,6 +1,6 @@
 //! The simulation over a bounded sample of fixed seeds. `MILLRACE_CLUSTER_SEEDS=0..10000` runs that range instead,
 //! on all cores; `MILLRACE_CLUSTER_FEATURES=several-shards,bad-disk` gives every seed exactly these features;
-//! `MILLRACE_CLUSTER_LOG=info` tells what happens, and `MILLRACE_CLUSTER_SHRINK=1` looks for the smallest plan that fails in
+//! `MILLRACE_CLUSTER_LOG=info` logs what happens, and `MILLRACE_CLUSTER_SHRINK=1` searches for the smallest plan that fails in
 //! the same way.
 
 use std::collections::BTreeMap;
@@ -33,7 +33,7 @@ fn pool() -> ExtentPool {
     })
 }
 
-fn log_if_asked() {
+fn init_logging() {
     if let Ok(level) = std::env::var("MILLRACE_CLUSTER_LOG") {
         let log = tracing_subscriber::fmt().without_time().with_ansi(false);
         let level = tracing::Level::from_str(&level).unwrap();
@@ -42,7 +42,7 @@ fn log_if_asked() {
     }
 }
 
-/// Runs one plan, and tells at once what it breaks.
+/// Runs one plan, and prints a violation immediately.
 fn run(plan: &Plan, pool: &ExtentPool) -> Report {
     let (seed, features) = (plan.seed, &plan.features);
     let report =
@@ -61,7 +61,7 @@ fn run(plan: &Plan, pool: &ExtentPool) -> Report {
 
 /// Runs seeds on all cores; how often each thing was reached.
 fn run_all(seeds: &Range<u64>) -> BTreeMap<&'static str, u64> {
-    log_if_asked();
+    init_logging();
     let named = std::env::var("MILLRACE_CLUSTER_FEATURES").ok();
     let named: Option<Vec<_>> = named
         .as_ref()
@@ -91,7 +91,7 @@ fn run_all(seeds: &Range<u64>) -> BTreeMap<&'static str, u64> {
         for report in reported {
             *reached.entry("events").or_default() += report.events;
             *reached.entry("violations").or_default() += u64::from(report.violation.is_some());
-            for (what, count) in report.tally {
+            for (what, count) in report.coverage {
                 *reached.entry(what).or_default() += count;
             }
         }
@@ -123,7 +123,7 @@ fn every_destructive_fault_is_carried_out() {
         let is_reached = (0..SAMPLE).any(|seed| {
             let report = run(&Plan::from_seed(seed, Some(&[feature])), &pool);
             assert_eq!(report.violation, None);
-            report.tally.contains_key(event)
+            report.coverage.contains_key(event)
         });
         assert!(is_reached, "no seed with {feature} has {event}");
     }
@@ -148,7 +148,11 @@ fn survives(faults: &[(u64, u64, Fault)]) {
         fault: fault.clone(),
     });
     let faults: Vec<_> = planned.collect();
-    let end = faults.iter().map(|it| it.at + it.lasts).max().unwrap();
+    let end = faults
+        .iter()
+        .map(|planned| planned.at + planned.lasts)
+        .max()
+        .unwrap();
     let pool = pool();
     for seed in 0..6 {
         let plan = Plan {
@@ -165,12 +169,12 @@ fn survives(faults: &[(u64, u64, Fault)]) {
 #[test]
 fn a_former_leader_counts_with_what_is_on_its_disk() {
     survives(&[
-        (1_000, 600, Fault::Leave { broker: 1 }),
+        (1_000, 600, Fault::ControlledShutdown { broker: 1 }),
         (2_995, 1_000, Fault::SlowDisk { broker: 2 }),
     ]);
 }
 
-/// Broker 1 comes back empty while nobody leads, catches up, and is left alone before it has told of its new disk.
+/// Broker 1 comes back empty while there is no leader, catches up, and is left alone before it has reported its new disk.
 #[test]
 fn a_replica_that_has_caught_up_on_a_new_disk_can_lead() {
     let crash = |broker| Fault::Crash {
@@ -181,14 +185,14 @@ fn a_replica_that_has_caught_up_on_a_new_disk_can_lead() {
         (1_000, 6_000, Fault::LoseDisk { broker: 1 }),
         (4_000, 3_200, crash(2)),
         (4_000, 3_200, crash(3)),
-        (8_500, 2_000, Fault::Leave { broker: 2 }),
-        (8_500, 2_000, Fault::Leave { broker: 3 }),
+        (8_500, 2_000, Fault::ControlledShutdown { broker: 2 }),
+        (8_500, 2_000, Fault::ControlledShutdown { broker: 3 }),
     ]);
 }
 
-/// A replica moves away and comes back empty while the answer to its last fetch is held up.
+/// A replica moves away and comes back empty while the response to its last fetch is delayed.
 #[test]
-fn a_late_answer_leaves_no_gap_in_a_replica_that_came_back() {
+fn a_late_response_leaves_no_gap_in_a_replica_that_came_back() {
     assert!(run(&Plan::basic(8741), &pool()).violation.is_none());
 }
 
@@ -210,10 +214,10 @@ fn an_empty_partition_survives_an_interrupted_move() {
     assert_eq!(run(&Plan::from_seed(3347, None), &pool()).violation, None);
 }
 
-/// Broker 2 falls behind and catches up, and has left when the controller hears of that.
+/// Broker 2 falls behind and catches up, and has left when the controller receives the ISR change.
 #[test]
-fn a_follower_that_was_refused_joins_later() {
-    let cut_from = |other| Fault::Cut {
+fn a_follower_that_was_rejected_joins_later() {
+    let cut_from = |other| Fault::NetworkPartition {
         one: 1,
         other,
         both_ways: true,
@@ -221,6 +225,6 @@ fn a_follower_that_was_refused_joins_later() {
     survives(&[
         (1_000, 3_000, cut_from(2)),
         (3_900, 1_200, cut_from(CONTROLLERS[0])),
-        (4_700, 1_500, Fault::Leave { broker: 2 }),
+        (4_700, 1_500, Fault::ControlledShutdown { broker: 2 }),
     ]);
 }

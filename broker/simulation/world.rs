@@ -1,41 +1,41 @@
-//! What all machines of a simulation share: the time, chance, the post between them, and what is reported.
+//! What all machines of a simulation share: the clock, randomness, the messages in flight, and the first violation.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
+use super::coverage::Coverage;
 use super::invariants::Violation;
-use super::network::Weather;
+use super::network::NetworkLatency;
 use super::random::Random;
-use super::tally::Tally;
 
 /// The first machine of a broker has the number of its node id; replacements get the next free numbers.
 pub(crate) type MachineId = u8;
 
-/// What happens on a machine when it arrives there.
-pub(crate) type Letter = Box<dyn FnOnce()>;
+/// A closure that runs on the receiving machine when it arrives.
+pub(crate) type Message = Box<dyn FnOnce()>;
 
-/// A letter to a dead or unreachable machine is tried again after this time, as packets are.
-const AGAIN_AFTER: Duration = Duration::from_millis(100);
+/// A message to a dead or unreachable machine is retransmitted after this time, as packets are.
+const RETRANSMIT_AFTER: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
-pub(crate) struct Post {
+pub(crate) struct MessageQueue {
     /// By the time of its arrival, and in the order sent.
-    letters: BTreeMap<(Duration, u64), (MachineId, MachineId, Letter)>,
+    messages: BTreeMap<(Duration, u64), (MachineId, MachineId, Message)>,
     sent: u64,
 }
 
 pub(crate) struct World {
     now: Cell<Duration>,
     pub(crate) random: RefCell<Random>,
-    pub(crate) weather: RefCell<Weather>,
-    post: RefCell<Post>,
-    /// From whom to whom nothing arrives.
-    cuts: RefCell<BTreeSet<(MachineId, MachineId)>>,
+    pub(crate) network_latency: RefCell<NetworkLatency>,
+    queue: RefCell<MessageQueue>,
+    /// The links that are down, as sender and receiver.
+    down_links: RefCell<BTreeSet<(MachineId, MachineId)>>,
     /// Machines without power.
-    dark: RefCell<BTreeSet<MachineId>>,
-    pub(crate) tally: Tally,
+    powered_off: RefCell<BTreeSet<MachineId>>,
+    pub(crate) coverage: Coverage,
     violation: RefCell<Option<Violation>>,
     /// Of everything that happened.
     digest: Cell<u64>,
@@ -50,15 +50,15 @@ impl fmt::Debug for World {
 }
 
 impl World {
-    pub(crate) fn new(random: Random, weather: Weather) -> Self {
+    pub(crate) fn new(random: Random, network_latency: NetworkLatency) -> Self {
         Self {
             now: Cell::new(Duration::ZERO),
             random: RefCell::new(random),
-            weather: RefCell::new(weather),
-            post: RefCell::default(),
-            cuts: RefCell::default(),
-            dark: RefCell::default(),
-            tally: Tally::default(),
+            network_latency: RefCell::new(network_latency),
+            queue: RefCell::default(),
+            down_links: RefCell::default(),
+            powered_off: RefCell::default(),
+            coverage: Coverage::default(),
             violation: RefCell::default(),
             digest: Cell::default(),
         }
@@ -73,7 +73,7 @@ impl World {
     }
 
     /// Notes that a machine does something now.
-    pub(crate) fn note_event(&self, machine: u64) {
+    pub(crate) fn record_event(&self, machine: u64) {
         let mixed = self.digest.get().rotate_left(7) ^ (machine << 56);
         let nanos = self.now().subsec_nanos();
         self.digest.set(
@@ -97,83 +97,92 @@ impl World {
         self.violation.borrow().clone()
     }
 
-    /// Sends a letter, which takes as long as the weather says.
-    pub(crate) fn send(&self, from: MachineId, to: MachineId, letter: Letter) {
-        let takes = self.weather.borrow().takes(&mut self.random.borrow_mut());
-        self.send_at(self.now() + takes, (from, to), letter);
+    /// Sends a message with a random latency.
+    pub(crate) fn send(&self, from: MachineId, to: MachineId, message: Message) {
+        let latency = self
+            .network_latency
+            .borrow()
+            .draw(&mut self.random.borrow_mut());
+        self.send_at(self.now() + latency, (from, to), message);
     }
 
-    pub(crate) fn send_at(&self, at: Duration, (from, to): (MachineId, MachineId), letter: Letter) {
-        let mut post = self.post.borrow_mut();
-        post.sent += 1;
-        let number = post.sent;
-        post.letters.insert((at, number), (from, to, letter));
+    pub(crate) fn send_at(
+        &self,
+        at: Duration,
+        (from, to): (MachineId, MachineId),
+        message: Message,
+    ) {
+        let mut queue = self.queue.borrow_mut();
+        queue.sent += 1;
+        let number = queue.sent;
+        queue.messages.insert((at, number), (from, to, message));
     }
 
-    /// When the next letter arrives.
-    pub(crate) fn next_letter(&self) -> Option<Duration> {
-        let post = self.post.borrow();
-        post.letters.first_key_value().map(|((at, _), _)| *at)
+    /// When the next message arrives.
+    pub(crate) fn next_message_at(&self) -> Option<Duration> {
+        let queue = self.queue.borrow();
+        queue.messages.first_key_value().map(|((at, _), _)| *at)
     }
 
-    /// Takes the next letter out; none when it cannot arrive now and is tried again.
-    pub(crate) fn take_letter(&self) -> Option<(MachineId, Letter)> {
-        let ((at, _), (from, to, letter)) = self.post.borrow_mut().letters.pop_first()?;
-        if self.is_cut(from, to) {
-            self.send_at(at + AGAIN_AFTER, (from, to), letter);
+    /// Removes the next message. Returns `None` if its link is down and it is retransmitted.
+    pub(crate) fn take_message(&self) -> Option<(MachineId, Message)> {
+        let ((at, _), (from, to, message)) = self.queue.borrow_mut().messages.pop_first()?;
+        if self.is_link_down(from, to) {
+            self.send_at(at + RETRANSMIT_AFTER, (from, to), message);
             return None;
         }
-        Some((to, letter))
+        Some((to, message))
     }
 
-    /// What a machine has sent does not arrive any more.
-    pub(crate) fn lose_letters(&self, from: MachineId) {
-        let letters = std::mem::take(&mut self.post.borrow_mut().letters);
-        let (lost, kept) = letters
+    /// Drops the messages in flight from a machine.
+    pub(crate) fn drop_messages_from(&self, from: MachineId) {
+        let messages = std::mem::take(&mut self.queue.borrow_mut().messages);
+        let (lost, kept) = messages
             .into_iter()
             .partition(|(_, (sender, ..))| *sender == from);
-        self.post.borrow_mut().letters = kept;
+        self.queue.borrow_mut().messages = kept;
         let lost: BTreeMap<_, _> = lost;
         drop(lost);
     }
 
-    /// Letters hold the world, which would never be freed. A socket in one sends another when it goes.
-    pub(crate) fn close_post(&self) {
-        while self.next_letter().is_some() {
-            drop(self.post.take());
+    /// Messages hold the world, which would never be freed. Dropping one with a socket sends another.
+    pub(crate) fn drop_all_messages(&self) {
+        while self.next_message_at().is_some() {
+            drop(self.queue.take());
         }
     }
 
-    fn is_cut(&self, from: MachineId, to: MachineId) -> bool {
-        let dark = self.dark.borrow();
-        dark.contains(&to) || (from != to && self.cuts.borrow().contains(&(from, to)))
+    fn is_link_down(&self, from: MachineId, to: MachineId) -> bool {
+        let powered_off = self.powered_off.borrow();
+        powered_off.contains(&to) || (from != to && self.down_links.borrow().contains(&(from, to)))
     }
 
     /// From now on nothing arrives that one machine sends to another.
-    pub(crate) fn cut(&self, from: MachineId, to: MachineId) {
-        self.cuts.borrow_mut().insert((from, to));
+    pub(crate) fn cut_link(&self, from: MachineId, to: MachineId) {
+        self.down_links.borrow_mut().insert((from, to));
     }
 
     /// The two reach each other again.
-    pub(crate) fn mend(&self, one: MachineId, other: MachineId) {
-        let mut cuts = self.cuts.borrow_mut();
-        cuts.remove(&(one, other));
-        cuts.remove(&(other, one));
+    pub(crate) fn restore_link(&self, one: MachineId, other: MachineId) {
+        let mut down_links = self.down_links.borrow_mut();
+        down_links.remove(&(one, other));
+        down_links.remove(&(other, one));
     }
 
-    pub(crate) fn mend_all(&self) {
-        self.cuts.borrow_mut().clear();
+    pub(crate) fn restore_all_links(&self) {
+        self.down_links.borrow_mut().clear();
     }
 
     pub(crate) fn has_power(&self, machine: MachineId) -> bool {
-        !self.dark.borrow().contains(&machine)
+        !self.powered_off.borrow().contains(&machine)
     }
 
     pub(crate) fn set_power(&self, machine: MachineId, is_on: bool) {
-        let mut dark = self.dark.borrow_mut();
-        match is_on {
-            true => dark.remove(&machine),
-            false => dark.insert(machine),
-        };
+        let mut powered_off = self.powered_off.borrow_mut();
+        if is_on {
+            powered_off.remove(&machine);
+        } else {
+            powered_off.insert(machine);
+        }
     }
 }

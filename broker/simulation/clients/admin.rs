@@ -1,4 +1,4 @@
-//! An administrator.
+//! An admin client.
 
 use std::rc::Rc;
 
@@ -16,12 +16,12 @@ use protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
 
-use super::{Client, RETRY_PAUSE};
+use super::{Client, RETRY_BACKOFF};
 use crate::simulation::host::LOG_DIRS;
 use crate::simulation::plan::{OUTPUT, TopicPlan};
 
 impl Client {
-    /// Creates a topic, however often that takes.
+    /// Creates a topic, retrying until it exists.
     pub(crate) async fn create_topic(&self, topic: &TopicPlan) {
         let config = |(name, value): &(&str, String)| CreatableTopicConfig {
             name: (*name).to_owned(),
@@ -39,22 +39,23 @@ impl Client {
             ..Default::default()
         };
         loop {
-            let answer = self.call(self.any_broker(), &request).await;
-            let code = answer.and_then(|answer| ErrorCode::from_code(answer.topics[0].error_code));
+            let response = self.call(self.any_broker(), &request).await;
+            let code =
+                response.and_then(|response| ErrorCode::from_code(response.topics[0].error_code));
             if matches!(code, Some(ErrorCode::None | ErrorCode::TopicAlreadyExists)) {
                 return;
             }
-            runtime::tasks::sleep(RETRY_PAUSE).await;
+            runtime::tasks::sleep(RETRY_BACKOFF).await;
         }
     }
 }
 
-/// Now and then gives some partition two or three replicas anywhere, whether or not its last move has ended.
+/// Periodically reassigns a random partition to two or three brokers, even if its last reassignment is in progress.
 pub(crate) async fn move_replicas(client: &Client, moves: u64) {
     for _ in 0..moves {
         client.pause((50, 3_000)).await;
         client.refresh().await;
-        if client.site.is_over.get() {
+        if client.context.is_over.get() {
             return;
         }
         let Some(((_, partition_index), name, _)) =
@@ -62,7 +63,13 @@ pub(crate) async fn move_replicas(client: &Client, moves: u64) {
         else {
             continue;
         };
-        let mut replicas: Vec<i32> = client.site.brokers.iter().copied().map(i32::from).collect();
+        let mut replicas: Vec<i32> = client
+            .context
+            .brokers
+            .iter()
+            .copied()
+            .map(i32::from)
+            .collect();
         replicas.sort_by_cached_key(|_| client.draw((0, 1_000)));
         replicas.truncate(client.random.borrow_mut().choose(&[2, 3]));
         let partitions = vec![ReassignablePartition {
@@ -78,9 +85,9 @@ pub(crate) async fn move_replicas(client: &Client, moves: u64) {
     }
 }
 
-/// Now and then asks some broker to move its replica of some partition to one of its directories.
+/// Periodically moves a random replica to a random log directory of its broker.
 pub(crate) async fn move_between_directories(client: Rc<Client>) {
-    while !client.site.is_over.get() {
+    while !client.context.is_over.get() {
         client.refresh().await;
         if let Some(((_, index), name, _)) = client.any_partition_of(|_| true) {
             let path = client.random.borrow_mut().choose(&LOG_DIRS).to_owned();
@@ -89,18 +96,18 @@ pub(crate) async fn move_between_directories(client: Rc<Client>) {
             let dirs = vec![AlterReplicaLogDir { path, topics }];
             let request = AlterReplicaLogDirsRequest { dirs };
             client.call(client.any_broker(), &request).await;
-            let tally = &client.site.around.world.tally;
-            tally.count("moves between directories asked for");
+            let coverage = &client.context.env.world.coverage;
+            coverage.count("moves between directories requested");
         }
         client.pause((100, 1_500)).await;
     }
 }
 
-/// Now and then writes a batch to the first topic, and deletes the records before it, some of it, or all of it.
+/// Periodically writes a batch to the first topic, and deletes the records before it, some of it, or all of it.
 pub(crate) async fn delete_records(client: Rc<Client>, topic: String) {
     const RECORDS: u64 = 4;
-    let around = &client.site.around;
-    while !client.site.is_over.get() {
+    let env = &client.context.env;
+    while !client.context.is_over.get() {
         client.pause((300, 2_000)).await;
         client.refresh().await;
         let Some((id, name, leader)) = client.any_partition_of(|name| name == topic) else {
@@ -110,7 +117,7 @@ pub(crate) async fn delete_records(client: Rc<Client>, topic: String) {
             continue;
         };
         let offset = base_offset + i64::try_from(client.draw((0, RECORDS))).unwrap();
-        around.truth.allow_deletion(id, offset);
+        env.checker.allow_deletion(id, offset);
         let partitions = vec![DeleteRecordsPartition {
             partition_index: id.1,
             offset,
@@ -120,6 +127,6 @@ pub(crate) async fn delete_records(client: Rc<Client>, topic: String) {
             timeout_ms: 1_000,
         };
         client.call(leader.broker, &request).await;
-        around.world.tally.count("deletions of records asked for");
+        env.world.coverage.count("deletions of records requested");
     }
 }

@@ -11,8 +11,8 @@ use protocol::records::BatchOptions;
 use runtime::tasks;
 
 use super::producer::{Acks, batch, request};
-use super::{ANSWER_LIMIT, Client, Leader, RETRY_PAUSE, Site};
-use crate::simulation::finale::Progress;
+use super::{Client, ClientContext, Leader, REQUEST_TIMEOUT, RETRY_BACKOFF};
+use crate::simulation::liveness::Progress;
 use crate::simulation::plan::TopicPlan;
 
 /// One for each shard, at most.
@@ -24,8 +24,12 @@ const IN_FLIGHT: u64 = 5;
 type Target = (PartitionId, String, Leader);
 
 /// The burst before any fault.
-pub(crate) async fn without_fault(site: Rc<Site>, topics: Vec<TopicPlan>, progress: Rc<Progress>) {
-    let client = Client::new(&site, "first burst");
+pub(crate) async fn without_fault(
+    context: Rc<ClientContext>,
+    topics: Vec<TopicPlan>,
+    progress: Rc<Progress>,
+) {
+    let client = Client::new(&context, "first burst");
     progress.wait_for(String::from("a first write"));
     client.create_topic(&topics[0]).await;
     let target = loop {
@@ -35,24 +39,24 @@ pub(crate) async fn without_fault(site: Rc<Site>, topics: Vec<TopicPlan>, progre
         {
             break target;
         }
-        tasks::sleep(RETRY_PAUSE).await;
+        tasks::sleep(RETRY_BACKOFF).await;
     };
     let mut errors = burst(&client, target).await;
     // the shards of a broker learn of the new topic at different times
     errors.retain(|error| *error != ErrorCode::UnknownTopicId);
     if !errors.is_empty() {
         let detail = format!("a burst ends with {errors:?}");
-        site.around.world.report("NoStallWithoutFault", detail);
+        context.env.world.report("NoStallWithoutFault", detail);
     }
     progress.finish();
 }
 
-/// A burst now and then, until the faults are over.
+/// Sends bursts periodically, until the faults are over.
 pub(crate) async fn run(client: Rc<Client>) {
     loop {
         client.pause((1_000, 3_000)).await;
         client.idle().await;
-        if client.site.is_over.get() {
+        if client.context.is_over.get() {
             return;
         }
         client.refresh().await;
@@ -64,12 +68,12 @@ pub(crate) async fn run(client: Rc<Client>) {
 
 /// The first error of each connection that had one.
 async fn burst(client: &Rc<Client>, target: Target) -> Vec<ErrorCode> {
-    client.site.around.world.tally.count("bursts");
+    client.context.env.world.coverage.count("bursts");
     let client = Rc::clone(client);
     let send = move |_| {
         let (client, target) = (Rc::clone(&client), target.clone());
         async move {
-            let sent = tasks::timeout(ANSWER_LIMIT, Box::pin(pipeline(&client, &target))).await;
+            let sent = tasks::timeout(REQUEST_TIMEOUT, Box::pin(pipeline(&client, &target))).await;
             sent.unwrap_or(Err(ErrorCode::RequestTimedOut))
         }
     };
@@ -94,14 +98,14 @@ async fn pipeline(client: &Client, (id, name, leader): &Target) -> Result<(), Er
         let frame = inlet.frame().await.map_err(|_| LOST)?;
         let response = inlet.decode::<ProduceRequest>(frame, version).unwrap();
         let response = &response.responses[0].partition_responses[0];
-        if client.note_response(*id, response, &[value]).is_none() {
+        if client.record_response(*id, response, &[value]).is_none() {
             return Err(ErrorCode::from_code(response.error_code).unwrap());
         }
     }
     Ok(())
 }
 
-/// A fetch that asks for a session, which is never used again.
+/// A fetch that creates a session, which is never used again.
 fn new_session((topic_id, partition): PartitionId, name: &str) -> FetchRequest {
     let partitions = vec![FetchPartition {
         partition,

@@ -10,7 +10,7 @@ use protocol::partition_id::PartitionId;
 use protocol::records::{BatchIter, ControlRecord, ControlType, RecordIter, records_of};
 
 use super::values::{Source, Value};
-use super::{Client, Leader, RETRY_PAUSE};
+use super::{Client, Leader, RETRY_BACKOFF};
 use crate::simulation::plan::TABLE;
 
 /// `isolation.level`.
@@ -20,25 +20,25 @@ pub(crate) enum Isolation {
     Committed = 1,
 }
 
-/// A record as a consumer gets it.
+/// A record that a consumer has received.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Got {
+pub(crate) struct ConsumedRecord {
     pub(crate) id: PartitionId,
     pub(crate) offset: i64,
     pub(crate) value: Value,
-    /// What it was made of.
+    /// The input record that it was derived from.
     pub(crate) source: Option<Source>,
 }
 
 /// The next offset of each partition.
 pub(crate) type Positions = BTreeMap<PartitionId, i64>;
 
-/// What came of asking all leaders once.
+/// The result of one fetch from every leader.
 #[derive(Debug, Default)]
 pub(crate) struct Fetched {
-    pub(crate) records: Vec<Got>,
-    /// Every partition has a leader, and all of them answered.
-    pub(crate) is_whole: bool,
+    pub(crate) records: Vec<ConsumedRecord>,
+    /// Every partition has a leader, and all of them responded.
+    pub(crate) is_complete: bool,
     /// Some partition has more.
     pub(crate) has_more: bool,
 }
@@ -47,34 +47,34 @@ pub(crate) struct Fetched {
 type ByLeader = BTreeMap<u8, Vec<(PartitionId, String, Leader)>>;
 
 impl Client {
-    fn by_leader(&self, wants: &dyn Fn(&str) -> bool) -> (ByLeader, bool) {
-        let (mut by_leader, mut is_whole) = (ByLeader::new(), true);
+    fn by_leader(&self, is_subscribed: &dyn Fn(&str) -> bool) -> (ByLeader, bool) {
+        let (mut by_leader, mut is_complete) = (ByLeader::new(), true);
         let topics = self.topics.borrow();
-        for topic in topics.iter().filter(|topic| wants(&topic.name)) {
+        for topic in topics.iter().filter(|topic| is_subscribed(&topic.name)) {
             for (index, leader) in (0..).zip(&topic.leaders) {
                 if let Some(leader) = leader {
                     let led = by_leader.entry(leader.broker).or_default();
                     led.push(((topic.id, index), topic.name.clone(), *leader));
                 } else {
-                    is_whole = false;
+                    is_complete = false;
                 }
             }
         }
-        is_whole &= !by_leader.is_empty();
-        (by_leader, is_whole)
+        is_complete &= !by_leader.is_empty();
+        (by_leader, is_complete)
     }
 
-    /// Fetches once from every leader, of the topics that it wants.
+    /// Fetches once from every leader, for the topics that `is_subscribed` selects.
     pub(crate) async fn fetch(
         &self,
         positions: &mut Positions,
         isolation: Isolation,
         max_wait_ms: i32,
-        wants: &dyn Fn(&str) -> bool,
+        is_subscribed: &dyn Fn(&str) -> bool,
     ) -> Fetched {
-        let (by_leader, is_whole) = self.by_leader(wants);
+        let (by_leader, is_complete) = self.by_leader(is_subscribed);
         let mut fetched = Fetched {
-            is_whole,
+            is_complete,
             ..Fetched::default()
         };
         for (broker, led) in by_leader {
@@ -102,26 +102,28 @@ impl Client {
                 ..Default::default()
             };
             match self.call(broker, &request).await {
-                Some(answer) => self.take(positions, isolation, answer, &mut fetched),
-                None => fetched.is_whole = false,
+                Some(response) => {
+                    self.process_response(positions, isolation, response, &mut fetched)
+                }
+                None => fetched.is_complete = false,
             }
         }
         fetched
     }
 
-    fn take(
+    fn process_response(
         &self,
         positions: &mut Positions,
         isolation: Isolation,
-        answer: FetchResponse,
+        response: FetchResponse,
         fetched: &mut Fetched,
     ) {
-        fetched.is_whole &= answer.error_code == ErrorCode::None.code();
-        for topic in answer.responses {
+        fetched.is_complete &= response.error_code == ErrorCode::None.code();
+        for topic in response.responses {
             for data in topic.partitions {
                 let id = (topic.topic_id, data.partition_index);
                 let next = positions.entry(id).or_insert(0);
-                let deleted_before = self.site.around.truth.deleted_before(id);
+                let deleted_before = self.context.env.checker.deleted_before(id);
                 match ErrorCode::from_code(data.error_code) {
                     Some(ErrorCode::None) => {
                         let before = *next;
@@ -140,16 +142,25 @@ impl Client {
                             "{id:?}: {next}, to which {} has read, is no offset",
                             self.name
                         );
-                        self.site.around.world.report("OffsetsGoOn", detail);
+                        self.context
+                            .env
+                            .world
+                            .report("OffsetsAreSequential", detail);
                     }
-                    _ => fetched.is_whole = false,
+                    _ => fetched.is_complete = false,
                 }
             }
         }
     }
 
-    fn read(&self, id: PartitionId, next: &mut i64, data: &PartitionData, into: &mut Vec<Got>) {
-        let around = &self.site.around;
+    fn read(
+        &self,
+        id: PartitionId,
+        next: &mut i64,
+        data: &PartitionData,
+        into: &mut Vec<ConsumedRecord>,
+    ) {
+        let env = &self.context.env;
         let mut aborted = Aborted::new(data);
         let records = data.records.as_deref().unwrap_or_default();
         for (_, header, batch) in BatchIter::new(records) {
@@ -160,22 +171,22 @@ impl Client {
                 let offset = header.base_offset + i64::from(record.offset_delta);
                 if header.is_control() {
                     let ended = ControlRecord::from_record(&record).unwrap();
-                    if ended.is_some_and(|it| it.control_type() == ControlType::Abort) {
+                    if ended.is_some_and(|control| control.control_type() == ControlType::Abort) {
                         aborted.end(header.producer_id);
                     }
                     continue;
                 }
                 if offset < *next || is_aborted {
-                    continue; // the batch begins before what was asked for
+                    continue; // the batch begins before the fetch offset
                 }
                 if offset != *next {
                     let detail = format!("{id:?}: {offset} comes where {next} is due");
-                    around.world.report("OffsetsGoOn", detail);
+                    env.world.report("OffsetsAreSequential", detail);
                 }
                 let value = Value::from_bytes(record.value.unwrap());
-                around.truth.read(id, offset, value);
+                env.checker.read(id, offset, value);
                 let source = record.key.map(Source::from_bytes);
-                into.push(Got {
+                into.push(ConsumedRecord {
                     id,
                     offset,
                     value,
@@ -188,52 +199,54 @@ impl Client {
     }
 }
 
-/// The aborted transactions that an answer tells of: their records are passed over.
+/// The aborted transactions of a fetch response, whose records are skipped.
 struct Aborted {
     /// First offset and producer, the last first.
-    to_come: Vec<(i64, i64)>,
+    pending: Vec<(i64, i64)>,
     open: Vec<i64>,
 }
 
 impl Aborted {
     fn new(data: &PartitionData) -> Self {
-        let told = data.aborted_transactions.iter().flatten();
-        let mut to_come: Vec<_> = told.map(|it| (it.first_offset, it.producer_id)).collect();
-        to_come.sort_unstable_by(|one, other| other.cmp(one));
+        let listed = data.aborted_transactions.iter().flatten();
+        let mut pending: Vec<_> = listed
+            .map(|txn| (txn.first_offset, txn.producer_id))
+            .collect();
+        pending.sort_unstable_by(|one, other| other.cmp(one));
         let open = Vec::new();
-        Self { to_come, open }
+        Self { pending, open }
     }
 
     fn has(&mut self, producer: i64, offset: i64) -> bool {
         while self
-            .to_come
+            .pending
             .last()
             .is_some_and(|(first, _)| *first <= offset)
         {
             self.open
-                .extend(self.to_come.pop().map(|(_, producer)| producer));
+                .extend(self.pending.pop().map(|(_, producer)| producer));
         }
         self.open.contains(&producer)
     }
 
     fn end(&mut self, producer: i64) {
-        self.open.retain(|it| *it != producer);
+        self.open.retain(|open| *open != producer);
     }
 }
 
 /// Reads everything until the faults are over.
 pub(crate) async fn run(client: Rc<Client>, isolation: Isolation) {
     let mut positions = Positions::default();
-    while !client.site.is_over.get() {
+    while !client.context.is_over.get() {
         client.idle().await;
         let fetched = client
             .fetch(&mut positions, isolation, 100, &|topic| topic != TABLE)
             .await;
         if isolation == Isolation::Committed {
-            client.site.around.truth.read_committed(&fetched.records);
+            client.context.env.checker.read_committed(&fetched.records);
         }
-        if !fetched.is_whole {
-            runtime::tasks::sleep(RETRY_PAUSE).await;
+        if !fetched.is_complete {
+            runtime::tasks::sleep(RETRY_BACKOFF).await;
             client.refresh().await;
         }
     }

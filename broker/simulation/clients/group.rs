@@ -1,4 +1,4 @@
-//! A member of a consumer group of the classic protocol. One member at a time is assigned the topic: it goes on from the
+//! A member of a consumer group of the classic protocol. One member at a time is assigned the topic: it resumes from the
 //! group's committed offsets, and commits what it has read.
 
 use std::rc::Rc;
@@ -14,10 +14,10 @@ use protocol::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestA
 
 use super::Client;
 use super::consumer::{Isolation, Positions};
-use super::transaction::Kind;
+use super::transaction::CoordinatorType;
 
 const GROUP: &str = "readers";
-const COORDINATOR: (Kind, &str) = (Kind::Group, GROUP);
+const COORDINATOR: (CoordinatorType, &str) = (CoordinatorType::Group, GROUP);
 /// The last version that names topics.
 const COMMIT_VERSION: i16 = 9;
 
@@ -37,7 +37,7 @@ pub(crate) async fn run(client: Rc<Client>, topic: String) {
         id: String::new(),
         generation: -1,
     };
-    while !client.site.is_over.get() {
+    while !client.context.is_over.get() {
         match member.join().await {
             Some(is_assigned) => member.consume(is_assigned).await,
             None => client.pause((1, 100)).await,
@@ -63,7 +63,8 @@ impl Member {
             ..Default::default()
         };
         let request = (&request, i16::MAX);
-        let joining = client.ask_coordinator_once(COORDINATOR, request, |joined| joined.error_code);
+        let joining =
+            client.call_coordinator_once(COORDINATOR, request, |joined| joined.error_code);
         let (joined, code) = joining.await?;
         if code == ErrorCode::UnknownMemberId {
             self.id.clear();
@@ -74,7 +75,7 @@ impl Member {
             return None;
         }
         self.generation = joined.generation_id;
-        // only the leader is told the members
+        // only the leader receives the member list
         let members = joined.members.into_iter().map(|member| member.member_id);
         let assignment = |member_id| SyncGroupRequestAssignment {
             member_id,
@@ -90,7 +91,8 @@ impl Member {
             ..Default::default()
         };
         let request = (&request, i16::MAX);
-        let syncing = client.ask_coordinator_once(COORDINATOR, request, |synced| synced.error_code);
+        let syncing =
+            client.call_coordinator_once(COORDINATOR, request, |synced| synced.error_code);
         let (synced, code) = syncing.await?;
         (code == ErrorCode::None).then_some(!synced.assignment.is_empty())
     }
@@ -98,14 +100,15 @@ impl Member {
     /// Until the next rebalance, or the end.
     async fn consume(&self, is_assigned: bool) {
         let client = &self.client;
-        client.site.around.world.tally.count("members synced");
+        client.context.env.world.coverage.count("members synced");
         let mut positions = self.committed().await;
-        while !client.site.is_over.get() && self.heartbeat().await {
+        while !client.context.is_over.get() && self.heartbeat().await {
             if is_assigned {
-                let wants = |topic: &str| topic == self.topic;
-                let fetching = client.fetch(&mut positions, Isolation::Uncommitted, 0, &wants);
+                let is_subscribed = |topic: &str| topic == self.topic;
+                let fetching =
+                    client.fetch(&mut positions, Isolation::Uncommitted, 0, &is_subscribed);
                 let fetched = fetching.await;
-                if !fetched.is_whole {
+                if !fetched.is_complete {
                     client.refresh().await;
                 }
                 if !fetched.records.is_empty() {
@@ -116,7 +119,7 @@ impl Member {
         }
     }
 
-    /// Whether the generation goes on.
+    /// Returns whether the generation is still current.
     async fn heartbeat(&self) -> bool {
         let request = HeartbeatRequest {
             group_id: GROUP.to_owned(),
@@ -125,12 +128,12 @@ impl Member {
             group_instance_id: None,
         };
         let (client, request) = (&self.client, (&request, i16::MAX));
-        let asked = client.ask_coordinator(COORDINATOR, request, |response| response.error_code);
-        asked.await.1 == ErrorCode::None
+        let pending = client.call_coordinator(COORDINATOR, request, |response| response.error_code);
+        pending.await.1 == ErrorCode::None
     }
 
     async fn commit(&self, positions: &Positions) {
-        let around = &self.client.site.around;
+        let env = &self.client.context.env;
         let partitions =
             positions
                 .iter()
@@ -151,28 +154,28 @@ impl Member {
             }],
             ..Default::default()
         };
-        let offsets = &around.truth.group_offsets;
-        let number = offsets.sent(positions, around.world.now());
+        let offsets = &env.checker.group_offsets;
+        let number = offsets.sent(positions, env.world.now());
         let (client, request) = (&self.client, (&request, COMMIT_VERSION));
-        let asked = client.ask_coordinator_once(COORDINATOR, request, |response| {
+        let pending = client.call_coordinator_once(COORDINATOR, request, |response| {
             let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
             let mut codes = partitions.map(|partition| partition.error_code);
             codes.find(|code| *code != 0).unwrap_or(0)
         });
-        if let Some((_, ErrorCode::None)) = asked.await {
-            around.world.tally.count("offsets committed by members");
-            offsets.acknowledged(number, around.world.now());
+        if let Some((_, ErrorCode::None)) = pending.await {
+            env.world.coverage.count("offsets committed by members");
+            offsets.acknowledged(number, env.world.now());
         }
     }
 
     /// The group's offsets, compared with what its members have committed.
     async fn committed(&self) -> Positions {
-        let around = &self.client.site.around;
-        let asked_at = around.world.now();
+        let env = &self.client.context.env;
+        let requested_at = env.world.now();
         let fetched = self.client.committed_offsets(GROUP).await;
-        if let Some(id) = around.truth.group_offsets.stale(&fetched, asked_at) {
+        if let Some(id) = env.checker.group_offsets.stale(&fetched, requested_at) {
             let detail = format!("{id:?} is at {:?} again", fetched.get(&id));
-            around.world.report("GroupOffsetsSurvive", detail);
+            env.world.report("GroupOffsetsSurvive", detail);
         }
         fetched
     }

@@ -1,4 +1,4 @@
-//! An idempotent producer: it sends a batch again until its fate is known, and expects it in the log once.
+//! An idempotent producer: it retries a batch until the outcome is known, and expects it in the log exactly once.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -10,9 +10,9 @@ use protocol::partition_id::PartitionId;
 use protocol::records::BatchOptions;
 
 use super::producer::{Acks, batch};
-use super::{Client, RETRY_PAUSE};
+use super::{Client, RETRY_BACKOFF};
 
-/// Who a producer is to the brokers.
+/// A producer id and its epoch.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ProducerId {
     pub(crate) id: i64,
@@ -20,7 +20,7 @@ pub(crate) struct ProducerId {
 }
 
 impl Client {
-    /// A producer id of its own, from any broker.
+    /// Requests a new producer id from any broker.
     async fn producer_id(&self) -> ProducerId {
         let request = InitProducerIdRequest {
             transactional_id: None,
@@ -29,44 +29,44 @@ impl Client {
             ..Default::default()
         };
         loop {
-            if let Some(answer) = self.call(self.any_broker(), &request).await
-                && answer.error_code == ErrorCode::None.code()
+            if let Some(response) = self.call(self.any_broker(), &request).await
+                && response.error_code == ErrorCode::None.code()
             {
                 return ProducerId {
-                    id: answer.producer_id,
-                    epoch: answer.producer_epoch,
+                    id: response.producer_id,
+                    epoch: response.producer_epoch,
                 };
             }
-            runtime::tasks::sleep(RETRY_PAUSE).await;
+            runtime::tasks::sleep(RETRY_BACKOFF).await;
         }
     }
 
-    /// Sends a batch to whoever leads, until somebody says that it is there; its offset, unless it was there before.
+    /// Retries a batch until a leader acknowledges it. Returns its offset, unless it is reported as a duplicate.
     async fn produce_once(&self, id: PartitionId, records: &Bytes) -> Option<i64> {
         loop {
             let known = self.leader_of(id);
-            let answer = match &known {
+            let response = match &known {
                 Some((name, leader)) => {
                     let to = (id, name.as_str(), *leader);
                     self.produce(to, Acks::All, records.clone()).await
                 }
                 None => None,
             };
-            let code = answer
+            let code = response
                 .as_ref()
-                .and_then(|it| ErrorCode::from_code(it.error_code));
+                .and_then(|response| ErrorCode::from_code(response.error_code));
             match code {
-                Some(ErrorCode::None) => return answer.map(|it| it.base_offset),
+                Some(ErrorCode::None) => return response.map(|response| response.base_offset),
                 Some(ErrorCode::DuplicateSequenceNumber) => return None,
                 Some(
                     code @ (ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId),
                 ) => {
-                    let detail = format!("{} is told {} of {id:?}", self.name, code.name());
-                    self.site.around.world.report("ExactlyOnce", detail);
+                    let detail = format!("{} received {} of {id:?}", self.name, code.name());
+                    self.context.env.world.report("ExactlyOnce", detail);
                     return None;
                 }
                 Some(_) | None => {
-                    runtime::tasks::sleep(RETRY_PAUSE).await;
+                    runtime::tasks::sleep(RETRY_BACKOFF).await;
                     self.refresh().await;
                 }
             }
@@ -76,13 +76,13 @@ impl Client {
 
 /// Writes records until the faults are over.
 pub(crate) async fn run(client: Rc<Client>) {
-    client.site.around.truth.expect_exact(client.writer);
+    client.context.env.checker.expect_exact(client.writer);
     let producer = client.producer_id().await;
     let mut sequences: BTreeMap<PartitionId, i32> = BTreeMap::new();
-    while !client.site.is_over.get() {
+    while !client.context.is_over.get() {
         client.idle().await;
         let Some((id, ..)) = client.any_partition() else {
-            runtime::tasks::sleep(RETRY_PAUSE).await;
+            runtime::tasks::sleep(RETRY_BACKOFF).await;
             client.refresh().await;
             continue;
         };
@@ -99,7 +99,7 @@ pub(crate) async fn run(client: Rc<Client>) {
         let offset = client.produce_once(id, &records).await;
         if let Some(first) = offset.filter(|offset| *offset >= 0) {
             for (offset, value) in (first..).zip(values) {
-                client.site.around.truth.acknowledged(id, offset, value);
+                client.context.env.checker.acknowledged(id, offset, value);
             }
         }
     }

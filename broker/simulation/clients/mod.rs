@@ -1,5 +1,5 @@
-//! Models of Kafka clients: they know the cluster by what brokers answer, ask again when they are refused, and note what
-//! they were promised and given.
+//! Models of Kafka clients: they discover the cluster from metadata responses, retry after errors, and record what was
+//! acknowledged and consumed.
 
 pub(crate) mod admin;
 pub(crate) mod burst;
@@ -30,20 +30,20 @@ use runtime::ring::Ring;
 use runtime::tasks;
 
 use self::values::Value;
-use super::broker::Surroundings;
+use super::broker::Environment;
 use super::network::{PORT, address_of};
 use super::plan::{OUTPUT, Plan, is_plain};
 use super::random::Random;
 use super::world::MachineId;
 
-/// `request.timeout.ms`: then the connection is given up.
-const ANSWER_LIMIT: Duration = Duration::from_secs(3);
+/// `request.timeout.ms`: after it the connection is closed.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// `retry.backoff.ms`.
-pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(100);
+pub(crate) const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 /// Clients are busy so long before and after a fault begins.
 const BUSY: Duration = Duration::from_millis(15);
 
-/// Asks for all topics.
+/// A metadata request for all topics.
 pub(crate) fn all_topics() -> MetadataRequest {
     MetadataRequest {
         topics: None,
@@ -67,14 +67,14 @@ pub(crate) struct Topic {
 }
 
 /// What all clients of a machine share.
-pub(crate) struct Site {
+pub(crate) struct ClientContext {
     pub(crate) ring: Ring,
-    pub(crate) around: Surroundings,
+    pub(crate) env: Environment,
     pub(crate) brokers: Vec<MachineId>,
-    /// The faults are over; whoever produces or reads for ever comes to an end.
+    /// The faults are over; the clients stop.
     pub(crate) is_over: Cell<bool>,
-    /// Clients that have not come to their end.
-    pub(crate) at_work: RefCell<BTreeSet<String>>,
+    /// The clients that are still running.
+    pub(crate) running: RefCell<BTreeSet<String>>,
     writers: Cell<u16>,
     /// When the times of the plan begin.
     pub(crate) began: Cell<Duration>,
@@ -83,28 +83,28 @@ pub(crate) struct Site {
     idle_ms: u64,
 }
 
-impl Site {
-    pub(crate) fn new(ring: &Ring, around: &Surroundings, plan: &Plan) -> Rc<Self> {
+impl ClientContext {
+    pub(crate) fn new(ring: &Ring, env: &Environment, plan: &Plan) -> Rc<Self> {
         Rc::new(Self {
             ring: ring.clone(),
-            around: around.clone(),
+            env: env.clone(),
             brokers: (1..=plan.brokers).collect(),
             faults_at: plan.faults.iter().map(|planned| planned.at).collect(),
             began: Cell::default(),
             idle_ms: plan.idle_ms,
             is_over: Cell::new(false),
-            at_work: RefCell::default(),
+            running: RefCell::default(),
             writers: Cell::default(),
         })
     }
 
-    /// Lets a client do its work, which the finale waits for.
+    /// Starts a client's task. The final checks wait for it.
     pub(crate) fn spawn(self: &Rc<Self>, name: &str, work: impl Future<Output = ()> + 'static) {
-        let (site, name) = (Rc::clone(self), name.to_owned());
-        site.at_work.borrow_mut().insert(name.clone());
+        let (context, name) = (Rc::clone(self), name.to_owned());
+        context.running.borrow_mut().insert(name.clone());
         let work = async move {
             work.await;
-            site.at_work.borrow_mut().remove(&name);
+            context.running.borrow_mut().remove(&name);
         };
         tasks::spawn(work).detach();
     }
@@ -112,17 +112,17 @@ impl Site {
 
 /// One client with its connections.
 pub(crate) struct Client {
-    pub(crate) site: Rc<Site>,
+    pub(crate) context: Rc<ClientContext>,
     pub(crate) name: String,
     pub(crate) random: RefCell<Random>,
     connections: RefCell<BTreeMap<MachineId, Connection>>,
     pub(crate) topics: RefCell<Vec<Topic>>,
     /// The highest leader epoch seen of each partition. Like Kafka's clients, it ignores a leader of an older one (KIP-320).
     leader_epochs: RefCell<BTreeMap<(Uuid, i32), i32>>,
-    /// As the values of its records name it.
+    /// Identifies this client in the values of its records.
     pub(crate) writer: u16,
     numbers: Cell<u64>,
-    /// Who last answered for its group, and for its transactional id.
+    /// The cached coordinators of its group and of its transactional id.
     coordinators: [Cell<Option<MachineId>>; 2],
 }
 
@@ -133,17 +133,17 @@ impl fmt::Debug for Client {
 }
 
 impl Client {
-    pub(crate) fn new(site: &Rc<Site>, name: &str) -> Rc<Self> {
-        let random = site.around.world.random.borrow_mut().fork();
-        site.writers.set(site.writers.get() + 1);
+    pub(crate) fn new(context: &Rc<ClientContext>, name: &str) -> Rc<Self> {
+        let random = context.env.world.random.borrow_mut().fork();
+        context.writers.set(context.writers.get() + 1);
         Rc::new(Self {
-            site: Rc::clone(site),
+            context: Rc::clone(context),
             name: name.to_owned(),
             random: RefCell::new(random),
             connections: RefCell::default(),
             topics: RefCell::default(),
             leader_epochs: RefCell::default(),
-            writer: site.writers.get(),
+            writer: context.writers.get(),
             numbers: Cell::default(),
             coordinators: Default::default(),
         })
@@ -169,20 +169,20 @@ impl Client {
 
     /// Waits before the next piece of work. Requests are what a seed costs, so they are spent where a fault meets them.
     pub(crate) async fn idle(&self) {
-        let now = self.site.around.world.now() - self.site.began.get();
-        let fault_at = self.site.faults_at.iter().find(|at| now < **at + BUSY);
+        let now = self.context.env.world.now() - self.context.began.get();
+        let fault_at = self.context.faults_at.iter().find(|at| now < **at + BUSY);
         let until_busy = fault_at.map_or(Duration::MAX, |at| at.saturating_sub(now + BUSY));
-        let idle = Duration::from_millis(self.draw((0, self.site.idle_ms)));
+        let idle = Duration::from_millis(self.draw((0, self.context.idle_ms)));
         tasks::sleep(idle.min(until_busy) + Duration::from_micros(self.draw((100, 12_000)))).await;
     }
 
     async fn connect(&self, broker: MachineId) -> Option<Connection> {
         let address = SocketAddr::new(address_of(broker), PORT);
-        let ring = self.site.ring.clone();
+        let ring = self.context.ring.clone();
         Connection::open(ring, address, &self.name).await.ok()
     }
 
-    /// Asks a broker. `None`: nobody knows whether it was done.
+    /// Sends a request to a broker. `None`: there was no response, so the outcome is unknown.
     pub(crate) async fn call<R: Request>(
         &self,
         broker: MachineId,
@@ -199,7 +199,7 @@ impl Client {
         newest: i16,
     ) -> Option<R::Response> {
         let kept = self.connections.borrow_mut().remove(&broker);
-        let asked = tasks::timeout(ANSWER_LIMIT, async {
+        let pending = tasks::timeout(REQUEST_TIMEOUT, async {
             let mut connection = match kept {
                 Some(connection) => connection,
                 None => self.connect(broker).await?,
@@ -208,25 +208,31 @@ impl Client {
             self.connections.borrow_mut().insert(broker, connection);
             Some(response)
         });
-        let answer = asked.await.ok().flatten();
-        tracing::info!("{} asks {broker}: {request:?} -> {answer:?}", self.name);
-        answer
+        let response = pending.await.ok().flatten();
+        tracing::info!(
+            "{} sends to {broker}: {request:?} -> {response:?}",
+            self.name
+        );
+        response
     }
 
     pub(crate) fn any_broker(&self) -> MachineId {
-        self.random.borrow_mut().choose(&self.site.brokers)
+        self.random.borrow_mut().choose(&self.context.brokers)
     }
 
-    /// Learns from some broker which topics there are, and who leads them.
+    /// Refreshes the metadata from a random broker.
     pub(crate) async fn refresh(&self) {
         self.refresh_from(self.any_broker()).await;
     }
 
     pub(crate) async fn refresh_from(&self, broker: MachineId) {
-        let Some(answer) = self.call(broker, &all_topics()).await else {
+        let Some(response) = self.call(broker, &all_topics()).await else {
             return;
         };
-        let topics = answer.topics.into_iter().filter(|topic| !topic.is_internal);
+        let topics = response
+            .topics
+            .into_iter()
+            .filter(|topic| !topic.is_internal);
         let topics = topics.filter_map(|topic| {
             let mut leaders = vec![None; topic.partitions.len()];
             for partition in topic.partitions {
@@ -250,14 +256,14 @@ impl Client {
     pub(crate) async fn discover(&self, name: &str) {
         while !self.topics.borrow().iter().any(|topic| topic.name == name) {
             self.refresh().await;
-            tasks::sleep(RETRY_PAUSE).await;
+            tasks::sleep(RETRY_BACKOFF).await;
         }
     }
 
-    /// The name of a partition's topic, and who leads it, if that is known.
+    /// The name of a partition's topic, and its leader, if that is known.
     pub(crate) fn leader_of(&self, (topic, index): PartitionId) -> Option<(String, Leader)> {
         let topics = self.topics.borrow();
-        let topic = topics.iter().find(|it| it.id == topic)?;
+        let topic = topics.iter().find(|topic| topic.id == topic)?;
         let leader = topic.leaders[usize::try_from(index).unwrap()]?;
         Some((topic.name.clone(), leader))
     }
@@ -275,14 +281,14 @@ impl Client {
         self.any_partition_of(is_plain)
     }
 
-    /// The same of the topics that are wanted.
+    /// The same, among the topics that `is_subscribed` selects.
     pub(crate) fn any_partition_of(
         &self,
-        wants: impl Fn(&str) -> bool,
+        is_subscribed: impl Fn(&str) -> bool,
     ) -> Option<(PartitionId, String, Leader)> {
         let topics = self.topics.borrow();
-        let wanted = topics.iter().filter(|topic| wants(&topic.name));
-        let led = wanted.flat_map(|topic| {
+        let subscribed = topics.iter().filter(|topic| is_subscribed(&topic.name));
+        let led = subscribed.flat_map(|topic| {
             let led = (0..).zip(&topic.leaders);
             led.filter_map(|(index, leader)| Some(((topic.id, index), &topic.name, (*leader)?)))
         });

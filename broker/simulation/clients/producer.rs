@@ -1,4 +1,4 @@
-//! A producer that is not idempotent: what it sends again may be there twice.
+//! A producer that is not idempotent: a retry may write a duplicate.
 
 use std::rc::Rc;
 
@@ -11,7 +11,7 @@ use protocol::records::{BatchBuilder, BatchOptions};
 use runtime::clock;
 
 use super::values::{Source, Value};
-use super::{Client, Leader, RETRY_PAUSE, table};
+use super::{Client, Leader, RETRY_BACKOFF, table};
 use crate::simulation::plan::TABLE;
 
 /// What `acks` promises.
@@ -32,7 +32,7 @@ pub(crate) fn batch(options: BatchOptions, values: &[Value]) -> Bytes {
     builder.build()
 }
 
-/// The same with what they were made of.
+/// The same, with the source of each record as its key.
 pub(crate) fn keyed_batch(options: BatchOptions, records: &[(Value, Option<Source>)]) -> Bytes {
     let mut builder = BatchBuilder::new(options);
     for (value, source) in records {
@@ -75,11 +75,11 @@ impl Client {
             batch(BatchOptions::default(), &values)
         };
         let response = self.produce((id, &name, leader), Acks::All, records).await;
-        self.note_response(id, &response?, &values)
+        self.record_response(id, &response?, &values)
     }
 
-    /// Notes what the response to a write with `acks=all` promises; the offset of the batch if it is acknowledged.
-    pub(crate) fn note_response(
+    /// Records the acknowledgement of a write with `acks=all`. Returns the offset of the batch, unless the write failed.
+    pub(crate) fn record_response(
         &self,
         id: PartitionId,
         response: &PartitionProduceResponse,
@@ -89,12 +89,12 @@ impl Client {
             return None;
         }
         for (offset, value) in (response.base_offset..).zip(values) {
-            self.site.around.truth.acknowledged(id, offset, *value);
+            self.context.env.checker.acknowledged(id, offset, *value);
         }
         Some(response.base_offset)
     }
 
-    /// Sends one batch; the leader's answer about it, if there is one.
+    /// Sends one batch, and returns the leader's response for the partition.
     pub(crate) async fn produce(
         &self,
         to: (PartitionId, &str, Leader),
@@ -117,8 +117,8 @@ impl Client {
             transactional_id,
             ..request((id, name), acks, records)
         };
-        let answer = self.call_up_to(leader.broker, &request, newest).await?;
-        answer
+        let response = self.call_up_to(leader.broker, &request, newest).await?;
+        response
             .responses
             .into_iter()
             .next()?
@@ -131,19 +131,19 @@ impl Client {
 /// Writes records into any partition until the faults are over.
 pub(crate) async fn run(client: Rc<Client>, acks: Acks) {
     client.refresh().await;
-    while !client.site.is_over.get() {
+    while !client.context.is_over.get() {
         client.idle().await;
         let Some((id, name, leader)) = client.any_partition() else {
-            runtime::tasks::sleep(RETRY_PAUSE).await;
+            runtime::tasks::sleep(RETRY_BACKOFF).await;
             client.refresh().await;
             continue;
         };
         let values = client.next_values(client.draw((1, 4)));
         let records = batch(BatchOptions::default(), &values);
-        let answer = client.produce((id, &name, leader), acks, records).await;
-        match answer.filter(|answer| answer.error_code == ErrorCode::None.code()) {
-            Some(answer) if acks == Acks::All => {
-                client.note_response(id, &answer, &values);
+        let response = client.produce((id, &name, leader), acks, records).await;
+        match response.filter(|response| response.error_code == ErrorCode::None.code()) {
+            Some(response) if acks == Acks::All => {
+                client.record_response(id, &response, &values);
             }
             Some(_) => {}
             None => client.refresh().await,

@@ -31,7 +31,7 @@ pub(crate) fn batch(records: impl Iterator<Item = (Key, Option<Value>)>) -> Byte
 
 /// Writes until the faults are over. The audit of the replicas learns what was committed.
 pub(crate) async fn run(client: Rc<Client>) {
-    while !client.site.is_over.get() {
+    while !client.context.is_over.get() {
         client.pause((50, 350)).await;
         let Some((id, name, leader)) = client.any_partition_of(|topic| topic == TABLE) else {
             client.refresh().await;

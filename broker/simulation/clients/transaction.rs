@@ -1,4 +1,4 @@
-//! A transactional producer, step by step, in the older protocol and in the newer one.
+//! A transactional producer, step by step, for transaction versions 1 and 2.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,35 +23,35 @@ use super::consumer::Positions;
 use super::idempotent::ProducerId;
 use super::producer::{Acks, keyed_batch};
 use super::values::{Source, Value};
-use super::{Client, RETRY_PAUSE};
+use super::{Client, RETRY_BACKOFF};
 use crate::simulation::world::MachineId;
 
-/// What is coordinated.
+/// The key type of `FindCoordinator`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Kind {
+pub(crate) enum CoordinatorType {
     Group = 0,
     Transaction = 1,
 }
 
-/// Why a transaction cannot go on.
+/// Why a transaction cannot continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Trouble {
+pub(crate) enum TxnError {
     /// It must be aborted.
     Abort,
-    /// Another producer has this one's name, or took its transaction away.
+    /// Another producer has the same transactional id, or the transaction has timed out.
     Fenced,
     /// The producer's process ends in the middle of it.
     Died,
 }
 
-/// The newest versions of the older protocol.
-const OLDER: Versions = Versions {
+/// The highest API versions of transaction version 1.
+const TRANSACTION_V1: Versions = Versions {
     produce: 11,
     add: 3,
     commit: 4,
     end: 4,
 };
-const NEWER: Versions = Versions {
+const TRANSACTION_V2: Versions = Versions {
     produce: i16::MAX,
     add: 3,
     commit: i16::MAX,
@@ -69,16 +69,16 @@ struct Versions {
 pub(crate) struct Transactional {
     client: Rc<Client>,
     id: String,
-    is_newer: bool,
+    uses_v2: bool,
     producer: Cell<ProducerId>,
     sequences: RefCell<BTreeMap<PartitionId, i32>>,
-    /// What the coordinator has been told of.
+    /// The partitions that were added to the transaction.
     added: RefCell<BTreeSet<PartitionId>>,
 }
 
 impl Client {
     /// The broker that coordinates a group or a transactional id, as some broker says.
-    async fn coordinator(&self, kind: Kind, key: &str) -> Option<MachineId> {
+    async fn coordinator(&self, kind: CoordinatorType, key: &str) -> Option<MachineId> {
         if let Some(known) = self.coordinators[kind as usize].take() {
             return Some(known);
         }
@@ -87,48 +87,48 @@ impl Client {
             key_type: kind as i8,
             coordinator_keys: vec![key.to_owned()],
         };
-        let answer = self.call(self.any_broker(), &request).await?;
-        let found = answer.coordinators.first()?;
+        let response = self.call(self.any_broker(), &request).await?;
+        let found = response.coordinators.first()?;
         MachineId::try_from(found.node_id).ok()
     }
 
-    /// Asks a coordinator until its answer is no "later".
-    pub(crate) async fn ask_coordinator<R: Request>(
+    /// Sends a request to a coordinator, retrying after retriable errors.
+    pub(crate) async fn call_coordinator<R: Request>(
         &self,
-        (kind, key): (Kind, &str),
+        (kind, key): (CoordinatorType, &str),
         (request, newest): (&R, i16),
         code_of: impl Fn(&R::Response) -> i16,
     ) -> (R::Response, ErrorCode) {
         loop {
-            let asked = self.ask_coordinator_once((kind, key), (request, newest), &code_of);
-            if let Some(answered) = asked.await {
-                return answered;
+            let pending = self.call_coordinator_once((kind, key), (request, newest), &code_of);
+            if let Some(result) = pending.await {
+                return result;
             }
-            runtime::tasks::sleep(RETRY_PAUSE).await;
+            runtime::tasks::sleep(RETRY_BACKOFF).await;
         }
     }
 
     /// `None`: there is no response, or one with a retriable error.
-    pub(crate) async fn ask_coordinator_once<R: Request>(
+    pub(crate) async fn call_coordinator_once<R: Request>(
         &self,
-        (kind, key): (Kind, &str),
+        (kind, key): (CoordinatorType, &str),
         (request, newest): (&R, i16),
         code_of: impl Fn(&R::Response) -> i16,
     ) -> Option<(R::Response, ErrorCode)> {
         let broker = self.coordinator(kind, key).await?;
-        let answer = self.call_up_to(broker, request, newest).await?;
-        let code = ErrorCode::from_code(code_of(&answer)).unwrap();
+        let response = self.call_up_to(broker, request, newest).await?;
+        let code = ErrorCode::from_code(code_of(&response)).unwrap();
         if code.is_retriable() || code == ErrorCode::ConcurrentTransactions {
             return None;
         }
         self.coordinators[kind as usize].set(Some(broker));
-        Some((answer, code))
+        Some((response, code))
     }
 }
 
 impl Transactional {
-    /// Takes the name over from whoever had it; an open transaction of his is ended.
-    pub(crate) async fn begin(client: &Rc<Client>, id: &str, is_newer: bool) -> Self {
+    /// Sends `InitProducerId`, which fences the previous producer and ends its open transaction.
+    pub(crate) async fn begin(client: &Rc<Client>, id: &str, uses_v2: bool) -> Self {
         let request = InitProducerIdRequest {
             transactional_id: Some(id.to_owned()),
             transaction_timeout_ms: 3_000,
@@ -136,17 +136,18 @@ impl Transactional {
             producer_epoch: -1,
             ..Default::default()
         };
-        let key = (Kind::Transaction, id);
-        let answer = client.ask_coordinator(key, (&request, i16::MAX), |it| it.error_code);
-        let (answer, code) = answer.await;
+        let key = (CoordinatorType::Transaction, id);
+        let pending =
+            client.call_coordinator(key, (&request, i16::MAX), |response| response.error_code);
+        let (response, code) = pending.await;
         assert_eq!(code, ErrorCode::None, "{id} gets no producer id");
         Self {
             client: Rc::clone(client),
             id: id.to_owned(),
-            is_newer,
+            uses_v2,
             producer: Cell::new(ProducerId {
-                id: answer.producer_id,
-                epoch: answer.producer_epoch,
+                id: response.producer_id,
+                epoch: response.producer_epoch,
             }),
             sequences: RefCell::default(),
             added: RefCell::default(),
@@ -154,7 +155,11 @@ impl Transactional {
     }
 
     fn versions(&self) -> Versions {
-        if self.is_newer { NEWER } else { OLDER }
+        if self.uses_v2 {
+            TRANSACTION_V2
+        } else {
+            TRANSACTION_V1
+        }
     }
 
     /// Writes records to a partition as a part of the transaction.
@@ -162,8 +167,8 @@ impl Transactional {
         &self,
         id: PartitionId,
         records: &[(Value, Option<Source>)],
-    ) -> Result<(), Trouble> {
-        if !self.is_newer && !self.added.borrow().contains(&id) {
+    ) -> Result<(), TxnError> {
+        if !self.uses_v2 && !self.added.borrow().contains(&id) {
             self.add(id).await?;
             self.added.borrow_mut().insert(id);
         }
@@ -180,24 +185,24 @@ impl Transactional {
         let next = sequence + i32::try_from(records.len()).unwrap();
         self.sequences.borrow_mut().insert(id, next);
         loop {
-            let answer = match self.client.leader_of(id) {
+            let response = match self.client.leader_of(id) {
                 Some((name, leader)) => {
                     let to = (id, name.as_str(), leader);
-                    let how = (Acks::All, Some(self.id.clone()));
+                    let delivery = (Acks::All, Some(self.id.clone()));
                     self.client
-                        .produce_up_to(to, how, batch.clone(), self.versions().produce)
+                        .produce_up_to(to, delivery, batch.clone(), self.versions().produce)
                         .await
                 }
                 None => None,
             };
-            let code = answer.map(|it| ErrorCode::from_code(it.error_code).unwrap());
+            let code = response.map(|response| ErrorCode::from_code(response.error_code).unwrap());
             match code {
                 Some(ErrorCode::None | ErrorCode::DuplicateSequenceNumber) => return Ok(()),
                 Some(code) if !code.is_retriable() && code != ErrorCode::ConcurrentTransactions => {
-                    return Err(self.trouble(code));
+                    return Err(self.txn_error(code));
                 }
                 Some(_) | None => {
-                    runtime::tasks::sleep(RETRY_PAUSE).await;
+                    runtime::tasks::sleep(RETRY_BACKOFF).await;
                     self.client.refresh().await;
                 }
             }
@@ -205,32 +210,32 @@ impl Transactional {
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "no other is expected")]
-    fn trouble(&self, code: ErrorCode) -> Trouble {
+    fn txn_error(&self, code: ErrorCode) -> TxnError {
         match code {
-            ErrorCode::InvalidProducerEpoch | ErrorCode::ProducerFenced => Trouble::Fenced,
-            ErrorCode::InvalidTxnState | ErrorCode::TransactionAbortable => Trouble::Abort,
+            ErrorCode::InvalidProducerEpoch | ErrorCode::ProducerFenced => TxnError::Fenced,
+            ErrorCode::InvalidTxnState | ErrorCode::TransactionAbortable => TxnError::Abort,
             _ => {
-                let detail = format!("{} is told {}", self.client.name, code.name());
-                self.client.site.around.world.report("ExactlyOnce", detail);
-                Trouble::Fenced
+                let detail = format!("{} received {}", self.client.name, code.name());
+                self.client.context.env.world.report("ExactlyOnce", detail);
+                TxnError::Fenced
             }
         }
     }
 
-    fn check(&self, code: ErrorCode) -> Result<(), Trouble> {
+    fn check(&self, code: ErrorCode) -> Result<(), TxnError> {
         if code == ErrorCode::None {
             return Ok(());
         }
-        Err(self.trouble(code))
+        Err(self.txn_error(code))
     }
 
-    async fn add(&self, (topic, partition): PartitionId) -> Result<(), Trouble> {
+    async fn add(&self, (topic, partition): PartitionId) -> Result<(), TxnError> {
         let producer = self.producer.get();
         let name = {
             let topics = self.client.topics.borrow();
             topics
                 .iter()
-                .find(|it| it.id == topic)
+                .find(|topic| topic.id == topic)
                 .unwrap()
                 .name
                 .clone()
@@ -245,13 +250,14 @@ impl Transactional {
             }],
             ..Default::default()
         };
-        let (key, versions) = ((Kind::Transaction, &*self.id), self.versions());
-        let answer = self
+        let (key, versions) = ((CoordinatorType::Transaction, &*self.id), self.versions());
+        let pending = self
             .client
-            .ask_coordinator(key, (&request, versions.add), |answer| {
-                answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
+            .call_coordinator(key, (&request, versions.add), |response| {
+                response.results_by_topic_v3_and_below[0].results_by_partition[0]
+                    .partition_error_code
             });
-        self.check(answer.await.1)
+        self.check(pending.await.1)
     }
 
     /// Makes the positions of a group a part of the transaction.
@@ -259,20 +265,20 @@ impl Transactional {
         &self,
         group: &str,
         positions: &Positions,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), TxnError> {
         let (producer, versions) = (self.producer.get(), self.versions());
-        if !self.is_newer {
+        if !self.uses_v2 {
             let request = AddOffsetsToTxnRequest {
                 transactional_id: self.id.clone(),
                 producer_id: producer.id,
                 producer_epoch: producer.epoch,
                 group_id: group.to_owned(),
             };
-            let key = (Kind::Transaction, &*self.id);
-            let answer = self
+            let key = (CoordinatorType::Transaction, &*self.id);
+            let pending = self
                 .client
-                .ask_coordinator(key, (&request, 3), |it| it.error_code);
-            self.check(answer.await.1)?;
+                .call_coordinator(key, (&request, 3), |response| response.error_code);
+            self.check(pending.await.1)?;
         }
         let topics = self.client.topics.borrow().clone();
         let topics = topics.iter().filter_map(|topic| {
@@ -297,18 +303,20 @@ impl Transactional {
             topics: topics.collect(),
             ..Default::default()
         };
-        let answer =
-            self.client
-                .ask_coordinator((Kind::Group, group), (&request, versions.commit), |it| {
-                    let codes = it.topics.iter().flat_map(|topic| &topic.partitions);
-                    let mut codes = codes.map(|partition| partition.error_code);
-                    codes.find(|code| *code != 0).unwrap_or(0)
-                });
-        self.check(answer.await.1)
+        let pending = self.client.call_coordinator(
+            (CoordinatorType::Group, group),
+            (&request, versions.commit),
+            |response| {
+                let codes = response.topics.iter().flat_map(|topic| &topic.partitions);
+                let mut codes = codes.map(|partition| partition.error_code);
+                codes.find(|code| *code != 0).unwrap_or(0)
+            },
+        );
+        self.check(pending.await.1)
     }
 
     /// Ends the transaction. With an error it is not known how it ended.
-    pub(crate) async fn end(&self, committed: bool) -> Result<(), Trouble> {
+    pub(crate) async fn end(&self, committed: bool) -> Result<(), TxnError> {
         let producer = self.producer.get();
         let request = EndTxnRequest {
             transactional_id: self.id.clone(),
@@ -316,17 +324,20 @@ impl Transactional {
             producer_epoch: producer.epoch,
             committed,
         };
-        let (key, newest) = ((Kind::Transaction, &*self.id), self.versions().end);
-        let answer = self
+        let (key, newest) = (
+            (CoordinatorType::Transaction, &*self.id),
+            self.versions().end,
+        );
+        let pending = self
             .client
-            .ask_coordinator(key, (&request, newest), |it| it.error_code);
-        let (answer, code) = answer.await;
+            .call_coordinator(key, (&request, newest), |response| response.error_code);
+        let (response, code) = pending.await;
         self.check(code)?;
         self.added.borrow_mut().clear();
-        if self.is_newer && answer.producer_id >= 0 {
+        if self.uses_v2 && response.producer_id >= 0 {
             self.producer.set(ProducerId {
-                id: answer.producer_id,
-                epoch: answer.producer_epoch,
+                id: response.producer_id,
+                epoch: response.producer_epoch,
             });
             self.sequences.borrow_mut().clear();
         }

@@ -9,15 +9,15 @@ use protocol::messages::offset_fetch_request::{OffsetFetchRequest, OffsetFetchRe
 use protocol::partition_id::PartitionId;
 
 use super::Client;
-use super::consumer::{Got, Isolation, Positions};
-use super::transaction::{Kind, Transactional, Trouble};
+use super::consumer::{ConsumedRecord, Isolation, Positions};
+use super::transaction::{CoordinatorType, Transactional, TxnError};
 use super::values::Source;
+use crate::simulation::checker::Group;
 use crate::simulation::plan::{OUTPUT, is_plain};
-use crate::simulation::truth::Group;
 
-/// What becomes of a transaction.
+/// The outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum TxnOutcome {
     Committed,
     Aborted,
 }
@@ -35,52 +35,56 @@ impl Client {
             require_stable: true,
             ..Default::default()
         };
-        let code_of = |answer: &protocol::messages::offset_fetch_response::OffsetFetchResponse| {
-            let group = &answer.groups[0];
-            let partitions = group.topics.iter().flat_map(|topic| &topic.partitions);
-            let mut codes = partitions.map(|partition| partition.error_code);
-            codes.find(|code| *code != 0).unwrap_or(group.error_code)
-        };
-        let answer = self.ask_coordinator((Kind::Group, group), (&request, 9), code_of);
-        let (answer, code) = answer.await;
+        let code_of =
+            |response: &protocol::messages::offset_fetch_response::OffsetFetchResponse| {
+                let group = &response.groups[0];
+                let partitions = group.topics.iter().flat_map(|topic| &topic.partitions);
+                let mut codes = partitions.map(|partition| partition.error_code);
+                codes.find(|code| *code != 0).unwrap_or(group.error_code)
+            };
+        let pending =
+            self.call_coordinator((CoordinatorType::Group, group), (&request, 9), code_of);
+        let (response, code) = pending.await;
         assert_eq!(code, ErrorCode::None, "the offsets of {group}");
         let known = self.topics.borrow();
         let id_of = |name: &str| {
             known
                 .iter()
                 .find(|topic| topic.name == name)
-                .map(|it| it.id)
+                .map(|topic| topic.id)
         };
-        let committed = answer.groups[0].topics.iter().flat_map(|topic| {
+        let committed = response.groups[0].topics.iter().flat_map(|topic| {
             let id = id_of(&topic.name);
             let partitions = topic.partitions.iter();
-            partitions.filter_map(move |it| Some(((id?, it.partition_index), it.committed_offset)))
+            partitions.filter_map(move |partition| {
+                Some(((id?, partition.partition_index), partition.committed_offset))
+            })
         });
         committed.filter(|(_, offset)| *offset >= 0).collect()
     }
 }
 
-/// Transforms until the faults are over and nothing is left, or another takes its name over.
-pub(crate) async fn run(client: Rc<Client>, group: Group, is_newer: bool) {
+/// Transforms until the faults are over and nothing is left, or it is fenced.
+pub(crate) async fn run(client: Rc<Client>, group: Group, uses_v2: bool) {
     let name = format!("transform-{group}");
-    let truth = &client.site.around.truth;
-    truth.expect_transformed(client.writer, group);
+    let checker = &client.context.env.checker;
+    checker.expect_transformed(client.writer, group);
     client.discover(OUTPUT).await;
     loop {
-        let transactions = Transactional::begin(&client, &name, is_newer).await;
+        let transactions = Transactional::begin(&client, &name, uses_v2).await;
         let mut positions = client.committed_offsets(&name).await;
         loop {
             client.idle().await;
             match step(&client, &transactions, &name, &mut positions).await {
-                Ok(false) if client.site.is_over.get() => {
-                    return truth.transformed(group, positions);
+                Ok(false) if client.context.is_over.get() => {
+                    return checker.transformed(group, positions);
                 }
                 Ok(_) => {}
-                Err(trouble) => {
-                    client.site.around.world.tally.count(match trouble {
-                        Trouble::Abort => "transactions that had to be aborted",
-                        Trouble::Fenced => "producers fenced",
-                        Trouble::Died => "producers that died in a transaction",
+                Err(txn_error) => {
+                    client.context.env.world.coverage.count(match txn_error {
+                        TxnError::Abort => "transactions that had to be aborted",
+                        TxnError::Fenced => "producers fenced",
+                        TxnError::Died => "producers that died in a transaction",
                     });
                     break;
                 }
@@ -89,27 +93,27 @@ pub(crate) async fn run(client: Rc<Client>, group: Group, is_newer: bool) {
     }
 }
 
-/// One transaction, if there is anything to transform. An open one that is in trouble is ended by the next producer of the
-/// same name.
+/// One transaction, if there is anything to transform. A failed one is ended by the next producer with the same
+/// transactional id.
 async fn step(
     client: &Client,
     transactions: &Transactional,
     group: &str,
     positions: &mut Positions,
-) -> Result<bool, Trouble> {
+) -> Result<bool, TxnError> {
     let mut next = positions.clone();
     let fetched = client
         .fetch(&mut next, Isolation::Committed, 0, &is_plain)
         .await;
-    if !fetched.is_whole {
+    if !fetched.is_complete {
         client.refresh().await;
     }
     if fetched.records.is_empty() {
         *positions = next; // past records that were deleted
-        return Ok(fetched.has_more || !fetched.is_whole);
+        return Ok(fetched.has_more || !fetched.is_complete);
     }
     let mut outputs: BTreeMap<PartitionId, Vec<_>> = BTreeMap::new();
-    for Got { id, offset, .. } in &fetched.records {
+    for ConsumedRecord { id, offset, .. } in &fetched.records {
         let value = client.next_values(1)[0];
         let to = client.output_for(*offset);
         outputs.entry(to).or_default().push((
@@ -120,7 +124,7 @@ async fn step(
             }),
         ));
     }
-    let truth = &client.site.around.truth;
+    let checker = &client.context.env.checker;
     let values: Vec<_> = outputs
         .values()
         .flatten()
@@ -130,26 +134,31 @@ async fn step(
         transactions.write(*to, records).await?;
     }
     transactions.commit_offsets(group, &next).await?;
-    let fate = match client.draw((0, 9)) {
-        0 | 1 => Fate::Aborted,
+    let outcome = match client.draw((0, 9)) {
+        0 | 1 => TxnOutcome::Aborted,
         2 => {
-            truth.ended(&values, Fate::Aborted);
-            return Err(Trouble::Died);
+            checker.ended(&values, TxnOutcome::Aborted);
+            return Err(TxnError::Died);
         }
-        _ => Fate::Committed,
+        _ => TxnOutcome::Committed,
     };
-    transactions.end(fate == Fate::Committed).await?;
-    truth.ended(&values, fate);
-    if fate == Fate::Committed {
+    transactions.end(outcome == TxnOutcome::Committed).await?;
+    checker.ended(&values, outcome);
+    if outcome == TxnOutcome::Committed {
         client
-            .site
-            .around
+            .context
+            .env
             .world
-            .tally
+            .coverage
             .count("transactions committed");
         *positions = next;
     } else {
-        client.site.around.world.tally.count("transactions aborted");
+        client
+            .context
+            .env
+            .world
+            .coverage
+            .count("transactions aborted");
     }
     Ok(true)
 }

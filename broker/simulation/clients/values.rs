@@ -1,4 +1,4 @@
-//! What records say: who wrote them, in which order, and of what.
+//! The contents of records: their producer, their sequence number and their source.
 
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
@@ -29,7 +29,7 @@ impl Value {
     }
 }
 
-/// The record that another one was made of.
+/// The input record from which an output record was derived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Source {
     pub(crate) id: PartitionId,

@@ -1,42 +1,42 @@
-//! Starts the clients that a plan asks for.
+//! Starts the clients of a plan.
 
 use std::rc::Rc;
 
 use super::consumer::Isolation;
 use super::producer::Acks;
 use super::{
-    Client, Site, admin, burst, consumer, group, idempotent, producer, table,
+    Client, ClientContext, admin, burst, consumer, group, idempotent, producer, table,
     transactional_producer, transform,
 };
 use crate::simulation::plan::{Plan, TABLE};
 
 /// Creates the topics, starts the other clients, and moves replicas.
-pub(crate) async fn run(site: Rc<Site>, plan: Plan) {
-    let admin = Client::new(&site, "admin");
-    site.spawn("admin", async move {
+pub(crate) async fn run(context: Rc<ClientContext>, plan: Plan) {
+    let admin = Client::new(&context, "admin");
+    context.spawn("admin", async move {
         for topic in &plan.topics {
             admin.create_topic(topic).await;
         }
-        start_basic(&admin.site, &plan);
-        start_optional(&admin.site, &plan);
+        start_basic(&admin.context, &plan);
+        start_optional(&admin.context, &plan);
         admin::move_replicas(&admin, plan.moves).await;
     });
 }
 
-fn start<F>(site: &Rc<Site>, name: &str, work: impl FnOnce(Rc<Client>) -> F)
+fn start<F>(context: &Rc<ClientContext>, name: &str, work: impl FnOnce(Rc<Client>) -> F)
 where
     F: Future<Output = ()> + 'static,
 {
-    site.spawn(name, work(Client::new(site, name)));
+    context.spawn(name, work(Client::new(context, name)));
 }
 
-fn start_basic(site: &Rc<Site>, plan: &Plan) {
+fn start_basic(context: &Rc<ClientContext>, plan: &Plan) {
     for number in 0..plan.producers {
         let name = &format!("producer-{number}");
         match number {
-            0 => start(site, name, |client| producer::run(client, Acks::All)),
-            1 => start(site, name, idempotent::run),
-            _ => start(site, name, |client| producer::run(client, Acks::Leader)),
+            0 => start(context, name, |client| producer::run(client, Acks::All)),
+            1 => start(context, name, idempotent::run),
+            _ => start(context, name, |client| producer::run(client, Acks::Leader)),
         }
     }
     for number in 0..plan.consumers {
@@ -45,41 +45,41 @@ fn start_basic(site: &Rc<Site>, plan: &Plan) {
             _ => Isolation::Committed,
         };
         let name = &format!("consumer-{number}");
-        start(site, name, |client| consumer::run(client, isolation));
+        start(context, name, |client| consumer::run(client, isolation));
     }
-    for (group, is_newer) in plan.transforms.iter().enumerate() {
+    for (group, uses_v2) in plan.transforms.iter().enumerate() {
         let name = &format!("transform-{group}");
-        start(site, name, |client| {
-            transform::run(client, group, *is_newer)
+        start(context, name, |client| {
+            transform::run(client, group, *uses_v2)
         });
     }
 }
 
-fn start_optional(site: &Rc<Site>, plan: &Plan) {
+fn start_optional(context: &Rc<ClientContext>, plan: &Plan) {
     let (workload, first_topic) = (&plan.workload, &plan.topics[0].name);
     if workload.has_bursts {
-        start(site, "burst", burst::run);
+        start(context, "burst", burst::run);
     }
     if workload.deletes_records {
         let topic = first_topic.clone();
-        start(site, "deleter", |client| {
+        start(context, "deleter", |client| {
             admin::delete_records(client, topic)
         });
     }
     if plan.tuning.directories > 1 {
-        start(site, "mover", admin::move_between_directories);
+        start(context, "mover", admin::move_between_directories);
     }
     if plan.topics.iter().any(|topic| topic.name == TABLE) {
-        start(site, "table", table::run);
+        start(context, "table", table::run);
     }
     for number in 0..workload.group_members {
         let (name, topic) = (&format!("member-{number}"), first_topic.clone());
-        start(site, name, |client| group::run(client, topic));
+        start(context, name, |client| group::run(client, topic));
     }
-    for (number, is_newer) in workload.transactional.iter().enumerate() {
+    for (number, uses_v2) in workload.transactional.iter().enumerate() {
         let name = &format!("transactional-{number}");
-        start(site, name, |client| {
-            transactional_producer::run(client, *is_newer)
+        start(context, name, |client| {
+            transactional_producer::run(client, *uses_v2)
         });
     }
 }

@@ -1,5 +1,5 @@
-//! Who could be elected, and whether each of them has everything that is committed. A loss shows here at once, without the
-//! crash that would make a client see it.
+//! The replicas that could be elected, and whether each of them has every committed record. A loss shows here at once,
+//! without the crash that would make a client see it.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use metadata::image::PartitionImage;
 
 /// Of one partition.
 #[derive(Debug, Default)]
-pub(crate) struct Holders {
+pub(crate) struct ElectableReplicas {
     /// In sync or eligible, as the controllers have committed it.
     electable: Vec<i32>,
     /// By broker: how far its log was durable when it last ran.
@@ -19,14 +19,14 @@ pub(crate) struct Holders {
     damaged: BTreeMap<i32, i64>,
 }
 
-impl Holders {
-    pub(crate) fn place(&mut self, placed: &PartitionImage) {
-        self.electable = [&placed.isr[..], &placed.elr].concat();
+impl ElectableReplicas {
+    pub(crate) fn set_assignment(&mut self, assignment: &PartitionImage) {
+        self.electable = [&assignment.isr[..], &assignment.elr].concat();
         self.damaged
-            .retain(|broker, _| placed.replicas.contains(broker));
+            .retain(|broker, _| assignment.replicas.contains(broker));
     }
 
-    pub(crate) fn note(&mut self, broker: i32, durable: i64, high_watermark: i64) {
+    pub(crate) fn record_offsets(&mut self, broker: i32, durable: i64, high_watermark: i64) {
         self.durable.insert(broker, durable);
         self.committed = self.committed.max(high_watermark);
     }

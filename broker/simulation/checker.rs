@@ -1,5 +1,5 @@
-//! What is known of each partition from the outside: which batches were ever committed, what producers were promised, and
-//! what consumers have seen.
+//! Checks the safety invariants against the history of each partition: the batches that were committed, the records that
+//! were acknowledged, and the records that were consumed.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,14 +10,14 @@ use std::rc::Rc;
 use protocol::partition_id::PartitionId;
 use protocol::records::BatchHeader;
 
-use super::clients::consumer::{Got, Positions};
-use super::clients::transform::Fate;
+use super::clients::consumer::{ConsumedRecord, Positions};
+use super::clients::transform::TxnOutcome;
 use super::clients::values::{Key, Source, Value};
+use super::electable::ElectableReplicas;
 use super::group_offsets::GroupOffsets;
-use super::holders::Holders;
 use super::world::{MachineId, World};
 
-/// What tells a batch from any other.
+/// Identifies a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Batch {
     next_offset: i64,
@@ -26,7 +26,7 @@ struct Batch {
 }
 
 #[derive(Debug, Default)]
-struct PartitionTruth {
+struct PartitionHistory {
     /// By base offset.
     committed: BTreeMap<i64, Batch>,
     /// By offset: the value that was acknowledged.
@@ -35,29 +35,29 @@ struct PartitionTruth {
     read: BTreeMap<i64, Value>,
     /// By leader epoch.
     leaders: BTreeMap<i32, MachineId>,
-    holders: Holders,
-    /// The highest offset that a `DeleteRecords` request has named, whatever came of it.
+    electable: ElectableReplicas,
+    /// The highest offset that a `DeleteRecords` request has named, whatever its result.
     deleted_before: i64,
     /// Of the compacted topic: the last committed record of each key, with its offset; `None` is a tombstone.
     latest: BTreeMap<Key, (i64, Option<Value>)>,
 }
 
-pub(crate) struct Truth {
+pub(crate) struct Checker {
     world: Rc<World>,
-    partitions: RefCell<BTreeMap<PartitionId, PartitionTruth>>,
-    /// Writers whose values are in one place each, in the order in which they were sent.
+    partitions: RefCell<BTreeMap<PartitionId, PartitionHistory>>,
+    /// Writers whose values have one offset each, in the order in which they were sent.
     exact: RefCell<BTreeSet<u16>>,
     /// Where the values of these writers were read.
-    places: RefCell<BTreeMap<Value, (PartitionId, i64)>>,
+    locations: RefCell<BTreeMap<Value, (PartitionId, i64)>>,
     /// How the transactions of some values ended.
-    fates: RefCell<BTreeMap<Value, Fate>>,
+    outcomes: RefCell<BTreeMap<Value, TxnOutcome>>,
     /// What committed readers have seen.
     committed: RefCell<BTreeSet<Value>>,
     /// What each group has made of which record, as committed readers see it.
-    made: RefCell<BTreeMap<(Group, Source), Value>>,
+    outputs: RefCell<BTreeMap<(Group, Source), Value>>,
     /// For which group a writer transforms.
     groups: RefCell<BTreeMap<u16, Group>>,
-    /// To where each group has come in the end.
+    /// The final positions of each group.
     transformed: RefCell<Vec<(Group, Positions)>>,
     pub(crate) group_offsets: GroupOffsets,
 }
@@ -65,30 +65,30 @@ pub(crate) struct Truth {
 /// Transformers of one name, one after the other.
 pub(crate) type Group = usize;
 
-impl fmt::Debug for Truth {
+impl fmt::Debug for Checker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Truth")
     }
 }
 
-impl Truth {
+impl Checker {
     pub(crate) fn new(world: &Rc<World>) -> Rc<Self> {
         Rc::new(Self {
             world: Rc::clone(world),
             partitions: RefCell::default(),
             exact: RefCell::default(),
-            places: RefCell::default(),
-            fates: RefCell::default(),
+            locations: RefCell::default(),
+            outcomes: RefCell::default(),
             committed: RefCell::default(),
-            made: RefCell::default(),
+            outputs: RefCell::default(),
             groups: RefCell::default(),
             transformed: RefCell::default(),
             group_offsets: GroupOffsets::default(),
         })
     }
 
-    fn with<R>(&self, id: PartitionId, look: impl FnOnce(&mut PartitionTruth) -> R) -> R {
-        look(self.partitions.borrow_mut().entry(id).or_default())
+    fn with<R>(&self, id: PartitionId, action: impl FnOnce(&mut PartitionHistory) -> R) -> R {
+        action(self.partitions.borrow_mut().entry(id).or_default())
     }
 
     /// A broker has a batch below its high watermark.
@@ -99,7 +99,9 @@ impl Truth {
             crc: header.crc,
         };
         let base = header.base_offset;
-        let known = self.with(id, |it| *it.committed.entry(base).or_insert(batch));
+        let known = self.with(id, |history| {
+            *history.committed.entry(base).or_insert(batch)
+        });
         if known != batch {
             let detail =
                 format!("{id:?} at {base}: broker {broker} has {batch:?}, others {known:?}");
@@ -133,7 +135,7 @@ impl Truth {
         })
     }
 
-    /// A client is about to ask for the deletion of the records before an offset.
+    /// A client is about to request the deletion of the records before an offset.
     pub(crate) fn allow_deletion(&self, id: PartitionId, before: i64) {
         self.with(id, |partition| {
             partition.deleted_before = partition.deleted_before.max(before);
@@ -149,14 +151,14 @@ impl Truth {
     pub(crate) fn has_damaged_replica(&self) -> bool {
         let partitions = self.partitions.borrow();
         let mut partitions = partitions.values();
-        partitions.any(|partition| partition.holders.has_damaged())
+        partitions.any(|partition| partition.electable.has_damaged())
     }
 
     /// A broker leads a partition with a log of these offsets.
     pub(crate) fn check_leader_log(&self, broker: i32, id: PartitionId, offsets: &Range<i64>) {
         let lacks_records = self.with(id, |partition| {
             offsets.start > partition.deleted_before
-                || partition.holders.lacks_lost_records(broker, offsets.end)
+                || partition.electable.lacks_lost_records(broker, offsets.end)
         });
         if lacks_records {
             let detail = format!("{id:?}: broker {broker} leads with the offsets {offsets:?}");
@@ -164,39 +166,51 @@ impl Truth {
         }
     }
 
-    /// Something has changed in who could lead a partition, or in what they have.
-    pub(crate) fn change_holders(&self, id: PartitionId, change: impl FnOnce(&mut Holders)) {
-        self.with(id, |it| {
-            change(&mut it.holders);
-            if !it.holders.have_all() {
-                let detail = format!("{id:?}: {:?}", it.holders);
+    /// Updates the electable replicas of a partition, and checks that they have every committed record.
+    pub(crate) fn update_electable(
+        &self,
+        id: PartitionId,
+        change: impl FnOnce(&mut ElectableReplicas),
+    ) {
+        self.with(id, |history| {
+            change(&mut history.electable);
+            if !history.electable.have_all() {
+                let detail = format!("{id:?}: {:?}", history.electable);
                 self.world.report("ElectableHaveAll", detail);
             }
         });
     }
 
-    /// The process on a machine takes itself for the leader.
-    pub(crate) fn led(&self, machine: MachineId, id: PartitionId, epoch: i32) {
-        let known = self.with(id, |it| *it.leaders.entry(epoch).or_insert(machine));
+    /// The process on a machine acts as the leader.
+    pub(crate) fn record_leader(&self, machine: MachineId, id: PartitionId, epoch: i32) {
+        let known = self.with(id, |history| {
+            *history.leaders.entry(epoch).or_insert(machine)
+        });
         if known != machine {
             let detail = format!("{id:?}: machines {known} and {machine} lead in epoch {epoch}");
-            self.world.report("OneLeaderAnEpoch", detail);
+            self.world.report("OneLeaderPerEpoch", detail);
         }
     }
 
     /// A broker's log ends before what it knew to be committed.
-    pub(crate) fn cut(&self, broker: MachineId, id: PartitionId, (end, committed): (i64, i64)) {
-        let detail =
-            format!("{id:?}: broker {broker} has cut at {end} what was committed to {committed}");
-        self.world.report("CommittedIsNeverCut", detail);
+    pub(crate) fn report_truncation(
+        &self,
+        broker: MachineId,
+        id: PartitionId,
+        (end, committed): (i64, i64),
+    ) {
+        let detail = format!(
+            "{id:?}: broker {broker} has truncated at {end} what was committed to {committed}"
+        );
+        self.world.report("CommittedIsNeverTruncated", detail);
     }
 
-    /// A producer was told that its record has this offset.
+    /// A record was acknowledged with this offset.
     pub(crate) fn acknowledged(&self, id: PartitionId, offset: i64, value: Value) {
-        self.world.tally.count("records acknowledged");
-        let known = self.with(id, |it| {
-            it.acknowledged.insert(offset, value);
-            it.read.get(&offset).copied()
+        self.world.coverage.count("records acknowledged");
+        let known = self.with(id, |history| {
+            history.acknowledged.insert(offset, value);
+            history.read.get(&offset).copied()
         });
         if known.is_some_and(|known| known != value) {
             let detail = format!("{id:?} at {offset}: {value:?} was written, {known:?} is read");
@@ -204,25 +218,25 @@ impl Truth {
         }
     }
 
-    /// From now on each value of a writer may be in one place only.
+    /// From now on each value of a writer may have only one offset.
     pub(crate) fn expect_exact(&self, writer: u16) {
         self.exact.borrow_mut().insert(writer);
     }
 
-    /// A consumer was given a record.
+    /// A consumer has received a record.
     pub(crate) fn read(&self, id: PartitionId, offset: i64, value: Value) {
         if self.exact.borrow().contains(&value.writer) {
-            let place = *self
-                .places
+            let location = *self
+                .locations
                 .borrow_mut()
                 .entry(value)
                 .or_insert((id, offset));
-            if place != (id, offset) {
-                let detail = format!("{value:?} is at {place:?} and at {:?}", (id, offset));
+            if location != (id, offset) {
+                let detail = format!("{value:?} is at {location:?} and at {:?}", (id, offset));
                 self.world.report("ExactlyOnce", detail);
             }
         }
-        let known = self.with(id, |it| *it.read.entry(offset).or_insert(value));
+        let known = self.with(id, |history| *history.read.entry(offset).or_insert(value));
         if known != value {
             let detail =
                 format!("{id:?} at {offset}: {known:?} was read before, and now {value:?}");
@@ -242,25 +256,25 @@ impl Truth {
     }
 
     /// A transaction with these values has ended.
-    pub(crate) fn ended(&self, values: &[Value], fate: Fate) {
-        let fates = values.iter().map(|value| (*value, fate));
-        self.fates.borrow_mut().extend(fates);
+    pub(crate) fn ended(&self, values: &[Value], outcome: TxnOutcome) {
+        let outcomes = values.iter().map(|value| (*value, outcome));
+        self.outcomes.borrow_mut().extend(outcomes);
     }
 
     /// A consumer that reads committed records only was given these.
-    pub(crate) fn read_committed(&self, records: &[Got]) {
+    pub(crate) fn read_committed(&self, records: &[ConsumedRecord]) {
         self.committed
             .borrow_mut()
-            .extend(records.iter().map(|got| got.value));
-        for got in records {
-            let Some(source) = got.source else {
+            .extend(records.iter().map(|record| record.value));
+        for record in records {
+            let Some(source) = record.source else {
                 continue;
             };
-            let group = self.groups.borrow()[&got.value.writer];
-            let made = &mut *self.made.borrow_mut();
-            let known = *made.entry((group, source)).or_insert(got.value);
-            if known != got.value {
-                let detail = format!("{source:?} has become {known:?} and {:?}", got.value);
+            let group = self.groups.borrow()[&record.value.writer];
+            let outputs = &mut *self.outputs.borrow_mut();
+            let known = *outputs.entry((group, source)).or_insert(record.value);
+            if known != record.value {
+                let detail = format!("{source:?} has become {known:?} and {:?}", record.value);
                 self.world.report("TransformedOnce", detail);
             }
         }
@@ -268,24 +282,25 @@ impl Truth {
 
     /// Committed readers have seen whole transactions, and nothing of aborted ones; every record was transformed.
     pub(crate) fn check_transactions(&self) {
-        let (fates, committed) = (self.fates.borrow(), self.committed.borrow());
-        let wrong = fates.iter().find(|(value, fate)| match fate {
-            Fate::Committed => !committed.contains(value),
-            Fate::Aborted => committed.contains(value),
+        let (outcomes, committed) = (self.outcomes.borrow(), self.committed.borrow());
+        let wrong = outcomes.iter().find(|(value, outcome)| match outcome {
+            TxnOutcome::Committed => !committed.contains(value),
+            TxnOutcome::Aborted => committed.contains(value),
         });
-        if let Some((value, fate)) = wrong {
-            let detail = format!("{value:?} was {fate:?}, and committed readers see otherwise");
-            self.world.report("TransactionsAreWhole", detail);
+        if let Some((value, outcome)) = wrong {
+            let detail = format!("{value:?} was {outcome:?}, and committed readers see otherwise");
+            self.world.report("TransactionsAreAtomic", detail);
         }
         for (group, positions) in self.transformed.borrow().iter() {
             for (id, upto) in positions {
-                let offsets = self.with(*id, |it| {
-                    let read = it.read.range(..upto).map(|(at, _)| *at);
-                    Vec::from_iter(read.filter(|offset| *offset >= it.deleted_before))
+                let offsets = self.with(*id, |history| {
+                    let read = history.read.range(..upto).map(|(at, _)| *at);
+                    Vec::from_iter(read.filter(|offset| *offset >= history.deleted_before))
                 });
                 let mut sources = offsets.into_iter().map(|offset| Source { id: *id, offset });
-                let made = self.made.borrow();
-                if let Some(lost) = sources.find(|source| !made.contains_key(&(*group, *source))) {
+                let outputs = self.outputs.borrow();
+                if let Some(lost) = sources.find(|source| !outputs.contains_key(&(*group, *source)))
+                {
                     let detail = format!("group {group} has made nothing of {lost:?}");
                     self.world.report("TransformedOnce", detail);
                 }
@@ -295,16 +310,16 @@ impl Truth {
 
     /// In each partition the values of an exact writer stand in the order in which they were sent.
     pub(crate) fn check_order(&self) {
-        for (id, truth) in self.partitions.borrow().iter() {
+        for (id, history) in self.partitions.borrow().iter() {
             let mut last: BTreeMap<u16, u64> = BTreeMap::new();
             let exact = self.exact.borrow();
-            for (offset, value) in truth
+            for (offset, value) in history
                 .read
                 .iter()
-                .filter(|(_, it)| exact.contains(&it.writer))
+                .filter(|(_, value)| exact.contains(&value.writer))
             {
                 if last.insert(value.writer, value.number) > Some(value.number) {
-                    let detail = format!("{id:?} at {offset}: {value:?} comes behind a later one");
+                    let detail = format!("{id:?} at {offset}: {value:?} follows a later one");
                     self.world.report("ExactlyOnce", detail);
                 }
             }
@@ -314,9 +329,9 @@ impl Truth {
     /// Everything that was acknowledged and not deleted has been read by the end.
     pub(crate) fn check_acknowledged(&self) {
         let partitions = self.partitions.borrow();
-        for (id, truth) in partitions.iter() {
-            for (offset, value) in truth.acknowledged.range(truth.deleted_before..) {
-                let read = truth.read.get(offset);
+        for (id, history) in partitions.iter() {
+            for (offset, value) in history.acknowledged.range(history.deleted_before..) {
+                let read = history.read.get(offset);
                 if read != Some(value) {
                     let detail =
                         format!("{id:?} at {offset}: {value:?} is gone, {read:?} is there");

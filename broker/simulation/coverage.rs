@@ -1,4 +1,4 @@
-//! How often each thing was reached: a simulation that never gets there proves nothing about it.
+//! Counts the situations that a run has reached: a simulation proves nothing about those that it never reaches.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -8,18 +8,18 @@ use metadata::delta::ImageChange;
 use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 
 #[derive(Debug, Default)]
-pub(crate) struct Tally(RefCell<BTreeMap<&'static str, u64>>);
+pub(crate) struct Coverage(RefCell<BTreeMap<&'static str, u64>>);
 
-impl Tally {
+impl Coverage {
     pub(crate) fn count(&self, what: &'static str) {
         *self.0.borrow_mut().entry(what).or_default() += 1;
     }
 
     pub(crate) fn duty(&self, duty: Duty) {
         self.count(match duty {
-            Duty::FenceBroker(_) => "brokers fenced for their silence",
+            Duty::FenceBroker(_) => "brokers fenced after a heartbeat timeout",
             Duty::BalanceLeaders => "leaders balanced",
-            Duty::ElectUncleanLeaders => "unclean elections unasked",
+            Duty::ElectUncleanLeaders => "automatic unclean elections",
         });
     }
 
@@ -38,9 +38,9 @@ impl Tally {
         let lacks = |some: &[i32], other: &[i32]| some.iter().any(|id| !other.contains(id));
         let is_new_leader = after.leader != before.leader && after.leader != NO_LEADER;
         let seen = [
-            ("replicas out of sync", lacks(&before.isr, &after.isr)),
-            ("replicas in sync again", lacks(&after.isr, &before.isr)),
-            ("other leaders", is_new_leader),
+            ("ISR shrinks", lacks(&before.isr, &after.isr)),
+            ("ISR expansions", lacks(&after.isr, &before.isr)),
+            ("leader changes", is_new_leader),
             ("partitions without a leader", after.leader == NO_LEADER),
             (
                 "eligible leaders that were not in sync",
@@ -55,8 +55,8 @@ impl Tally {
                 before.is_reassigned() && !after.is_reassigned(),
             ),
         ];
-        for (what, is_so) in seen {
-            if is_so {
+        for (what, has_occurred) in seen {
+            if has_occurred {
                 self.count(what);
             }
         }

@@ -1,5 +1,5 @@
-//! After the faults: the clients see a whole cluster, which takes and gives records, and everything is read once more. And
-//! during an outage: the healthy replicas take records.
+//! The liveness checks. After the faults, every ISR is full, every partition accepts writes, and everything is read once
+//! more. During an outage, the healthy replicas accept writes.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use metadata::image::PartitionImage;
 
 use super::clients::consumer::{Isolation, Positions};
-use super::clients::{Client, Site, all_topics};
+use super::clients::{Client, ClientContext, all_topics};
 use super::plan::{TABLE, TopicPlan};
 use super::world::MachineId;
 
@@ -34,10 +34,10 @@ impl Progress {
     }
 }
 
-pub(crate) async fn settle(site: Rc<Site>, progress: Rc<Progress>) {
-    let client = Client::new(&site, "last");
-    while !site.at_work.borrow().is_empty() {
-        progress.wait_for(format!("the end of {:?}", site.at_work.borrow()));
+pub(crate) async fn check_recovery(context: Rc<ClientContext>, progress: Rc<Progress>) {
+    let client = Client::new(&context, "last");
+    while !context.running.borrow().is_empty() {
+        progress.wait_for(format!("the end of {:?}", context.running.borrow()));
         client.pause((100, 200)).await;
     }
     wait_until_in_sync(&client, &progress).await;
@@ -54,7 +54,7 @@ pub(crate) async fn settle(site: Rc<Site>, progress: Rc<Progress>) {
     progress.finish();
 }
 
-/// Reads past the `last` records: a leader that has just taken office does not know yet that they are committed.
+/// Reads past the `last` records: a newly elected leader does not know yet that they are committed.
 async fn read_everything(
     client: &Client,
     isolation: Isolation,
@@ -67,12 +67,12 @@ async fn read_everything(
             .fetch(&mut positions, isolation, 0, &|topic| topic != TABLE)
             .await;
         if isolation == Isolation::Committed {
-            client.site.around.truth.read_committed(&fetched.records);
+            client.context.env.checker.read_committed(&fetched.records);
         }
         let is_past = last
             .iter()
             .all(|(id, offset)| positions.get(id) > Some(offset));
-        if is_past && fetched.is_whole && !fetched.has_more {
+        if is_past && fetched.is_complete && !fetched.has_more {
             return;
         }
         progress.wait_for(format!("{isolation:?} records behind {positions:?}"));
@@ -91,17 +91,17 @@ async fn wait_until_in_sync(client: &Client, progress: &Progress) {
 /// Whether some broker says that every replica of every partition is in sync.
 async fn all_in_sync(client: &Client) -> Result<(), String> {
     let broker = client.any_broker();
-    let answer = client.call(broker, &all_topics()).await;
-    let answer = answer.ok_or_else(|| format!("an answer of broker {broker}"))?;
-    for topic in answer.topics {
+    let response = client.call(broker, &all_topics()).await;
+    let response = response.ok_or_else(|| format!("a response from broker {broker}"))?;
+    for topic in response.topics {
         for partition in topic.partitions {
-            let (replicas, in_sync) = (&partition.replica_nodes, &partition.isr_nodes);
-            let is_whole = replicas.iter().all(|replica| in_sync.contains(replica));
-            if !is_whole || partition.leader_id < 0 {
+            let (replicas, isr) = (&partition.replica_nodes, &partition.isr_nodes);
+            let is_isr_full = replicas.iter().all(|replica| isr.contains(replica));
+            if !is_isr_full || partition.leader_id < 0 {
                 let (name, index) = (topic.name.unwrap_or_default(), partition.partition_index);
                 let leader = partition.leader_id;
                 return Err(format!(
-                    "{name} {index}: {replicas:?} led by {leader}, in sync {in_sync:?}"
+                    "{name} {index}: {replicas:?} led by {leader}, in sync {isr:?}"
                 ));
             }
         }
@@ -133,13 +133,13 @@ async fn write_everywhere(client: &Client, progress: &Progress) -> Positions {
 
 /// Writes to a partition until that succeeds with all healthy replicas in the ISR, if it has enough of them.
 pub(crate) async fn write_without(
-    site: Rc<Site>,
+    context: Rc<ClientContext>,
     (planned, index): (TopicPlan, i32),
     faulty: MachineId,
     progress: Rc<Progress>,
 ) {
-    let (client, controller) = (Client::new(&site, "probe"), &site.around.controller);
-    let informant = *site.brokers.iter().find(|id| **id != faulty).unwrap();
+    let (client, controller) = (Client::new(&context, "probe"), &context.env.controller);
+    let healthy_broker = *context.brokers.iter().find(|id| **id != faulty).unwrap();
     let healthy = |partition: &PartitionImage| {
         let replicas = partition.replicas.iter().copied();
         Vec::from_iter(replicas.filter(|replica| *replica != i32::from(faulty)))
@@ -149,11 +149,11 @@ pub(crate) async fn write_without(
     }
     let topic = || Arc::clone(controller.image().topic(&planned.name).unwrap());
     let partition = || topic().partition(index).unwrap().clone();
-    let in_sync_min = usize::try_from(planned.in_sync_min).unwrap();
-    while healthy(&partition()).len() >= in_sync_min {
+    let min_isr = usize::try_from(planned.min_isr).unwrap();
+    while healthy(&partition()).len() >= min_isr {
         let (name, before) = (&planned.name, partition());
         progress.wait_for(format!("a record written to {name} {index}: {before:?}"));
-        client.refresh_from(informant).await;
+        client.refresh_from(healthy_broker).await;
         let written = client.write((topic().id, index), 1).await;
         let after = partition();
         if written.is_some() && healthy(&after).iter().all(|id| after.isr.contains(id)) {

@@ -18,7 +18,7 @@ use super::random::Random;
 use super::repair;
 use super::world::MachineId;
 
-/// A replaced process stands still until it is woken.
+/// A replaced process is paused until it is resumed.
 const UNTIL_WOKEN: Duration = Duration::from_secs(1 << 20);
 
 /// What a broker has lost when it starts again.
@@ -32,37 +32,37 @@ pub(crate) enum Loss {
 }
 
 impl Cluster<'_> {
-    /// Carries out the loss that is planned for the start of a node, if the cluster can bear it.
+    /// Carries out the loss that is planned for the start of a node, if the cluster can tolerate it.
     pub(crate) fn carry_out_loss(&mut self, at: usize) {
         let Some(loss) = self.nodes[at].loss.take() else {
             return;
         };
-        let (node, around) = (&self.nodes[at], self.around.clone());
+        let (node, env) = (&self.nodes[at], self.env.clone());
         let broker = i32::from(node.broker_id);
         // A process that hangs before it has registered may rightly take the node id back later.
         let has_registered = (node.broker.as_ref()).is_some_and(|broker| broker.shards().is_some());
-        let is_paused = node.machine.paused_until > around.world.now();
+        let is_paused = node.machine.paused_until > env.world.now();
         let is_hung = loss == Loss::Machine && is_paused && has_registered;
-        let is_bearable = |image: &ClusterImage| self.can_spare(broker, image);
-        if (node.machine.is_running() && !is_hung) || !around.controller.is_sure(is_bearable) {
+        let is_tolerable = |image: &ClusterImage| self.can_spare(broker, image);
+        if (node.machine.is_running() && !is_hung) || !env.controller.holds(is_tolerable) {
             return;
         }
         tracing::info!("broker {broker} suffers {loss:?}");
-        let image = around.controller.image();
+        let image = env.controller.image();
         let node = &mut self.nodes[at];
         node.lost_in_epoch = image.brokers.get(&broker).map(|broker| broker.epoch);
         node.high_watermarks.clear();
-        around.world.lose_letters(node.machine.id);
+        env.world.drop_messages_from(node.machine.id);
         match loss {
             Loss::Disk => {
-                around.world.tally.count("disks lost");
+                env.world.coverage.count("disks lost");
                 node.machine.host.with_disk(|disk, _| *disk = empty_disk());
-                node.identity.set(Identity::new(&around.world));
+                node.identity.set(Identity::new(&env.world));
             }
             Loss::Machine => self.replace(at),
             Loss::SinceSnapshot => {
                 if let Some(snapshot) = node.snapshot.take() {
-                    around.world.tally.count("snapshots restored");
+                    env.world.coverage.count("snapshots restored");
                     let (mut restored, identity) = *snapshot;
                     restored.lose_process();
                     node.machine.host.with_disk(|disk, _| *disk = restored);
@@ -87,20 +87,20 @@ impl Cluster<'_> {
         };
         let mut partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
         self.nodes.iter().all(is_known)
-            && !self.around.truth.has_damaged_replica()
+            && !self.env.checker.has_damaged_replica()
             && !image.is_active(broker)
             && partitions.all(is_spared)
     }
 
     fn replace(&mut self, at: usize) {
-        self.around.world.tally.count("machines replaced");
+        self.env.world.coverage.count("machines replaced");
         let machine = MachineId::try_from(self.nodes.len() + 1).unwrap();
         let former = &mut self.nodes[at];
         former.is_replaced = true;
         former.machine.paused_until = UNTIL_WOKEN;
         let address = address_of(former.broker_id);
-        self.around.listeners.move_address(address, machine);
-        let successor = Node::new(former.broker_id, machine, &self.around);
+        self.env.listeners.move_address(address, machine);
+        let successor = Node::new(former.broker_id, machine, &self.env);
         self.nodes.push(successor);
     }
 
@@ -116,14 +116,14 @@ impl Cluster<'_> {
             Some(*id)
         });
         if let Some(id) = damaged {
-            self.around.world.tally.count(match damage {
+            self.env.world.coverage.count(match damage {
                 ReplicaDamage::Deleted | ReplicaDamage::CorruptMetadata => "replicas damaged",
                 ReplicaDamage::DeletedAndRepaired | ReplicaDamage::CorruptAndRepaired => {
                     "replicas damaged and repaired offline"
                 }
             });
-            let truth = &self.around.truth;
-            truth.change_holders(id, |holders| holders.damage(broker));
+            let checker = &self.env.checker;
+            checker.update_electable(id, |electable| electable.damage(broker));
         }
     }
 }
