@@ -55,7 +55,7 @@ pub fn broker_heartbeat(
             let last_offset = context.next_offset.saturating_add(written) - 1;
             context.sessions.leaders_moved(id, last_offset);
         }
-        State::Stopped => context.sessions.ended(id),
+        State::Stopped => context.sessions.remove(id),
         State::Fenced | State::Unfenced => {}
     }
     let response = BrokerHeartbeatResponse {

@@ -64,7 +64,7 @@ impl Mutations<'_> {
         }
     }
 
-    pub fn limit_growth(self, response: &mut CreatePartitionsResponse) {
+    pub fn limit_new_partitions(self, response: &mut CreatePartitionsResponse) {
         let throttled = self.limit(
             NEW_PARTITIONS_REJECTED_FROM_VERSION,
             &mut response.throttle_time_ms,

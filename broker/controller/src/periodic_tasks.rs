@@ -64,7 +64,7 @@ impl Upkeep {
         let (now, settings) = (context.now, context.settings);
         if now >= self.check_sessions_at {
             while let Some((id, epoch)) = context.sessions.expired(now) {
-                context.sessions.ended(id);
+                context.sessions.remove(id);
                 let records = if image.is_registered(id, epoch) {
                     fence_broker(image, id, settings)
                 } else {

@@ -66,7 +66,7 @@ impl Sessions {
 
     /// Ends the session of a broker that has stopped or may stop, so that its id can register again
     /// immediately.
-    pub fn ended(&mut self, id: i32) {
+    pub fn remove(&mut self, id: i32) {
         self.brokers.remove(&id);
     }
 
@@ -145,7 +145,7 @@ mod tests {
         sessions.record_heartbeat(2, 20, 0, at(1));
         assert_eq!(sessions.expired(at(9)), None);
         assert_eq!(sessions.expired(at(11)), Some((2, 20)));
-        sessions.ended(2);
+        sessions.remove(2);
         assert_eq!(sessions.expired(at(11)), Some((1, 10)));
         sessions.record_heartbeat(1, 10, 0, at(11));
         assert_eq!(sessions.expired(at(11)), None);
@@ -157,7 +157,7 @@ mod tests {
         sessions.record_heartbeat(1, 10, 0, at(0));
         assert!(sessions.is_alive(1, 10, at(8)));
         assert!(!sessions.is_alive(1, 10, at(9)) && !sessions.is_alive(1, 11, at(1)));
-        sessions.ended(1);
+        sessions.remove(1);
         assert!(!sessions.is_alive(1, 10, at(1)));
     }
 }

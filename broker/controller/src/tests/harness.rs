@@ -236,7 +236,7 @@ impl Harness {
     pub(super) fn fence(&mut self, id: i32) {
         let records = fence_broker(&self.image, id, &settings());
         self.write(&records);
-        self.sessions.ended(id);
+        self.sessions.remove(id);
     }
 
     /// Sends `AlterPartition` with a new ISR, as the partition's leader.

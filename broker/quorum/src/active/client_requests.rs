@@ -83,7 +83,7 @@ impl ClientRequests {
             } else if let ControlResponse::DeleteTopics(response) = &mut response {
                 mutations.limit_deletion(response);
             } else if let ControlResponse::CreatePartitions(response) = &mut response {
-                mutations.limit_growth(response);
+                mutations.limit_new_partitions(response);
             }
         }
         (records, response)
@@ -95,7 +95,7 @@ impl ClientRequests {
     }
 
     /// Returns the records that remove expired tokens, if a check is due and finds any.
-    pub(crate) fn next_duty(
+    pub(crate) fn expire_tokens(
         &mut self,
         image: &ClusterImage,
         now: Duration,

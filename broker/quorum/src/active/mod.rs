@@ -180,13 +180,13 @@ impl ActiveController {
             .get(&id)
             .is_some_and(|broker| broker.fenced)
         {
-            self.sessions.ended(id);
+            self.sessions.remove(id);
         }
         Ok(batches)
     }
 
     /// Runs the next periodic task that is due, if any. Returns the batches to append.
-    pub(crate) fn next_duty(
+    pub(crate) fn run_next_task(
         &mut self,
         settings: &ControllerSettings,
     ) -> Result<Option<Vec<Batch>>, ApplyError> {
@@ -198,7 +198,7 @@ impl ActiveController {
             forwarded: false,
             is_sole_controller: false,
         };
-        if let Some(records) = self.clients.next_duty(&self.proposed, context.now) {
+        if let Some(records) = self.clients.expire_tokens(&self.proposed, context.now) {
             return self.propose(&records).map(Some);
         }
         let next = self.periodic_tasks.next_duty(&self.proposed, &mut context);

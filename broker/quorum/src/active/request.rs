@@ -220,8 +220,8 @@ impl ControlRequest {
                 map(registered, Response::BrokerRegistration)
             }
             Self::BrokerHeartbeat(request, _) => {
-                let answered = broker_heartbeat(image, request, context);
-                map(answered, Response::BrokerHeartbeat)
+                let outcome = broker_heartbeat(image, request, context);
+                map(outcome, Response::BrokerHeartbeat)
             }
             Self::ControllerRegistration(request, _) => {
                 let registered = register_controller(image, request);

@@ -240,7 +240,7 @@ impl RaftDriver {
     pub(crate) async fn tick(&mut self) -> Result<(), DriverError> {
         self.step(vec![Input::Tick]).await?;
         while let Some(active) = &mut self.active {
-            let Some(batches) = active.next_duty(&self.settings)? else {
+            let Some(batches) = active.run_next_task(&self.settings)? else {
                 break;
             };
             self.append(batches).await?;

@@ -36,9 +36,9 @@ impl ClusterLink {
     /// Performs a controlled shutdown: moves partition leadership away, then resigns as quorum leader if
     /// necessary. The shards must still be running, because they carry the traffic between controllers.
     pub fn leave(&self, limit: Duration) {
-        self.observer.leave(limit);
+        self.observer.controlled_shutdown(limit);
         if let Some(control) = &self.control {
-            control.leave();
+            control.resign();
         }
     }
 

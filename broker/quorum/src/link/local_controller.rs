@@ -96,21 +96,13 @@ pub(super) async fn process_events(
                 let (state, idle, controller) =
                     (Rc::clone(&state), Rc::clone(&idle), controller.clone());
                 let sending = async move {
-                    controller.enqueue(match send_raft_request(&state, &idle, &address, &request).await {
-                        Ok(raft_response) => Event::RaftResponse { call, raft_response },
-                        Err(error) => {
-                            let (host, port) = &address;
-                            tracing::debug!("request to the controller at {host}:{port} failed: {error}");
-                            if matches!(&error, RequestError::Call(call) if call.is_security_error()) {
-                                state.report_error(TaskKind::Fetch, error.to_string());
-                            }
-                            if error.is_other_cluster() {
-                                state.report_error(TaskKind::Fetch, other_cluster(&state, &address));
-                            }
-                            let is_gone =
-                                matches!(&error, RequestError::Call(call) if call.is_connection_refused());
-                            Event::Failed { call, is_gone }
-                        }
+                    let result = send_raft_request(&state, &idle, &address, &request).await;
+                    controller.enqueue(match result {
+                        Ok(raft_response) => Event::RaftResponse {
+                            call,
+                            raft_response,
+                        },
+                        Err(error) => failure_event(&state, call, &address, &error),
                     });
                 };
                 tasks::spawn(sending).detach();
@@ -128,6 +120,20 @@ pub(super) async fn process_events(
             }
         }
     }
+}
+
+/// Logs a failed Raft request, and returns the event that reports it to the control thread.
+fn failure_event(state: &LinkState, call: u64, address: &Address, error: &RequestError) -> Event {
+    let (host, port) = address;
+    tracing::debug!("request to the controller at {host}:{port} failed: {error}");
+    if matches!(error, RequestError::Call(cause) if cause.is_security_error()) {
+        state.report_error(TaskKind::Fetch, error.to_string());
+    }
+    if error.is_other_cluster() {
+        state.report_error(TaskKind::Fetch, other_cluster(state, address));
+    }
+    let is_gone = matches!(error, RequestError::Call(cause) if cause.is_connection_refused());
+    Event::Failed { call, is_gone }
 }
 
 /// Sends a request on an idle connection, or on a new one if there is none or it fails. It may have been dead

@@ -205,7 +205,7 @@ impl Observer {
     }
 
     /// Requests a controlled shutdown, and waits up to `timeout` for leadership to move to other brokers.
-    pub fn leave(&self, timeout: Duration) {
+    pub(crate) fn controlled_shutdown(&self, timeout: Duration) {
         if self.epoch.is_none() {
             return;
         }

@@ -189,8 +189,8 @@ fn a_standalone_broker_becomes_the_first_node_of_a_cluster() {
     assert_eq!(control_records(&follow(&control, START).1).len(), 1);
     control.stop();
     let (control, _published) = start_with(cluster_options(directory.path(), 9093)).unwrap();
-    assert!(control.first_image().topic("a").is_some());
-    assert_eq!(control.first_image().feature("kraft.version"), 1);
+    assert!(control.initial_image().topic("a").is_some());
+    assert_eq!(control.initial_image().feature("kraft.version"), 1);
     let records = control_records(&follow(&control, START).1);
     assert_eq!(voter_ports(&records), [9093]);
     control.stop();

@@ -58,7 +58,7 @@ struct Running {
 }
 
 impl Running {
-    fn first_image(&self) -> &Arc<ClusterImage> {
+    fn initial_image(&self) -> &Arc<ClusterImage> {
         &self.first
     }
 
@@ -208,7 +208,7 @@ fn metadata_files(data_dir: &Path, suffix: &str) -> Vec<String> {
 fn the_first_startup_creates_a_cluster_with_this_broker() {
     let directory = tempfile::tempdir().unwrap();
     let (control, _published) = start(directory.path());
-    let image = control.first_image();
+    let image = control.initial_image();
     assert_eq!(image.feature("metadata.version"), 30);
     let broker = &image.brokers[&1];
     assert!(!broker.fenced);
@@ -231,7 +231,7 @@ fn acknowledged_changes_survive_a_restart() {
     else {
         panic!("deleted")
     };
-    let epoch = control.first_image().brokers[&1].epoch;
+    let epoch = control.initial_image().brokers[&1].epoch;
     let allocate = AllocateProducerIdsRequest {
         broker_id: 1,
         broker_epoch: epoch,
@@ -246,7 +246,7 @@ fn acknowledged_changes_survive_a_restart() {
     control.stop();
     for _ in 0..3 {
         let (control, _published) = start(directory.path());
-        let after = control.first_image();
+        let after = control.initial_image();
         assert!(same_content(&before, after));
         assert!(after.brokers[&1].epoch > epoch);
         assert!(after.applied > before.applied);
@@ -270,7 +270,7 @@ fn a_crash_at_any_point_keeps_what_was_acknowledged() {
         copy_directory(directory.path(), &copy);
         let (after, _published) = start(&copy);
         assert!(
-            same_content(&acknowledged, after.first_image()),
+            same_content(&acknowledged, after.initial_image()),
             "round {round}"
         );
         after.stop();
@@ -322,11 +322,11 @@ fn a_snapshot_replaces_the_log_that_it_covers() {
     assert!(segments.len() <= 3, "{segments:?}");
     assert!(!segments.contains(&format!("{:020}.log", 0)));
     let (control, _published) = start(directory.path());
-    assert!(same_content(&before, control.first_image()));
+    assert!(same_content(&before, control.initial_image()));
     create(&control, vec![topic("after", 1, 1)]);
     control.stop();
     let (control, _published) = start(directory.path());
-    assert_eq!(control.first_image().topics.len(), 61);
+    assert_eq!(control.initial_image().topics.len(), 61);
     control.stop();
 }
 
@@ -366,10 +366,10 @@ fn a_bad_tail_is_rejected_after_a_clean_shutdown_and_truncated_after_a_crash() {
     // as after a crash
     markers::mark_open(path.parent().unwrap()).unwrap();
     let (control, _published) = start(directory.path());
-    let image = control.first_image();
+    let image = control.initial_image();
     assert!(image.next_producer_id > 0);
     assert!(image.topics.by_name("a").unwrap().partitions[0].leader_epoch > 0);
-    let names: Vec<_> = control.first_image().topics.sorted();
+    let names: Vec<_> = control.initial_image().topics.sorted();
     assert_eq!(
         names.iter().map(|topic| &*topic.name).collect::<Vec<_>>(),
         ["a"]
@@ -377,7 +377,7 @@ fn a_bad_tail_is_rejected_after_a_clean_shutdown_and_truncated_after_a_crash() {
     create(&control, vec![topic("b", 1, 1)]);
     control.stop();
     let (control, _published) = start(directory.path());
-    assert_eq!(control.first_image().topics.len(), 2);
+    assert_eq!(control.initial_image().topics.len(), 2);
     control.stop();
 }
 

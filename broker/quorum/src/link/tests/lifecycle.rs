@@ -128,7 +128,7 @@ fn a_broker_registers_forwards_and_shuts_down_despite_faults() {
     assert!(manager.serve(|| false).unwrap());
     assert!(creates(&manager, "orders"));
     assert_eq!(controller.count(ApiKey::Envelope), 4);
-    manager.leave(TIMEOUT);
+    manager.controlled_shutdown(TIMEOUT);
     let handle = manager.metadata.handle();
     manager.stop(true);
     assert_eq!(clean_shutdown::read(&dirs), Some(epoch));
