@@ -84,9 +84,7 @@ impl ClusterSettings {
             registration_timeout: read.duration("initial.broker.registration.timeout.ms"),
         }
     }
-}
 
-impl ClusterSettings {
     /// Whether this node cannot serve without others.
     pub fn needs_others(&self) -> bool {
         !self.has_broker || !self.has_controller || self.controllers.len() > 1
@@ -114,7 +112,7 @@ pub(crate) fn has_controller(read: &Reader<'_>) -> bool {
 
 /// Whether the cluster can have other brokers: this node either joins a cluster or has a controller
 /// listener.
-pub(crate) fn has_others(layers: &Layers) -> bool {
+pub(crate) fn is_clustered(layers: &Layers) -> bool {
     let read = Reader { layers };
     let names = controller_names(layers);
     let mut listeners = list_elements(read.text("listeners"));
@@ -158,14 +156,11 @@ pub(crate) fn check(layers: &Layers) -> Option<Problem> {
     let voters = || controllers.iter().filter_map(|controller| controller.id);
     let node_id = read.node_id();
     if has_controller(&read) {
-        return match voters().any(|voter| voter == node_id) {
-            false if voters().next().is_some() => {
-                let reason =
-                    format!("it does not name this node, {node_id}, which is a controller");
-                Some(problem(layers, VOTERS, reason))
-            }
-            _ => None,
-        };
+        if voters().next().is_none() || voters().any(|voter| voter == node_id) {
+            return None;
+        }
+        let reason = format!("it does not name this node, {node_id}, which is a controller");
+        return Some(problem(layers, VOTERS, reason));
     }
     if controllers.is_empty() {
         let reason =

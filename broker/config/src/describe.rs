@@ -35,28 +35,28 @@ pub struct Synonym {
 
 /// Describes all settings of this broker, including those set with a listener prefix.
 pub fn broker(layers: &Layers) -> impl Iterator<Item = Entry> {
-    let of_listeners = layers.iter().filter_map(|(name, given)| {
+    let listener_entries = layers.iter().filter_map(|(name, given)| {
         let setting = table::find_broker(name).filter(|_| name.starts_with(LISTENER_PREFIX))?;
         let synonym = |given: &Given| Synonym {
             name: name.to_owned().into(),
-            value: shown(setting, Some(given.text.clone())),
+            value: unless_sensitive(setting, Some(given.text.clone())),
             source: given.layer.source(),
         };
         let synonyms: Vec<_> = given.iter().map(synonym).collect();
-        let strongest = synonyms.first()?;
+        let effective = synonyms.first()?;
         Some(Entry {
             name: name.to_owned().into(),
             setting,
-            value: strongest.value.clone(),
-            source: strongest.source,
+            value: effective.value.clone(),
+            source: effective.source,
             read_only: !setting.is_dynamic(),
             synonyms,
         })
     });
-    of_listeners.chain(of_table(layers))
+    listener_entries.chain(table_entries(layers))
 }
 
-fn of_table(layers: &Layers) -> impl Iterator<Item = Entry> {
+fn table_entries(layers: &Layers) -> impl Iterator<Item = Entry> {
     table::broker().map(|setting| {
         let own = [setting.name];
         let names = match table::broker_synonyms(setting.name) {
@@ -74,7 +74,7 @@ fn of_table(layers: &Layers) -> impl Iterator<Item = Entry> {
         Entry {
             name: setting.name.into(),
             setting,
-            value: shown(setting, own),
+            value: unless_sensitive(setting, own),
             source,
             read_only,
             synonyms,
@@ -89,7 +89,7 @@ pub fn cluster_defaults(layers: &Layers) -> impl Iterator<Item = Entry> {
         let text = given
             .clone()
             .find(|given| given.layer == Layer::DynamicCluster)?;
-        let value = shown(setting, Some(text.text.clone()));
+        let value = unless_sensitive(setting, Some(text.text.clone()));
         let source = Source::DynamicCluster;
         let synonyms = vec![Synonym {
             name: setting.name.into(),
@@ -120,7 +120,8 @@ pub fn topic<'a>(
         let mut synonyms = synonyms(setting, &names, layers);
         let own = overrides.get(setting.name).cloned();
         if let Some(own) = &own {
-            let (value, source) = (shown(setting, Some(own.clone())), Source::DynamicTopic);
+            let value = unless_sensitive(setting, Some(own.clone()));
+            let source = Source::DynamicTopic;
             synonyms.insert(
                 0,
                 Synonym {
@@ -137,7 +138,7 @@ pub fn topic<'a>(
         Entry {
             name: setting.name.into(),
             setting,
-            value: shown(setting, value),
+            value: unless_sensitive(setting, value),
             source,
             read_only: false,
             synonyms,
@@ -152,8 +153,8 @@ pub fn group<'a>(
     layers: &'a Layers,
 ) -> impl Iterator<Item = Entry> + 'a {
     table::group().map(move |setting| {
-        let of_broker = format!("group.{}", setting.name);
-        let mut synonyms = match table::find_broker(&of_broker) {
+        let broker_name = format!("group.{}", setting.name);
+        let mut synonyms = match table::find_broker(&broker_name) {
             Some(row) => synonyms(setting, &[row.name], layers),
             None => defaults(setting),
         };
@@ -161,12 +162,12 @@ pub fn group<'a>(
         if let Some(own) = &own {
             synonyms.insert(0, synonym(setting, own, Source::DynamicGroup));
         }
-        let strongest = synonyms.first();
+        let effective = synonyms.first();
         Entry {
             name: setting.name.into(),
             setting,
-            value: strongest.and_then(|synonym| synonym.value.clone()),
-            source: strongest.map_or(Source::Default, |synonym| synonym.source),
+            value: effective.and_then(|synonym| synonym.value.clone()),
+            source: effective.map_or(Source::Default, |synonym| synonym.source),
             read_only: false,
             synonyms,
         }
@@ -222,7 +223,7 @@ fn synonyms(setting: &Setting, names: &[&'static str], layers: &Layers) -> Vec<S
                 .iter()
                 .find(|given| given.layer.source() == source);
             if let Some(given) = given {
-                let value = shown(setting, Some(given.text.clone()));
+                let value = unless_sensitive(setting, Some(given.text.clone()));
                 found.push(Synonym {
                     name: (*name).into(),
                     value,
@@ -236,13 +237,14 @@ fn synonyms(setting: &Setting, names: &[&'static str], layers: &Layers) -> Vec<S
     let itself = names.iter().find(|name| **name == setting.name);
     if let Some(name) = itself.or_else(|| names.first()) {
         let given = layers.given(name).iter();
-        let of_machine = given.clone().find(|given| given.layer == Layer::Machine);
-        let of_table = || table::find_broker(name).and_then(|row| row.default);
-        if let Some(default) = of_machine
+        let machine_default = given.clone().find(|given| given.layer == Layer::Machine);
+        let table_default = || table::find_broker(name).and_then(|row| row.default);
+        if let Some(default) = machine_default
             .map(|given| given.text.as_str())
-            .or_else(of_table)
+            .or_else(table_default)
         {
-            let (value, source) = (shown(setting, Some(default.to_owned())), Source::Default);
+            let value = unless_sensitive(setting, Some(default.to_owned()));
+            let source = Source::Default;
             found.push(Synonym {
                 name: (*name).into(),
                 value,
@@ -253,26 +255,26 @@ fn synonyms(setting: &Setting, names: &[&'static str], layers: &Layers) -> Vec<S
     found
 }
 
-fn shown(setting: &Setting, value: Option<String>) -> Option<String> {
+fn unless_sensitive(setting: &Setting, value: Option<String>) -> Option<String> {
     value.filter(|_| !setting.is_sensitive())
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::layers::Given;
-    use super::super::problem::Place;
+    use super::super::problem::Origin;
     use super::*;
 
     fn layers(values: &[(&str, &str)]) -> Layers {
         let mut layers = Layers::default();
         for (name, text) in values {
-            let (layer, place) = (Layer::File, Place::CommandLine("--override"));
+            let (layer, origin) = (Layer::File, Origin::CommandLine("--override"));
             layers.add(
                 name,
                 Given {
                     layer,
                     text: (*text).to_owned(),
-                    place,
+                    origin,
                 },
             );
         }
@@ -297,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn a_topic_tells_where_each_value_comes_from() {
+    fn topic_entries_have_their_source_and_synonyms() {
         let layers = layers(&[("log.retention.hours", "2")]);
         let none = BTreeMap::new();
         let entry = named(topic(&none, &layers), "retention.ms");

@@ -1,6 +1,7 @@
 //! The effective configuration: typed values, validated individually and against each other. Pure.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::path::Path;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -355,6 +356,13 @@ impl Settings {
 /// Parses validated values. Parsing cannot fail for a value that has passed validation.
 pub struct Reader<'a> {
     pub layers: &'a Layers,
+}
+
+/// Omits the values, which include passwords.
+impl fmt::Debug for Reader<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Reader").finish_non_exhaustive()
+    }
 }
 
 impl<'a> Reader<'a> {

@@ -8,29 +8,41 @@
 use host::logging::loggers::AUDIT;
 
 use super::address::RawAddress;
-use super::problem::{Notice, Place, Weight};
+use super::problem::{Notice, Origin, Severity};
 
 /// The cluster id for a new data directory, in Bitnami's images.
-pub(crate) const IDENTITY_OF_NEW_DATA: &str = "KAFKA_KRAFT_CLUSTER_ID";
+pub(crate) const INITIAL_CLUSTER_ID: &str = "KAFKA_KRAFT_CLUSTER_ID";
 /// These variables are translated into a Millrace log filter.
 const LOG_VARIABLES: [&str; 2] = ["KAFKA_LOG4J_ROOT_LOGLEVEL", "KAFKA_LOG4J_LOGGERS"];
 
 /// A setting taken from one environment variable.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Assignment {
-    pub name: String,
-    pub value: String,
+pub(crate) struct Assignment {
+    pub(crate) name: String,
+    pub(crate) value: String,
     pub(crate) variable: String,
+}
+
+/// The kinds of variables, lowest precedence first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Precedence {
+    InitialClusterId,
+    ClusterId,
+    KafkaCfg,
+    Kafka,
+    Millrace,
+    MillraceLog,
 }
 
 /// Returns the settings in the environment, lowest precedence first: `KAFKA_CFG_`, `KAFKA_`,
 /// `MILLRACE_`.
 pub(crate) fn assignments(variables: &[(String, String)]) -> Vec<Assignment> {
-    let mut found: Vec<(u8, Assignment)> = Vec::new();
-    let mut add = |rank: u8, name: String, value: &str, variable: &str| {
-        let (value, variable) = (value.to_owned(), variable.to_owned());
+    let mut found: Vec<(Precedence, Assignment)> = Vec::new();
+    let mut add = |precedence: Precedence, name: String, value: &str, variable: &str| {
+        let value = value.to_owned();
+        let variable = variable.to_owned();
         found.push((
-            rank,
+            precedence,
             Assignment {
                 name,
                 value,
@@ -39,29 +51,49 @@ pub(crate) fn assignments(variables: &[(String, String)]) -> Vec<Assignment> {
         ));
     };
     for (variable, value) in variables {
-        if variable == IDENTITY_OF_NEW_DATA {
-            add(0, "cluster.id".to_owned(), value, variable);
+        if variable == INITIAL_CLUSTER_ID {
+            add(
+                Precedence::InitialClusterId,
+                "cluster.id".to_owned(),
+                value,
+                variable,
+            );
         } else if variable == "CLUSTER_ID" {
-            add(1, "cluster.id".to_owned(), value, variable);
+            add(
+                Precedence::ClusterId,
+                "cluster.id".to_owned(),
+                value,
+                variable,
+            );
         } else if variable == "MILLRACE_LOG" {
-            add(5, "millrace.log.level".to_owned(), value, variable);
+            add(
+                Precedence::MillraceLog,
+                "millrace.log.level".to_owned(),
+                value,
+                variable,
+            );
         } else if let ("KAFKA_OPTS", Some(path)) = (variable.as_str(), jaas_file(value)) {
-            add(3, "millrace.jaas.file".to_owned(), path, variable);
+            add(
+                Precedence::Kafka,
+                "millrace.jaas.file".to_owned(),
+                path,
+                variable,
+            );
         } else if is_for_java(variable) || is_set_by_platform(variable, value) {
         } else if let Some(rest) = variable.strip_prefix("KAFKA_CFG_") {
-            add(2, property_name(rest), value, variable);
+            add(Precedence::KafkaCfg, property_name(rest), value, variable);
         } else if let Some(rest) = variable.strip_prefix("KAFKA_") {
-            add(3, property_name(rest), value, variable);
+            add(Precedence::Kafka, property_name(rest), value, variable);
         } else if let Some(rest) = variable.strip_prefix("MILLRACE_") {
             let name = format!("millrace.{}", property_name(rest));
-            add(4, name, value, variable);
+            add(Precedence::Millrace, name, value, variable);
         }
     }
     if let Some(filter) = log_filter(variables) {
         let name = "millrace.log.level".to_owned();
-        add(3, name, &filter, LOG_VARIABLES[0]);
+        add(Precedence::Kafka, name, &filter, LOG_VARIABLES[0]);
     }
-    found.sort_by_key(|(rank, _)| *rank);
+    found.sort_by_key(|(precedence, _)| *precedence);
     found
         .into_iter()
         .map(|(_, assignment)| assignment)
@@ -79,16 +111,23 @@ pub fn krb5_conf(options: &str) -> Option<&str> {
 }
 
 /// A system property that names a file, without the quotes that a shell would remove.
-pub(crate) fn path_property<'a>(options: &'a str, name: &str) -> Option<&'a str> {
+pub(crate) fn path_property<'assignment>(
+    options: &'assignment str,
+    name: &str,
+) -> Option<&'assignment str> {
     system_property(options, name).map(|path| path.trim_matches(['"', '\'']))
 }
 
 /// The value of `-Dname=value` among the options for a Java process; the last one counts.
-pub fn system_property<'a>(options: &'a str, name: &str) -> Option<&'a str> {
+pub fn system_property<'assignment>(
+    options: &'assignment str,
+    name: &str,
+) -> Option<&'assignment str> {
     options.split_whitespace().rev().find_map(|option| {
-        let option = match option.starts_with(['"', '\'']) {
-            true => option.trim_matches(['"', '\'']),
-            false => option,
+        let option = if option.starts_with(['"', '\'']) {
+            option.trim_matches(['"', '\''])
+        } else {
+            option
         };
         option
             .strip_prefix("-D")?
@@ -157,11 +196,11 @@ pub(crate) fn notice(variables: &[(String, String)]) -> Option<Notice> {
         .filter(|variable| is_for_java(variable))
         .filter(|variable| !(is_log_filter && LOG_VARIABLES.contains(&variable.as_str())));
     let mut names: Vec<_> = names
-        .map(|variable| (variable.clone(), Place::Environment(variable.clone())))
+        .map(|variable| (variable.clone(), Origin::Environment(variable.clone())))
         .collect();
     names.sort_by(|left, right| left.0.cmp(&right.0));
     (!names.is_empty()).then(|| Notice {
-        weight: Weight::Warning,
+        severity: Severity::Warning,
         names,
         reason: "for a Java process and its container image, without effect here".to_owned(),
     })
@@ -170,7 +209,7 @@ pub(crate) fn notice(variables: &[(String, String)]) -> Option<Notice> {
 /// Derives default listeners from the advertised ones, bound to every interface.
 pub(crate) fn advertised_listeners(assignments: &[Assignment]) -> Option<Assignment> {
     let mut advertised = assignments.iter().rev();
-    let advertised = advertised.find(|a| a.name == "advertised.listeners")?;
+    let advertised = advertised.find(|assignment| assignment.name == "advertised.listeners")?;
     let listeners = advertised.value.split(',').map(on_every_interface);
     Some(Assignment {
         name: "listeners".to_owned(),
@@ -249,11 +288,11 @@ mod tests {
     fn map(variables: &[(&str, &str)]) -> Vec<(String, String)> {
         let owned: Vec<_> = variables
             .iter()
-            .map(|(n, v)| ((*n).to_owned(), (*v).to_owned()))
+            .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
             .collect();
         assignments(&owned)
             .into_iter()
-            .map(|a| (a.name, a.value))
+            .map(|assignment| (assignment.name, assignment.value))
             .collect()
     }
 
@@ -293,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn variables_of_others_are_left_alone() {
+    fn unrelated_variables_are_ignored() {
         let others = [
             ("KAFKA_HEAP_OPTS", "-Xmx1g"),
             ("KAFKA_PORT", "tcp://10.0.0.1:9092"),
@@ -308,8 +347,8 @@ mod tests {
     }
 
     #[test]
-    fn variables_for_a_java_process_are_told_at_once() {
-        let told = |variables: &[(&str, &str)]| {
+    fn java_variables_get_one_warning() {
+        let warning = |variables: &[(&str, &str)]| {
             let own = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
             let variables: Vec<_> = variables.iter().map(own).collect();
             notice(&variables).map(|notice| notice.to_string())
@@ -324,8 +363,8 @@ mod tests {
         let expected = "environment KAFKA_HEAP_OPTS, environment KAFKA_JMX_PORT, environment \
                         KAFKA_LOG4J_OPTS: for a Java process and its container image, without \
                         effect here";
-        assert_eq!(told(&variables).as_deref(), Some(expected));
-        assert_eq!(told(&variables[4..]), None);
+        assert_eq!(warning(&variables).as_deref(), Some(expected));
+        assert_eq!(warning(&variables[4..]), None);
     }
 
     #[test]

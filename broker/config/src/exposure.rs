@@ -7,7 +7,7 @@ use super::effective::{Listener, Settings};
 use super::listeners::{HostPort, SecurityProtocol};
 use super::monitoring::ConsoleMode;
 use super::of_listener::OfListener;
-use super::problem::{Notice, Weight};
+use super::problem::{Notice, Severity};
 use crate::of_listener::client_auth;
 
 const ANONYMOUS: &str = "User:ANONYMOUS";
@@ -29,7 +29,7 @@ pub enum Authentication {
 impl Authentication {
     pub fn of(settings: &Settings, listener: &Listener) -> Self {
         let has_sasl = listener.protocol.has_sasl();
-        let requires_certificate = client_auth(&of_listener(settings, listener), has_sasl)
+        let requires_certificate = client_auth(&listener_settings(settings, listener), has_sasl)
             .filter(|_| listener.protocol.has_tls());
         match (has_sasl, requires_certificate) {
             (false, None) => Self::None,
@@ -88,14 +88,14 @@ fn open_listeners(settings: &Settings) -> impl Iterator<Item = &Listener> {
     listeners.filter(|listener| !listener.controller || settings.cluster.has_controller)
 }
 
-fn of_listener<'a>(settings: &'a Settings, listener: &Listener) -> OfListener<'a> {
+fn listener_settings<'a>(settings: &'a Settings, listener: &Listener) -> OfListener<'a> {
     OfListener::new(settings.layers(), &listener.endpoint.name)
 }
 
 fn describe_listener(settings: &Settings, listener: &Listener) -> String {
     let authentication = Authentication::of(settings, listener);
     let anyone = anyone_at(&listener.endpoint.host);
-    let mechanisms = describe_mechanisms(&of_listener(settings, listener));
+    let mechanisms = describe_mechanisms(&listener_settings(settings, listener));
     let clients = match authentication {
         Authentication::None => anyone.to_owned(),
         Authentication::OptionalCertificate => format!("{anyone} (client certificate optional)"),
@@ -120,7 +120,8 @@ fn describe_listener(settings: &Settings, listener: &Listener) -> String {
     } else {
         ""
     };
-    let (endpoint, protocol) = (&listener.endpoint, listener.protocol.name());
+    let endpoint = &listener.endpoint;
+    let protocol = listener.protocol.name();
     format!("{endpoint} [{protocol}{role}] {clients}: {permissions}")
 }
 
@@ -176,7 +177,7 @@ fn authentication_bypass(settings: &Settings, listener: &Listener) -> Option<Str
     }
     let name = &listener.endpoint.name;
     let remedy = if listener.protocol.has_tls() {
-        let setting = of_listener(settings, listener).own_name(CLIENT_AUTH);
+        let setting = listener_settings(settings, listener).own_name(CLIENT_AUTH);
         format!("set {setting}=required")
     } else {
         "map it to SASL_SSL, or to SSL with client certificates, in listener.security.protocol.map"
@@ -208,7 +209,7 @@ fn authentication_bypass(settings: &Settings, listener: &Listener) -> Option<Str
 
 /// As in Kafka, a `SASL_SSL` listener asks for client certificates only by a setting of its own.
 fn ignored_client_auth(settings: &Settings, listener: &Listener) -> Option<String> {
-    let own = of_listener(settings, listener);
+    let own = listener_settings(settings, listener);
     let is_ignored = listener.protocol == SecurityProtocol::SaslSsl
         && own.own(CLIENT_AUTH).is_none()
         && client_auth(&own, false).is_some();
@@ -223,10 +224,10 @@ fn ignored_client_auth(settings: &Settings, listener: &Listener) -> Option<Strin
 }
 
 fn warning(settings: &Settings, name: &str, reason: String) -> Option<Notice> {
-    let place = settings.value_of(name)?.place?.clone();
+    let origin = settings.value_of(name)?.origin?.clone();
     Some(Notice {
-        weight: Weight::Warning,
-        names: vec![(name.to_owned(), place)],
+        severity: Severity::Warning,
+        names: vec![(name.to_owned(), origin)],
         reason,
     })
 }

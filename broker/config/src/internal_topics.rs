@@ -17,7 +17,7 @@ pub struct InternalTopic {
     pub replicas_setting: &'static str,
     replicas: i16,
     /// The replication factor is configured, and so applies on a standalone node too.
-    replicas_given: bool,
+    is_replicas_configured: bool,
     /// The settings that differ from a topic's defaults.
     pub configs: Vec<(&'static str, String)>,
 }
@@ -25,7 +25,7 @@ pub struct InternalTopic {
 impl InternalTopic {
     /// A standalone node lowers the default to 1. A cluster never does: the topic would keep the lower factor for good.
     pub fn replication_factor(&self, is_standalone: bool) -> i16 {
-        if is_standalone && !self.replicas_given {
+        if is_standalone && !self.is_replicas_configured {
             1
         } else {
             self.replicas
@@ -38,7 +38,7 @@ impl InternalTopic {
             partitions: read.i32("offsets.topic.num.partitions"),
             replicas_setting: "offsets.topic.replication.factor",
             replicas: replicas(read, "offsets.topic.replication.factor"),
-            replicas_given: read.layers.is_given("offsets.topic.replication.factor"),
+            is_replicas_configured: read.layers.is_given("offsets.topic.replication.factor"),
             configs: vec![
                 ("cleanup.policy", "compact".to_owned()),
                 ("compression.type", "producer".to_owned()),
@@ -49,7 +49,8 @@ impl InternalTopic {
 
     pub(crate) fn remote_log_metadata(read: &Reader<'_>) -> Self {
         let given = |setting| {
-            tiering::of_metadata_topic(read, setting).and_then(|entry| entry.1.parse::<i16>().ok())
+            tiering::metadata_topic_setting(read, setting)
+                .and_then(|(_, value)| value.parse::<i16>().ok())
         };
         let configs = [
             ("cleanup.policy", "delete"),
@@ -67,7 +68,7 @@ impl InternalTopic {
             partitions: given("num.partitions").unwrap_or(50).into(),
             replicas_setting: "rlmm.config.remote.log.metadata.topic.replication.factor",
             replicas: given("replication.factor").unwrap_or(3),
-            replicas_given: given("replication.factor").is_some(),
+            is_replicas_configured: given("replication.factor").is_some(),
             configs: configs.map(|(name, value)| (name, value.to_owned())).into(),
         }
     }
@@ -79,7 +80,7 @@ impl InternalTopic {
             partitions: read.i32(&name("num.partitions")),
             replicas_setting: "share.coordinator.state.topic.replication.factor",
             replicas: replicas(read, &name("replication.factor")),
-            replicas_given: read.layers.is_given(&name("replication.factor")),
+            is_replicas_configured: read.layers.is_given(&name("replication.factor")),
             configs: vec![
                 ("cleanup.policy", "delete".to_owned()),
                 ("compression.type", "producer".to_owned()),
@@ -98,7 +99,7 @@ impl InternalTopic {
             partitions: read.i32("transaction.state.log.num.partitions"),
             replicas_setting: "transaction.state.log.replication.factor",
             replicas: replicas(read, "transaction.state.log.replication.factor"),
-            replicas_given: read
+            is_replicas_configured: read
                 .layers
                 .is_given("transaction.state.log.replication.factor"),
             configs: vec![

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::problem::Place;
+use super::problem::Origin;
 use super::table;
 
 /// The source of a value, lowest precedence first.
@@ -63,7 +63,7 @@ impl Layer {
 pub struct Given {
     pub layer: Layer,
     pub text: String,
-    pub place: Place,
+    pub origin: Origin,
 }
 
 /// An effective value.
@@ -72,7 +72,7 @@ pub struct Value<'a> {
     pub text: &'a str,
     pub source: Source,
     /// None for a default of the table.
-    pub place: Option<&'a Place>,
+    pub origin: Option<&'a Origin>,
 }
 
 /// All configured values by name. Each list has the highest precedence first.
@@ -98,7 +98,7 @@ impl Layers {
                 Given {
                     layer: Layer::File,
                     text: text.to_owned(),
-                    place: Place::Dynamic,
+                    origin: Origin::Dynamic,
                 },
             );
         }
@@ -137,7 +137,7 @@ impl Layers {
                     Given {
                         layer,
                         text: text.clone(),
-                        place: Place::Dynamic,
+                        origin: Origin::Dynamic,
                     },
                 );
             }
@@ -149,18 +149,19 @@ impl Layers {
     /// default.
     pub fn value_of(&self, name: &str) -> Option<Value<'_>> {
         if let Some(given) = self.given(name).first() {
-            let (source, place) = (given.layer.source(), Some(&given.place));
+            let source = given.layer.source();
+            let origin = Some(&given.origin);
             return Some(Value {
                 text: &given.text,
                 source,
-                place,
+                origin,
             });
         }
         let text = table::find_broker(name)?.default?;
         Some(Value {
             text,
             source: Source::Default,
-            place: None,
+            origin: None,
         })
     }
 
@@ -196,12 +197,12 @@ mod tests {
         Given {
             layer,
             text: text.to_owned(),
-            place: Place::CommandLine("--override"),
+            origin: Origin::CommandLine("--override"),
         }
     }
 
     #[test]
-    fn the_strongest_layer_counts_whatever_the_order_of_arrival() {
+    fn the_highest_layer_wins_in_any_order() {
         let mut layers = Layers::default();
         layers.add("num.partitions", given(Layer::Environment, "3"));
         layers.add("num.partitions", given(Layer::File, "2"));
@@ -218,11 +219,11 @@ mod tests {
     }
 
     #[test]
-    fn a_default_has_no_place() {
+    fn a_default_has_no_origin() {
         let layers = Layers::default();
         let value = layers.value_of("num.partitions").unwrap();
         assert_eq!(
-            (value.text, value.source, value.place),
+            (value.text, value.source, value.origin),
             ("1", Source::Default, None)
         );
         assert_eq!(layers.value_of("broker.rack"), None);
@@ -230,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn dynamic_values_lie_on_top_and_can_be_taken_away() {
+    fn dynamic_values_override_static_ones_until_removed() {
         let mut layers = Layers::default();
         layers.add("message.max.bytes", given(Layer::File, "1"));
         let values =
@@ -262,7 +263,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn values_are_kept_strongest_first_one_a_layer(arrivals in prop::collection::vec(0_usize..8, 1..12)) {
+        fn values_are_sorted_by_precedence_with_one_per_layer(arrivals in prop::collection::vec(0_usize..8, 1..12)) {
             let mut layers = Layers::default();
             for (time, index) in arrivals.iter().enumerate() {
                 layers.add("num.partitions", given(LAYERS[*index], &time.to_string()));

@@ -4,10 +4,11 @@
 //!
 //! A value starts as text with its origin and is stored in `layers`. It is validated alone
 //! (`notices`) and against other values (`relations`), and then parsed into `Settings`.
-//! `DescribeConfigs` reads `describe`. All but `load` and `of_tool` is pure.
+//! `DescribeConfigs` reads `describe`. All but `load` and `client_properties` is pure.
 
 pub mod access;
 pub mod address;
+pub mod client_properties;
 pub mod cluster;
 pub mod consumer_groups;
 pub mod describe;
@@ -26,7 +27,6 @@ pub mod monitoring;
 mod notices;
 pub mod of_group;
 pub mod of_listener;
-pub mod of_tool;
 pub mod pattern;
 pub mod problem;
 pub mod properties;

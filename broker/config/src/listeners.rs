@@ -62,20 +62,20 @@ impl Endpoint {
     /// # Errors
     /// Fails if the text is not a valid `NAME://host:port`.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let wrong = || format!("{text:?} is not NAME://host:port");
-        let (name, address) = text.split_once("://").ok_or_else(wrong)?;
-        let address = RawAddress::split(address).ok_or_else(wrong)?;
+        let invalid = || format!("{text:?} is not NAME://host:port");
+        let (name, address) = text.split_once("://").ok_or_else(invalid)?;
+        let address = RawAddress::split(address).ok_or_else(invalid)?;
         let port = address.port;
         let port = port
             .parse::<u16>()
             .map_err(|_| format!("{port:?} in {text:?} is not a port"))?;
-        let named = !name.is_empty()
+        let is_valid_name = !name.is_empty()
             && name
                 .chars()
                 .all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.'));
-        let host = address.strict_host().ok_or_else(wrong)?;
-        if !named || host.contains(['/', '[', ']', ' ']) {
-            return Err(wrong());
+        let host = address.strict_host().ok_or_else(invalid)?;
+        if !is_valid_name || host.contains(['/', '[', ']', ' ']) {
+            return Err(invalid());
         }
         Ok(Self {
             name: name.to_ascii_uppercase(),
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_endpoints_are_refused() {
+    fn invalid_endpoints_are_rejected() {
         for text in [
             "9092",
             "PLAINTEXT://host",
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn the_protocol_map_names_what_it_does_not_know() {
+    fn an_unknown_protocol_is_named_in_the_error() {
         let map = parse_protocol_map("INTERNAL:PLAINTEXT, external:ssl").unwrap();
         assert_eq!(map[1], ("EXTERNAL".to_owned(), SecurityProtocol::Ssl));
         assert!(parse_protocol_map("A:TLS").unwrap_err().contains("TLS"));
@@ -211,7 +211,7 @@ mod tests {
         }
 
         #[test]
-        fn any_text_is_an_endpoint_or_a_refusal(text in ".{0,40}") {
+        fn parsing_never_panics(text in ".{0,40}") {
             drop(Endpoint::parse_list(&text));
         }
     }

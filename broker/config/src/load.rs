@@ -13,7 +13,7 @@ use super::environment;
 use super::exposure;
 use super::layers::{Given, Layer, Layers};
 use super::memory;
-use super::problem::{ConfigError, Notice, Place, Weight};
+use super::problem::{ConfigError, Notice, Origin, Severity};
 use super::properties;
 use super::providers::{self, Sources};
 use super::setting::list_elements;
@@ -73,11 +73,21 @@ pub fn load(inputs: &Inputs, machine: &Machine) -> Result<(Settings, Vec<Notice>
     let variables = environment::without_empty(&inputs.environment);
     let assignments = environment::assignments(&variables);
     let listeners = environment::advertised_listeners(&assignments);
-    let assignments = assignments.into_iter().map(|a| (Layer::Environment, a));
-    let listeners = listeners.map(|a| (Layer::Fallback, a));
+    let assignments = assignments
+        .into_iter()
+        .map(|assignment| (Layer::Environment, assignment));
+    let listeners = listeners.map(|assignment| (Layer::Fallback, assignment));
     for (layer, assignment) in assignments.chain(listeners) {
-        let (text, place) = (assignment.value, Place::Environment(assignment.variable));
-        layers.add(&assignment.name, Given { layer, text, place });
+        let text = assignment.value;
+        let origin = Origin::Environment(assignment.variable);
+        layers.add(
+            &assignment.name,
+            Given {
+                layer,
+                text,
+                origin,
+            },
+        );
     }
     add_values(&mut layers, Layer::CommandLine, &inputs.overrides);
     let sources = provider_sources(&inputs.environment);
@@ -89,7 +99,7 @@ pub fn load(inputs: &Inputs, machine: &Machine) -> Result<(Settings, Vec<Notice>
         Settings::resolve(layers, machine).map_err(ConfigError::Invalid)?;
     notices.extend(exposure::warnings(&settings));
     notices.extend(environment::notice(&variables));
-    notices.extend(keep_identity(&mut settings));
+    notices.extend(keep_stored_cluster_id(&mut settings));
 
     Ok((settings, notices))
 }
@@ -117,17 +127,17 @@ pub(crate) fn provider_sources(variables: &[(String, String)]) -> Sources<'_> {
 /// Moves the directory that was first on earlier runs to the front, whatever the configured order,
 /// because it holds the node's identity.
 fn ordered_directories(layers: &Layers) -> Option<(&'static str, Given)> {
-    let of = |name| {
+    let configured = |name| {
         let given = layers.given(name).first()?;
         (!given.text.trim().is_empty()).then(|| (name, given.clone()))
     };
-    let (name, given) = of("log.dirs").or_else(|| of("log.dir"))?;
+    let (name, given) = configured("log.dirs").or_else(|| configured("log.dir"))?;
     let mut directories: Vec<_> = list_elements(&given.text).collect();
     let has = |directory: &str, file| Path::new(directory).join(file).exists();
-    let first = (0..directories.len()).min_by_key(|at| {
+    let first = (0..directories.len()).min_by_key(|index| {
         (
-            has(directories[*at], FURTHER_MARK),
-            !has(directories[*at], LOCK_FILE),
+            has(directories[*index], FURTHER_MARK),
+            !has(directories[*index], LOCK_FILE),
         )
     })?;
     directories[..=first].rotate_right(1);
@@ -135,48 +145,57 @@ fn ordered_directories(layers: &Layers) -> Option<(&'static str, Given)> {
     (first > 0).then_some((name, Given { text, ..given }))
 }
 
-/// [`environment::IDENTITY_OF_NEW_DATA`] is for a new data directory; one that has an identity keeps it.
-fn keep_identity(settings: &mut Settings) -> Option<Notice> {
-    let place = Place::Environment(environment::IDENTITY_OF_NEW_DATA.to_owned());
+/// [`environment::INITIAL_CLUSTER_ID`] is for a new data directory; one that has an identity keeps it.
+fn keep_stored_cluster_id(settings: &mut Settings) -> Option<Notice> {
+    let origin = Origin::Environment(environment::INITIAL_CLUSTER_ID.to_owned());
     let given = settings.value_of("cluster.id")?;
-    if given.place != Some(&place) {
+    if given.origin != Some(&origin) {
         return None;
     }
     let bytes = fs::read(settings.metadata_dir.join("meta.properties")).ok()?;
-    let kept = properties::parse(&properties::decode(&bytes));
-    let kept = kept
+    let stored = properties::parse(&properties::decode(&bytes));
+    let stored = stored
         .into_iter()
         .find(|property| property.name == "cluster.id")?;
-    if kept.value == given.text.trim() {
+    if stored.value == given.text.trim() {
         return None;
     }
     let reason = format!(
         "not used: the data directory belongs to cluster {}",
-        kept.value
+        stored.value
     );
-    settings.cluster_id = Some(kept.value);
+    settings.cluster_id = Some(stored.value);
     Some(Notice {
-        weight: Weight::Warning,
-        names: vec![("cluster.id".to_owned(), place)],
+        severity: Severity::Warning,
+        names: vec![("cluster.id".to_owned(), origin)],
         reason,
     })
 }
 
 fn add_values(layers: &mut Layers, layer: Layer, values: &[Override]) {
     for Override { name, value, flag } in values {
-        let (text, place) = (value.clone(), Place::CommandLine(flag));
-        layers.add(name, Given { layer, text, place });
+        let text = value.clone();
+        let origin = Origin::CommandLine(flag);
+        layers.add(
+            name,
+            Given {
+                layer,
+                text,
+                origin,
+            },
+        );
     }
 }
 
-pub fn read_file(path: &Path) -> Result<String, ConfigError> {
+pub(crate) fn read_file(path: &Path) -> Result<String, ConfigError> {
     let unreadable = |source| ConfigError::Unreadable {
         path: path.to_owned(),
         source,
     };
     let bytes = fs::metadata(path).map_err(unreadable)?.len();
     if bytes > FILE_BYTES_MAX {
-        let (path, bytes_max) = (path.to_owned(), FILE_BYTES_MAX);
+        let path = path.to_owned();
+        let bytes_max = FILE_BYTES_MAX;
         return Err(ConfigError::TooLong {
             path,
             bytes,
@@ -190,7 +209,7 @@ pub fn read_file(path: &Path) -> Result<String, ConfigError> {
 fn add_file(layers: &mut Layers, layer: Layer, path: &Path, text: &str) {
     let path: Arc<str> = path.to_string_lossy().into();
     for property in properties::parse(text) {
-        let place = Place::File {
+        let origin = Origin::File {
             path: Arc::clone(&path),
             line: property.line,
         };
@@ -199,7 +218,7 @@ fn add_file(layers: &mut Layers, layer: Layer, path: &Path, text: &str) {
             Given {
                 layer,
                 text: property.value,
-                place,
+                origin,
             },
         );
     }

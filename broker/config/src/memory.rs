@@ -2,12 +2,12 @@
 //! less than a 64 GB machine. Pure.
 
 use super::layers::{Given, Layer, Layers};
-use super::problem::Place;
+use super::problem::Origin;
 use super::table;
 
 /// Each entry has a setting, the divisor of the available memory that it may use, and its minimum.
 /// The table defaults apply from 4 GiB of memory, or from 24 GiB for the largest.
-const PARTS: [(&str, u64, u64); 7] = [
+const MEMORY_SHARES: [(&str, u64, u64); 7] = [
     ("millrace.remote.memory.bytes", 32, 1 << 20),
     ("millrace.tail.bytes", 16, 1 << 20),
     ("millrace.tail.bytes.max", 8, 1 << 20),
@@ -19,16 +19,24 @@ const PARTS: [(&str, u64, u64); 7] = [
 
 /// Adds the defaults that are smaller than those of the table.
 pub(crate) fn add_defaults(layers: &mut Layers, memory_bytes: u64) {
-    for (name, part, least) in PARTS {
+    for (name, divisor, min) in MEMORY_SHARES {
         let table_default = table::find_broker(name).and_then(|row| row.default);
-        let usual = table_default.and_then(|text| text.parse::<u64>().ok());
-        let bytes = (memory_bytes / part).max(least);
-        if usual.is_some_and(|usual| bytes < usual) {
-            let (layer, text) = (Layer::Machine, bytes.to_string());
-            let place = Place::Memory {
+        let default = table_default.and_then(|text| text.parse::<u64>().ok());
+        let bytes = (memory_bytes / divisor).max(min);
+        if default.is_some_and(|default| bytes < default) {
+            let layer = Layer::Machine;
+            let text = bytes.to_string();
+            let origin = Origin::Memory {
                 bytes: memory_bytes,
             };
-            layers.add(name, Given { layer, text, place });
+            layers.add(
+                name,
+                Given {
+                    layer,
+                    text,
+                    origin,
+                },
+            );
         }
     }
 }
@@ -53,7 +61,10 @@ mod tests {
     #[test]
     fn together_the_defaults_are_less_than_half_of_a_small_memory() {
         for memory in [128_u64 << 20, 300 << 20, 1 << 30] {
-            let all: u64 = PARTS.iter().map(|(name, ..)| value(memory, name)).sum();
+            let all: u64 = MEMORY_SHARES
+                .iter()
+                .map(|(name, ..)| value(memory, name))
+                .sum();
             assert!(all < memory / 2, "{all} of {memory}");
         }
         assert_eq!(value(0, "fetch.max.bytes"), 1 << 20);

@@ -7,7 +7,7 @@ use super::effective::Listener;
 use super::layers::{Given, Layer, Layers};
 use super::listeners::SecurityProtocol;
 use super::of_listener::{LISTENER_PREFIX, OfListener};
-use super::problem::{Notice, Place, Problem, Weight};
+use super::problem::{Notice, Origin, Problem, Severity};
 use super::replication::SELECTORS;
 use super::setting::{Kind, Setting, Treatment, parse_integer};
 use super::table;
@@ -15,7 +15,7 @@ use super::table;
 /// Returns the problems of individual values, ordered by name and then by precedence.
 pub(crate) fn problems(layers: &Layers) -> Vec<Problem> {
     problems_of(layers, |name, given| match table::find_broker(name) {
-        Some(setting) => wrong_value(name, setting, given),
+        Some(setting) => invalid_value(name, setting, given),
         None => name
             .starts_with(OWN_PREFIX)
             .then(|| unknown_name(name, given)),
@@ -51,14 +51,14 @@ fn problems_of(
 
 fn unknown_name(name: &str, given: &Given) -> Problem {
     Problem {
-        place: Some(given.place.clone()),
+        origin: Some(given.origin.clone()),
         name: name.to_owned(),
         value: None,
         reason: unknown(name),
     }
 }
 
-fn wrong_value(name: &str, setting: &Setting, given: &Given) -> Option<Problem> {
+fn invalid_value(name: &str, setting: &Setting, given: &Given) -> Option<Problem> {
     let reason = match (setting.check(&given.text), setting.treatment) {
         (Err(reason), _) => reason,
         (Ok(()), Treatment::Refused(reason))
@@ -69,7 +69,7 @@ fn wrong_value(name: &str, setting: &Setting, given: &Given) -> Option<Problem> 
         (Ok(()), _) => return None,
     };
     Some(Problem {
-        place: Some(given.place.clone()),
+        origin: Some(given.origin.clone()),
         name: name.to_owned(),
         value: (!setting.is_sensitive()).then(|| given.text.clone()),
         reason,
@@ -109,27 +109,27 @@ fn is_default(setting: &Setting, text: &str) -> bool {
 /// Returns the notices, one per reason, each with the names that it applies to.
 pub(crate) fn notices(layers: &Layers, listeners: &[Listener]) -> Vec<Notice> {
     let mut notices = Vec::new();
-    let has_others = cluster::has_others(layers);
+    let is_clustered = cluster::is_clustered(layers);
 
     for (name, list) in layers.iter() {
         let Some(given) = list.first() else { continue };
-        if given.place == Place::Dynamic {
+        if given.origin == Origin::Dynamic {
             continue;
         }
-        let found = without_usual_effect(name, given, has_others);
+        let found = without_usual_effect(name, given, is_clustered);
         let found = found.or_else(|| {
             let row = table::find_broker(name).filter(|row| !is_default(row, &given.text))?;
             let reason = unused_security(name, row, layers, listeners)
                 .or_else(|| unused_by_listener(name, row, layers, listeners))?;
-            Some((Weight::Warning, reason.to_owned()))
+            Some((Severity::Warning, reason.to_owned()))
         });
-        if let Some((weight, reason)) = found {
-            add(&mut notices, weight, reason, name, &given.place);
+        if let Some((severity, reason)) = found {
+            add(&mut notices, severity, reason, name, &given.origin);
         }
-        for weaker in &list[1..] {
-            let is_default = weaker.layer <= Layer::Fallback;
-            if !is_default && weaker.text.trim() != given.text.trim() {
-                add_unused(&mut notices, name, weaker, &given.place);
+        for overridden in &list[1..] {
+            let is_default = overridden.layer <= Layer::Fallback;
+            if !is_default && overridden.text.trim() != given.text.trim() {
+                add_unused(&mut notices, name, overridden, &given.origin);
             }
         }
     }
@@ -138,7 +138,7 @@ pub(crate) fn notices(layers: &Layers, listeners: &[Listener]) -> Vec<Notice> {
         && dir.layer > Layer::Fallback
         && !dirs.text.trim().is_empty()
     {
-        add_unused(&mut notices, "log.dir", dir, &dirs.place);
+        add_unused(&mut notices, "log.dir", dir, &dirs.origin);
     }
     notices
 }
@@ -200,22 +200,26 @@ fn unused_by_listener(
     }
 }
 
-fn without_usual_effect(name: &str, given: &Given, has_others: bool) -> Option<(Weight, String)> {
+fn without_usual_effect(
+    name: &str,
+    given: &Given,
+    is_clustered: bool,
+) -> Option<(Severity, String)> {
     let Some(setting) = table::find_broker(name) else {
-        return Some((Weight::Warning, unknown(name)));
+        return Some((Severity::Warning, unknown(name)));
     };
     match setting.treatment {
-        Treatment::Honoured if !has_others && needs_more_brokers(setting, &given.text) => {
-            Some((Weight::Warning, MORE_BROKERS.to_owned()))
+        Treatment::Honoured if !is_clustered && needs_more_brokers(setting, &given.text) => {
+            Some((Severity::Warning, MORE_BROKERS.to_owned()))
         }
         Treatment::Honoured if is_unknown_selector(setting, &given.text) => {
-            Some((Weight::Warning, UNKNOWN_SELECTOR.to_owned()))
+            Some((Severity::Warning, UNKNOWN_SELECTOR.to_owned()))
         }
         Treatment::Later(_) if is_default(setting, &given.text) => None,
         Treatment::Honoured | Treatment::Refused(_) => None,
-        Treatment::Mapped(reason) => Some((Weight::Remark, reason.to_owned())),
+        Treatment::Mapped(reason) => Some((Severity::Info, reason.to_owned())),
         Treatment::Later(reason) | Treatment::Ignored(reason) => {
-            Some((Weight::Warning, reason.to_owned()))
+            Some((Severity::Warning, reason.to_owned()))
         }
     }
 }
@@ -235,17 +239,17 @@ fn needs_more_brokers(setting: &Setting, text: &str) -> bool {
         && parse_integer(setting, text).is_some_and(|replicas| replicas > 1)
 }
 
-fn add_unused(notices: &mut Vec<Notice>, name: &str, unused: &Given, used: &Place) {
+fn add_unused(notices: &mut Vec<Notice>, name: &str, unused: &Given, used: &Origin) {
     let reason = format!("not used: {used} counts");
-    add(notices, Weight::Remark, reason, name, &unused.place);
+    add(notices, Severity::Info, reason, name, &unused.origin);
 }
 
-fn add(notices: &mut Vec<Notice>, weight: Weight, reason: String, name: &str, place: &Place) {
-    let entry = (name.to_owned(), place.clone());
+fn add(notices: &mut Vec<Notice>, severity: Severity, reason: String, name: &str, origin: &Origin) {
+    let entry = (name.to_owned(), origin.clone());
     match notices.iter_mut().find(|notice| notice.reason == reason) {
         Some(notice) => notice.names.push(entry),
         None => notices.push(Notice {
-            weight,
+            severity,
             names: vec![entry],
             reason,
         }),

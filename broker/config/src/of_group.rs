@@ -7,9 +7,9 @@ use crate::dynamic::{ConfigMap, DynamicConfigs};
 
 /// The overrides of one group.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct OfGroup<'a>(Option<&'a ConfigMap>);
+pub(crate) struct GroupOverrides<'a>(Option<&'a ConfigMap>);
 
-impl<'a> OfGroup<'a> {
+impl<'a> GroupOverrides<'a> {
     pub(crate) fn new(group_id: &str, configs: &'a dyn DynamicConfigs) -> Self {
         Self(configs.group_configs(group_id))
     }
@@ -28,33 +28,38 @@ impl<'a> OfGroup<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Bounded {
     default: i32,
-    least: i32,
-    most: i32,
+    min: i32,
+    max: i32,
     group_key: String,
 }
 
 impl Bounded {
     pub(crate) fn read(read: &Reader<'_>, kind: &str, name: &str) -> Self {
-        let [default, least, most] =
+        let [default, min, max] =
             ["", "min.", "max."].map(|bound| read.i32(&format!("group.{kind}.{bound}{name}")));
         Self {
             default,
-            least,
-            most,
+            min,
+            max,
             group_key: format!("{kind}.{name}"),
         }
     }
 
-    pub(crate) fn of(&self, group: OfGroup<'_>) -> i32 {
+    pub(crate) fn of(&self, group: GroupOverrides<'_>) -> i32 {
         self.bound(group.number(&self.group_key))
     }
 
     fn bound(&self, value: Option<i32>) -> i32 {
-        value.map_or(self.default, |value| value.min(self.most).max(self.least))
+        value.map_or(self.default, |value| value.min(self.max).max(self.min))
     }
 
     /// Like `of`, for a setting whose default is a dynamic per-broker or cluster-wide config.
-    fn of_dynamic(&self, group: OfGroup<'_>, node_id: i32, configs: &dyn DynamicConfigs) -> i32 {
+    fn of_dynamic(
+        &self,
+        group: GroupOverrides<'_>,
+        node_id: i32,
+        configs: &dyn DynamicConfigs,
+    ) -> i32 {
         let dynamic_default = |values: Option<&ConfigMap>| {
             let text = values?.get(format!("group.{}", self.group_key).as_str())?;
             text.trim().parse().ok()
@@ -98,7 +103,7 @@ impl MembershipSettings {
     }
 
     pub fn of(&self, group_id: &str, configs: &dyn DynamicConfigs) -> Membership {
-        let group = OfGroup::new(group_id, configs);
+        let group = GroupOverrides::new(group_id, configs);
         Membership {
             session_timeout_ms: self.session_timeout.of(group),
             heartbeat_interval_ms: self.heartbeat_interval.of(group),

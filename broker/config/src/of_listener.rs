@@ -102,10 +102,12 @@ impl<'a> OfListener<'a> {
 
     /// The maximum message size before authentication. Two settings can set it.
     pub fn login_bytes_max(&self) -> usize {
-        let (layers, own) = (self.layers, "millrace.unauthenticated.request.bytes");
-        match layers.is_given(own) {
-            true => Reader { layers }.i32(own).unsigned_abs() as usize,
-            false => self.number("sasl.server.max.receive.size"),
+        let layers = self.layers;
+        let own = "millrace.unauthenticated.request.bytes";
+        if layers.is_given(own) {
+            Reader { layers }.i32(own).unsigned_abs() as usize
+        } else {
+            self.number("sasl.server.max.receive.size")
         }
     }
 
@@ -121,9 +123,10 @@ impl<'a> OfListener<'a> {
 /// Whether certificates of clients are required; `None` when none is asked for.
 pub fn client_auth(settings: &OfListener<'_>, has_sasl: bool) -> Option<bool> {
     let name = "ssl.client.auth";
-    let text = match has_sasl {
-        true => settings.own(name).unwrap_or_default(),
-        false => settings.text(name),
+    let text = if has_sasl {
+        settings.own(name).unwrap_or_default()
+    } else {
+        settings.text(name)
     };
     match text.to_ascii_lowercase().as_str() {
         "required" => Some(true),

@@ -8,7 +8,7 @@ use thiserror::Error;
 
 /// The origin of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum Origin {
     /// Lines count from 1.
     File { path: Arc<str>, line: u32 },
     /// An environment variable, by name.
@@ -21,7 +21,7 @@ pub enum Place {
     Dynamic,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File { path, line } => write!(f, "{path}:{line}"),
@@ -37,7 +37,7 @@ impl fmt::Display for Place {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// `None` if the value is a default that conflicts with another value.
-    pub place: Option<Place>,
+    pub origin: Option<Origin>,
     pub name: String,
     /// None when the name itself is wrong, or the value must not be shown.
     pub value: Option<String>,
@@ -46,8 +46,8 @@ pub struct Problem {
 
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(place) = &self.place {
-            write!(f, "{place}: ")?;
+        if let Some(origin) = &self.origin {
+            write!(f, "{origin}: ")?;
         }
         write!(f, "{}", self.name)?;
         if let Some(value) = &self.value {
@@ -58,9 +58,9 @@ impl fmt::Display for Problem {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Weight {
+pub enum Severity {
     /// The setting takes effect in a different way.
-    Remark,
+    Info,
     /// The setting has no effect.
     Warning,
 }
@@ -68,21 +68,21 @@ pub enum Weight {
 /// Accepted values that have no effect, or a different one, for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Notice {
-    pub weight: Weight,
-    pub names: Vec<(String, Place)>,
+    pub severity: Severity,
+    pub names: Vec<(String, Origin)>,
     pub reason: String,
 }
 
 impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, (name, place)) in self.names.iter().enumerate() {
+        for (index, (name, origin)) in self.names.iter().enumerate() {
             let comma = if index == 0 { "" } else { ", " };
             // A variable meant for another program has no setting name, so only the origin is
             // printed.
-            if matches!(place, Place::Environment(variable) if variable == name) {
-                write!(f, "{comma}{place}")?;
+            if matches!(origin, Origin::Environment(variable) if variable == name) {
+                write!(f, "{comma}{origin}")?;
             } else {
-                write!(f, "{comma}{name} ({place})")?;
+                write!(f, "{comma}{name} ({origin})")?;
             }
         }
         write!(f, ": {}", self.reason)

@@ -133,7 +133,8 @@ fn unescape(text: &str) -> String {
 /// replacement character.
 fn utf16_escapes(text: &str) -> (Vec<u16>, &str) {
     const REPLACEMENT: u16 = 0xFFFD;
-    let (mut units, mut rest) = (Vec::new(), text);
+    let mut units = Vec::new();
+    let mut rest = text;
     while let Some(digits) = rest.strip_prefix('u') {
         let end = digits
             .char_indices()

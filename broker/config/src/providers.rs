@@ -14,6 +14,8 @@ use super::setting::{Treatment, list_elements};
 use super::table;
 use crate::pattern::Pattern;
 
+const JAVA_PROVIDER: &str = "refused: its value comes from a Java class, which cannot be loaded; there is no JVM in this process";
+
 /// Where a provider finds values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Provider {
@@ -27,7 +29,7 @@ enum Provider {
 /// Reads variables and files for the providers.
 pub(crate) struct Sources<'a> {
     pub(crate) variables: &'a [(String, String)],
-    pub file: &'a dyn Fn(&Path) -> Option<String>,
+    pub(crate) file: &'a dyn Fn(&Path) -> Option<String>,
 }
 
 /// Replaces the references with their values.
@@ -49,25 +51,37 @@ pub(crate) fn resolve(layers: &mut Layers, sources: &Sources<'_>) -> Result<(), 
             )
         })
         .collect();
-    let (mut problems, mut store_references) = (Vec::new(), Vec::new());
+    let mut problems = Vec::new();
+    let mut store_references = Vec::new();
     layers.for_each(|name, given| {
-        let is_secret = table::find_broker(name).is_some_and(|setting| setting.is_sensitive() && setting.treatment == Treatment::Honoured);
-        if is_of_store(name) && given.text.contains("${") {
+        let is_secret = table::find_broker(name).is_some_and(|setting| {
+            setting.is_sensitive() && setting.treatment == Treatment::Honoured
+        });
+        if is_store_setting(name) && given.text.contains("${") {
             store_references.push((name.to_owned(), given.clone()));
         }
-        let mut refusal = None;
-        given.text = replaced(&given.text, |reference| {
-            let (_, provider, allowed) = providers.iter().find(|(name, ..)| name == reference.provider)?;
+        let mut error = None;
+        given.text = substitute(&given.text, |reference| {
+            let mut all = providers.iter();
+            let (_, provider, allowed) = all.find(|(name, ..)| name == reference.provider)?;
             let value = sources.value(*provider, allowed, reference);
             if *provider == Provider::Unavailable {
-                refusal = Some(String::from("refused: its value comes from a Java class, which cannot be loaded; there is no JVM in this process"));
+                error = Some(JAVA_PROVIDER.to_owned());
             } else if is_secret && value.is_none() {
-                let Reference { provider, path, key } = reference;
-                refusal = Some(format!("the provider {provider} does not have, or may not read, {:?}", Path::new(path).join(key)));
+                let provider = reference.provider;
+                let path = Path::new(reference.path).join(reference.key);
+                error = Some(format!(
+                    "the provider {provider} does not have, or may not read, {path:?}"
+                ));
             }
             value
         });
-        problems.extend(refusal.map(|reason| Problem { place: Some(given.place.clone()), name: name.to_owned(), value: None, reason }));
+        problems.extend(error.map(|reason| Problem {
+            origin: Some(given.origin.clone()),
+            name: name.to_owned(),
+            value: None,
+            reason,
+        }));
     });
     layers.store_references = store_references;
     if problems.is_empty() {
@@ -111,7 +125,7 @@ pub(crate) fn resolve_stores_again(layers: &Layers, sources: &Sources<'_>) -> La
     current
 }
 
-fn is_of_store(name: &str) -> bool {
+fn is_store_setting(name: &str) -> bool {
     let parts = ["ssl.keystore.", "ssl.truststore.", "ssl.key.password"];
     parts.iter().any(|part| name.contains(part))
 }
@@ -182,11 +196,12 @@ impl Sources<'_> {
 }
 
 /// Replaces each reference in the text that has a value.
-fn replaced<'a>(text: &'a str, mut value: impl FnMut(Reference<'a>) -> Option<String>) -> String {
-    let (mut plain, mut rest) = (String::new(), text);
+fn substitute<'a>(text: &'a str, mut value: impl FnMut(Reference<'a>) -> Option<String>) -> String {
+    let mut plain = String::new();
+    let mut rest = text;
     while let Some((before, after)) = rest.split_once("${") {
         plain.push_str(before);
-        let reference = after.split_once('}').and_then(|(inner, behind)| {
+        let reference = after.split_once('}').and_then(|(inner, remainder)| {
             let (provider, inner) = inner.split_once(':')?;
             let (path, key) = inner.split_once(':').unwrap_or(("", inner));
             let reference = Reference {
@@ -194,13 +209,14 @@ fn replaced<'a>(text: &'a str, mut value: impl FnMut(Reference<'a>) -> Option<St
                 path,
                 key,
             };
-            Some((reference, behind))
+            Some((reference, remainder))
         });
-        let answer = reference.and_then(|(reference, behind)| Some((value(reference)?, behind)));
-        match answer {
-            Some((value, behind)) => {
+        let resolved_value =
+            reference.and_then(|(reference, remainder)| Some((value(reference)?, remainder)));
+        match resolved_value {
+            Some((value, remainder)) => {
                 plain.push_str(&value);
-                rest = behind;
+                rest = remainder;
             }
             None => {
                 plain.push_str("${");
@@ -215,7 +231,7 @@ fn replaced<'a>(text: &'a str, mut value: impl FnMut(Reference<'a>) -> Option<St
 #[cfg(test)]
 mod tests {
     use super::super::layers::Given;
-    use super::super::problem::Place;
+    use super::super::problem::Origin;
     use super::*;
 
     const CLASSES: &str = "org.apache.kafka.common.config.provider";
@@ -249,8 +265,15 @@ mod tests {
             (setting, text.to_owned()),
         ];
         for (name, text) in values {
-            let (layer, place) = (Layer::File, Place::CommandLine("--override"));
-            layers.add(name, Given { layer, text, place });
+            let (layer, origin) = (Layer::File, Origin::CommandLine("--override"));
+            layers.add(
+                name,
+                Given {
+                    layer,
+                    text,
+                    origin,
+                },
+            );
         }
         let sources = Sources {
             variables: &[("ZONE".to_owned(), "a".to_owned())],
@@ -287,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn what_leads_nowhere_stays() {
+    fn an_unresolved_reference_stays_in_the_text() {
         for text in [
             "${env:NONE}",
             "${other:ZONE}",

@@ -17,7 +17,7 @@ const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 pub(crate) fn problem(layers: &Layers, name: &str, reason: impl Into<String>) -> Problem {
     let value = layers.value_of(name);
     Problem {
-        place: value.as_ref().and_then(|value| value.place.cloned()),
+        origin: value.as_ref().and_then(|value| value.origin.cloned()),
         name: name.to_owned(),
         value: value.map(|value| value.text.to_owned()),
         reason: reason.into(),
@@ -27,7 +27,7 @@ pub(crate) fn problem(layers: &Layers, name: &str, reason: impl Into<String>) ->
 /// Runs all checks except those of the listeners.
 pub(crate) fn check(layers: &Layers, problems: &mut Vec<Problem>) {
     let found = [
-        identity(layers),
+        node_id_conflict(layers),
         cluster_id(layers),
         cluster::check(layers),
         access::check(layers),
@@ -38,13 +38,14 @@ pub(crate) fn check(layers: &Layers, problems: &mut Vec<Problem>) {
         ip_overrides(layers),
     ];
     problems.extend(found.into_iter().flatten());
-    problems.extend(of_unknown_listeners(layers));
+    problems.extend(unknown_listeners(layers));
 }
 
-fn identity(layers: &Layers) -> Option<Problem> {
+fn node_id_conflict(layers: &Layers) -> Option<Problem> {
     let read = Reader { layers };
     let both = layers.is_given("node.id") && read.long("broker.id") >= 0;
-    let (node, broker) = (read.long("node.id"), read.long("broker.id"));
+    let node = read.long("node.id");
+    let broker = read.long("broker.id");
     (both && node != broker).then(|| {
         problem(
             layers,
@@ -86,8 +87,8 @@ fn request_memory(layers: &Layers) -> Option<Problem> {
         1.. => "queued.max.request.bytes",
         _ => "millrace.request.memory.bytes",
     };
-    let is_chosen = layers.value_of(name)?.source != Source::Default;
-    (is_chosen && read.long(name) < largest).then(|| {
+    let is_configured = layers.value_of(name)?.source != Source::Default;
+    (is_configured && read.long(name) < largest).then(|| {
         problem(
             layers,
             name,
@@ -105,12 +106,12 @@ fn ip_overrides(layers: &Layers) -> Option<Problem> {
 /// Parses `address:count` pairs, which are written like `host:port`.
 pub(crate) fn per_ip_overrides(text: &str) -> Result<Vec<(String, u32)>, String> {
     let pairs = list_elements(text).map(|element| {
-        let wrong = || format!("{element:?} is not address:count");
-        let parts = RawAddress::split(element).ok_or_else(wrong)?.trim();
-        let count = parts.port.parse::<u32>().map_err(|_| wrong())?;
+        let invalid = || format!("{element:?} is not address:count");
+        let parts = RawAddress::split(element).ok_or_else(invalid)?.trim();
+        let count = parts.port.parse::<u32>().map_err(|_| invalid())?;
         let address = parts.lenient_host();
         if address.is_empty() {
-            return Err(wrong());
+            return Err(invalid());
         }
         Ok((address.to_owned(), count))
     });
@@ -119,7 +120,7 @@ pub(crate) fn per_ip_overrides(text: &str) -> Result<Vec<(String, u32)>, String>
 
 /// Rejects settings for an unknown listener, because a misspelt name would silently leave the
 /// intended listener unsecured.
-fn of_unknown_listeners(layers: &Layers) -> Vec<Problem> {
+fn unknown_listeners(layers: &Layers) -> Vec<Problem> {
     let (Ok(endpoints), Ok(protocols)) = (endpoints(layers), protocols(layers)) else {
         return Vec::new();
     };
@@ -136,10 +137,10 @@ fn of_unknown_listeners(layers: &Layers) -> Vec<Problem> {
     };
     let unknown = layers.iter().filter_map(|(name, given)| {
         let own = name.strip_prefix(LISTENER_PREFIX)?;
-        let place = given.first()?.place.clone();
+        let origin = given.first()?.origin.clone();
         let reason = || format!("there is no such listener; there are {}", known.join(", "));
         (!is_known(own)).then(|| Problem {
-            place: Some(place),
+            origin: Some(origin),
             name: name.to_owned(),
             value: None,
             reason: reason(),
@@ -200,9 +201,10 @@ pub(crate) fn listeners(
 /// As in Kafka, a broker with advertised listeners but no `listeners` binds every interface.
 fn endpoints(layers: &Layers) -> Result<Vec<Endpoint>, Problem> {
     let name = "listeners";
-    let text = match layers.is_given(name) || !layers.is_given("advertised.listeners") {
-        true => Reader { layers }.text(name),
-        false => "PLAINTEXT://:9092",
+    let text = if layers.is_given(name) || !layers.is_given("advertised.listeners") {
+        Reader { layers }.text(name)
+    } else {
+        "PLAINTEXT://:9092"
     };
     let endpoints = Endpoint::parse_list(text).map_err(|reason| problem(layers, name, reason))?;
     if endpoints.is_empty() {
@@ -252,30 +254,30 @@ fn check_endpoints(
     controllers: &[String],
     problems: &mut Vec<Problem>,
 ) {
-    let mut refuse = |reason: String| problems.push(problem(layers, "listeners", reason));
+    let mut reject = |reason: String| problems.push(problem(layers, "listeners", reason));
     for (index, endpoint) in endpoints.iter().enumerate() {
         let same = |other: &&Endpoint| {
-            let hosts_meet = other.host == endpoint.host
+            let hosts_overlap = other.host == endpoint.host
                 || other.is_on_every_interface()
                 || endpoint.is_on_every_interface();
-            endpoint.port != 0 && other.port == endpoint.port && hosts_meet
+            endpoint.port != 0 && other.port == endpoint.port && hosts_overlap
         };
         if let Some(other) = endpoints[..index].iter().find(same) {
-            refuse(format!(
+            reject(format!(
                 "{} and {} have the same address",
                 other.name, endpoint.name
             ));
         }
     }
     let has_broker = cluster::has_broker(&Reader { layers });
-    let mut of_clients = endpoints
+    let mut client_endpoints = endpoints
         .iter()
         .filter(|endpoint| !controllers.contains(&endpoint.name));
-    match (has_broker, of_clients.next()) {
+    match (has_broker, client_endpoints.next()) {
         (true, None) => {
-            refuse("no listener is left for clients besides controller.listener.names".to_owned());
+            reject("no listener is left for clients besides controller.listener.names".to_owned());
         }
-        (false, Some(endpoint)) => refuse(format!(
+        (false, Some(endpoint)) => reject(format!(
             "{} is not in controller.listener.names, and process.roles=controller has no clients",
             endpoint.name
         )),
@@ -358,9 +360,10 @@ fn listener(
     let advertised = advertised.iter().find(|other| other.name == endpoint.name);
     let Endpoint { host, port, .. } = advertised.unwrap_or(&endpoint);
     // as in Kafka, an empty host is this machine
-    let (host, port) = match is_wildcard(host) {
-        true => ((machine.host_name)(), *port),
-        false => (host.clone(), *port),
+    let (host, port) = if is_wildcard(host) {
+        ((machine.host_name)(), *port)
+    } else {
+        (host.clone(), *port)
     };
     Listener {
         endpoint,
@@ -372,14 +375,15 @@ fn listener(
 }
 
 fn check_inter_broker(layers: &Layers, listeners: &[Listener], problems: &mut Vec<Problem>) {
-    let (name, read) = ("inter.broker.listener.name", Reader { layers });
+    let name = "inter.broker.listener.name";
+    let read = Reader { layers };
     if !layers.is_given(name) {
         let protocol = "security.inter.broker.protocol";
         let wanted = read.text(protocol);
-        let is_there = listeners
+        let exists = listeners
             .iter()
             .any(|listener| listener.endpoint.name == wanted);
-        if wanted != "PLAINTEXT" && !is_there && cluster::has_broker(&read) {
+        if wanted != "PLAINTEXT" && !exists && cluster::has_broker(&read) {
             let reason = "no listener has this name; add one, or set inter.broker.listener.name";
             problems.push(problem(layers, protocol, reason));
         }
@@ -395,7 +399,10 @@ fn check_inter_broker(layers: &Layers, listeners: &[Listener], problems: &mut Ve
     let wanted = read.text(name).to_ascii_uppercase();
     let served = |listener: &&Listener| !listener.controller && listener.endpoint.name == wanted;
 
-    if !wanted.is_empty() && !listeners.is_empty() && !listeners.iter().any(|l| served(&l)) {
+    if !wanted.is_empty()
+        && !listeners.is_empty()
+        && !listeners.iter().any(|listener| served(&listener))
+    {
         problems.push(problem(
             layers,
             name,

@@ -42,19 +42,19 @@ fn feature(name: &str) -> Option<Feature> {
 mod tests {
     use super::super::effective::Machine;
     use super::super::layers::{Given, Layer, Layers};
-    use super::super::problem::Place;
+    use super::super::problem::Origin;
     use super::*;
 
     fn settings(values: &[(&str, &str)]) -> Settings {
         let mut layers = Layers::default();
         for (name, text) in values {
-            let (layer, place) = (Layer::CommandLine, Place::CommandLine("--override"));
+            let (layer, origin) = (Layer::CommandLine, Origin::CommandLine("--override"));
             layers.add(
                 name,
                 Given {
                     layer,
                     text: (*text).to_owned(),
-                    place,
+                    origin,
                 },
             );
         }
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn rings_do_without_what_is_named() {
+    fn the_named_features_are_disabled() {
         assert_eq!(settings(&[]).ring_fallback(), Fallback::NONE);
         let fallback = settings(&[("millrace.io", "linux-5.10")]).ring_fallback();
         assert_eq!(fallback, Fallback::linux_5_10());

@@ -60,10 +60,10 @@ impl fmt::Display for Range {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Any => Ok(()),
-            Self::AtLeast(least) => write!(f, "at least {least}"),
-            Self::Between(least, most) => write!(f, "{least} to {most}"),
-            Self::BetweenOr(least, most, other) => write!(f, "{least} to {most}, or {other}"),
-            Self::Ratio(least, most) => write!(f, "{least} to {most}"),
+            Self::AtLeast(min) => write!(f, "at least {min}"),
+            Self::Between(min, max) => write!(f, "{min} to {max}"),
+            Self::BetweenOr(min, max, other) => write!(f, "{min} to {max}, or {other}"),
+            Self::Ratio(min, max) => write!(f, "{min} to {max}"),
             Self::NotEmpty => f.write_str("not empty"),
             Self::OneOf(values) => write!(f, "one of {}", values.join(", ")),
             Self::ListOf(values) => write!(f, "any of {}", values.join(", ")),
@@ -176,7 +176,7 @@ impl Setting {
         }
     }
 
-    fn check_integer(&self, text: &str, least: i64, most: i64) -> Result<(), String> {
+    fn check_integer(&self, text: &str, min: i64, max: i64) -> Result<(), String> {
         let Some(number) = parse_integer(self, text) else {
             let hint = number_with_unit(self.name, text)
                 .map(|number| format!("; write {number}"))
@@ -184,18 +184,16 @@ impl Setting {
             return Err(format!("expected {}{hint}", self.expectation()));
         };
         let within = match self.range {
-            Range::AtLeast(least) => number >= least,
-            Range::Between(least, most) => (least..=most).contains(&number),
-            Range::BetweenOr(least, most, other) => {
-                (least..=most).contains(&number) || number == other
-            }
+            Range::AtLeast(min) => number >= min,
+            Range::Between(min, max) => (min..=max).contains(&number),
+            Range::BetweenOr(min, max, other) => (min..=max).contains(&number) || number == other,
             Range::Any
             | Range::Ratio(..)
             | Range::NotEmpty
             | Range::OneOf(_)
             | Range::ListOf(_) => true,
         };
-        if within && (least..=most).contains(&number) {
+        if within && (min..=max).contains(&number) {
             Ok(())
         } else {
             Err(format!("out of range, expected {}", self.expectation()))
@@ -207,7 +205,7 @@ impl Setting {
             return Err(format!("expected {}", self.expectation()));
         };
         match self.range {
-            Range::Ratio(least, most) if number < least || number > most => {
+            Range::Ratio(min, max) if number < min || number > max => {
                 Err(format!("out of range, expected {}", self.expectation()))
             }
             Range::Any
@@ -226,9 +224,9 @@ impl Setting {
             return Err("expected a list that is not empty".to_owned());
         }
         if let Range::ListOf(allowed) = self.range
-            && let Some(stranger) = list_elements(text).find(|element| !allowed.contains(element))
+            && let Some(unknown) = list_elements(text).find(|element| !allowed.contains(element))
         {
-            return Err(format!("{stranger:?} is not {}", self.range));
+            return Err(format!("{unknown:?} is not {}", self.range));
         }
         Ok(())
     }
@@ -341,8 +339,8 @@ mod tests {
         let hours = setting("log.retention.hours", Kind::Int, Range::Any);
         assert_eq!(hours.check("7d"), Err("expected int; write 168".to_owned()));
         let bytes = setting("log.segment.bytes", Kind::Int, Range::AtLeast(1 << 20));
-        let refusal = bytes.check("64MiB").unwrap_err();
-        assert_eq!(refusal, "expected int, at least 1048576; write 67108864");
+        let error = bytes.check("64MiB").unwrap_err();
+        assert_eq!(error, "expected int, at least 1048576; write 67108864");
     }
 
     #[test]
@@ -363,8 +361,8 @@ mod tests {
         );
         assert_eq!(level.check("-1"), Ok(()));
         assert_eq!(level.check("9"), Ok(()));
-        let refusal = level.check("0").unwrap_err();
-        assert_eq!(refusal, "out of range, expected int, 1 to 9, or -1");
+        let error = level.check("0").unwrap_err();
+        assert_eq!(error, "out of range, expected int, 1 to 9, or -1");
         let int = setting("x", Kind::Int, Range::Any);
         assert!(int.check("2147483648").is_err(), "does not fit an int");
         let ratio = setting("x", Kind::Double, Range::Ratio(0.0, 1.0));
@@ -376,8 +374,8 @@ mod tests {
     fn enumerations_and_lists_name_what_they_accept() {
         let policy = setting("x", Kind::List, Range::ListOf(&["compact", "delete"]));
         assert_eq!(policy.check("compact, delete"), Ok(()));
-        let refusal = policy.check("delete,shred").unwrap_err();
-        assert_eq!(refusal, "\"shred\" is not any of compact, delete");
+        let error = policy.check("delete,shred").unwrap_err();
+        assert_eq!(error, "\"shred\" is not any of compact, delete");
         let one = setting("x", Kind::String, Range::OneOf(&["a", "b"]));
         assert_eq!(one.check("c"), Err("expected one of a, b".to_owned()));
         let flag = setting("x", Kind::Bool, Range::Any);

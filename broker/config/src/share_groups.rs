@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::effective::Reader;
-use super::of_group::{Bounded, MembershipSettings, OfGroup, count, millis};
+use super::of_group::{Bounded, GroupOverrides, MembershipSettings, count, millis};
 use crate::duration;
 use crate::dynamic::DynamicConfigs;
 
@@ -80,7 +80,7 @@ impl ShareGroupSettings {
     }
 
     pub fn delivery(&self, group_id: &str, configs: &dyn DynamicConfigs) -> DeliveryRules {
-        let group = OfGroup::new(group_id, configs);
+        let group = GroupOverrides::new(group_id, configs);
         DeliveryRules {
             lock_time: millis(self.lock_time.of(group)),
             deliveries_max: i16::try_from(self.deliveries.of(group)).unwrap_or(0),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::effective::Reader;
-use super::of_group::{MembershipSettings, OfGroup, millis};
+use super::of_group::{GroupOverrides, MembershipSettings, millis};
 use super::setting::list_elements;
 use crate::dynamic::DynamicConfigs;
 
@@ -31,13 +31,14 @@ impl StreamsGroupSettings {
 
     /// The number of standby replicas of each stateful task.
     pub fn standbys(&self, group_id: &str, configs: &dyn DynamicConfigs) -> i32 {
-        let own = OfGroup::new(group_id, configs).number("streams.num.standby.replicas");
+        let own = GroupOverrides::new(group_id, configs).number("streams.num.standby.replicas");
         own.map_or(self.standbys, |own| own.min(self.standbys_max))
     }
 
     /// How long the first member of an empty group waits for others.
     pub fn initial_delay(&self, group_id: &str, configs: &dyn DynamicConfigs) -> Duration {
-        let own = OfGroup::new(group_id, configs).number("streams.initial.rebalance.delay.ms");
+        let own =
+            GroupOverrides::new(group_id, configs).number("streams.initial.rebalance.delay.ms");
         millis(own.unwrap_or(self.initial_delay_ms))
     }
 }

@@ -1,7 +1,7 @@
 //! The table of settings: lookup, synonyms among broker settings, and suggestions for misspelt
 //! names. Pure; the rows are in `rows/`.
 
-use super::of_listener::LISTENER_PREFIX;
+use super::find_listener_setting::LISTENER_PREFIX;
 use super::rows;
 use super::setting::{Kind, Range, Setting, Treatment, Update};
 
@@ -13,7 +13,7 @@ pub fn broker() -> impl Iterator<Item = &'static Setting> {
         rows::cluster::CLUSTER,
         rows::groups::GROUPS_AND_TRANSACTIONS,
         rows::access::ACCESS,
-        rows::tls::ENCRYPTION_AND_LOGIN,
+        rows::tls::TLS_AND_SASL,
         rows::monitoring::MONITORING,
         rows::tiering::TIERING_SETTINGS,
         rows::millrace::MILLRACE,
@@ -42,7 +42,7 @@ pub fn find_broker(name: &str) -> Option<&'static Setting> {
     broker()
         .chain(rows::access::REMOVED_NAMES)
         .find(|setting| setting.name == name)
-        .or_else(|| of_listener(name))
+        .or_else(|| find_listener_setting(name))
         .or_else(|| {
             FAMILIES.iter().find(|family| {
                 name.strip_prefix(family.name)
@@ -53,22 +53,24 @@ pub fn find_broker(name: &str) -> Option<&'static Setting> {
 
 /// Finds the row of a per-listener setting: `listener.name.NAME.SETTING`, or for SASL also
 /// `listener.name.NAME.MECHANISM.SETTING`.
-fn of_listener(name: &str) -> Option<&'static Setting> {
-    let own = name.strip_prefix(LISTENER_PREFIX)?;
-    let is_own = |setting: &&Setting| {
-        let before = own.strip_suffix(setting.name);
+fn find_listener_setting(name: &str) -> Option<&'static Setting> {
+    let unprefixed = name.strip_prefix(LISTENER_PREFIX)?;
+    let is_suffix = |setting: &&Setting| {
+        let before = unprefixed.strip_suffix(setting.name);
         before.is_some_and(|before| before.len() > 1 && before.ends_with('.'))
     };
-    let found = broker().filter(is_own).max_by_key(|row| row.name.len())?;
+    let found = broker()
+        .filter(is_suffix)
+        .max_by_key(|row| row.name.len())?;
 
-    let is_of_listeners = found.name.starts_with("ssl.")
+    let is_per_listener = found.name.starts_with("ssl.")
         || found.name.starts_with("sasl.")
-        || OF_LISTENERS.contains(&found.name);
-    is_of_listeners.then_some(found)
+        || LISTENER_SETTINGS.contains(&found.name);
+    is_per_listener.then_some(found)
 }
 
 /// The per-listener settings other than those of TLS and SASL.
-const OF_LISTENERS: [&str; 6] = [
+const LISTENER_SETTINGS: [&str; 6] = [
     "connection.failed.authentication.delay.ms",
     "connections.max.reauth.ms",
     "principal.builder.class",
@@ -85,7 +87,7 @@ pub fn find_topic(name: &str) -> Option<&'static Setting> {
         .or_else(|| {
             FAMILIES
                 .iter()
-                .find(|f| f.name == "confluent." && name.starts_with(f.name))
+                .find(|family| family.name == "confluent." && name.starts_with(family.name))
         })
 }
 
@@ -150,11 +152,11 @@ pub(crate) fn nearest<'a>(
         .take(NAME_CHARS_MAX)
         .collect::<String>()
         .to_lowercase();
-    let most = (wanted.chars().count() / 4).max(2);
+    let max = (wanted.chars().count() / 4).max(2);
     known
         .map(|setting| (distance(&wanted, setting.name), setting.name))
         .min_by_key(|(distance, _)| *distance)
-        .filter(|(distance, _)| *distance <= most)
+        .filter(|(distance, _)| *distance <= max)
         .map(|(_, name)| name)
 }
 
@@ -192,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn every_name_stands_once() {
+    fn names_are_unique() {
         let names: Vec<_> = broker().map(|setting| setting.name).collect();
         assert_eq!(names.iter().collect::<BTreeSet<_>>().len(), names.len());
         let names: Vec<_> = topic().map(|setting| setting.name).collect();
@@ -209,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_misspelt_name_finds_its_neighbour() {
+    fn a_misspelt_name_gets_a_suggestion() {
         assert_eq!(
             nearest("log.retention.hour", broker()),
             Some("log.retention.hours")

@@ -83,7 +83,10 @@ pub fn of_store(layers: &Layers) -> BTreeMap<String, String> {
 }
 
 /// The name under which a setting of the metadata topic is given, and its value.
-pub(crate) fn of_metadata_topic<'a>(read: &Reader<'a>, setting: &str) -> Option<(String, &'a str)> {
+pub(crate) fn metadata_topic_setting<'a>(
+    read: &Reader<'a>,
+    setting: &str,
+) -> Option<(String, &'a str)> {
     let names = [read.text("remote.log.metadata.manager.impl.prefix"), ""]
         .map(|prefix| format!("{prefix}remote.log.metadata.topic.{setting}"));
     let name = names.into_iter().find(|name| read.layers.is_given(name))?;
@@ -108,13 +111,16 @@ pub(crate) fn check(layers: &Layers) -> Option<Problem> {
     }
     let mut numbers = ["num.partitions", "replication.factor", "min.isr"]
         .into_iter()
-        .filter_map(|setting| of_metadata_topic(&read, setting));
+        .filter_map(|setting| metadata_topic_setting(&read, setting));
     numbers
-        .find(|entry| !matches!(entry.1.parse::<i16>(), Ok(1..)))
-        .map(|entry| problem(layers, &entry.0, "expected a number from 1 to 32767"))
+        .find(|(_, value)| !matches!(value.parse::<i16>(), Ok(1..)))
+        .map(|(name, _)| problem(layers, &name, "expected a number from 1 to 32767"))
 }
 
 /// Validates a change of a topic's configs.
+///
+/// # Errors
+/// The new configs conflict with remote storage, or disable it without saying what happens to the remote data.
 pub fn check_topic(
     before: Option<&BTreeMap<String, String>>,
     values: &BTreeMap<String, String>,

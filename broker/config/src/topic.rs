@@ -172,11 +172,16 @@ impl Reader<'_> {
     }
 
     fn tier(&self) -> TierUse {
-        match self.bool("remote.storage.enable") {
-            true if self.bool("remote.log.copy.disable") => TierUse::ReadOnly,
-            true => TierUse::Copies,
-            false if self.bool("remote.log.delete.on.disable") => TierUse::Deletes,
-            false => TierUse::Off,
+        if self.bool("remote.storage.enable") {
+            if self.bool("remote.log.copy.disable") {
+                TierUse::ReadOnly
+            } else {
+                TierUse::Copies
+            }
+        } else if self.bool("remote.log.delete.on.disable") {
+            TierUse::Deletes
+        } else {
+            TierUse::Off
         }
     }
 
@@ -239,19 +244,19 @@ fn convert(text: &str, unit: Unit) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::super::layers::Given;
-    use super::super::problem::Place;
+    use super::super::problem::Origin;
     use super::*;
 
     fn layers(values: &[(&str, &str)]) -> Layers {
         let mut layers = Layers::default();
         for (name, text) in values {
-            let (layer, place) = (Layer::File, Place::CommandLine("--override"));
+            let (layer, origin) = (Layer::File, Origin::CommandLine("--override"));
             layers.add(
                 name,
                 Given {
                     layer,
                     text: (*text).to_owned(),
-                    place,
+                    origin,
                 },
             );
         }
@@ -311,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_no_longer_passes_counts_as_not_set() {
+    fn an_invalid_stored_value_is_treated_as_unset() {
         let config = topic(&[("segment.bytes", "12"), ("retention.ms", "soon")], &[]);
         assert_eq!(
             (config.segment_bytes, config.retention_ms),

@@ -18,8 +18,8 @@ use tools::records::producer::Producer;
 use tools::views;
 
 use crate::messages::Search;
+use crate::response_limit::to_json;
 use crate::routes::{JSON, Reply, TEXT};
-use crate::sent_memory::to_json;
 use crate::{Entrance, Node, Peer, User};
 
 const RETRY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -109,16 +109,16 @@ struct Reset {
 pub(crate) fn handle(node: &dyn Node, peer: Peer, body: &[u8]) -> Reply {
     let parsed =
         serde_json::from_slice(body).map_err(|error| (StatusCode::BAD_REQUEST, error.into()));
-    match parsed.and_then(|request| admit(node, peer, request)) {
+    match parsed.and_then(|request| authorize_and_execute(node, peer, request)) {
         Ok(value) => match to_json(&value) {
-            Ok(text) => (StatusCode::OK, JSON, text),
-            Err(error) => (StatusCode::UNPROCESSABLE_ENTITY, TEXT, error.to_string()),
+            Ok(text) => Reply::new(StatusCode::OK, JSON, text),
+            Err(error) => Reply::new(StatusCode::UNPROCESSABLE_ENTITY, TEXT, error.to_string()),
         },
-        Err((status, error)) => (status, TEXT, format!("{error:#}")),
+        Err((status, error)) => Reply::new(status, TEXT, format!("{error:#}")),
     }
 }
 
-fn admit(
+fn authorize_and_execute(
     node: &dyn Node,
     peer: Peer,
     ApiRequest { login, call }: ApiRequest,
@@ -162,7 +162,7 @@ fn admit(
     cluster.memory = MemoryLimit::CONSOLE;
     if needs_user {
         // Authenticate first, so that only an authenticated user learns anything about its ACLs.
-        cluster.log_in().map_err(failed)?;
+        cluster.connect_and_authenticate().map_err(failed)?;
         node.check_host_acls(peer, &user).map_err(forbidden)?;
     }
     execute(node, &mut cluster, call, about).map_err(failed)
@@ -170,7 +170,8 @@ fn admit(
 
 impl Login {
     fn credentials(self, offered: &[Mechanism]) -> Option<Credentials> {
-        let (user, password) = (self.user.0, Secret::new(self.secret));
+        let user = self.user.0;
+        let password = Secret::new(self.secret);
         Some(
             match *offered
                 .iter()
@@ -199,7 +200,7 @@ fn execute(
         Call::About => return Ok(about),
         Call::History => return Ok(node.history()),
         Call::Messages(search) => return search.run(cluster),
-        Call::Change(change) => return change.make(cluster).map(|()| Value::Null),
+        Call::Change(change) => return change.apply(cluster).map(|()| Value::Null),
         Call::Brokers => views::brokers(cluster),
         Call::Topics => views::topics(cluster),
         Call::Groups => views::groups(cluster),
@@ -222,7 +223,7 @@ impl Reset {
 }
 
 impl Change {
-    fn make(self, cluster: &mut Cluster) -> anyhow::Result<()> {
+    fn apply(self, cluster: &mut Cluster) -> anyhow::Result<()> {
         match self {
             Self::CreateTopic {
                 topic,

@@ -6,7 +6,7 @@ const MIB: usize = 1 << 20;
 const MEMORY_BYTES_PER_CALL: usize = 512 * MIB;
 const CALLS_MAX: usize = 4;
 /// Unread responses get this fraction of the memory, within the two bounds.
-const UNREAD_PART: usize = 16;
+const UNREAD_MEMORY_DIVISOR: usize = 16;
 const UNREAD_BYTES_MIN: usize = 32 * MIB;
 const UNREAD_BYTES_MAX: usize = 512 * MIB;
 
@@ -29,7 +29,7 @@ impl Capacity {
             .unwrap_or(usize::MAX);
         Self {
             calls: (bytes / MEMORY_BYTES_PER_CALL).clamp(1, CALLS_MAX),
-            unread_bytes: (bytes / UNREAD_PART).clamp(UNREAD_BYTES_MIN, UNREAD_BYTES_MAX),
+            unread_bytes: (bytes / UNREAD_MEMORY_DIVISOR).clamp(UNREAD_BYTES_MIN, UNREAD_BYTES_MAX),
             is_memory_scarce: bytes < CALLS_MAX * MEMORY_BYTES_PER_CALL,
         }
     }

@@ -6,8 +6,8 @@ mod capacity;
 mod connections;
 mod messages;
 mod rebinding;
+mod response_limit;
 mod routes;
-mod sent_memory;
 mod server;
 mod threads;
 

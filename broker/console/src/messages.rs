@@ -44,19 +44,22 @@ pub(crate) struct Search {
 
 impl Search {
     pub(crate) fn run(self, cluster: &mut Cluster) -> anyhow::Result<Value> {
-        let mut places = cluster.places(&self.topic.0)?;
-        places.retain(|partition| self.partition.is_none_or(|wanted| wanted == partition.1));
-        let places = cluster.in_service(places)?;
-        ensure!(!places.is_empty(), "no such partition is in service");
+        let mut topic_partitions = cluster.partitions_of(&self.topic.0)?;
+        topic_partitions
+            .retain(|partition| self.partition.is_none_or(|wanted| wanted == partition.1));
+        let topic_partitions = cluster.with_leader(topic_partitions)?;
+        ensure!(!topic_partitions.is_empty(), "no such partition is online");
         let mut next = match self.next {
             Some(next) => next,
-            None => indexed(cluster.locate(&places, self.from.parse()?, &Offsets::new())?),
+            None => indexed(cluster.resolve_position(
+                &topic_partitions,
+                self.from.parse()?,
+                &Offsets::new(),
+            )?),
         };
-        let (ends, text, deadline) = (
-            cluster.offsets_at(&places, LATEST)?,
-            self.text.to_lowercase(),
-            clock::monotonic() + SEARCH_TIME,
-        );
+        let ends = cluster.offsets_at(&topic_partitions, LATEST)?;
+        let text = self.text.to_lowercase();
+        let deadline = clock::monotonic() + SEARCH_TIME;
         let mut reader = Reader::new(
             ends.iter()
                 .map(|(partition, end)| {
@@ -67,12 +70,13 @@ impl Search {
         reader.batch_bytes_max = BATCH_BYTES_MAX;
         reader.leaders_max = LEADERS_MAX;
         let mut page_bytes = 0;
-        let (mut records, mut searched) = (Vec::new(), 0_u64);
+        let mut records = Vec::new();
+        let mut searched = 0_u64;
         loop {
             next.extend(indexed(reader.positions.clone()));
             reader
                 .positions
-                .retain(|place, offset| *offset < ends[place]);
+                .retain(|topic_partition, offset| *offset < ends[topic_partition]);
             if reader.positions.is_empty()
                 || records.len() == RECORDS_MAX
                 || page_bytes >= PAGE_BYTES
@@ -95,7 +99,7 @@ impl Search {
         let left = reader
             .positions
             .iter()
-            .map(|(place, offset)| ends[place].saturating_sub(*offset))
+            .map(|(topic_partition, offset)| ends[topic_partition].saturating_sub(*offset))
             .fold(0, i64::saturating_add);
         if self.live {
             next.extend(indexed(ends));
@@ -107,7 +111,7 @@ impl Search {
 fn indexed(offsets: Offsets) -> BTreeMap<i32, i64> {
     offsets
         .into_iter()
-        .map(|(place, offset)| (place.1, offset))
+        .map(|(topic_partition, offset)| (topic_partition.1, offset))
         .collect()
 }
 

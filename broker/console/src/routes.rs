@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use crate::capacity::Capacity;
 use crate::connections::{Connections, HasRequest};
-use crate::server::READ_TIME;
+use crate::server::READ_TIMEOUT;
 use crate::threads::Threads;
 use crate::{Node, Peer, api, rebinding};
 
@@ -53,8 +53,21 @@ pub(crate) struct Client {
     pub(crate) lacks_certificate: bool,
 }
 
-/// The status, content type and body of a response.
-pub(crate) type Reply = (StatusCode, &'static str, String);
+pub(crate) struct Reply {
+    status: StatusCode,
+    content_type: &'static str,
+    body: String,
+}
+
+impl Reply {
+    pub(crate) fn new(status: StatusCode, content_type: &'static str, body: String) -> Self {
+        Self {
+            status,
+            content_type,
+            body,
+        }
+    }
+}
 
 /// Each kind of work has its own threads: a busy console holds up no health check.
 pub(crate) struct Routes {
@@ -84,26 +97,27 @@ impl Routes {
         client: Client,
         has_request: &HasRequest,
     ) -> anyhow::Result<Response<Full<Bytes>>> {
-        let refusal = self.refusal(&request, client);
-        let (status, kind, body) = match (refusal, request.method(), request.uri().path()) {
-            (Some(reason), _, _) => (StatusCode::FORBIDDEN, TEXT, reason.to_owned()),
+        let rejection = self.rejection(&request, client);
+        let reply = match (rejection, request.method(), request.uri().path()) {
+            (Some(reason), _, _) => Reply::new(StatusCode::FORBIDDEN, TEXT, reason.to_owned()),
             (None, &Method::POST, "/api") => self.call(request, client.peer).await?,
             (None, &Method::GET | &Method::HEAD, path) => self.get(path, client.peer).await?,
             _ => plain(StatusCode::METHOD_NOT_ALLOWED),
         };
         let mut connections = self.connections.lock().await;
-        connections.admit_response(has_request, body.capacity());
+        connections.admit_response(has_request, reply.body.capacity());
         let response = Response::builder()
-            .status(status)
-            .header(CONTENT_TYPE, kind)
+            .status(reply.status)
+            .header(CONTENT_TYPE, reply.content_type)
             .header("content-security-policy", POLICY)
             .header("x-content-type-options", "nosniff")
             .header("cache-control", "no-store");
-        Ok(response.body(body.into())?)
+        Ok(response.body(reply.body.into())?)
     }
 
-    fn refusal(&self, request: &Request<Incoming>, client: Client) -> Option<&'static str> {
-        let (path, headers) = (request.uri().path(), request.headers());
+    fn rejection(&self, request: &Request<Incoming>, client: Client) -> Option<&'static str> {
+        let path = request.uri().path();
+        let headers = request.headers();
         if client.lacks_certificate && !PROBES.contains(&path) {
             return Some("a client certificate is required");
         }
@@ -119,33 +133,36 @@ impl Routes {
         let probe_reply = |reason: Option<&str>| {
             reason.map_or_else(
                 || plain(StatusCode::OK),
-                |reason| (StatusCode::SERVICE_UNAVAILABLE, TEXT, format!("{reason}\n")),
+                |reason| Reply::new(StatusCode::SERVICE_UNAVAILABLE, TEXT, format!("{reason}\n")),
             )
         };
         let metrics = |node: &dyn Node| match node.metrics() {
             Some(mut text) => {
                 text.shrink_to_fit();
-                (StatusCode::OK, METRICS, text)
+                Reply::new(StatusCode::OK, METRICS, text)
             }
             None => plain(StatusCode::SERVICE_UNAVAILABLE),
         };
         match path {
             "/healthz" => {
-                self.work(&self.checks, address, move |node| {
+                self.run_blocking(&self.checks, address, move |node| {
                     probe_reply(node.liveness_failure())
                 })
                 .await
             }
             "/readyz" => {
-                self.work(&self.checks, address, move |node| {
+                self.run_blocking(&self.checks, address, move |node| {
                     probe_reply(node.readiness_failure())
                 })
                 .await
             }
-            "/metrics" => self.large_work(&self.scrapes, address, metrics).await,
-            _ => Ok(FILES.iter().find(|file| file.0 == path).map_or_else(
+            "/metrics" => {
+                self.run_memory_intensive(&self.scrapes, address, metrics)
+                    .await
+            }
+            _ => Ok(FILES.iter().find(|(name, ..)| *name == path).map_or_else(
                 || plain(StatusCode::NOT_FOUND),
-                |file| (StatusCode::OK, file.1, file.2.into()),
+                |&(_, content_type, text)| Reply::new(StatusCode::OK, content_type, text.into()),
             )),
         }
     }
@@ -160,44 +177,49 @@ impl Routes {
         {
             return Ok(plain(StatusCode::UNSUPPORTED_MEDIA_TYPE));
         }
-        let Some(body) = timeout(READ_TIME, read_body(body)).await? else {
+        let Some(body) = timeout(READ_TIMEOUT, read_body(body)).await? else {
             return Ok(plain(StatusCode::PAYLOAD_TOO_LARGE));
         };
         let handler = move |node: &dyn Node| api::handle(node, peer, &body);
-        self.large_work(&self.calls, peer.address.ip(), handler)
+        self.run_memory_intensive(&self.calls, peer.address.ip(), handler)
             .await
     }
 
-    async fn large_work(
+    async fn run_memory_intensive(
         &self,
         threads: &Threads,
         address: IpAddr,
-        work: impl FnOnce(&dyn Node) -> Reply + Send + 'static,
+        task: impl FnOnce(&dyn Node) -> Reply + Send + 'static,
     ) -> anyhow::Result<Reply> {
         let is_memory_scarce = self.is_memory_scarce;
         let releasing = move |node: &dyn Node| {
-            let reply = work(node);
+            let reply = task(node);
             if is_memory_scarce {
                 node.release_freed_memory();
             }
             reply
         };
-        self.work(threads, address, releasing).await
+        self.run_blocking(threads, address, releasing).await
     }
 
-    async fn work(
+    async fn run_blocking(
         &self,
         threads: &Threads,
         address: IpAddr,
-        work: impl FnOnce(&dyn Node) -> Reply + Send + 'static,
+        task: impl FnOnce(&dyn Node) -> Reply + Send + 'static,
     ) -> anyhow::Result<Reply> {
         let Ok(permit) = timeout(QUEUE_TIMEOUT, threads.acquire(address)).await else {
             let reason = "too many requests are in progress; retry\n";
-            return Ok((StatusCode::SERVICE_UNAVAILABLE, TEXT, reason.to_owned()));
+            return Ok(Reply::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                TEXT,
+                reason.to_owned(),
+            ));
         };
-        let (node, permit) = (Arc::clone(&self.node), permit?);
+        let node = Arc::clone(&self.node);
+        let permit = permit?;
         // the work keeps its permit when the client goes away
-        Ok(tokio::task::spawn_blocking(move || (work(&*node), permit))
+        Ok(tokio::task::spawn_blocking(move || (task(&*node), permit))
             .await?
             .0)
     }
@@ -205,7 +227,8 @@ impl Routes {
 
 /// `None` if it is too large or incomplete. The frames are copied, because one of a single byte keeps its whole read buffer.
 async fn read_body(body: Incoming) -> Option<Vec<u8>> {
-    let (mut frames, mut bytes) = (Limited::new(body, BODY_BYTES_MAX), Vec::new());
+    let mut frames = Limited::new(body, BODY_BYTES_MAX);
+    let mut bytes = Vec::new();
     while let Some(frame) = frames.frame().await {
         if let Some(data) = frame.ok()?.data_ref() {
             bytes.extend_from_slice(data);
@@ -215,5 +238,5 @@ async fn read_body(body: Incoming) -> Option<Vec<u8>> {
 }
 
 fn plain(status: StatusCode) -> Reply {
-    (status, TEXT, format!("{status}\n"))
+    Reply::new(status, TEXT, format!("{status}\n"))
 }

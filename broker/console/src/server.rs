@@ -21,12 +21,12 @@ use crate::{Node, Peer};
 
 const HEAD_BYTES_MAX: usize = 64 << 10;
 /// The timeout for each of the TLS handshake, the request head and the request body.
-pub(crate) const READ_TIME: Duration = Duration::from_secs(10);
+pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// A connection serves one request, so this timeout also bounds a slow reader.
-const CONNECTION_TIME: Duration = Duration::from_secs(60);
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(60);
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
 /// The backoff after `accept` fails, for example for lack of file descriptors.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(200);
 
 /// Serves until the process ends. `memory_bytes` is what the process may use, if known.
 ///
@@ -44,13 +44,11 @@ pub fn serve(
         .build()?;
     runtime.block_on(async {
         tokio::spawn(sample(Arc::clone(&node)));
-        let (listener, routes) = (
-            TcpListener::from_std(listener)?,
-            Arc::new(Routes::new(node, Capacity::of(memory_bytes))),
-        );
+        let listener = TcpListener::from_std(listener)?;
+        let routes = Arc::new(Routes::new(node, Capacity::of(memory_bytes)));
         loop {
             let Ok((stream, peer)) = listener.accept().await else {
-                sleep(ACCEPT_PAUSE).await;
+                sleep(ACCEPT_BACKOFF).await;
                 continue;
             };
             let mut connections = routes.connections.lock().await;
@@ -68,7 +66,7 @@ fn spawn(routes: Arc<Routes>, stream: TcpStream, peer: SocketAddr) -> Connection
     let has_request = HasRequest::default();
     let shared = Arc::clone(&has_request);
     let task = tokio::spawn(async move {
-        let served = timeout(CONNECTION_TIME, secure(&routes, stream, peer, &shared));
+        let served = timeout(CONNECTION_TIMEOUT, secure(&routes, stream, peer, &shared));
         if let Ok(Err(error)) = served.await {
             tracing::debug!(%peer, "HTTP connection ended: {error}");
         }
@@ -106,7 +104,7 @@ async fn secure(
     let Some(https) = routes.node.tls() else {
         return serve_http(routes, stream, client, has_request).await;
     };
-    let stream = timeout(READ_TIME, TlsAcceptor::from(https.config).accept(stream)).await??;
+    let stream = timeout(READ_TIMEOUT, TlsAcceptor::from(https.config).accept(stream)).await??;
     client.lacks_certificate =
         https.requires_certificate && stream.get_ref().1.peer_certificates().is_none();
     Box::pin(serve_http(routes, stream, client, has_request)).await
@@ -120,7 +118,7 @@ async fn serve_http(
 ) -> anyhow::Result<()> {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new())
-        .header_read_timeout(READ_TIME)
+        .header_read_timeout(READ_TIMEOUT)
         .max_buf_size(HEAD_BYTES_MAX)
         .keep_alive(false);
     Ok(http

@@ -45,7 +45,8 @@ pub(crate) fn show(settings: &Settings, started: &Started) {
         LogFormat::Json => {
             let shards = settings.shards;
             let data = settings.data_dir.display().to_string();
-            let (durability, io) = (settings.durability.name(), started.io.as_str());
+            let durability = settings.durability.name();
+            let io = started.io.as_str();
             let took_ms = u64::try_from(started.took.as_millis()).unwrap_or(u64::MAX);
             let version = env!("CARGO_PKG_VERSION");
             let ports = exposure::ports(settings, started.http.as_deref()).join(" | ");
@@ -85,9 +86,10 @@ pub(crate) fn text(settings: &Settings, started: &Started) -> String {
             port => port,
         };
         let advertised = HostPort(&listener.advertised_host, advertised_port).to_string();
-        let mut description = match advertised == listening {
-            true => listening,
-            false => format!("{listening}, advertised as {advertised}"),
+        let mut description = if advertised == listening {
+            listening
+        } else {
+            format!("{listening}, advertised as {advertised}")
         };
         let protocol = listener.protocol;
         if protocol != SecurityProtocol::Plaintext {
@@ -97,8 +99,8 @@ pub(crate) fn text(settings: &Settings, started: &Started) -> String {
         first.get_or_insert((advertised, protocol));
     }
     line("data", &settings.data_dir.display().to_string());
-    for further in settings.further_dirs() {
-        line("data", &further.display().to_string());
+    for directory in settings.further_dirs() {
+        line("data", &directory.display().to_string());
     }
     line("shards", &shards);
     line("durability", durability);
@@ -132,19 +134,19 @@ fn first_command(settings: &Settings, address: &str, protocol: SecurityProtocol)
 mod tests {
     use config::effective::Machine;
     use config::layers::{Given, Layer, Layers};
-    use config::problem::Place;
+    use config::problem::Origin;
 
     use super::*;
 
     fn settings(listeners: &str) -> Settings {
         let mut layers = Layers::default();
-        let (layer, place) = (Layer::CommandLine, Place::CommandLine("--listen"));
+        let (layer, origin) = (Layer::CommandLine, Origin::CommandLine("--listen"));
         layers.add(
             "listeners",
             Given {
                 layer,
                 text: listeners.to_owned(),
-                place,
+                origin,
             },
         );
         let machine = Machine {
@@ -176,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn an_open_listener_shows_what_clients_are_told() {
+    fn a_wildcard_listener_shows_its_advertised_address() {
         let (io, took) = (String::new(), Duration::ZERO);
         let started = Started {
             ports: vec![19092],

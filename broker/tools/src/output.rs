@@ -10,14 +10,14 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 
 /// Prints a line, or returns the error. Line breaks and tabs are not escaped, so pass text from the cluster through
 /// `host::escape::escaped` first.
-macro_rules! say {
+macro_rules! outln {
     ($($argument:tt)*) => {
         std::io::Write::write_all(&mut std::io::stdout(), $crate::text::output_line(&format!($($argument)*)).as_bytes())?
     };
 }
 
 /// Prints a line to standard error. A failure is ignored, because there is nowhere to report it.
-macro_rules! remark {
+macro_rules! errln {
     ($($argument:tt)*) => {
         drop(std::io::Write::write_all(&mut std::io::stderr(), $crate::text::output_line(&format!($($argument)*)).as_bytes()))
     };

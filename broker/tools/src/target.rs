@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::Args;
+use config::client_properties::{complete, read_properties, to_layers};
 use config::load::process_environment;
-use config::of_tool::{complete, read_properties, to_layers};
 use security::outbound;
 
 use crate::cluster::{Cluster, Route};

@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cell_cannot_steer_the_terminal() {
+    fn control_characters_in_a_cell_are_escaped() {
         assert_eq!(
             columns(
                 &[("A", 0), ("B", 0)],

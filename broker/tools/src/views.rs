@@ -54,7 +54,7 @@ impl Table {
         let rows = self.rows.iter().filter_map(Value::as_array);
         if as_json {
             for row in rows {
-                say!(
+                outln!(
                     "{}",
                     self.columns
                         .iter()
@@ -72,7 +72,7 @@ impl Table {
             .collect();
         let head: Vec<_> = names.iter().map(|name| (name.as_str(), 0)).collect();
         let rows: Vec<_> = rows.map(|row| row.iter().map(cell).collect()).collect();
-        say!("{}", columns(&head, &rows, "  "));
+        outln!("{}", columns(&head, &rows, "  "));
         Ok(())
     }
 }
@@ -121,7 +121,7 @@ pub fn brokers(cluster: &mut Cluster) -> Result<Table> {
 pub fn topics(cluster: &mut Cluster) -> Result<Table> {
     let rows = cluster.all_topics()?.into_iter().map(|(name, topic)| {
         let all = &topic.partitions;
-        let behind = all
+        let under_replicated = all
             .iter()
             .filter(|partition| partition.isr_nodes.len() < partition.replica_nodes.len())
             .count();
@@ -133,7 +133,7 @@ pub fn topics(cluster: &mut Cluster) -> Result<Table> {
             name,
             all.len(),
             all.first().map(|partition| partition.replica_nodes.len()),
-            behind,
+            under_replicated,
             offline
         ])
     });
@@ -151,22 +151,21 @@ pub fn topics(cluster: &mut Cluster) -> Result<Table> {
 }
 
 pub fn partitions(cluster: &mut Cluster, name: &str) -> Result<Table> {
-    let (topic, places) = (cluster.topic(name)?, cluster.places(name)?);
-    let served = cluster.in_service(places)?;
-    let (starts, ends) = (
-        cluster.offsets_at(&served, EARLIEST)?,
-        cluster.offsets_at(&served, LATEST)?,
-    );
+    let topic = cluster.topic(name)?;
+    let topic_partitions = cluster.partitions_of(name)?;
+    let online = cluster.with_leader(topic_partitions)?;
+    let starts = cluster.offsets_at(&online, EARLIEST)?;
+    let ends = cluster.offsets_at(&online, LATEST)?;
     let rows = topic.partitions.iter().map(|partition| {
-        let place = &(name.to_owned(), partition.partition_index);
+        let topic_partition = &(name.to_owned(), partition.partition_index);
         let leader = (partition.leader_id >= 0).then_some(partition.leader_id);
         json!([
-            place.1,
+            topic_partition.1,
             leader,
             partition.replica_nodes,
             partition.isr_nodes,
-            starts.get(place),
-            ends.get(place)
+            starts.get(topic_partition),
+            ends.get(topic_partition)
         ])
     });
     Table::within(
@@ -262,7 +261,7 @@ pub fn offsets(offsets: &Offsets) -> Table {
         &["topic", "partition", "offset"],
         offsets
             .iter()
-            .map(|(place, offset)| json!([place.0, place.1, offset])),
+            .map(|(topic_partition, offset)| json!([topic_partition.0, topic_partition.1, offset])),
     )
 }
 
@@ -274,10 +273,8 @@ pub fn acls(cluster: &mut Cluster) -> Result<Table> {
             .map(|resource| (resource.acls.len(), resource.resource_name.len())),
     )?;
     let rows = resources.iter().flat_map(|resource| {
-        let (kind, pattern) = (
-            RESOURCES.name(resource.resource_type),
-            PATTERNS.name(resource.pattern_type),
-        );
+        let kind = RESOURCES.name(resource.resource_type);
+        let pattern = PATTERNS.name(resource.pattern_type);
         resource.acls.iter().map(move |acl| {
             json!([
                 acl.principal,

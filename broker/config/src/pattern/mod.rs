@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_that_is_no_pattern_says_why() {
+    fn an_invalid_pattern_reports_the_cause() {
         for text in ["[", "a)|(b", "*", "(", r"\1", "(?=a)", "a{2,1}"] {
             let error = Pattern::compile(text).unwrap_err().to_string();
             let start = format!("`{text}` is not a valid regular expression: ");

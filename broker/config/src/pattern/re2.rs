@@ -31,11 +31,11 @@ const INVALID_ESCAPE: &str = "invalid escape sequence";
 const INVALID_NAME: &str = "invalid or repeated name of a group";
 
 /// What is wrong with a pattern.
-type Fault = &'static str;
+type SyntaxError = &'static str;
 
 /// # Errors
 /// RE2 would reject the pattern.
-pub(super) fn rewrite(text: &str) -> Result<String, Fault> {
+pub(super) fn rewrite(text: &str) -> Result<String, SyntaxError> {
     let mut rewriter = Rewriter {
         rest: text,
         written: String::with_capacity(text.len()),
@@ -94,7 +94,7 @@ impl<'a> Rewriter<'a> {
     }
 
     /// Copies a repetition operator if one comes next, and returns whether it did.
-    fn repetition(&mut self) -> Result<bool, Fault> {
+    fn repetition(&mut self) -> Result<bool, SyntaxError> {
         let length = match self.rest.chars().next() {
             Some('*' | '+' | '?') => 1,
             Some('{') => match count_length(self.rest)? {
@@ -112,7 +112,7 @@ impl<'a> Rewriter<'a> {
         Ok(true)
     }
 
-    fn item(&mut self) -> Result<(), Fault> {
+    fn item(&mut self) -> Result<(), SyntaxError> {
         self.written.push_str(&std::mem::take(&mut self.flags));
         if self.rest.starts_with('\\') {
             return self.escape();
@@ -128,7 +128,7 @@ impl<'a> Rewriter<'a> {
     }
 
     /// Rewrites a group, after its `(`. Captures are never used, so it becomes non-capturing.
-    fn group(&mut self) -> Result<(), Fault> {
+    fn group(&mut self) -> Result<(), SyntaxError> {
         if !self.take("?") {
             self.written.push_str("(?:");
             return Ok(());
@@ -147,8 +147,9 @@ impl<'a> Rewriter<'a> {
     }
 
     /// Rewrites `i-s)` or `i-s:` after a `(?`. If a flag occurs twice, the last occurrence applies.
-    fn flags(&mut self) -> Result<(), Fault> {
-        let (mut set, mut cleared) = (BTreeSet::new(), BTreeSet::new());
+    fn flags(&mut self) -> Result<(), SyntaxError> {
+        let mut set = BTreeSet::new();
+        let mut cleared = BTreeSet::new();
         let mut clears = false;
         let end = loop {
             match self.next() {
@@ -181,7 +182,7 @@ impl<'a> Rewriter<'a> {
     }
 
     /// Rewrites an escape sequence outside a class.
-    fn escape(&mut self) -> Result<(), Fault> {
+    fn escape(&mut self) -> Result<(), SyntaxError> {
         if self.replace(&ASSERTIONS) || self.replace(&PERL_CLASSES) || self.unicode_class()? {
             return Ok(());
         }
@@ -197,7 +198,7 @@ impl<'a> Rewriter<'a> {
     }
 
     /// Rewrites a class, after its `[`.
-    fn class(&mut self) -> Result<(), Fault> {
+    fn class(&mut self) -> Result<(), SyntaxError> {
         self.written.push('[');
         if self.take("^") {
             self.written.push('^');
@@ -211,7 +212,7 @@ impl<'a> Rewriter<'a> {
         Ok(())
     }
 
-    fn class_item(&mut self) -> Result<(), Fault> {
+    fn class_item(&mut self) -> Result<(), SyntaxError> {
         if self.posix_class()? || self.unicode_class()? || self.replace(&PERL_CLASSES) {
             return Ok(());
         }
@@ -228,7 +229,7 @@ impl<'a> Rewriter<'a> {
         Ok(())
     }
 
-    fn class_char(&mut self) -> Result<char, Fault> {
+    fn class_char(&mut self) -> Result<char, SyntaxError> {
         if self.rest.starts_with('\\') {
             return self.escaped();
         }
@@ -236,7 +237,7 @@ impl<'a> Rewriter<'a> {
     }
 
     /// `[:alpha:]`, if it comes next.
-    fn posix_class(&mut self) -> Result<bool, Fault> {
+    fn posix_class(&mut self) -> Result<bool, SyntaxError> {
         let end = self.rest.find(":]").map(|end| end + 2);
         let Some(end) = end.filter(|_| self.rest.starts_with("[:")) else {
             return Ok(false);
@@ -253,7 +254,7 @@ impl<'a> Rewriter<'a> {
     }
 
     /// `\pL`, `\p{Greek}` or `\p{^Greek}`, if one comes next: a category or a script.
-    fn unicode_class(&mut self) -> Result<bool, Fault> {
+    fn unicode_class(&mut self) -> Result<bool, SyntaxError> {
         let negates = self.rest.starts_with(r"\P");
         if !self.take(r"\p") && !self.take(r"\P") {
             return Ok(false);
@@ -290,7 +291,7 @@ impl<'a> Rewriter<'a> {
     }
 
     /// Reads an escaped character, including its backslash.
-    fn escaped(&mut self) -> Result<char, Fault> {
+    fn escaped(&mut self) -> Result<char, SyntaxError> {
         self.take("\\");
         let is_octal = |digit: char| digit.is_digit(8);
         match self.next().ok_or("trailing backslash")? {
@@ -318,7 +319,7 @@ impl<'a> Rewriter<'a> {
     }
 
     /// Reads two hexadecimal digits, or any number of them in braces.
-    fn hexadecimal(&mut self) -> Result<char, Fault> {
+    fn hexadecimal(&mut self) -> Result<char, SyntaxError> {
         let (digits, rest) = if self.take("{") {
             self.rest.split_once('}').ok_or(INVALID_ESCAPE)?
         } else {
@@ -335,23 +336,23 @@ impl<'a> Rewriter<'a> {
 }
 
 /// The length of the count at the start of `text`: `{2}`, `{2,}` or `{2,3}`. Any other `{` is a literal.
-fn count_length(text: &str) -> Result<Option<usize>, Fault> {
+fn count_length(text: &str) -> Result<Option<usize>, SyntaxError> {
     let is_of_count = |byte: &u8| byte.is_ascii_digit() || *byte == b',';
     let inside = text.bytes().skip(1).take_while(is_of_count).count();
     let Some((inside, rest)) = text.get(1..).and_then(|text| text.split_at_checked(inside)) else {
         return Ok(None);
     };
-    let (least, most) = inside.split_once(',').unwrap_or((inside, inside));
-    let (Some(least), Some(most)) = (
-        number(least),
-        number(most).or_else(|| most.is_empty().then_some(COUNT_MAX)),
+    let (min, max) = inside.split_once(',').unwrap_or((inside, inside));
+    let (Some(min), Some(max)) = (
+        number(min),
+        number(max).or_else(|| max.is_empty().then_some(COUNT_MAX)),
     ) else {
         return Ok(None);
     };
     if !rest.starts_with('}') {
         return Ok(None);
     }
-    if least > COUNT_MAX || most > COUNT_MAX || least > most {
+    if min > COUNT_MAX || max > COUNT_MAX || min > max {
         return Err("invalid repeat count");
     }
     Ok(Some(inside.len() + 2))
@@ -371,7 +372,7 @@ mod tests {
 
     /// What Apache Kafka's engine was seen to refuse.
     #[test]
-    fn what_re2_refuses_is_refused() {
+    fn patterns_that_re2_rejects_are_rejected() {
         for text in [
             "a**",
             "a*+",
@@ -422,7 +423,7 @@ mod tests {
 
     /// What it was seen to match, and not to.
     #[test]
-    fn what_re2_matches_is_matched() {
+    fn matching_agrees_with_re2() {
         for (text, name, other) in [
             ("(?<n>a)(?P<m>b)", "ab", "a"),
             (r"\pN+", "12", "a"),

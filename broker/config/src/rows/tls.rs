@@ -10,7 +10,7 @@ const LOGIN: Treatment = Treatment::Ignored(
     "a node gets its own token by client credentials or from a file, and renews it at half of its life",
 );
 
-settings! { ENCRYPTION_AND_LOGIN:
+settings! { TLS_AND_SASL:
 String "ssl.protocol" = "TLSv1.3", ANY, PerBroker, HONOURED,
     "Preferred version of TLS.";
 String "ssl.provider" = null, ANY, PerBroker, Treatment::Ignored("names a Java security provider"),

@@ -1,14 +1,14 @@
-//! What people have for Apache Kafka is accepted, and means the same: files, variables, names.
+//! Files, variables and names that were written for Apache Kafka are accepted, and mean the same.
 
 use std::fs;
 use std::path::PathBuf;
 
 use super::super::load::{Inputs, load};
 use super::super::table;
-use super::{advertised, from, load_with, machine, told};
+use super::{advertised, load_file, load_with, machine, notice_lines};
 
 #[test]
-fn what_others_put_into_the_file_does_not_stop_the_start() {
+fn foreign_settings_do_not_fail_the_startup() {
     let files = [
         "logs.dir=/opt/bitnami/kafka/logs",
         "offsets.topic.min.isr=1\nlink.mode=SOURCE",
@@ -18,7 +18,7 @@ fn what_others_put_into_the_file_does_not_stop_the_start() {
         "port=9092",
     ];
     for file in files {
-        let text = told(file).join("\n");
+        let text = notice_lines(file).join("\n");
         for line in file.lines() {
             let name = line.split_once('=').unwrap().0;
             assert_eq!(text.matches(&format!("{name} (")).count(), 1, "{text}");
@@ -73,28 +73,29 @@ fn a_host_that_is_not_named_is_this_machine() {
         "listeners=PLAINTEXT://0.0.0.0:9092",
         "listeners=PLAINTEXT://:19092\nadvertised.listeners=PLAINTEXT://:9092",
     ] {
-        let (settings, _) = from(file).unwrap();
+        let (settings, _) = load_file(file).unwrap();
         assert_eq!(advertised(&settings.listeners[0]), "box:9092", "{file}");
     }
 }
 
 #[test]
-fn more_replicas_than_brokers_are_told_once_with_the_reason() {
-    let notices = told("default.replication.factor=3\noffsets.topic.replication.factor=3\n");
+fn more_replicas_than_brokers_get_one_notice() {
+    let notices =
+        notice_lines("default.replication.factor=3\noffsets.topic.replication.factor=3\n");
     assert_eq!(notices.len(), 1, "{notices:?}");
     assert!(
         notices[0]
             .starts_with("default.replication.factor (1), offsets.topic.replication.factor (2): ")
     );
     assert!(notices[0].contains("this broker is alone"), "{notices:?}");
-    assert_eq!(told("default.replication.factor=1"), [""; 0]);
+    assert_eq!(notice_lines("default.replication.factor=1"), [""; 0]);
     let may_be_joined = "listeners=PLAINTEXT://:9092,CONTROLLER://:9093\n\
                          controller.listener.names=CONTROLLER\ndefault.replication.factor=3";
-    assert_eq!(told(may_be_joined), [""; 0]);
+    assert_eq!(notice_lines(may_be_joined), [""; 0]);
 }
 
 #[test]
-fn an_empty_variable_is_as_good_as_none() {
+fn an_empty_variable_is_ignored() {
     let (settings, notices) = load_with(
         "broker.rack=a",
         &[("KAFKA_BROKER_RACK", ""), ("KAFKA_NUM_PARTITIONS", " ")],
@@ -105,15 +106,15 @@ fn an_empty_variable_is_as_good_as_none() {
 }
 
 #[test]
-fn the_identity_for_new_data_does_not_replace_the_one_that_data_has() {
-    let folder = tempfile::tempdir().unwrap();
+fn the_initial_cluster_id_does_not_replace_a_stored_one() {
+    let directory = tempfile::tempdir().unwrap();
     let variables = [("KAFKA_KRAFT_CLUSTER_ID", "ehB92ChxEe2iYQAAAkKsEg")];
-    let file = format!("log.dirs={}", folder.path().display());
+    let file = format!("log.dirs={}", directory.path().display());
     let (settings, notices) = load_with(&file, &variables, &[]).unwrap();
     assert_eq!(settings.cluster_id.as_deref(), Some(variables[0].1));
     assert_eq!(notices, []);
     fs::write(
-        folder.path().join("meta.properties"),
+        directory.path().join("meta.properties"),
         "version=1\ncluster.id=older\n",
     )
     .unwrap();
@@ -160,7 +161,7 @@ fn the_sample_file_of_a_combined_node_is_accepted() {
         SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL\nnum.network.threads=3\n\
         socket.send.buffer.bytes=102400\nlog.dirs=/var/lib/kraft-combined-logs\n\
         num.partitions=1\nlog.retention.hours=168\nlog.segment.bytes=1073741824\n";
-    let (settings, _) = from(file).unwrap();
+    let (settings, _) = load_file(file).unwrap();
     assert_eq!(settings.client_listeners().count(), 1);
     let [client, controller] = settings.listeners.as_slice() else {
         panic!("two listeners")
@@ -216,27 +217,27 @@ fn the_environment_of_a_test_container_is_accepted() {
 }
 
 #[test]
-fn of_several_directories_the_one_with_data_stays_the_first() {
-    let folder = tempfile::tempdir().unwrap();
-    let [a, b] = ["a", "b"].map(|name| folder.path().join(name));
+fn the_directory_with_data_stays_first() {
+    let directory = tempfile::tempdir().unwrap();
+    let [a, b] = ["a", "b"].map(|name| directory.path().join(name));
     let file = format!("log.dirs={}, {}", a.display(), b.display());
-    let (settings, notices) = from(&file).unwrap();
+    let (settings, notices) = load_file(&file).unwrap();
     assert_eq!(settings.data_dir, a);
     assert_eq!(notices, []);
     fs::create_dir(&b).unwrap();
     fs::write(b.join(".lock"), "").unwrap();
-    assert_eq!(from(&file).unwrap().0.data_dir, b);
+    assert_eq!(load_file(&file).unwrap().0.data_dir, b);
     fs::create_dir(&a).unwrap();
     for file in [".lock", ".further"] {
         fs::write(a.join(file), "").unwrap();
     }
-    assert_eq!(from(&file).unwrap().0.log_dirs, [b, a]);
+    assert_eq!(load_file(&file).unwrap().0.log_dirs, [b, a]);
 }
 
 #[test]
 fn a_file_in_latin1_names_the_directory_it_means() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("server.properties");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("server.properties");
     fs::write(&file, b"log.dirs=/srv/gr\xFC\xDFe\n").unwrap();
     let inputs = Inputs {
         file: Some(file),

@@ -1,4 +1,4 @@
-//! From texts to settings: precedence, each refusal, each notice.
+//! Tests of loading a configuration: precedence, errors and notices.
 
 use std::fs;
 use std::path::PathBuf;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::effective::{Durability, Listener, Machine, Settings};
 use super::layers::Source;
 use super::load::{Inputs, Override, load};
-use super::problem::{ConfigError, Notice, Place};
+use super::problem::{ConfigError, Notice, Origin};
 
 mod accepted;
 
@@ -23,7 +23,7 @@ fn advertised(listener: &Listener) -> String {
     format!("{}:{}", listener.advertised_host, listener.advertised_port)
 }
 
-fn from(file: &str) -> Result<(Settings, Vec<Notice>), ConfigError> {
+fn load_file(file: &str) -> Result<(Settings, Vec<Notice>), ConfigError> {
     load_with(file, &[], &[])
 }
 
@@ -32,8 +32,8 @@ fn load_with(
     environment: &[(&str, &str)],
     overrides: &[(&str, &str)],
 ) -> Result<(Settings, Vec<Notice>), ConfigError> {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("server.properties");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("server.properties");
     fs::write(&path, file).unwrap();
     let own = |pair: &(&str, &str)| (pair.0.to_owned(), pair.1.to_owned());
     let inputs = Inputs {
@@ -54,16 +54,16 @@ fn load_with(
     load(&inputs, &machine())
 }
 
-/// The one problem of a file, without the folder it lies in.
-fn refusal(file: &str) -> String {
-    let text = from(file).unwrap_err().to_string();
-    let at = text.find("server.properties").map_or(0, |at| at);
+/// The one problem of a file, without its directory.
+fn error_text(file: &str) -> String {
+    let text = load_file(file).unwrap_err().to_string();
+    let at = text.find("server.properties").unwrap_or(0);
     text[at..].to_owned()
 }
 
 #[test]
-fn nothing_given_is_a_whole_configuration() {
-    let (settings, notices) = from("").unwrap();
+fn an_empty_file_gives_the_defaults() {
+    let (settings, notices) = load_file("").unwrap();
     assert_eq!(notices, []);
     assert_eq!((settings.node_id, settings.shards), (1, 6));
     assert_eq!(settings.data_dir, PathBuf::from("./millrace-data"));
@@ -99,14 +99,17 @@ fn the_command_line_beats_the_environment_beats_the_file() {
     assert_eq!(settings.topics.defaults.max_message_bytes, 30);
     let value = settings.value_of("message.max.bytes").unwrap();
     assert_eq!(value.source, Source::StaticBroker);
-    let place = Place::Environment("KAFKA_MESSAGE_MAX_BYTES".to_owned());
-    assert_eq!(value.place, Some(&place));
+    let origin = Origin::Environment("KAFKA_MESSAGE_MAX_BYTES".to_owned());
+    assert_eq!(value.origin, Some(&origin));
 }
 
 #[test]
 fn the_file_given_beats_the_mounted_file() {
-    let folder = tempfile::tempdir().unwrap();
-    let (mounted, given) = (folder.path().join("mounted"), folder.path().join("given"));
+    let directory = tempfile::tempdir().unwrap();
+    let (mounted, given) = (
+        directory.path().join("mounted"),
+        directory.path().join("given"),
+    );
     fs::write(&mounted, "num.partitions=7\nnode.id=9\n").unwrap();
     fs::write(&given, "num.partitions=8\n").unwrap();
     let mut inputs = Inputs {
@@ -119,14 +122,14 @@ fn the_file_given_beats_the_mounted_file() {
         (settings.topics.partitions_default, settings.node_id),
         (8, 9)
     );
-    inputs.file = Some(folder.path().join("missing"));
+    inputs.file = Some(directory.path().join("missing"));
     let error = load(&inputs, &machine()).unwrap_err();
     assert!(matches!(error, ConfigError::Unreadable { .. }), "{error}");
 }
 
 #[test]
-fn a_file_that_is_no_configuration_is_refused_by_its_length() {
-    let error = from(&"x".repeat(2 << 20)).unwrap_err();
+fn an_oversized_file_is_rejected() {
+    let error = load_file(&"x".repeat(2 << 20)).unwrap_err();
     assert!(
         matches!(
             error,
@@ -139,14 +142,14 @@ fn a_file_that_is_no_configuration_is_refused_by_its_length() {
     );
 }
 
-/// The notices of a file, a line each, without the folder it lies in.
-fn told(file: &str) -> Vec<String> {
-    let (_, notices) = from(file).unwrap_or_else(|error| panic!("{file}: {error}"));
+/// The notices of a file, a line each, without its directory.
+fn notice_lines(file: &str) -> Vec<String> {
+    let (_, notices) = load_file(file).unwrap_or_else(|error| panic!("{file}: {error}"));
     let short = |notice: &Notice| {
         let text = notice.to_string();
         let words = text.split(' ');
         let short = words.map(|word| match word.rsplit_once("/server.properties") {
-            Some((_, place)) => format!("({}", place.trim_start_matches(':')),
+            Some((_, origin)) => format!("({}", origin.trim_start_matches(':')),
             None => word.to_owned(),
         });
         short.collect::<Vec<_>>().join(" ")
@@ -155,19 +158,19 @@ fn told(file: &str) -> Vec<String> {
 }
 
 #[test]
-fn an_unknown_name_is_told_with_line_and_suggestion() {
+fn an_unknown_name_is_reported_with_its_line_and_a_suggestion() {
     let expected = ["log.retention.hour (3): unknown name; did you mean log.retention.hours?"];
-    assert_eq!(told("# c\n\nlog.retention.hour=1\n"), expected);
-    let topics = &told("retention.ms=5")[0];
+    assert_eq!(notice_lines("# c\n\nlog.retention.hour=1\n"), expected);
+    let topics = &notice_lines("retention.ms=5")[0];
     assert!(topics.ends_with("is a setting of topics: for all topics write log.retention.ms"));
-    let (settings, _) = from("shoe.size=44").unwrap();
+    let (settings, _) = load_file("shoe.size=44").unwrap();
     let unknown = settings.unknown_names()[0].to_string();
     assert!(unknown.contains("server.properties:1: shoe.size: unknown name; `millrace config"));
-    assert!(refusal("millrace.shoe.size=44").contains("unknown name"));
+    assert!(error_text("millrace.shoe.size=44").contains("unknown name"));
 }
 
 #[test]
-fn a_value_that_a_stronger_place_replaces_is_told() {
+fn an_overridden_value_is_reported() {
     let overrides = [("log.dirs", "/flag"), ("num.partitions", "3")];
     let (settings, notices) = load_with(
         "log.dir=/file\nlog.dirs=/files\nnum.partitions=3",
@@ -190,9 +193,9 @@ fn a_value_that_a_stronger_place_replaces_is_told() {
 }
 
 #[test]
-fn a_default_of_the_command_line_is_for_what_nothing_else_gives() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("server.properties");
+fn a_command_line_default_applies_only_without_another_value() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("server.properties");
     let data_dir = |text: &str| {
         fs::write(&file, text).unwrap();
         let default = Override {
@@ -215,7 +218,7 @@ fn a_default_of_the_command_line_is_for_what_nothing_else_gives() {
 }
 
 #[test]
-fn a_small_memory_has_small_defaults_and_what_is_given_counts() {
+fn little_memory_lowers_defaults_but_not_configured_values() {
     let small = Machine {
         memory_bytes: Some(300 << 20),
         ..machine()
@@ -223,8 +226,8 @@ fn a_small_memory_has_small_defaults_and_what_is_given_counts() {
     let (settings, notices) = load(&Inputs::default(), &small).unwrap();
     assert_eq!(notices, []);
     assert!(settings.limits.request_memory_bytes < 64 << 20);
-    let place = settings.value_of("millrace.tail.bytes").unwrap().place;
-    assert_eq!(place.unwrap().to_string(), "default for 300 MiB of memory");
+    let origin = settings.value_of("millrace.tail.bytes").unwrap().origin;
+    assert_eq!(origin.unwrap().to_string(), "default for 300 MiB of memory");
     let inputs = Inputs {
         environment: vec![("MILLRACE_TAIL_BYTES".to_owned(), "1GiB".to_owned())],
         ..Inputs::default()
@@ -234,8 +237,8 @@ fn a_small_memory_has_small_defaults_and_what_is_given_counts() {
 }
 
 #[test]
-fn every_problem_of_a_file_is_told_at_once() {
-    let text = refusal("num.partitions=0\nlog.retention.hours=7d\nshoe.size=1\n");
+fn all_problems_are_reported_together() {
+    let text = error_text("num.partitions=0\nlog.retention.hours=7d\nshoe.size=1\n");
     assert_eq!(text.lines().count(), 3, "{text}");
     assert!(text.contains(":1: num.partitions = \"0\": out of range, expected int, at least 1"));
     assert!(text.contains(":2: log.retention.hours = \"7d\": expected int; write 168"));
@@ -243,12 +246,12 @@ fn every_problem_of_a_file_is_told_at_once() {
 
 #[test]
 fn a_wrong_password_value_is_not_shown() {
-    let text = refusal("num.partitions=0\nlistener.name.x.ssl.keystore.password=hunter2\n");
+    let text = error_text("num.partitions=0\nlistener.name.x.ssl.keystore.password=hunter2\n");
     assert!(!text.contains("hunter2"), "{text}");
 }
 
 #[test]
-fn what_this_version_cannot_do_is_refused_with_the_reason() {
+fn unsupported_values_are_rejected_with_a_reason() {
     let cases = [
         (
             "super.users=admin\nauthorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -281,18 +284,18 @@ fn what_this_version_cannot_do_is_refused_with_the_reason() {
         ),
     ];
     for (file, expected) in cases {
-        let text = refusal(file);
+        let text = error_text(file);
         assert!(text.contains(expected), "{file}: {text}");
         assert!(text.starts_with("server.properties:1: "), "{file}: {text}");
     }
 }
 
 #[test]
-fn a_controller_alone_listens_to_other_nodes_only() {
+fn a_dedicated_controller_has_no_client_listeners() {
     let alone = "process.roles=controller\ncontroller.listener.names=C\ninter.broker.listener.name=PLAINTEXT\n";
-    let text = refusal(&format!("{alone}listeners=C://:1,PLAINTEXT://:2"));
+    let text = error_text(&format!("{alone}listeners=C://:1,PLAINTEXT://:2"));
     assert!(text.contains("has no clients"), "{text}");
-    let (settings, _) = from(&format!("{alone}listeners=C://:1")).unwrap();
+    let (settings, _) = load_file(&format!("{alone}listeners=C://:1")).unwrap();
     assert_eq!(
         (settings.shards, settings.shown_listeners().count()),
         (1, 1)
@@ -300,10 +303,10 @@ fn a_controller_alone_listens_to_other_nodes_only() {
 }
 
 #[test]
-fn a_broker_without_a_controller_knows_where_those_of_its_cluster_are() {
+fn a_dedicated_broker_needs_the_addresses_of_the_controllers() {
     let common = "process.roles=broker\nnode.id=2\ncontroller.listener.names=CONTROLLER\n";
     let map = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT\n";
-    let load = |more: &str| from(&format!("{common}{map}{more}"));
+    let load = |more: &str| load_file(&format!("{common}{map}{more}"));
     let (settings, notices) = load(
         "controller.quorum.bootstrap.servers=a:1,[::1]:2\nmetadata.log.dir=/elsewhere\n\
          offsets.topic.replication.factor=3\nbroker.heartbeat.interval.ms=500",
@@ -401,16 +404,16 @@ fn values_that_contradict_each_other_are_refused() {
         ("log.dirs=,", "names no directory"),
     ];
     for (file, expected) in cases {
-        let text = refusal(file);
+        let text = error_text(file);
         assert!(text.contains(expected), "{file}: {text}");
     }
 }
 
 #[test]
-fn names_without_meaning_here_are_accepted_and_told_once_a_reason() {
+fn ignored_settings_get_one_notice_per_reason() {
     let file = "num.network.threads=3\nnum.io.threads=8\nzookeeper.connect=zk:2181\n\
                 group.share.enable=true\nauto.create.topics.enable=false\n";
-    let (settings, notices) = from(file).unwrap();
+    let (settings, notices) = load_file(file).unwrap();
     assert!(!settings.topics.auto_create);
     let texts: Vec<_> = notices.iter().map(ToString::to_string).collect();
     assert_eq!(texts.len(), 3, "{texts:#?}");
@@ -423,7 +426,7 @@ fn names_without_meaning_here_are_accepted_and_told_once_a_reason() {
 }
 
 #[test]
-fn an_unknown_variable_of_kafka_is_told_and_one_of_ours_is_refused() {
+fn an_unknown_kafka_variable_warns_and_an_unknown_millrace_variable_fails() {
     let (_, notices) = load_with("", &[("KAFKA_NUM_PARTITION", "3")], &[]).unwrap();
     let text = notices[0].to_string();
     assert!(text.contains("environment KAFKA_NUM_PARTITION"), "{text}");
@@ -443,9 +446,9 @@ fn an_unknown_variable_of_kafka_is_told_and_one_of_ours_is_refused() {
 
 #[test]
 fn an_open_listener_advertises_the_host_and_an_advertised_one_opens_the_listener() {
-    let (settings, _) = from("listeners=PLAINTEXT://:9092").unwrap();
+    let (settings, _) = load_file("listeners=PLAINTEXT://:9092").unwrap();
     assert_eq!(advertised(&settings.listeners[0]), "box:9092");
-    let (settings, _) = from("advertised.listeners=PLAINTEXT://kafka.example:29092").unwrap();
+    let (settings, _) = load_file("advertised.listeners=PLAINTEXT://kafka.example:29092").unwrap();
     assert_eq!(
         settings.listeners[0].endpoint.to_string(),
         "PLAINTEXT://:9092"
@@ -463,7 +466,7 @@ fn values_of_our_own_take_units_and_older_names_work() {
     let file = "broker.id=4\nmillrace.tail.bytes=64MiB\nmillrace.shutdown.timeout.ms=5s\n\
         millrace.shards=2\nlog.dir=/d\nmillrace.durability=relaxed\nconnections.max.idle.ms=-1\n\
         max.connections.per.ip.overrides=10.0.0.1:5,[::1]:6\nqueued.max.request.bytes=200000000\n";
-    let (settings, _) = from(file).unwrap();
+    let (settings, _) = load_file(file).unwrap();
     assert_eq!((settings.node_id, settings.shards), (4, 2));
     assert_eq!(settings.limits.tail_bytes, 64 << 20);
     assert_eq!(settings.shutdown_timeout, Duration::from_secs(5));
@@ -479,7 +482,7 @@ fn values_of_our_own_take_units_and_older_names_work() {
 
 #[test]
 fn a_dynamic_value_takes_effect_and_a_wrong_one_does_not() {
-    let (settings, _) = from("message.max.bytes=20").unwrap();
+    let (settings, _) = load_file("message.max.bytes=20").unwrap();
     let dynamic = |text: &str| [("message.max.bytes".to_owned(), text.to_owned())].into();
     let changed = settings
         .with_dynamic(&dynamic("30"), &dynamic("40"))

@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn the_grammar_is_sound() {
+    fn the_command_definition_is_valid() {
         CommandLine::command().debug_assert();
     }
 
@@ -289,7 +289,7 @@ mod tests {
         let values: Vec<_> = start
             .values()
             .into_iter()
-            .map(|v| format!("{}={}", v.name, v.value))
+            .map(|value| format!("{}={}", value.name, value.value))
             .collect();
         assert_eq!(values, ["listeners=PLAINTEXT://:9", "a=b=c", "d="]);
         let wrong = ["millrace", "--override", "=1"];
@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn kafka_habits_of_formatting_are_accepted() {
+    fn the_options_of_kafka_storage_are_accepted() {
         let line = parse(&["storage", "format", "-t", "id", "-c", "f", "--standalone"]);
         let Some(Command::Storage(StorageCommand::Format(format))) = line.command else {
             panic!("format")

@@ -18,27 +18,35 @@ use serde_json::json;
 /// Exit code when there is at least one recommendation.
 const HAS_ADVICE: u8 = 3;
 const GIB: u64 = 1 << 30;
-/// Each entry has a file under `/proc/sys`, its acceptable values, the value that `tune` sets, and
-/// the reason.
-const SYSCTLS: [(&str, Range<u64>, u64, &str); 3] = [
-    (
-        "vm/swappiness",
-        0..11,
-        1,
-        "a shard that waits for swap holds up all its clients",
-    ),
-    (
-        "net/core/somaxconn",
-        4096..u64::MAX,
-        4096,
-        "all clients come at once after a restart",
-    ),
-    (
-        "net/ipv4/tcp_max_syn_backlog",
-        4096..u64::MAX,
-        4096,
-        "the same",
-    ),
+
+/// A file under `/proc/sys`.
+struct Sysctl {
+    name: &'static str,
+    acceptable: Range<u64>,
+    /// The value that `tune` sets.
+    recommended: u64,
+    reason: &'static str,
+}
+
+const SYSCTLS: [Sysctl; 3] = [
+    Sysctl {
+        name: "vm/swappiness",
+        acceptable: 0..11,
+        recommended: 1,
+        reason: "a shard that waits for swap holds up all its clients",
+    },
+    Sysctl {
+        name: "net/core/somaxconn",
+        acceptable: 4096..u64::MAX,
+        recommended: 4096,
+        reason: "all clients come at once after a restart",
+    },
+    Sysctl {
+        name: "net/ipv4/tcp_max_syn_backlog",
+        acceptable: 4096..u64::MAX,
+        recommended: 4096,
+        reason: "the same",
+    },
 ];
 
 #[derive(Args, Debug)]
@@ -60,13 +68,20 @@ pub(crate) struct TuneArguments {
     apply: bool,
 }
 
+/// The result of one check.
+struct Check {
+    name: String,
+    found: String,
+    advice: Option<String>,
+}
+
 /// A kernel setting and its current value.
 struct KernelSetting {
     file: PathBuf,
-    found: String,
+    current: String,
     /// The recommended value, or `None` if the current one is acceptable.
-    better: Option<String>,
-    why: &'static str,
+    recommended: Option<String>,
+    reason: &'static str,
 }
 
 pub(super) fn check(arguments: &CheckArguments) -> anyhow::Result<u8> {
@@ -86,34 +101,35 @@ pub(super) fn check(arguments: &CheckArguments) -> anyhow::Result<u8> {
         ),
     ] {
         let allowed = host::raise(resource, wanted)?;
-        all.push((
-            name.into(),
-            allowed
+        all.push(Check {
+            name: name.into(),
+            found: allowed
                 .hard
                 .map_or_else(|| "unlimited".into(), |limit| limit.to_string()),
-            allowed.shortage(wanted),
-        ));
+            advice: allowed.shortage(wanted),
+        });
     }
     for setting in kernel_settings(data) {
-        all.push((
-            setting
+        all.push(Check {
+            name: setting
                 .file
                 .file_name()
                 .unwrap_or_default()
                 .display()
                 .to_string(),
-            setting.found,
-            setting
-                .better
-                .map(|value| format!("`millrace tune` sets {value}: {}", setting.why)),
-        ));
+            found: setting.current,
+            advice: setting
+                .recommended
+                .map(|value| format!("`millrace tune` sets {value}: {}", setting.reason)),
+        });
     }
     Table::new(
         &["check", "found", "advice"],
-        all.iter().map(|row| json!(row)),
+        all.iter()
+            .map(|check| json!([check.name, check.found, check.advice])),
     )
     .print(arguments.json)?;
-    Ok(if all.iter().any(|row| row.2.is_some()) {
+    Ok(if all.iter().any(|check| check.advice.is_some()) {
         HAS_ADVICE
     } else {
         0
@@ -121,16 +137,19 @@ pub(super) fn check(arguments: &CheckArguments) -> anyhow::Result<u8> {
 }
 
 pub(super) fn tune(arguments: &TuneArguments) -> anyhow::Result<u8> {
-    let (mut rows, mut code) = (Vec::new(), 0);
+    let mut rows = Vec::new();
+    let mut code = 0;
     for KernelSetting {
         file,
-        found,
-        better,
+        current,
+        recommended,
         ..
     } in kernel_settings(&arguments.check.data)
     {
-        let Some(better) = better else { continue };
-        let outcome = match arguments.apply.then(|| fs::write(&file, &better)) {
+        let Some(recommended) = recommended else {
+            continue;
+        };
+        let outcome = match arguments.apply.then(|| fs::write(&file, &recommended)) {
             None => "needs --apply".into(),
             Some(Ok(())) => "set".into(),
             Some(Err(error)) => {
@@ -138,7 +157,12 @@ pub(super) fn tune(arguments: &TuneArguments) -> anyhow::Result<u8> {
                 error.to_string()
             }
         };
-        rows.push(json!([file.display().to_string(), found, better, outcome]));
+        rows.push(json!([
+            file.display().to_string(),
+            current,
+            recommended,
+            outcome
+        ]));
     }
     Table::new(&["file", "found", "better", "outcome"], rows)
         .print(arguments.check.json)
@@ -148,22 +172,26 @@ pub(super) fn tune(arguments: &TuneArguments) -> anyhow::Result<u8> {
 /// Reads the relevant kernel settings that exist on this machine.
 fn kernel_settings(data: &Path) -> Vec<KernelSetting> {
     let mut all = Vec::new();
-    let mut inspect = |file: PathBuf, why, better: &dyn Fn(&str) -> Option<String>| {
+    let mut inspect = |file: PathBuf, reason, recommended: &dyn Fn(&str) -> Option<String>| {
         if let Ok(text) = fs::read_to_string(&file) {
             all.push(KernelSetting {
                 file,
-                found: text.trim().to_owned(),
-                better: better(text.trim()),
-                why,
+                current: text.trim().to_owned(),
+                recommended: recommended(text.trim()),
+                reason,
             });
         }
     };
-    for (name, good, value, why) in SYSCTLS {
-        inspect(Path::new("/proc/sys").join(name), why, &|text| {
-            text.parse()
-                .is_ok_and(|number| !good.contains(&number))
-                .then(|| value.to_string())
-        });
+    for sysctl in SYSCTLS {
+        inspect(
+            Path::new("/proc/sys").join(sysctl.name),
+            sysctl.reason,
+            &|text| {
+                text.parse()
+                    .is_ok_and(|number| !sysctl.acceptable.contains(&number))
+                    .then(|| sysctl.recommended.to_string())
+            },
+        );
     }
     for core in cores::allowed().unwrap_or_default() {
         inspect(
@@ -188,13 +216,13 @@ fn kernel_settings(data: &Path) -> Vec<KernelSetting> {
             libc::major(device),
             libc::minor(device)
         ));
-        let is_solid =
+        let is_ssd =
             fs::read_to_string(queue.join("rotational")).is_ok_and(|text| text.trim() == "0");
         inspect(
             queue.join("scheduler"),
             "sorting writes only delays them on an SSD",
             &|schedulers| {
-                (is_solid && schedulers.contains('[') && !schedulers.contains("[none]"))
+                (is_ssd && schedulers.contains('[') && !schedulers.contains("[none]"))
                     .then(|| "none".into())
             },
         );
@@ -202,53 +230,55 @@ fn kernel_settings(data: &Path) -> Vec<KernelSetting> {
     all
 }
 
-/// Returns the name, the result and any advice of each check.
-fn machine_checks(data: &Path) -> anyhow::Result<Vec<(String, String, Option<String>)>> {
-    let (ring, file_system) = (Ring::new(&RingOptions::default())?, FileSystem::of(data));
-    let (free, memory) = (
-        volume(data).unwrap_or_default().usable_bytes,
-        memory::bytes().unwrap_or(0),
-    );
+fn machine_checks(data: &Path) -> anyhow::Result<Vec<Check>> {
+    let ring = Ring::new(&RingOptions::default())?;
+    let file_system = FileSystem::of(data);
+    let free = volume(data).unwrap_or_default().usable_bytes;
+    let memory = memory::bytes().unwrap_or(0);
     let unless = |is_good: bool, advice: &str| (!is_good).then(|| advice.to_owned());
     Ok(vec![
-        (
-            "io".into(),
-            ring.features().to_string(),
-            ring.refusal().map(ToString::to_string),
-        ),
-        ("cores".into(), cores::count().to_string(), None),
-        (
-            "memory".into(),
-            format!("{} MiB", memory >> 20),
-            unless(memory >= GIB / 4, "give it 256 MiB or more"),
-        ),
-        (
-            "file system".into(),
-            file_system.kind.clone(),
-            file_system.weakness().or_else(|| {
+        Check {
+            name: "io".into(),
+            found: ring.features().to_string(),
+            advice: ring.refusal().map(ToString::to_string),
+        },
+        Check {
+            name: "cores".into(),
+            found: cores::count().to_string(),
+            advice: None,
+        },
+        Check {
+            name: "memory".into(),
+            found: format!("{} MiB", memory >> 20),
+            advice: unless(memory >= GIB / 4, "give it 256 MiB or more"),
+        },
+        Check {
+            name: "file system".into(),
+            found: file_system.kind.clone(),
+            advice: file_system.weakness().or_else(|| {
                 unless(
                     ["xfs", "ext4"].contains(&file_system.kind.as_str()),
                     "XFS and ext4 are the fastest",
                 )
             }),
-        ),
-        (
-            "free space".into(),
-            format!("{} GiB", free / GIB),
-            unless(free >= GIB, "journals and the reserve need about 1 GiB"),
-        ),
-        (
-            "wall clock".into(),
-            if host::is_clock_synchronized() {
+        },
+        Check {
+            name: "free space".into(),
+            found: format!("{} GiB", free / GIB),
+            advice: unless(free >= GIB, "journals and the reserve need about 1 GiB"),
+        },
+        Check {
+            name: "wall clock".into(),
+            found: if host::is_clock_synchronized() {
                 "synchronized"
             } else {
                 "runs free"
             }
             .into(),
-            unless(
+            advice: unless(
                 host::is_clock_synchronized(),
                 "run an NTP client: retention goes by this clock",
             ),
-        ),
+        },
     ])
 }

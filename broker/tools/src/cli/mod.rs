@@ -25,7 +25,7 @@ use clap::Parser;
 use config::Settings;
 use config::effective::Machine;
 use config::load::{Inputs, MOUNTED_FILE, load, process_environment};
-use config::problem::{ConfigError, Notice, Weight};
+use config::problem::{ConfigError, Notice, Severity};
 use host::logging;
 use host::{cores, host_name, memory};
 
@@ -34,19 +34,19 @@ use crate::scripts::SCRIPTS;
 /// Exit code for a failure at startup or at run time. A clean shutdown exits with 0.
 const FAILED: u8 = 1;
 /// Exit code for invalid usage or configuration. Nothing was started or written.
-const WRONG_CONFIGURATION: u8 = 2;
+const INVALID_USAGE: u8 = 2;
 
 /// Runs the command on the command line. `start` runs a broker until it shuts down.
 pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
     let mut line: Vec<_> = env::args_os().collect();
     let program = PathBuf::from(line.first().cloned().unwrap_or_default());
-    let is_called = |name: &str| program.file_stem().is_some_and(|stem| stem == name);
-    if let Some((name, run)) = SCRIPTS.iter().find(|script| is_called(script.0)) {
+    let is_invoked_as = |name: &str| program.file_stem().is_some_and(|stem| stem == name);
+    if let Some((name, run)) = SCRIPTS.iter().find(|script| is_invoked_as(script.0)) {
         return run(name, &line);
     }
     if let Some((_, command)) = generate::OWN_SCRIPTS
         .iter()
-        .find(|script| is_called(script.0))
+        .find(|script| is_invoked_as(script.0))
     {
         line.insert(1, command.into());
     }
@@ -56,7 +56,7 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
             // clap also returns `--help` and `--version` as errors, with exit code 0. A failure to
             // print cannot be reported anywhere.
             drop(error.print());
-            return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(WRONG_CONFIGURATION));
+            return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(INVALID_USAGE));
         }
     };
     match line.command {
@@ -81,32 +81,32 @@ fn run_broker(
     arguments: &StartArguments,
     start: impl FnOnce(Settings) -> anyhow::Result<()>,
 ) -> ExitCode {
-    let (settings, notices) = match configure(arguments, Environment::Counts) {
+    let (settings, notices) = match configure(arguments, Environment::Included) {
         Ok(configured) => configured,
-        Err(error) => return refuse(&error),
+        Err(error) => return fail_invalid_config(&error),
     };
     let log = match logging::start(&settings.log_filter, settings.log_format) {
         Ok(log) => log,
-        Err(error) => return complain(&error.to_string(), WRONG_CONFIGURATION),
+        Err(error) => return fail(&error.to_string(), INVALID_USAGE),
     };
     for notice in &notices {
-        match notice.weight {
-            Weight::Remark => tracing::info!(target: "millrace::config", "{notice}"),
-            Weight::Warning => tracing::warn!(target: "millrace::config", "{notice}"),
+        match notice.severity {
+            Severity::Info => tracing::info!(target: "millrace::config", "{notice}"),
+            Severity::Warning => tracing::warn!(target: "millrace::config", "{notice}"),
         }
     }
     let result = start(settings);
     drop(log);
     match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => complain(&format!("{error:#}"), FAILED),
+        Err(error) => fail(&format!("{error:#}"), FAILED),
     }
 }
 
 /// Whether environment variables are a source of settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Environment {
-    Counts,
+    Included,
     Ignored,
 }
 
@@ -115,7 +115,7 @@ fn configure(
     environment: Environment,
 ) -> Result<(Settings, Vec<Notice>), ConfigError> {
     let environment = match environment {
-        Environment::Counts => process_environment(),
+        Environment::Included => process_environment(),
         Environment::Ignored => Vec::new(),
     };
     let inputs = Inputs {
@@ -139,9 +139,9 @@ fn print_config(arguments: &ConfigArguments) -> ExitCode {
     if arguments.doc {
         return print(&show::documentation());
     }
-    let (settings, notices) = match configure(&arguments.start, Environment::Counts) {
+    let (settings, notices) = match configure(&arguments.start, Environment::Included) {
         Ok(configured) => configured,
-        Err(error) => return refuse(&error),
+        Err(error) => return fail_invalid_config(&error),
     };
     let unknown = settings.unknown_names();
     if !unknown.is_empty() {
@@ -149,7 +149,7 @@ fn print_config(arguments: &ConfigArguments) -> ExitCode {
             "{}\na broker starts without them",
             ConfigError::Invalid(unknown)
         );
-        return complain(&text, WRONG_CONFIGURATION);
+        return fail(&text, INVALID_USAGE);
     }
     if arguments.json {
         return print(&show::json(settings.layers()));
@@ -168,15 +168,15 @@ fn print(text: &str) -> ExitCode {
     match io::stdout().lock().write_all(text.as_bytes()) {
         // A reader that closes the pipe early (`| head`) is not a failure.
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            complain(&format!("cannot write: {error}"), FAILED)
+            fail(&format!("cannot write: {error}"), FAILED)
         }
         _ => ExitCode::SUCCESS,
     }
 }
 
 /// Reports an invalid configuration, one line per problem.
-fn refuse(error: &ConfigError) -> ExitCode {
-    let code = complain(&error.to_string(), WRONG_CONFIGURATION);
+fn fail_invalid_config(error: &ConfigError) -> ExitCode {
+    let code = fail(&error.to_string(), INVALID_USAGE);
     drop(writeln!(
         io::stderr(),
         "millrace: not started; `millrace config --doc` explains every setting"
@@ -184,7 +184,7 @@ fn refuse(error: &ConfigError) -> ExitCode {
     code
 }
 
-fn complain(text: &str, code: u8) -> ExitCode {
+fn fail(text: &str, code: u8) -> ExitCode {
     print_error(text);
     ExitCode::from(code)
 }
@@ -198,8 +198,5 @@ fn print_error(text: &str) {
 }
 
 fn exit_code(done: anyhow::Result<u8>) -> ExitCode {
-    done.map_or_else(
-        |error| complain(&format!("{error:#}"), FAILED),
-        ExitCode::from,
-    )
+    done.map_or_else(|error| fail(&format!("{error:#}"), FAILED), ExitCode::from)
 }

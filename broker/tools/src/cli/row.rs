@@ -21,8 +21,8 @@ pub(super) struct Row {
 pub(super) enum Cell {
     Number(i128),
     Text(String),
-    Flag(bool),
-    Nothing,
+    Bool(bool),
+    Null,
 }
 
 impl fmt::Display for Cell {
@@ -30,8 +30,8 @@ impl fmt::Display for Cell {
         match self {
             Self::Number(number) => number.fmt(formatter),
             Self::Text(text) => host::escape::escaped(text).fmt(formatter),
-            Self::Flag(flag) => flag.fmt(formatter),
-            Self::Nothing => "-".fmt(formatter),
+            Self::Bool(flag) => flag.fmt(formatter),
+            Self::Null => "-".fmt(formatter),
         }
     }
 }
@@ -45,7 +45,7 @@ impl Row {
         }
     }
 
-    pub(super) fn below(mut self, depth: usize) -> Self {
+    pub(super) fn at_depth(mut self, depth: usize) -> Self {
         self.depth = depth;
         self
     }
@@ -114,7 +114,7 @@ impl From<usize> for Cell {
 
 impl From<bool> for Cell {
     fn from(flag: bool) -> Self {
-        Self::Flag(flag)
+        Self::Bool(flag)
     }
 }
 
@@ -132,7 +132,7 @@ impl From<&str> for Cell {
 
 impl<T: Into<Self>> From<Option<T>> for Cell {
     fn from(cell: Option<T>) -> Self {
-        cell.map_or(Self::Nothing, Into::into)
+        cell.map_or(Self::Null, Into::into)
     }
 }
 
@@ -142,7 +142,7 @@ mod tests {
 
     #[test]
     fn a_row_is_text_or_json() {
-        let row = Row::new("batch").below(1).with("size", 7_u64);
+        let row = Row::new("batch").at_depth(1).with("size", 7_u64);
         let row = row.with("codec", "zstd \"x\"").with("key", None::<String>);
         assert_eq!(
             row.render(false),

@@ -17,7 +17,7 @@ pub(crate) fn text(layers: &Layers, notices: &[Notice], all: bool) -> String {
             (
                 setting.name,
                 value(setting, layers),
-                origin(setting, layers),
+                describe_origin(setting, layers),
             )
         })
         .collect();
@@ -28,9 +28,9 @@ pub(crate) fn text(layers: &Layers, notices: &[Notice], all: bool) -> String {
     let width = width.unwrap_or_default().min(60);
     let mut text = String::new();
     // Writing to a String cannot fail, here and below.
-    for (name, value, origin) in &rows {
+    for (name, value, origin_text) in &rows {
         let pair = format!("{name} = {value}");
-        let _ = writeln!(text, "{pair:<width$}  # {origin}");
+        let _ = writeln!(text, "{pair:<width$}  # {origin_text}");
     }
     let others = table::broker().count() - rows.len();
     if others > 0 {
@@ -62,9 +62,9 @@ fn value(setting: &Setting, layers: &Layers) -> String {
     }
 }
 
-fn origin(setting: &Setting, layers: &Layers) -> String {
-    let place = layers.value_of(setting.name).and_then(|value| value.place);
-    place.map_or_else(|| "default".to_owned(), ToString::to_string)
+fn describe_origin(setting: &Setting, layers: &Layers) -> String {
+    let origin = layers.value_of(setting.name).and_then(|value| value.origin);
+    origin.map_or_else(|| "default".to_owned(), ToString::to_string)
 }
 
 /// Formats the settings as a JSON array, one object per line.
@@ -78,15 +78,15 @@ pub(crate) fn json(layers: &Layers) -> String {
             .as_ref()
             .filter(|_| !setting.is_sensitive())
             .map(|value| value.text);
-        let origin = current
+        let origin_text = current
             .as_ref()
-            .and_then(|value| value.place)
+            .and_then(|value| value.origin)
             .map(ToString::to_string);
         let fields = [
             ("name", Some(setting.name)),
             ("value", shown),
             ("source", Some(source_name(source))),
-            ("place", origin.as_deref()),
+            ("place", origin_text.as_deref()),
             ("type", Some(setting.kind.name())),
             ("update", Some(setting.update.name())),
             ("treatment", Some(setting.treatment.name())),
@@ -134,7 +134,9 @@ fn section(text: &mut String, title: &str, rows: impl Iterator<Item = &'static S
             Some(reason) => format!("{}: {reason}", setting.treatment.name()),
             None => setting.treatment.name().to_owned(),
         };
-        let (name, update, doc) = (setting.name, setting.update.name(), setting.doc);
+        let name = setting.name;
+        let update = setting.update.name();
+        let doc = setting.doc;
         let expected = setting.expectation();
         let _ = writeln!(
             text,
@@ -147,20 +149,20 @@ fn section(text: &mut String, title: &str, rows: impl Iterator<Item = &'static S
 #[cfg(test)]
 mod tests {
     use config::layers::{Given, Layer};
-    use config::problem::Place;
+    use config::problem::Origin;
 
     use super::*;
 
     fn layers(values: &[(&str, &str)]) -> Layers {
         let mut layers = Layers::default();
         for (name, text) in values {
-            let (layer, place) = (Layer::CommandLine, Place::CommandLine("--override"));
+            let (layer, origin) = (Layer::CommandLine, Origin::CommandLine("--override"));
             layers.add(
                 name,
                 Given {
                     layer,
                     text: (*text).to_owned(),
-                    place,
+                    origin,
                 },
             );
         }
@@ -168,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn given_values_are_shown_with_their_place_and_passwords_are_not() {
+    fn values_are_shown_with_their_origin_and_passwords_are_hidden() {
         let layers = layers(&[("num.partitions", "3"), ("ssl.key.password", "hunter2")]);
         let shown = text(&layers, &[], false);
         assert!(
@@ -183,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn json_has_a_row_a_setting() {
+    fn json_has_one_row_per_setting() {
         let row = "{\"name\":\"num.partitions\",\"value\":\"3\",\"source\":\"STATIC_BROKER_CONFIG\",\
                    \"place\":\"command line --override\",\"type\":\"int\",\"update\":\"read-only\",\
                    \"treatment\":\"honoured\"}";

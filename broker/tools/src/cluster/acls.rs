@@ -6,7 +6,7 @@ use protocol::messages::delete_acls_request::{DeleteAclsFilter, DeleteAclsReques
 use protocol::messages::describe_acls_request::DescribeAclsRequest;
 use protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 
-use crate::cluster::refused::check_with_message;
+use crate::cluster::error::check_with_message;
 use crate::cluster::{ANY, Cluster};
 
 /// The names of an enum, indexed by code.
@@ -64,15 +64,23 @@ impl Names {
     }
 }
 
-/// A resource pattern: resource type, name and pattern type.
-pub(crate) type Pattern = (i8, String, i8);
+/// The resources that an ACL applies to. The types are codes of [`RESOURCES`] and [`PATTERNS`].
+#[derive(Debug)]
+pub(crate) struct ResourcePattern {
+    pub(crate) resource_type: i8,
+    pub(crate) name: String,
+    pub(crate) pattern_type: i8,
+}
 
 impl Cluster {
-    pub(crate) fn acls(&mut self, pattern: Option<&Pattern>) -> Result<Vec<DescribeAclsResource>> {
+    pub(crate) fn acls(
+        &mut self,
+        pattern: Option<&ResourcePattern>,
+    ) -> Result<Vec<DescribeAclsResource>> {
         let request = DescribeAclsRequest {
-            resource_type_filter: pattern.map_or(MATCH_ANY, |pattern| pattern.0),
-            resource_name_filter: pattern.map(|pattern| pattern.1.clone()),
-            pattern_type_filter: pattern.map_or(MATCH_ANY, |pattern| pattern.2),
+            resource_type_filter: pattern.map_or(MATCH_ANY, |pattern| pattern.resource_type),
+            resource_name_filter: pattern.map(|pattern| pattern.name.clone()),
+            pattern_type_filter: pattern.map_or(MATCH_ANY, |pattern| pattern.pattern_type),
             principal_filter: None,
             host_filter: None,
             operation: MATCH_ANY,
@@ -84,13 +92,13 @@ impl Cluster {
 
     pub(crate) fn create_acls(
         &mut self,
-        pattern: &Pattern,
+        pattern: &ResourcePattern,
         entries: &[AclDescription],
     ) -> Result<()> {
         let creations = entries.iter().cloned().map(|entry| AclCreation {
-            resource_type: pattern.0,
-            resource_name: pattern.1.clone(),
-            resource_pattern_type: pattern.2,
+            resource_type: pattern.resource_type,
+            resource_name: pattern.name.clone(),
+            resource_pattern_type: pattern.pattern_type,
             principal: entry.principal,
             host: entry.host,
             operation: entry.operation,
@@ -111,13 +119,13 @@ impl Cluster {
     /// Deletes one ACL of a pattern, or all of them if `entry` is `None`. Returns how many were deleted.
     pub(crate) fn delete_acls(
         &mut self,
-        pattern: &Pattern,
+        pattern: &ResourcePattern,
         entry: Option<&AclDescription>,
     ) -> Result<usize> {
         let filter = DeleteAclsFilter {
-            resource_type_filter: pattern.0,
-            resource_name_filter: Some(pattern.1.clone()),
-            pattern_type_filter: pattern.2,
+            resource_type_filter: pattern.resource_type,
+            resource_name_filter: Some(pattern.name.clone()),
+            pattern_type_filter: pattern.pattern_type,
             principal_filter: entry.map(|entry| entry.principal.clone()),
             host_filter: entry.map(|entry| entry.host.clone()),
             operation: entry.map_or(MATCH_ANY, |entry| entry.operation),

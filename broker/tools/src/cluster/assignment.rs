@@ -9,7 +9,7 @@ use protocol::codec::{DecodeError, Message, Reader};
 use protocol::messages::data::consumer_protocol_assignment::ConsumerProtocolAssignment;
 use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSubscription;
 
-use crate::cluster::Place;
+use crate::cluster::TopicPartition;
 use crate::cluster::limits::{MemoryLimit, check_repetition};
 
 /// The memory of a topic's entry, apart from its name and partitions.
@@ -89,7 +89,7 @@ impl Assignment {
     }
 
     /// Each partition with a copy of its topic's name.
-    pub(crate) fn places(&self) -> Result<impl Iterator<Item = Place>> {
+    pub(crate) fn partitions(&self) -> Result<impl Iterator<Item = TopicPartition>> {
         check_repetition(self.topics().map(|(name, all)| (all.len(), name.len())))?;
         Ok(self
             .topics()

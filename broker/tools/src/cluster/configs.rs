@@ -13,7 +13,7 @@ use protocol::messages::incremental_alter_configs_request::IncrementalAlterConfi
 use protocol::messages::list_config_resources_request::ListConfigResourcesRequest;
 use serde::Deserialize;
 
-use crate::cluster::refused::{check, check_with_message};
+use crate::cluster::error::{check, check_with_message};
 use crate::cluster::{ANY, Cluster};
 use crate::text::number;
 

@@ -19,10 +19,10 @@ use protocol::messages::offset_commit_request::{
 use protocol::messages::offset_fetch_request::OffsetFetchRequest;
 
 use crate::cluster::assignment::Assignment;
+use crate::cluster::error::{BrokerError, check, check_with_message};
 use crate::cluster::limits::{MemoryLimit, check_repetition};
 use crate::cluster::offsets::{LATEST, Offsets, Position};
-use crate::cluster::refused::{Refused, check, check_with_message};
-use crate::cluster::{ANY, Cluster, Place, by_topic};
+use crate::cluster::{ANY, Cluster, TopicPartition, by_topic};
 use crate::text::numbers;
 
 /// The memory that a listed group needs, apart from the copies of its text.
@@ -138,20 +138,20 @@ impl Cluster {
 
     /// Describes a consumer group of either protocol. Returns `None` if there is no such group.
     pub(crate) fn group(&mut self, group: &str) -> Result<Option<Group>> {
-        let is_other = |error: &anyhow::Error| {
+        let is_not_of_this_protocol = |error: &anyhow::Error| {
             matches!(
-                Refused::code_of(error),
+                BrokerError::code_of(error),
                 Some(ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion)
             )
         };
         if self.supports::<ConsumerGroupDescribeRequest>(ANY)? {
             match self.consumer_group(group) {
-                Err(error) if is_other(&error) => {}
+                Err(error) if is_not_of_this_protocol(&error) => {}
                 described => return described.map(Some),
             }
         }
         match self.classic_group(group) {
-            Err(error) if is_other(&error) => Ok(None),
+            Err(error) if is_not_of_this_protocol(&error) => Ok(None),
             described => Ok(Some(described?).filter(|group| group.state != "Dead")),
         }
     }
@@ -161,8 +161,8 @@ impl Cluster {
             group_ids: vec![group.to_owned()],
             ..Default::default()
         };
-        let places = |of: consumer_group_describe_response::Assignment| {
-            let topics = of.topic_partitions.into_iter();
+        let to_assignment = |assignment: consumer_group_describe_response::Assignment| {
+            let topics = assignment.topic_partitions.into_iter();
             Assignment::new(topics.map(|topic| (topic.topic_name, topic.partitions)))
         };
         self.call_coordinator(group, &request, |mut response| {
@@ -174,8 +174,8 @@ impl Cluster {
                 client_id: member.client_id,
                 host: member.client_host,
                 epoch: Some(member.member_epoch),
-                assigned: places(member.assignment),
-                target: places(member.target_assignment),
+                assigned: to_assignment(member.assignment),
+                target: to_assignment(member.target_assignment),
             });
             Ok(Group {
                 state: described.group_state,
@@ -219,7 +219,7 @@ impl Cluster {
         })
     }
 
-    fn commits(&mut self, group: &str) -> Result<BTreeMap<Place, Progress<'static>>> {
+    fn commits(&mut self, group: &str) -> Result<BTreeMap<TopicPartition, Progress<'static>>> {
         let request = OffsetFetchRequest {
             group_id: group.to_owned(),
             topics: None,
@@ -258,7 +258,7 @@ impl Cluster {
         Ok(self
             .commits(group)?
             .into_iter()
-            .filter_map(|(place, progress)| Some((place, progress.committed?)))
+            .filter_map(|(topic_partition, progress)| Some((topic_partition, progress.committed?)))
             .collect())
     }
 
@@ -267,17 +267,17 @@ impl Cluster {
         &mut self,
         group: &str,
         members: &'a [GroupMember],
-    ) -> Result<BTreeMap<Place, Progress<'a>>> {
+    ) -> Result<BTreeMap<TopicPartition, Progress<'a>>> {
         self.check_assignments(group, members)?;
         let mut all = self.commits(group)?;
         for member in members {
-            for place in member.assigned.places()? {
-                all.entry(place).or_default().member = Some(member);
+            for topic_partition in member.assigned.partitions()? {
+                all.entry(topic_partition).or_default().member = Some(member);
             }
         }
-        let places = self.in_service(all.keys().cloned().collect())?;
-        for (place, end) in self.offsets_at(&places, LATEST)? {
-            all.entry(place).or_default().end = Some(end);
+        let topic_partitions = self.with_leader(all.keys().cloned().collect())?;
+        for (topic_partition, end) in self.offsets_at(&topic_partitions, LATEST)? {
+            all.entry(topic_partition).or_default().end = Some(end);
         }
         Ok(all)
     }
@@ -313,11 +313,11 @@ impl Cluster {
         offsets: &Offsets,
     ) -> Result<()> {
         let (member, epoch) = member.unwrap_or(("", -1));
-        let entries = offsets.iter().map(|(place, offset)| {
+        let entries = offsets.iter().map(|(topic_partition, offset)| {
             (
-                &place.0,
+                &topic_partition.0,
                 OffsetCommitRequestPartition {
-                    partition_index: place.1,
+                    partition_index: topic_partition.1,
                     committed_offset: *offset,
                     ..Default::default()
                 },
@@ -345,19 +345,19 @@ impl Cluster {
     }
 
     /// Expands names of the form `topic` or `topic:0,1` into partitions.
-    pub(crate) fn named_places(&mut self, names: &[String]) -> Result<Vec<Place>> {
-        let mut places = Vec::new();
+    pub(crate) fn expand_partitions(&mut self, names: &[String]) -> Result<Vec<TopicPartition>> {
+        let mut topic_partitions = Vec::new();
         for name in names {
             match name.split_once(':') {
-                Some((topic, list)) => places.extend(
+                Some((topic, list)) => topic_partitions.extend(
                     numbers(list, ',')?
                         .into_iter()
                         .map(|index| (topic.to_owned(), index)),
                 ),
-                None => places.extend(self.places(name)?),
+                None => topic_partitions.extend(self.partitions_of(name)?),
             }
         }
-        Ok(places)
+        Ok(topic_partitions)
     }
 
     /// Computes the offsets of a reset for an inactive group: for `topics`, or if that is empty, for all partitions
@@ -375,13 +375,13 @@ impl Cluster {
                 escaped(group)
             );
         }
-        let present = self.committed(group)?;
-        let places = if topics.is_empty() {
-            present.keys().cloned().collect()
+        let committed = self.committed(group)?;
+        let topic_partitions = if topics.is_empty() {
+            committed.keys().cloned().collect()
         } else {
-            self.named_places(topics)?
+            self.expand_partitions(topics)?
         };
-        self.locate(&places, position, &present)
+        self.resolve_position(&topic_partitions, position, &committed)
     }
 
     pub(crate) fn delete_group(&mut self, group: &str) -> Result<()> {

@@ -4,11 +4,11 @@
 pub(crate) mod acls;
 pub(crate) mod assignment;
 pub mod configs;
+pub(crate) mod error;
 mod failover;
 pub mod groups;
 pub mod limits;
 pub mod offsets;
-pub(crate) mod refused;
 mod topics;
 
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use client::{Connection, ConnectionError, Security};
-use config::of_tool::Properties;
+use config::client_properties::Properties;
 use protocol::api_key::ApiKey;
 use protocol::codec::Request;
 use protocol::error_code::ErrorCode;
@@ -28,8 +28,8 @@ use protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResp
 use runtime::ring::{Fallback, Ring, RingOptions};
 use runtime::{clock, tasks};
 
+use crate::cluster::error::BrokerError;
 use crate::cluster::limits::MemoryLimit;
-use crate::cluster::refused::Refused;
 use crate::text::number;
 
 /// Used instead of a broker id when any broker will do.
@@ -44,7 +44,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 struct DeadlineExceeded;
 
 /// A topic name and a partition index.
-pub type Place = (String, i32);
+pub type TopicPartition = (String, i32);
 
 /// How to connect to a cluster.
 #[derive(Debug, Clone)]
@@ -136,7 +136,8 @@ impl Cluster {
         &mut self,
         requests: &[(i32, R)],
     ) -> Result<Vec<R::Response>> {
-        let (ring, deadline) = (self.ring.clone(), self.deadline);
+        let ring = self.ring.clone();
+        let deadline = self.deadline;
         for (node, _) in requests {
             run_until(
                 &ring,
@@ -179,7 +180,7 @@ impl Cluster {
     }
 
     /// Connects and authenticates, unless already connected.
-    pub fn log_in(&mut self) -> Result<()> {
+    pub fn connect_and_authenticate(&mut self) -> Result<()> {
         self.connection(ANY).map(drop)
     }
 
@@ -209,7 +210,8 @@ impl Cluster {
     }
 
     fn connect(&self, servers: &[(String, u16)]) -> Result<Connection> {
-        let (route, mut failure) = (&self.route, anyhow!("no bootstrap server is configured"));
+        let route = &self.route;
+        let mut failure = anyhow!("no bootstrap server is configured");
         for server in servers {
             let addresses = if !route.shortcut.is_empty() && route.servers.first() == Some(server) {
                 Ok(route.shortcut.clone().into_iter())
@@ -283,7 +285,7 @@ async fn exchange<R: Request>(
 
 fn is_retriable(error: &anyhow::Error) -> bool {
     error.downcast_ref().is_some_and(ConnectionError::may_pass)
-        || Refused::code_of(error).is_some_and(ErrorCode::is_retriable)
+        || BrokerError::code_of(error).is_some_and(ErrorCode::is_retriable)
 }
 
 /// Groups per-partition entries by topic, as requests need them.

@@ -8,9 +8,9 @@ use protocol::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
 
+use crate::cluster::error::check;
 use crate::cluster::limits::check_repetition;
-use crate::cluster::refused::check;
-use crate::cluster::{Cluster, Place, TIMEOUT_MS, by_topic};
+use crate::cluster::{Cluster, TIMEOUT_MS, TopicPartition, by_topic};
 use crate::text::time_ms;
 
 /// The special timestamps of `ListOffsets` for the end and the start of a log.
@@ -21,7 +21,7 @@ pub const EARLIEST: i64 = -2;
 const PARTITION_BYTES: usize = 512;
 const TOPIC_NAME_COPIES: usize = 4;
 
-pub type Offsets = BTreeMap<Place, i64>;
+pub type Offsets = BTreeMap<TopicPartition, i64>;
 
 /// A position that is resolved to an offset in each partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,18 +51,22 @@ impl FromStr for Position {
 
 impl Cluster {
     /// Looks up offsets by timestamp. A partition with no record at or after it is omitted.
-    pub fn offsets_at(&mut self, places: &[Place], timestamp: i64) -> Result<Offsets> {
-        let bytes = places
+    pub fn offsets_at(
+        &mut self,
+        topic_partitions: &[TopicPartition],
+        timestamp: i64,
+    ) -> Result<Offsets> {
+        let bytes = topic_partitions
             .iter()
             .map(|(topic, _)| PARTITION_BYTES + TOPIC_NAME_COPIES * topic.len());
         self.memory
             .check("the offsets of the partitions", bytes.sum())?;
         self.retrying(|cluster| {
-            let entries = places.iter().map(|place| {
+            let entries = topic_partitions.iter().map(|topic_partition| {
                 (
-                    place,
+                    topic_partition,
                     ListOffsetsPartition {
-                        partition_index: place.1,
+                        partition_index: topic_partition.1,
                         current_leader_epoch: -1,
                         timestamp,
                     },
@@ -97,29 +101,30 @@ impl Cluster {
     }
 
     /// Resolves a position in each partition, clamped to the log's start and end offsets.
-    pub fn locate(
+    pub fn resolve_position(
         &mut self,
-        places: &[Place],
+        topic_partitions: &[TopicPartition],
         position: Position,
-        present: &Offsets,
+        committed: &Offsets,
     ) -> Result<Offsets> {
-        let (starts, mut offsets) = (
-            self.offsets_at(places, EARLIEST)?,
-            self.offsets_at(places, LATEST)?,
-        );
-        let of_time = if let Position::Time(time) = position {
-            self.offsets_at(places, time.max(0))?
+        let starts = self.offsets_at(topic_partitions, EARLIEST)?;
+        let mut offsets = self.offsets_at(topic_partitions, LATEST)?;
+        let by_timestamp = if let Position::Time(time) = position {
+            self.offsets_at(topic_partitions, time.max(0))?
         } else {
             Offsets::new()
         };
-        for (place, end) in &mut offsets {
+        for (topic_partition, end) in &mut offsets {
             let wanted = match position {
                 Position::Offset(offset) => offset,
-                Position::Time(_) => *of_time.get(place).unwrap_or(end),
-                Position::Shift(count) => present.get(place).unwrap_or(end).saturating_add(count),
+                Position::Time(_) => *by_timestamp.get(topic_partition).unwrap_or(end),
+                Position::Shift(count) => committed
+                    .get(topic_partition)
+                    .unwrap_or(end)
+                    .saturating_add(count),
             };
             *end = wanted
-                .max(starts.get(place).copied().unwrap_or(0))
+                .max(starts.get(topic_partition).copied().unwrap_or(0))
                 .min(*end);
         }
         Ok(offsets)

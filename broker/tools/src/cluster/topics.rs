@@ -21,9 +21,9 @@ use protocol::messages::metadata_response::{
     MetadataResponse, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
 
+use crate::cluster::error::{check, check_with_message};
 use crate::cluster::limits::check_repetition;
-use crate::cluster::refused::{check, check_with_message};
-use crate::cluster::{ANY, Cluster, Place, TIMEOUT_MS};
+use crate::cluster::{ANY, Cluster, TIMEOUT_MS, TopicPartition};
 
 /// Kafka has no topic with a longer name.
 const TOPIC_NAME_BYTES_MAX: usize = 249;
@@ -110,7 +110,7 @@ impl Cluster {
         found.with_context(|| format!("topic {name}"))
     }
 
-    pub fn places(&mut self, topic: &str) -> Result<Vec<Place>> {
+    pub fn partitions_of(&mut self, topic: &str) -> Result<Vec<TopicPartition>> {
         Ok(self
             .topic(topic)?
             .partitions
@@ -121,7 +121,7 @@ impl Cluster {
 
     pub(crate) fn partition(
         &mut self,
-        (topic, index): &Place,
+        (topic, index): &TopicPartition,
     ) -> Result<MetadataResponsePartition> {
         let found = self
             .topic(topic)?
@@ -157,30 +157,36 @@ impl Cluster {
     }
 
     /// Keeps only the partitions that currently have a leader.
-    pub fn in_service(&mut self, mut places: Vec<Place>) -> Result<Vec<Place>> {
-        self.load_topics(places.iter().map(|(topic, _)| topic.as_str()))?;
-        places.retain(|place| {
-            self.topics.contains_key(&place.0)
+    pub fn with_leader(
+        &mut self,
+        mut topic_partitions: Vec<TopicPartition>,
+    ) -> Result<Vec<TopicPartition>> {
+        self.load_topics(topic_partitions.iter().map(|(topic, _)| topic.as_str()))?;
+        topic_partitions.retain(|topic_partition| {
+            self.topics.contains_key(&topic_partition.0)
                 && self
-                    .partition(place)
+                    .partition(topic_partition)
                     .is_ok_and(|partition| partition.leader_id >= 0)
         });
-        Ok(places)
+        Ok(topic_partitions)
     }
 
     /// Builds one request for each leader from the entries of its partitions.
     pub(crate) fn for_leaders<'a, P, R>(
         &mut self,
-        entries: impl Iterator<Item = (&'a Place, P)>,
+        entries: impl Iterator<Item = (&'a TopicPartition, P)>,
         request: impl Fn(Vec<(&'a String, P)>) -> R,
     ) -> Result<Vec<(i32, R)>> {
         let mut leaders: BTreeMap<i32, Vec<_>> = BTreeMap::new();
-        for (place, entry) in entries {
-            let leader = self.partition(place)?.leader_id;
+        for (topic_partition, entry) in entries {
+            let leader = self.partition(topic_partition)?.leader_id;
             if leader < 0 {
                 check(ErrorCode::LeaderNotAvailable.code())?;
             }
-            leaders.entry(leader).or_default().push((&place.0, entry));
+            leaders
+                .entry(leader)
+                .or_default()
+                .push((&topic_partition.0, entry));
         }
         Ok(leaders
             .into_iter()
@@ -226,7 +232,7 @@ impl Cluster {
     }
 
     /// Adds partitions. `assignment` has the replicas of the new partitions, or is empty.
-    pub(crate) fn grow_topic(
+    pub(crate) fn add_partitions(
         &mut self,
         name: &str,
         count: i32,
@@ -280,7 +286,7 @@ impl Cluster {
 
     pub(crate) fn reassignments(
         &mut self,
-    ) -> Result<BTreeMap<Place, OngoingPartitionReassignment>> {
+    ) -> Result<BTreeMap<TopicPartition, OngoingPartitionReassignment>> {
         let response = self.call(
             ANY,
             &ListPartitionReassignmentsRequest {

@@ -16,7 +16,7 @@ use runtime::clock;
 use serde_json::json;
 
 use crate::cluster::Cluster;
-use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES};
+use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES, ResourcePattern};
 use crate::cluster::configs::Kind;
 use crate::cluster::offsets::{LATEST, Offsets};
 use crate::commands::arguments::{
@@ -25,7 +25,7 @@ use crate::commands::arguments::{
 };
 use crate::output::exit_code;
 use crate::records::consumer::{Consumer, Event, Source};
-use crate::records::lines::LineForm;
+use crate::records::lines::LineFormat;
 use crate::records::reader::Consumed;
 use crate::views;
 use crate::views::Table;
@@ -55,7 +55,7 @@ impl ClientCommand {
             }
             Self::Produce(command) => command.run(|cluster, arguments, _| {
                 cluster.set_property("compression.type", arguments.compression.as_deref());
-                LineForm {
+                LineFormat {
                     key_separator: arguments.key_separator,
                     headers: arguments.header,
                     ..Default::default()
@@ -93,12 +93,12 @@ impl<T: Args> CommandArguments<T> {
             .target
             .open("millrace", Duration::ZERO)
             .and_then(|mut cluster| {
-                cluster.log_in()?; // report a wrong address without retrying
+                cluster.connect_and_authenticate()?; // report a wrong address without retrying
                 cluster.retry_timeout = RETRY_TIMEOUT;
                 command(&mut cluster, self.what, self.json)
             });
         exit_code(done, |error| {
-            remark!("millrace: {}", escaped(&format!("{error:#}")));
+            errln!("millrace: {}", escaped(&format!("{error:#}")));
             Ok(())
         })
     }
@@ -114,7 +114,7 @@ fn topic(cluster: &mut Cluster, action: TopicAction, json: bool) -> Result<()> {
             replicas,
             config,
         } => cluster.create_topic(&topic, (partitions, replicas), Vec::new(), &config),
-        TopicAction::Grow { topic, partitions } => cluster.grow_topic(&topic, partitions, &[]),
+        TopicAction::Grow { topic, partitions } => cluster.add_partitions(&topic, partitions, &[]),
         TopicAction::Delete { topics } => cluster.delete_topics(topics),
     }
 }
@@ -138,7 +138,7 @@ fn group(cluster: &mut Cluster, action: GroupAction, json: bool) -> Result<()> {
             if execute {
                 cluster.commit(&group, None, &plan)?;
             } else {
-                remark!("Nothing is changed without --execute.");
+                errln!("Nothing is changed without --execute.");
             }
             views::offsets(&plan).print(json)
         }
@@ -149,11 +149,11 @@ fn acl(cluster: &mut Cluster, action: &AclAction, json: bool) -> Result<()> {
     let (AclAction::Add(rule) | AclAction::Remove(rule)) = action else {
         return views::acls(cluster)?.print(json);
     };
-    let pattern = (
-        RESOURCES.code(&rule.resource)?,
-        rule.name.clone(),
-        PATTERNS.code(if rule.prefixed { "prefixed" } else { "literal" })?,
-    );
+    let pattern = ResourcePattern {
+        resource_type: RESOURCES.code(&rule.resource)?,
+        name: rule.name.clone(),
+        pattern_type: PATTERNS.code(if rule.prefixed { "prefixed" } else { "literal" })?,
+    };
     let permission_type = PERMISSIONS.code(if rule.deny { "deny" } else { "allow" })?;
     let entry = |name| {
         Ok(AclDescription {
@@ -187,7 +187,7 @@ fn consume(cluster: &mut Cluster, arguments: ConsumeArguments, json: bool) -> Re
     };
     let mut consumer = Consumer::new(source, arguments.from);
     consumer.count_max = arguments.count;
-    consumer.silence_max = arguments
+    consumer.idle_timeout = arguments
         .idle
         .map(|seconds| Duration::from_secs(seconds.into()));
     let memory = cluster.memory;
@@ -210,10 +210,8 @@ pub(crate) fn print_records(
     consumer: &mut Consumer,
     line: impl Fn(&Consumed<'_>) -> Result<Vec<u8>>,
 ) -> Result<()> {
-    let (mut out, is_terminal) = (
-        io::BufWriter::new(io::stdout().lock()),
-        io::stdout().is_terminal(),
-    );
+    let mut out = io::BufWriter::new(io::stdout().lock());
+    let is_terminal = io::stdout().is_terminal();
     consumer.run(cluster, &mut |event| {
         let Event::Record(record) = event else {
             return Ok(out.flush()?);
@@ -229,20 +227,20 @@ pub(crate) fn print_records(
 }
 
 fn top(cluster: &mut Cluster, arguments: &TopArguments, json: bool) -> Result<()> {
-    let (mut before, mut then) = (end_offsets(cluster)?, clock::monotonic());
+    let mut before = end_offsets(cluster)?;
+    let mut then = clock::monotonic();
     for _ in 0..arguments.count.unwrap_or(u64::MAX) {
         cluster.pause(Duration::from_secs(arguments.interval.into()));
-        let (ends, now) = (end_offsets(cluster)?, clock::monotonic());
+        let ends = end_offsets(cluster)?;
+        let now = clock::monotonic();
         let mut topics: BTreeMap<&str, (i64, i64)> = BTreeMap::new();
-        for (place, end) in &ends {
-            let (added, all) = topics.entry(&place.0).or_default();
-            *added += (end - before.get(place).unwrap_or(end)).max(0);
+        for (topic_partition, end) in &ends {
+            let (added, all) = topics.entry(&topic_partition.0).or_default();
+            *added += (end - before.get(topic_partition).unwrap_or(end)).max(0);
             *all += end;
         }
-        let (mut topics, millis) = (
-            Vec::from_iter(topics),
-            i64::try_from((now - then).as_millis())?,
-        );
+        let mut topics = Vec::from_iter(topics);
+        let millis = i64::try_from((now - then).as_millis())?;
         topics.sort_by_key(|(_, counts)| Reverse(*counts));
         let rows = topics
             .iter()
@@ -258,7 +256,7 @@ fn top(cluster: &mut Cluster, arguments: &TopArguments, json: bool) -> Result<()
         for table in tables {
             table.print(json)?;
             if !json {
-                say!("");
+                outln!("");
             }
         }
         (before, then) = (ends, now);
@@ -269,7 +267,7 @@ fn top(cluster: &mut Cluster, arguments: &TopArguments, json: bool) -> Result<()
 /// The end offset of every partition that has a leader.
 fn end_offsets(cluster: &mut Cluster) -> Result<Offsets> {
     let names = cluster.names(Kind::Topic)?;
-    let places = cluster.named_places(&names)?;
-    let places = cluster.in_service(places)?;
-    cluster.offsets_at(&places, LATEST)
+    let topic_partitions = cluster.expand_partitions(&names)?;
+    let topic_partitions = cluster.with_leader(topic_partitions)?;
+    cluster.offsets_at(&topic_partitions, LATEST)
 }

@@ -8,7 +8,7 @@ use regex::Regex;
 use runtime::clock;
 
 use crate::cluster::offsets::{Offsets, Position};
-use crate::cluster::{Cluster, Place};
+use crate::cluster::{Cluster, TopicPartition};
 use crate::output::interruption;
 use crate::records::membership::{Membership, is_rebalance};
 use crate::records::reader::{Consumed, Reader};
@@ -21,7 +21,7 @@ const WAIT_MS: u16 = 200;
 pub(crate) enum Source {
     Topic(String),
     Matching(Regex),
-    Partition(Place),
+    Partition(TopicPartition),
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -42,7 +42,7 @@ pub(crate) struct Consumer {
     /// Where to start if the group has no committed offset.
     from: Position,
     pub(crate) count_max: Option<u64>,
-    pub(crate) silence_max: Option<Duration>,
+    pub(crate) idle_timeout: Option<Duration>,
     pub(crate) count: u64,
     reader: Reader,
     committed: Offsets,
@@ -55,7 +55,7 @@ impl Consumer {
             source,
             from,
             count_max: None,
-            silence_max: None,
+            idle_timeout: None,
             count: 0,
             reader: Reader::new(Offsets::new()),
             committed: Offsets::new(),
@@ -83,11 +83,12 @@ impl Consumer {
 
     fn read(&mut self, cluster: &mut Cluster, listener: Listener<'_>) -> Result<()> {
         let is_interrupted = interruption()?;
-        let (mut beat_at, mut heard_at) = (Duration::ZERO, clock::monotonic());
+        let mut next_heartbeat_at = Duration::ZERO;
+        let mut last_record_at = clock::monotonic();
         while self.count_max != Some(self.count) && !is_interrupted() {
-            if clock::monotonic() >= beat_at || self.reader.positions.is_empty() {
-                self.beat(cluster, listener)?;
-                beat_at = clock::monotonic() + HEARTBEAT_INTERVAL;
+            if clock::monotonic() >= next_heartbeat_at || self.reader.positions.is_empty() {
+                self.poll_membership(cluster, listener)?;
+                next_heartbeat_at = clock::monotonic() + HEARTBEAT_INTERVAL;
             }
             let before = self.count;
             self.reader.poll(cluster, WAIT_MS, &mut |record| {
@@ -97,10 +98,10 @@ impl Consumer {
             })?;
             if self.count > before {
                 listener(Event::Fetched)?;
-                heard_at = clock::monotonic();
+                last_record_at = clock::monotonic();
             } else if self
-                .silence_max
-                .is_some_and(|limit| clock::monotonic() > heard_at + limit)
+                .idle_timeout
+                .is_some_and(|limit| clock::monotonic() > last_record_at + limit)
             {
                 break;
             }
@@ -108,12 +109,12 @@ impl Consumer {
         Ok(())
     }
 
-    fn beat(&mut self, cluster: &mut Cluster, listener: Listener<'_>) -> Result<()> {
+    fn poll_membership(&mut self, cluster: &mut Cluster, listener: Listener<'_>) -> Result<()> {
         self.commit(cluster, listener)?;
-        let all = cluster.retrying(|cluster| self.source.places(cluster))?;
+        let all = cluster.retrying(|cluster| self.source.partitions(cluster))?;
         let positions = &mut self.reader.positions;
         let assigned = match &mut self.membership {
-            Some(member) => member.beat(cluster, &all, positions)?,
+            Some(member) => member.poll_membership(cluster, &all, positions)?,
             None => Some(all),
         };
         let Some(mut assigned) = assigned else {
@@ -132,7 +133,7 @@ impl Consumer {
         if assigned.is_empty() {
             return Ok(());
         }
-        let mut added = cluster.locate(&assigned, self.from, &Offsets::new())?;
+        let mut added = cluster.resolve_position(&assigned, self.from, &Offsets::new())?;
         if let Some(member) = &self.membership {
             added.extend(
                 cluster
@@ -164,19 +165,19 @@ impl Consumer {
 }
 
 impl Source {
-    fn places(&self, cluster: &mut Cluster) -> Result<Vec<Place>> {
+    fn partitions(&self, cluster: &mut Cluster) -> Result<Vec<TopicPartition>> {
         match self {
-            Self::Partition(place) => Ok(vec![place.clone()]),
+            Self::Partition(topic_partition) => Ok(vec![topic_partition.clone()]),
             Self::Topic(name) => {
                 cluster.metadata(Some(&[name]), false)?;
-                cluster.places(name)
+                cluster.partitions_of(name)
             }
             Self::Matching(pattern) => {
                 let topics = cluster
                     .all_topics()?
                     .into_iter()
                     .filter(|(name, topic)| !topic.is_internal && pattern.is_match(name));
-                cluster.named_places(&topics.map(|(name, _)| name).collect::<Vec<_>>())
+                cluster.expand_partitions(&topics.map(|(name, _)| name).collect::<Vec<_>>())
             }
         }
     }

@@ -11,11 +11,11 @@ use protocol::records::Header;
 use crate::cluster::Cluster;
 use crate::records::producer::Producer;
 
-const LINES_AHEAD_MAX: usize = 4096;
+const BUFFERED_LINES_MAX: usize = 4096;
 
 /// The format of an input line: what precedes the value.
 #[derive(Debug, Default)]
-pub(crate) struct LineForm {
+pub(crate) struct LineFormat {
     /// The separators after all headers, between two headers, and between a header's name and value.
     pub(crate) header_separators: Option<[String; 3]>,
     pub(crate) key_separator: Option<String>,
@@ -26,15 +26,15 @@ pub(crate) struct LineForm {
     pub(crate) headers: Vec<(String, String)>,
 }
 
-impl LineForm {
+impl LineFormat {
     pub(crate) fn produce(&self, cluster: &mut Cluster, topic: &str) -> Result<()> {
         let mut producer = Producer::new(cluster, topic)?;
-        let (read, lines) = async_channel::bounded(LINES_AHEAD_MAX);
+        let (sender, lines) = async_channel::bounded(BUFFERED_LINES_MAX);
         thread::spawn(move || {
             io::stdin()
                 .lock()
                 .split(b'\n')
-                .try_for_each(|line| read.send_blocking(line))
+                .try_for_each(|line| sender.send_blocking(line))
         });
         for (line, number) in iter::from_fn(|| lines.recv_blocking().ok()).zip(1_u64..) {
             let line = line?;
@@ -56,14 +56,15 @@ impl LineForm {
                 value: Some(value.as_bytes()),
             })
             .collect();
-        if let Some([behind, between, within]) = &self.header_separators {
-            let mut all = self.take(&mut line, behind)?.unwrap_or_default();
+        if let Some([after_headers, between_headers, within_header]) = &self.header_separators {
+            let mut all = self.take(&mut line, after_headers)?.unwrap_or_default();
             while !all.is_empty() {
-                let mut one = cut(&mut all, between).unwrap_or_else(|| mem::take(&mut all));
-                let key = self.take(&mut one, within)?;
+                let mut header_text =
+                    split_off(&mut all, between_headers).unwrap_or_else(|| mem::take(&mut all));
+                let key = self.take(&mut header_text, within_header)?;
                 headers.push(Header {
-                    key: key.unwrap_or(one),
-                    value: key.and_then(|_| self.unless_null(one)),
+                    key: key.unwrap_or(header_text),
+                    value: key.and_then(|_| self.unless_null(header_text)),
                 });
             }
         }
@@ -76,7 +77,7 @@ impl LineForm {
     }
 
     fn take<'a>(&self, line: &mut &'a [u8], separator: &str) -> Result<Option<&'a [u8]>> {
-        let part = cut(line, separator);
+        let part = split_off(line, separator);
         ensure!(
             part.is_some() || self.is_lenient,
             "the separator {separator:?} is missing"
@@ -90,7 +91,7 @@ impl LineForm {
 }
 
 /// Removes the text up to and including the separator from `line`, and returns the part before the separator.
-fn cut<'a>(line: &mut &'a [u8], separator: &str) -> Option<&'a [u8]> {
+fn split_off<'a>(line: &mut &'a [u8], separator: &str) -> Option<&'a [u8]> {
     let at = line
         .windows(separator.len().max(1))
         .position(|window| window == separator.as_bytes())?;

@@ -7,7 +7,7 @@ use protocol::embedded;
 use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_heartbeat_request::{self, ConsumerGroupHeartbeatRequest};
 use protocol::messages::data::consumer_protocol_assignment::{
-    ConsumerProtocolAssignment, TopicPartition,
+    ConsumerProtocolAssignment, TopicPartition as AssignedTopic,
 };
 use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSubscription;
 use protocol::messages::heartbeat_request::HeartbeatRequest;
@@ -18,10 +18,10 @@ use protocol::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestA
 use protocol::types::Uuid;
 
 use crate::cluster::assignment::{Assignment, subscribed_topics};
+use crate::cluster::error::{BrokerError, check, check_with_message};
 use crate::cluster::limits::MemoryLimit;
 use crate::cluster::offsets::Offsets;
-use crate::cluster::refused::{Refused, check, check_with_message};
-use crate::cluster::{Cluster, Place, by_topic};
+use crate::cluster::{Cluster, TopicPartition, by_topic};
 
 const REBALANCE_TIMEOUT_MS: i32 = 300_000;
 /// What a consumer keeps for a partition, with the copies of its topic's name.
@@ -35,13 +35,13 @@ pub(super) struct Membership {
     pub(super) epoch: i32,
     is_classic: bool,
     /// All partitions of its topics, when it joined a classic group.
-    joined_for: Vec<Place>,
+    subscribed_partitions: Vec<TopicPartition>,
 }
 
 /// Whether the error means that the group is rebalancing, or has rebalanced without this member.
 pub(super) fn is_rebalance(error: &anyhow::Error) -> bool {
     matches!(
-        Refused::code_of(error),
+        BrokerError::code_of(error),
         Some(
             ErrorCode::RebalanceInProgress
                 | ErrorCode::IllegalGeneration
@@ -65,23 +65,23 @@ impl Membership {
             id,
             epoch: 0,
             is_classic,
-            joined_for: Vec::new(),
+            subscribed_partitions: Vec::new(),
         }
     }
 
     /// Sends a heartbeat, or joins the group, subscribing to the topics of `all`. Returns the new assignment, if there
     /// is one.
-    pub(super) fn beat(
+    pub(super) fn poll_membership(
         &mut self,
         cluster: &mut Cluster,
-        all: &[Place],
+        all: &[TopicPartition],
         owned: &Offsets,
-    ) -> Result<Option<Vec<Place>>> {
+    ) -> Result<Option<Vec<TopicPartition>>> {
         let topics = by_topic(all.iter().map(|(topic, _)| (topic, ())), |name, _| name);
         let assigned = if !self.is_classic {
             self.reconcile(cluster, &topics, owned)
-        } else if self.epoch == 0 || self.joined_for != all {
-            self.joined_for = all.to_vec();
+        } else if self.epoch == 0 || self.subscribed_partitions != all {
+            self.subscribed_partitions = all.to_vec();
             self.join(cluster, topics).map(Some)
         } else {
             let request = HeartbeatRequest {
@@ -96,7 +96,9 @@ impl Membership {
         };
         match assigned {
             Err(error) if is_rebalance(&error) => {
-                if self.is_classic && Refused::code_of(&error) == Some(ErrorCode::UnknownMemberId) {
+                if self.is_classic
+                    && BrokerError::code_of(&error) == Some(ErrorCode::UnknownMemberId)
+                {
                     self.id.clear();
                 }
                 self.epoch = 0;
@@ -111,7 +113,7 @@ impl Membership {
         cluster: &mut Cluster,
         topics: &[String],
         owned: &Offsets,
-    ) -> Result<Option<Vec<Place>>> {
+    ) -> Result<Option<Vec<TopicPartition>>> {
         let ids: BTreeMap<_, _> = topics
             .iter()
             .map(|name| Ok((cluster.topic(name)?.topic_id, name)))
@@ -157,7 +159,7 @@ impl Membership {
         }
     }
 
-    fn join(&mut self, cluster: &mut Cluster, topics: Vec<String>) -> Result<Vec<Place>> {
+    fn join(&mut self, cluster: &mut Cluster, topics: Vec<String>) -> Result<Vec<TopicPartition>> {
         let metadata = embedded::encode(
             &ConsumerProtocolSubscription {
                 topics,
@@ -184,7 +186,7 @@ impl Membership {
         self.epoch = joined.generation_id;
         let subscribers = subscribers(&joined.members, cluster.memory)?;
         cluster.load_topics(subscribers.keys().map(String::as_str))?;
-        let assignments = ranges(&joined.members, subscribers, |topic| {
+        let assignments = assign_ranges(&joined.members, subscribers, |topic| {
             cluster.cached_partition_count(topic)
         });
         let request = SyncGroupRequest {
@@ -202,8 +204,8 @@ impl Membership {
         let assignment = Assignment::decode(&synced, cluster.memory)?;
         let bytes = assignment.partition_count() * ASSIGNED_PARTITION_BYTES;
         cluster.memory.check("the assigned partitions", bytes)?;
-        let places: BTreeSet<_> = assignment.places()?.collect();
-        Ok(places.into_iter().collect())
+        let topic_partitions: BTreeSet<_> = assignment.partitions()?.collect();
+        Ok(topic_partitions.into_iter().collect())
     }
 
     /// Leaves the group. An error code in the response is ignored.
@@ -228,7 +230,8 @@ impl Membership {
 type Subscribers<'a> = BTreeMap<String, BTreeSet<&'a str>>;
 
 fn subscribers(members: &[JoinGroupResponseMember], limit: MemoryLimit) -> Result<Subscribers<'_>> {
-    let (mut subscribers, mut bytes_used) = (Subscribers::new(), 0);
+    let mut subscribers = Subscribers::new();
+    let mut bytes_used = 0;
     for member in members {
         for topic in subscribed_topics(&member.metadata, limit, &mut bytes_used)? {
             let ids = subscribers.entry(topic).or_default();
@@ -239,7 +242,7 @@ fn subscribers(members: &[JoinGroupResponseMember], limit: MemoryLimit) -> Resul
 }
 
 /// The range assignor: splits each topic into one range per subscriber.
-fn ranges(
+fn assign_ranges(
     members: &[JoinGroupResponseMember],
     subscribers: Subscribers<'_>,
     count_of: impl Fn(&str) -> usize,
@@ -247,10 +250,11 @@ fn ranges(
     let ids = members.iter().map(|member| member.member_id.as_str());
     let mut assigned: BTreeMap<_, _> = ids.map(|id| (id, Vec::new())).collect();
     for (topic, ids) in subscribers {
-        let (count, mut indexes) = (count_of(&topic), 0..);
+        let count = count_of(&topic);
+        let mut indexes = 0..;
         for (rank, id) in ids.iter().enumerate().take(count) {
             let length = count / ids.len() + usize::from(rank < count % ids.len());
-            assigned.entry(id).or_default().push(TopicPartition {
+            assigned.entry(id).or_default().push(AssignedTopic {
                 topic: topic.clone(),
                 partitions: indexes.by_ref().take(length).collect(),
             });
@@ -276,22 +280,22 @@ mod tests {
     #[test]
     fn each_partition_goes_to_one_of_its_subscribers() {
         let members = [("c", "t"), ("b", "u"), ("a", "t")].map(|(id, topic)| {
-            let wish = ConsumerProtocolSubscription {
+            let subscription = ConsumerProtocolSubscription {
                 topics: vec![topic.into()],
                 ..Default::default()
             };
             JoinGroupResponseMember {
                 member_id: id.into(),
                 group_instance_id: None,
-                metadata: embedded::encode(&wish, 3),
+                metadata: embedded::encode(&subscription, 3),
             }
         });
         let subscribers = subscribers(&members, MemoryLimit::COMMAND).unwrap();
-        let assigned = ranges(&members, subscribers, |_| 3);
-        let indexes = assigned.iter().map(|it| {
-            let assignment = Assignment::decode(&it.assignment, MemoryLimit::COMMAND).unwrap();
-            let places = assignment.places().unwrap();
-            places.map(|it| it.1).collect::<Vec<_>>()
+        let assigned = assign_ranges(&members, subscribers, |_| 3);
+        let indexes = assigned.iter().map(|member| {
+            let assignment = Assignment::decode(&member.assignment, MemoryLimit::COMMAND).unwrap();
+            let topic_partitions = assignment.partitions().unwrap();
+            topic_partitions.map(|(_, index)| index).collect::<Vec<_>>()
         });
         assert_eq!(
             indexes.collect::<Vec<_>>(),

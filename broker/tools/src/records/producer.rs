@@ -10,14 +10,14 @@ use protocol::partitioner::partition_of;
 use protocol::records::{BatchBuilder, BatchHeader, BatchOptions, Compression, Header};
 use runtime::clock;
 
-use crate::cluster::refused::{check, check_with_message};
+use crate::cluster::error::{check, check_with_message};
 use crate::cluster::{ANY, Cluster, TIMEOUT_MS, by_topic};
 
 /// The maximum number of in-flight batches per partition. A broker remembers this many to detect duplicates.
 const IN_FLIGHT_MAX: usize = 5;
 
 #[derive(Debug, Default)]
-struct Lane {
+struct PartitionQueue {
     open: Option<BatchBuilder>,
     closed: VecDeque<Bytes>,
     sequence: i32,
@@ -26,7 +26,7 @@ struct Lane {
 #[derive(Debug)]
 pub struct Producer {
     topic: String,
-    lanes: Vec<Lane>,
+    queues: Vec<PartitionQueue>,
     /// The partition for records without a key, until its batch is full.
     sticky: usize,
     options: BatchOptions,
@@ -66,16 +66,16 @@ impl Producer {
                 check(response.error_code).map(|()| (response.producer_id, response.producer_epoch))
             })?;
         }
-        let lanes: Vec<_> = cluster
-            .places(topic)?
+        let queues: Vec<_> = cluster
+            .partitions_of(topic)?
             .iter()
-            .map(|_| Lane::default())
+            .map(|_| PartitionQueue::default())
             .collect();
-        ensure!(!lanes.is_empty(), "topic {topic} has no partitions");
+        ensure!(!queues.is_empty(), "topic {topic} has no partitions");
         Ok(Self {
             topic: topic.to_owned(),
-            sticky: fastrand::usize(..lanes.len()),
-            lanes,
+            sticky: fastrand::usize(..queues.len()),
+            queues,
             options,
             acks,
             batch_bytes: cluster.number("batch.size", 16_384)?,
@@ -85,30 +85,30 @@ impl Producer {
 
     /// Buffers a record until the next flush.
     pub fn add(&mut self, key: Option<&[u8]>, value: Option<&[u8]>, headers: &[Header<'_>]) {
-        let index = key.map_or(self.sticky, |key| partition_of(key, self.lanes.len()));
+        let index = key.map_or(self.sticky, |key| partition_of(key, self.queues.len()));
         let bytes = key.map_or(0, <[u8]>::len) + value.map_or(0, <[u8]>::len);
-        if self.lanes[index]
+        if self.queues[index]
             .open
             .as_ref()
             .is_some_and(|batch| batch.size_bytes() + bytes > self.batch_bytes)
         {
             self.close(index);
-            self.sticky = (self.sticky + 1) % self.lanes.len();
+            self.sticky = (self.sticky + 1) % self.queues.len();
         }
-        let lane = &mut self.lanes[index];
+        let queue = &mut self.queues[index];
         let base_sequence = if self.options.producer_id < 0 {
             -1
         } else {
-            lane.sequence
+            queue.sequence
         };
-        let batch = lane.open.get_or_insert_with(|| {
+        let batch = queue.open.get_or_insert_with(|| {
             BatchBuilder::new(BatchOptions {
                 base_sequence,
                 ..self.options
             })
         });
         batch.append(clock::now_ms(), key, value, headers);
-        lane.sequence = lane.sequence.checked_add(1).unwrap_or(0);
+        queue.sequence = queue.sequence.checked_add(1).unwrap_or(0);
     }
 
     /// Whether it is time to flush.
@@ -117,35 +117,37 @@ impl Producer {
     }
 
     fn close(&mut self, index: usize) {
-        let lane = &mut self.lanes[index];
-        lane.closed
-            .extend(lane.open.take().map(BatchBuilder::build));
-        self.is_full |= lane.closed.len() + 1 >= IN_FLIGHT_MAX;
+        let queue = &mut self.queues[index];
+        queue
+            .closed
+            .extend(queue.open.take().map(BatchBuilder::build));
+        self.is_full |= queue.closed.len() + 1 >= IN_FLIGHT_MAX;
     }
 
     /// Sends everything and waits for the acknowledgements. Returns the partition and offset of the last batch.
     pub fn flush(&mut self, cluster: &mut Cluster) -> Result<Option<(i32, i64)>> {
-        (0..self.lanes.len()).for_each(|index| self.close(index));
+        (0..self.queues.len()).for_each(|index| self.close(index));
         self.is_full = false;
         let mut last = None;
-        while self.lanes.iter().any(|lane| !lane.closed.is_empty()) {
+        while self.queues.iter().any(|queue| !queue.closed.is_empty()) {
             last = cluster.retrying(|cluster| self.send(cluster))?;
         }
         Ok(last)
     }
 
     fn send(&mut self, cluster: &mut Cluster) -> Result<Option<(i32, i64)>> {
-        let (mut requests, mut last) = (Vec::new(), None);
+        let mut requests = Vec::new();
+        let mut last = None;
         for depth in 0..IN_FLIGHT_MAX {
-            let batches = (0..).zip(&self.lanes).filter_map(|(index, lane)| {
-                Some(((self.topic.clone(), index), lane.closed.get(depth)?))
+            let batches = (0..).zip(&self.queues).filter_map(|(index, queue)| {
+                Some(((self.topic.clone(), index), queue.closed.get(depth)?))
             });
             let batches: Vec<_> = batches.collect();
-            let entries = batches.iter().map(|(place, batch)| {
+            let entries = batches.iter().map(|(topic_partition, batch)| {
                 (
-                    place,
+                    topic_partition,
                     PartitionProduceData {
-                        index: place.1,
+                        index: topic_partition.1,
                         records: Some((*batch).clone()),
                     },
                 )
@@ -175,7 +177,7 @@ impl Producer {
             .flat_map(|topic| topic.partition_responses)
         {
             check_with_message(partition.error_code, partition.error_message)?;
-            self.lanes
+            self.queues
                 .get_mut(usize::try_from(partition.index)?)
                 .context("the response names an unknown partition")?
                 .closed

@@ -16,10 +16,10 @@ use protocol::records::{
 };
 use serde_json::{Value, json};
 
+use crate::cluster::error::check;
 use crate::cluster::limits::check_repetition;
 use crate::cluster::offsets::{Offsets, Position};
-use crate::cluster::refused::check;
-use crate::cluster::{Cluster, Place, by_topic};
+use crate::cluster::{Cluster, TopicPartition, by_topic};
 use crate::text::time;
 
 const FETCH_BYTES: i32 = 4 << 20;
@@ -28,7 +28,7 @@ const PARTITION_BYTES: i32 = 1 << 20;
 /// A record that was read.
 #[derive(Debug)]
 pub struct Consumed<'a> {
-    pub place: &'a Place,
+    pub topic_partition: &'a TopicPartition,
     pub offset: i64,
     pub timestamp: i64,
     pub(crate) batch: &'a BatchHeader,
@@ -51,14 +51,14 @@ impl Consumed<'_> {
         });
         let headers: Vec<_> = headers.collect();
         json!({
-            "topic": self.place.0, "partition": self.place.1, "offset": self.offset, "time": time(self.timestamp),
+            "topic": self.topic_partition.0, "partition": self.topic_partition.1, "offset": self.offset, "time": time(self.timestamp),
             "key": self.record.key.map(shown), "value": self.record.value.map(shown), "headers": headers,
         })
     }
 }
 
 /// A callback that receives a record and returns whether it wants more.
-pub type Taker<'a> = &'a mut dyn FnMut(&Consumed<'_>) -> Result<bool>;
+pub type RecordCallback<'a> = &'a mut dyn FnMut(&Consumed<'_>) -> Result<bool>;
 
 #[derive(Debug)]
 pub struct Reader {
@@ -69,7 +69,7 @@ pub struct Reader {
     /// How many leaders one poll fetches from, chosen at random.
     pub leaders_max: usize,
     /// The last poll found records, so the next does not wait: an idle leader must not delay a busy one.
-    has_found: bool,
+    had_records: bool,
 }
 
 impl Reader {
@@ -78,29 +78,37 @@ impl Reader {
             positions,
             batch_bytes_max: DECOMPRESSED_BYTES_MAX,
             leaders_max: usize::MAX,
-            has_found: true,
+            had_records: true,
         }
     }
 
     /// Fetches once. Returns false if the callback wants no more. Honors the property `isolation.level`.
-    pub fn poll(&mut self, cluster: &mut Cluster, wait_ms: u16, take: Taker<'_>) -> Result<bool> {
+    pub fn poll(
+        &mut self,
+        cluster: &mut Cluster,
+        wait_ms: u16,
+        on_record: RecordCallback<'_>,
+    ) -> Result<bool> {
         if self.positions.is_empty() {
             cluster.pause(Duration::from_millis(wait_ms.into()));
         }
-        let wait_ms = if mem::take(&mut self.has_found) {
+        let wait_ms = if mem::take(&mut self.had_records) {
             0
         } else {
             wait_ms
         };
-        for (place, data) in cluster.retrying(|cluster| self.fetch(cluster, wait_ms))? {
-            let Some(position) = self.positions.get(&place) else {
+        for (topic_partition, data) in cluster.retrying(|cluster| self.fetch(cluster, wait_ms))? {
+            let Some(position) = self.positions.get(&topic_partition) else {
                 continue;
             };
             if data.error_code != 0 {
-                let nearest =
-                    cluster.locate(&[place], Position::Offset(*position), &Offsets::new())?;
+                let nearest = cluster.resolve_position(
+                    &[topic_partition],
+                    Position::Offset(*position),
+                    &Offsets::new(),
+                )?;
                 self.positions.extend(nearest);
-            } else if !self.deliver(&place, data, take)? {
+            } else if !self.deliver(&topic_partition, data, on_record)? {
                 return Ok(false);
             }
         }
@@ -112,14 +120,14 @@ impl Reader {
         &self,
         cluster: &mut Cluster,
         wait_ms: u16,
-    ) -> Result<Vec<(Place, fetch_response::PartitionData)>> {
+    ) -> Result<Vec<(TopicPartition, fetch_response::PartitionData)>> {
         let isolation_level =
             (cluster.property("isolation.level") == Some("read_committed")).into();
-        let entries = self.positions.iter().map(|(place, offset)| {
+        let entries = self.positions.iter().map(|(topic_partition, offset)| {
             (
-                place,
+                topic_partition,
                 FetchPartition {
-                    partition: place.1,
+                    partition: topic_partition.1,
                     fetch_offset: *offset,
                     partition_max_bytes: PARTITION_BYTES,
                     ..Default::default()
@@ -169,17 +177,15 @@ impl Reader {
 
     fn deliver(
         &mut self,
-        place: &Place,
+        topic_partition: &TopicPartition,
         data: fetch_response::PartitionData,
-        take: Taker<'_>,
+        on_record: RecordCallback<'_>,
     ) -> Result<bool> {
-        let position = self.positions.entry(place.clone()).or_default();
-        let (mut aborted, records) = (
-            data.aborted_transactions.unwrap_or_default(),
-            data.records.unwrap_or_default(),
-        );
+        let position = self.positions.entry(topic_partition.clone()).or_default();
+        let mut aborted = data.aborted_transactions.unwrap_or_default();
+        let records = data.records.unwrap_or_default();
         for (_, header, batch) in BatchIter::new(&records) {
-            self.has_found = true;
+            self.had_records = true;
             check_crc(batch, &header)?;
             let covers_batch = |txn: &fetch_response::AbortedTransaction| {
                 txn.producer_id == header.producer_id && txn.first_offset <= header.last_offset()
@@ -189,8 +195,9 @@ impl Reader {
             } else if !(header.is_transactional() && aborted.iter().any(covers_batch)) {
                 let payload =
                     records_of(batch, &header, self.batch_bytes_max).with_context(|| {
-                        let (index, first, last) =
-                            (place.1, header.base_offset, header.last_offset());
+                        let index = topic_partition.1;
+                        let first = header.base_offset;
+                        let last = header.last_offset();
                         format!("cannot read offsets {first} to {last} of partition {index}")
                     })?;
                 for record in RecordIter::new(&payload) {
@@ -205,8 +212,8 @@ impl Reader {
                         }
                         TimestampType::LogAppendTime => header.max_timestamp,
                     };
-                    let wants_more = take(&Consumed {
-                        place,
+                    let wants_more = on_record(&Consumed {
+                        topic_partition,
                         offset,
                         timestamp,
                         batch: &header,

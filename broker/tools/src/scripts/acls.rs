@@ -10,7 +10,7 @@ use host::escape::escaped;
 use protocol::messages::describe_acls_response::AclDescription;
 
 use crate::cluster::Cluster;
-use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, Pattern, RESOURCES};
+use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES, ResourcePattern};
 use crate::scripts::Script;
 use crate::text::join;
 
@@ -76,19 +76,19 @@ impl Script for Acls {
             "--add needs --allow-principal or --deny-principal"
         );
         for pattern in &patterns {
-            let entries = self.entries(RESOURCES.name(pattern.0))?;
+            let entries = self.entries(RESOURCES.name(pattern.resource_type))?;
             if self.list {
                 self.print(cluster, Some(pattern))?;
             } else if self.add {
-                say!(
+                outln!(
                     "Adding ACLs for resource `{}`: \n {}\n",
                     pattern_text(pattern),
                     entries_text(&entries)
                 );
                 cluster.create_acls(pattern, &entries)?;
-            } else if !has_principals && self.may_remove(pattern, "\tall")? {
+            } else if !has_principals && self.confirm_removal(pattern, "\tall")? {
                 cluster.delete_acls(pattern, None)?;
-            } else if has_principals && self.may_remove(pattern, &entries_text(&entries))? {
+            } else if has_principals && self.confirm_removal(pattern, &entries_text(&entries))? {
                 entries
                     .iter()
                     .try_for_each(|entry| cluster.delete_acls(pattern, Some(entry)).map(drop))?;
@@ -99,7 +99,7 @@ impl Script for Acls {
 }
 
 impl Acls {
-    fn patterns(&self) -> Result<Vec<Pattern>> {
+    fn patterns(&self) -> Result<Vec<ResourcePattern>> {
         let mut all = Vec::new();
         for (kind, names) in [
             ("topic", &self.topic),
@@ -109,19 +109,19 @@ impl Acls {
             ("user", &self.user_principal),
         ] {
             for name in names {
-                all.push((
-                    RESOURCES.code(kind)?,
-                    name.trim().to_owned(),
-                    PATTERNS.code(&self.resource_pattern_type)?,
-                ));
+                all.push(ResourcePattern {
+                    resource_type: RESOURCES.code(kind)?,
+                    name: name.trim().to_owned(),
+                    pattern_type: PATTERNS.code(&self.resource_pattern_type)?,
+                });
             }
         }
         if self.idempotent || !self.cluster.is_empty() {
-            all.push((
-                RESOURCES.code("cluster")?,
-                CLUSTER.into(),
-                PATTERNS.code("literal")?,
-            ));
+            all.push(ResourcePattern {
+                resource_type: RESOURCES.code("cluster")?,
+                name: CLUSTER.into(),
+                pattern_type: PATTERNS.code("literal")?,
+            });
         }
         Ok(all)
     }
@@ -134,13 +134,14 @@ impl Acls {
             (self.consumer, "TOPIC", "Read Describe"),
             (self.consumer, "GROUP", "Read"),
         ];
-        let operations: BTreeSet<_> = match self.producer || self.consumer {
-            true => roles
+        let operations: BTreeSet<_> = if self.producer || self.consumer {
+            roles
                 .iter()
                 .filter(|(is_selected, kind, _)| *is_selected && *kind == resource)
                 .flat_map(|(_, _, names)| names.split(' '))
-                .collect(),
-            false => self.operation.iter().map(|name| name.trim()).collect(),
+                .collect()
+        } else {
+            self.operation.iter().map(|name| name.trim()).collect()
         };
         let mut all = Vec::new();
         for (permission, principals, hosts) in [
@@ -164,11 +165,11 @@ impl Acls {
         Ok(all)
     }
 
-    fn may_remove(&self, pattern: &Pattern, which: &str) -> Result<bool> {
+    fn confirm_removal(&self, pattern: &ResourcePattern, which: &str) -> Result<bool> {
         if self.force {
             return Ok(true);
         }
-        say!(
+        outln!(
             "{which}\nRemove these ACLs of `{}`? (y/n)",
             pattern_text(pattern)
         );
@@ -179,25 +180,25 @@ impl Acls {
         Ok(reply.trim().eq_ignore_ascii_case("y"))
     }
 
-    fn print(&self, cluster: &mut Cluster, pattern: Option<&Pattern>) -> Result<()> {
+    fn print(&self, cluster: &mut Cluster, pattern: Option<&ResourcePattern>) -> Result<()> {
         let resources = cluster.acls(pattern)?;
-        let everybody = self.principal.is_empty().then_some(None);
-        for principal in self.principal.iter().map(Some).chain(everybody) {
+        let unfiltered = self.principal.is_empty().then_some(None);
+        for principal in self.principal.iter().map(Some).chain(unfiltered) {
             if let Some(principal) = principal {
-                say!("ACLs for principal `{}`", escaped(principal));
+                outln!("ACLs for principal `{}`", escaped(principal));
             }
             for mut resource in resources.iter().cloned() {
                 resource
                     .acls
                     .retain(|acl| principal.is_none_or(|wanted| *wanted == acl.principal));
                 if !resource.acls.is_empty() {
-                    say!(
+                    outln!(
                         "Current ACLs for resource `{}`:\n{}\n",
-                        pattern_text(&(
-                            resource.resource_type,
-                            resource.resource_name,
-                            resource.pattern_type
-                        )),
+                        pattern_text(&ResourcePattern {
+                            resource_type: resource.resource_type,
+                            name: resource.resource_name,
+                            pattern_type: resource.pattern_type
+                        }),
                         entries_text(&resource.acls)
                     );
                 }
@@ -207,12 +208,12 @@ impl Acls {
     }
 }
 
-fn pattern_text((kind, name, pattern): &Pattern) -> String {
+fn pattern_text(pattern: &ResourcePattern) -> String {
     format!(
         "ResourcePattern(resourceType={}, name={}, patternType={})",
-        RESOURCES.name(*kind),
-        escaped(name),
-        PATTERNS.name(*pattern)
+        RESOURCES.name(pattern.resource_type),
+        escaped(&pattern.name),
+        PATTERNS.name(pattern.pattern_type)
     )
 }
 

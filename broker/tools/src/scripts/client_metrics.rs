@@ -43,16 +43,16 @@ impl Script for ClientMetrics {
                 .iter()
                 .map(|name| escaped(name))
                 .collect();
-            say!("{}", names.join("\n"));
+            outln!("{}", names.join("\n"));
         } else if self.describe {
             for name in cluster
                 .names(kind)?
                 .iter()
                 .filter(|listed| self.name.as_ref().is_none_or(|name| name == *listed))
             {
-                say!("Client metrics configs for {} are:", escaped(name));
+                outln!("Client metrics configs for {} are:", escaped(name));
                 for config in cluster.configs(kind, name)? {
-                    say!(
+                    outln!(
                         "  {}={}",
                         escaped(&config.name),
                         escaped(&config.value.unwrap_or_default())
@@ -60,12 +60,12 @@ impl Script for ClientMetrics {
                 }
             }
         } else {
-            let made_up = self
+            let generated = self
                 .generate_name
                 .then(|| Uuid::from_u128(fastrand::u128(..)).to_string());
             let name = self
                 .name
-                .or(made_up)
+                .or(generated)
                 .context("--alter needs --name or --generate-name")?;
             let given = [
                 ("interval.ms", Vec::from_iter(self.interval)),
@@ -82,7 +82,7 @@ impl Script for ClientMetrics {
                 )
             });
             cluster.alter_configs(kind, &name, changes)?;
-            say!(
+            outln!(
                 "{} client metrics config for {}.",
                 if self.alter { "Altered" } else { "Deleted" },
                 escaped(&name)

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, bail, ensure};
 use bytes::Bytes;
 use clap::{ArgGroup, Args};
-use config::of_tool::read_properties;
+use config::client_properties::read_properties;
 use host::escape::escaped;
 use protocol::messages::alter_client_quotas_request::{
     self, AlterClientQuotasRequest, EntityData, OpData,
@@ -22,10 +22,15 @@ use sasl::Mechanism;
 use sasl::scram::{self, Scram};
 
 use crate::cluster::configs::{Change, Kind, source_name};
-use crate::cluster::refused::check_with_message;
+use crate::cluster::error::check_with_message;
 use crate::cluster::{ANY, Cluster};
 use crate::scripts::Script;
 use crate::text::{join, number, pairs};
+
+/// The match types of `DescribeClientQuotas`.
+const MATCH_EXACT: i8 = 0;
+const MATCH_DEFAULT: i8 = 1;
+const MATCH_ANY_NAME: i8 = 2;
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]
@@ -78,8 +83,8 @@ type Entity<'a> = (&'a str, Option<&'a str>);
 impl Script for Configs {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
         let entities = self.entities()?;
-        let &(types, name) = entities.first().context("name an --entity-type")?;
-        let kind = match types {
+        let &(entity_kind, name) = entities.first().context("name an --entity-type")?;
+        let kind = match entity_kind {
             "topics" => Some(Kind::Topic),
             "brokers" => Some(Kind::Broker),
             "broker-loggers" => Some(Kind::BrokerLogger),
@@ -134,11 +139,11 @@ impl Script for Configs {
             None => alter_quotas(cluster, &entities, changes)?,
         }
         if name.is_empty() {
-            say!("Completed updating default config for {types} in the cluster.");
+            outln!("Completed updating default config for {entity_kind} in the cluster.");
         } else {
-            say!(
+            outln!(
                 "Completed updating config for {} {}.",
-                types.trim_end_matches('s'),
+                entity_kind.trim_end_matches('s'),
                 escaped(name)
             );
         }
@@ -170,7 +175,7 @@ impl Configs {
             .iter()
             .map(|entity_type| (entity_type.as_str(), names.next()))
             .collect();
-        for (types, name, is_default) in [
+        for (entity_kind, name, is_default) in [
             ("topics", &self.topic, false),
             ("brokers", &self.broker, self.broker_defaults),
             ("broker-loggers", &self.broker_logger, false),
@@ -182,10 +187,10 @@ impl Configs {
         ] {
             ensure!(
                 name.as_deref() != Some(""),
-                "the name of one of the {types} is empty"
+                "the name of one of the {entity_kind} is empty"
             );
             if name.is_some() || is_default {
-                all.push((types, name.as_deref().or(Some(""))));
+                all.push((entity_kind, name.as_deref().or(Some(""))));
             }
         }
         Ok(all)
@@ -195,9 +200,10 @@ impl Configs {
         &self,
         cluster: &mut Cluster,
         kind: Kind,
-        (types, name): Entity<'_>,
+        (entity_kind, name): Entity<'_>,
     ) -> Result<()> {
-        let (mut names, one) = (cluster.names(kind)?, types.trim_end_matches('s'));
+        let mut names = cluster.names(kind)?;
+        let singular = entity_kind.trim_end_matches('s');
         if kind == Kind::Broker {
             names.push(String::new());
         }
@@ -209,18 +215,18 @@ impl Configs {
         if let Some(name) = name {
             names.retain(|listed| listed == name);
             if names.is_empty() {
-                say!(
-                    "The {one} '{}' doesn't exist and doesn't have dynamic config.",
+                outln!(
+                    "The {singular} '{}' doesn't exist and doesn't have dynamic config.",
                     escaped(name)
                 );
             }
         }
         for name in names {
             if name.is_empty() {
-                say!("Default configs for {types} in the cluster are:");
+                outln!("Default configs for {entity_kind} in the cluster are:");
             } else {
-                say!(
-                    "{} configs for {one} {} are:",
+                outln!(
+                    "{} configs for {singular} {} are:",
                     if self.all { "All" } else { "Dynamic" },
                     escaped(&name)
                 );
@@ -238,7 +244,7 @@ impl Configs {
                         synonym.value.as_deref().unwrap_or("null")
                     )
                 });
-                say!(
+                outln!(
                     "  {}={} sensitive={} synonyms={{{}}}",
                     escaped(&config.name),
                     escaped(config.value.as_deref().unwrap_or("null")),
@@ -251,12 +257,12 @@ impl Configs {
     }
 }
 
-fn quota_entity(&(types, name): &Entity<'_>) -> Result<EntityData> {
-    let entity_type = match types {
+fn quota_entity(&(entity_kind, name): &Entity<'_>) -> Result<EntityData> {
+    let entity_type = match entity_kind {
         "users" => "user",
         "clients" => "client-id",
         "ips" => "ip",
-        _ => bail!("{types:?} is not a valid entity type here"),
+        _ => bail!("{entity_kind:?} is not a valid entity type here"),
     };
     Ok(EntityData {
         entity_type: entity_type.into(),
@@ -295,7 +301,11 @@ fn alter_quotas(
 
 fn print_quotas(cluster: &mut Cluster, entities: &[Entity<'_>]) -> Result<()> {
     let component = |entity: &Entity<'_>| {
-        let match_type = entity.1.map_or(2, |name| name.is_empty().into()); // 0 by name, 1 the default, 2 all
+        let match_type = match entity.1 {
+            None => MATCH_ANY_NAME,
+            Some("") => MATCH_DEFAULT,
+            Some(_) => MATCH_EXACT,
+        };
         quota_entity(entity).map(|entity| ComponentData {
             entity_type: entity.entity_type,
             match_type,
@@ -306,16 +316,16 @@ fn print_quotas(cluster: &mut Cluster, entities: &[Entity<'_>]) -> Result<()> {
         entry
             .entity
             .sort_by_key(|entity| entity.entity_type != "user");
-        let whose = entry.entity.iter().map(|entity| {
+        let entity_names = entry.entity.iter().map(|entity| {
             let kind = entity.entity_type.replace("user", "user-principal");
             entity.entity_name.as_ref().map_or_else(
                 || format!("the default {kind}"),
                 |name| format!("{kind} '{name}'"),
             )
         });
-        say!(
+        outln!(
             "Quota configs for {} are {}",
-            escaped(&join(whose, ", ")),
+            escaped(&join(entity_names, ", ")),
             join(
                 entry
                     .values
@@ -355,7 +365,7 @@ fn print_credentials(cluster: &mut Cluster, user: Option<&str>) -> Result<()> {
                 info.iterations
             ))
         };
-        say!(
+        outln!(
             "SCRAM credential configs for user-principal '{}' are {}",
             escaped(&result.user),
             join(result.credential_infos.iter().filter_map(shown), ", ")
@@ -370,11 +380,9 @@ fn alter_credentials(cluster: &mut Cluster, user: &str, changes: Vec<Change>) ->
         let Some(Mechanism::Scram(scram)) = Mechanism::named(&name) else {
             bail!("{name} is not a SCRAM mechanism")
         };
-        let (mut request, name, mechanism) = (
-            AlterUserScramCredentialsRequest::default(),
-            user.to_owned(),
-            scram.code(),
-        );
+        let mut request = AlterUserScramCredentialsRequest::default();
+        let name = user.to_owned();
+        let mechanism = scram.code();
         if let Some(value) = value {
             let (before, password) = value
                 .split_once("password=")

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::{ArgGroup, Args};
-use config::of_tool::{Properties, read_properties};
+use config::client_properties::{Properties, read_properties};
 
 use crate::cluster::Cluster;
 use crate::cluster::offsets::Position;
 use crate::commands::print_records;
 use crate::records::consumer::{Consumer, Source};
-use crate::records::lines::LineForm;
+use crate::records::lines::LineFormat;
 use crate::records::reader::Consumed;
 use crate::scripts::Script;
 use crate::text::{pair, pattern};
@@ -65,9 +65,9 @@ pub(super) struct ConsoleConsumer {
 }
 
 /// The properties of a reader or a formatter.
-struct Form(Properties);
+struct FormatProperties(Properties);
 
-impl Form {
+impl FormatProperties {
     fn new(file: Option<&Path>, given: Vec<(String, String)>) -> Result<Self> {
         let mut all = file.map(read_properties).transpose()?.unwrap_or_default();
         all.extend(given);
@@ -78,14 +78,14 @@ impl Form {
         self.0.get(name).map_or(default, String::as_str)
     }
 
-    fn has(&self, name: &str) -> bool {
+    fn is_enabled(&self, name: &str) -> bool {
         self.0.get(name).map_or(name == "print.value", |value| {
             value.trim().eq_ignore_ascii_case("true")
         })
     }
 
     /// Formats bytes like the deserializer that the property `deserializer` names.
-    fn shown(&self, bytes: Option<&[u8]>, deserializer: &str) -> Vec<u8> {
+    fn deserialize(&self, bytes: Option<&[u8]>, deserializer: &str) -> Vec<u8> {
         let Some(bytes) = bytes else {
             return self.text("null.literal", "null").into();
         };
@@ -112,19 +112,20 @@ impl Form {
             if consumed.record.headers.is_empty() {
                 return "NO_HEADERS".into();
             }
-            let (mut all, separator) = (Vec::new(), self.text("headers.separator", ","));
+            let mut all = Vec::new();
+            let separator = self.text("headers.separator", ",");
             for header in consumed.record.headers {
                 if !all.is_empty() {
                     all.extend_from_slice(separator.as_bytes());
                 }
                 all.extend_from_slice(header.key);
                 all.push(b':');
-                all.append(&mut self.shown(header.value, "headers.deserializer"));
+                all.append(&mut self.deserialize(header.value, "headers.deserializer"));
             }
             all
         };
         let parts = [
-            self.has("print.timestamp").then(|| {
+            self.is_enabled("print.timestamp").then(|| {
                 format!(
                     "{:?}:{}",
                     consumed.batch.timestamp_type(),
@@ -132,17 +133,17 @@ impl Form {
                 )
                 .into()
             }),
-            self.has("print.partition")
-                .then(|| format!("Partition:{}", consumed.place.1).into()),
-            self.has("print.offset")
+            self.is_enabled("print.partition")
+                .then(|| format!("Partition:{}", consumed.topic_partition.1).into()),
+            self.is_enabled("print.offset")
                 .then(|| format!("Offset:{}", consumed.offset).into()),
-            self.has("print.epoch")
+            self.is_enabled("print.epoch")
                 .then(|| format!("Epoch:{}", consumed.batch.partition_leader_epoch).into()),
-            self.has("print.headers").then(headers),
-            self.has("print.key")
-                .then(|| self.shown(consumed.record.key, "key.deserializer")),
-            self.has("print.value")
-                .then(|| self.shown(consumed.record.value, "value.deserializer")),
+            self.is_enabled("print.headers").then(headers),
+            self.is_enabled("print.key")
+                .then(|| self.deserialize(consumed.record.key, "key.deserializer")),
+            self.is_enabled("print.value")
+                .then(|| self.deserialize(consumed.record.value, "value.deserializer")),
         ];
         let mut line = parts
             .into_iter()
@@ -159,21 +160,22 @@ impl Script for ConsoleProducer {
         cluster.set_property("compression.type", self.compression_codec.as_deref());
         cluster.set_property("acks", self.request_required_acks.as_deref());
         cluster.set_property("batch.size", self.batch_size.as_deref());
-        let form = Form::new(self.reader_config.as_deref(), self.reader_property)?;
+        let properties =
+            FormatProperties::new(self.reader_config.as_deref(), self.reader_property)?;
         let separators = [
             ("headers.delimiter", "\t"),
             ("headers.separator", ","),
             ("headers.key.separator", ":"),
         ];
-        let lines = LineForm {
-            header_separators: form
-                .has("parse.headers")
-                .then(|| separators.map(|(name, default)| form.text(name, default).to_owned())),
-            key_separator: form
-                .has("parse.key")
-                .then(|| form.text("key.separator", "\t").to_owned()),
-            null_marker: form.0.get("null.marker").cloned(),
-            is_lenient: form.has("ignore.error"),
+        let lines = LineFormat {
+            header_separators: properties.is_enabled("parse.headers").then(|| {
+                separators.map(|(name, default)| properties.text(name, default).to_owned())
+            }),
+            key_separator: properties
+                .is_enabled("parse.key")
+                .then(|| properties.text("key.separator", "\t").to_owned()),
+            null_marker: properties.0.get("null.marker").cloned(),
+            is_lenient: properties.is_enabled("ignore.error"),
             headers: Vec::new(),
         };
         lines.produce(cluster, &self.topic)
@@ -184,7 +186,8 @@ impl Script for ConsoleConsumer {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
         cluster.set_property("group.id", self.group.as_deref());
         cluster.set_property("isolation.level", self.isolation_level.as_deref());
-        let form = Form::new(self.formatter_config.as_deref(), self.formatter_property)?;
+        let properties =
+            FormatProperties::new(self.formatter_config.as_deref(), self.formatter_property)?;
         self.topic
             .iter()
             .try_for_each(|topic| cluster.await_topic(topic))?;
@@ -200,9 +203,11 @@ impl Script for ConsoleConsumer {
         };
         let mut consumer = Consumer::new(source, self.offset.map_or_else(|| reset.parse(), Ok)?);
         consumer.count_max = self.max_messages;
-        consumer.silence_max = self.timeout_ms.map(Duration::from_millis);
-        let read = print_records(cluster, &mut consumer, |consumed| Ok(form.line(consumed)));
-        remark!("Processed a total of {} messages", consumer.count);
+        consumer.idle_timeout = self.timeout_ms.map(Duration::from_millis);
+        let read = print_records(cluster, &mut consumer, |consumed| {
+            Ok(properties.line(consumed))
+        });
+        errln!("Processed a total of {} messages", consumer.count);
         read
     }
 }

@@ -16,9 +16,9 @@ use protocol::messages::offset_delete_request::{
 use runtime::clock;
 
 use super::{group_tables, offsets_csv};
+use crate::cluster::error::{BrokerError, check};
 use crate::cluster::limits::check_repetition;
 use crate::cluster::offsets::{Offsets, Position};
-use crate::cluster::refused::{Refused, check};
 use crate::cluster::{Cluster, by_topic};
 use crate::scripts::Script;
 use crate::text::{columns, duration_ms, join, time_ms};
@@ -114,7 +114,7 @@ impl Script for ConsumerGroups {
             self.group = cluster
                 .groups()?
                 .into_iter()
-                .filter(is_of_consumers)
+                .filter(is_consumer_group)
                 .map(|group| group.group_id)
                 .collect();
         }
@@ -131,14 +131,14 @@ impl Script for ConsumerGroups {
             return self
                 .group
                 .iter()
-                .try_for_each(|group| self.forget_offsets(cluster, group));
+                .try_for_each(|group| self.delete_group_offsets(cluster, group));
         }
         let failure = |name: &String| {
             cluster.delete_group(name).err().map(|error| {
                 format!(
                     "* Group '{}' could not be deleted due to: {}",
                     escaped(name),
-                    Refused::in_java(&error)
+                    BrokerError::java_style(&error)
                 )
             })
         };
@@ -147,7 +147,7 @@ impl Script for ConsumerGroups {
             failures.is_empty(),
             "Deletion of some consumer groups failed:\n{failures}"
         );
-        say!(
+        outln!(
             "Deletion of requested consumer groups ('{}') was successful.",
             escaped(&self.group.join("', '"))
         );
@@ -157,20 +157,20 @@ impl Script for ConsumerGroups {
 
 impl ConsumerGroups {
     fn print_list(&self, cluster: &mut Cluster) -> Result<()> {
-        let admits = |wanted: Option<&Vec<String>>, name: &str| {
+        let is_selected = |wanted: Option<&Vec<String>>, name: &str| {
             wanted.is_none_or(|all| {
                 all.is_empty() || all.iter().any(|value| value.eq_ignore_ascii_case(name))
             })
         };
         let mut groups = cluster.groups()?;
         groups.retain(|group| {
-            is_of_consumers(group)
-                && admits(self.state.as_ref(), &group.group_state)
-                && admits(self.r#type.as_ref(), &group.group_type)
+            is_consumer_group(group)
+                && is_selected(self.state.as_ref(), &group.group_state)
+                && is_selected(self.r#type.as_ref(), &group.group_type)
         });
         if self.state.is_none() && self.r#type.is_none() {
             for group in groups {
-                say!("{}", escaped(&group.group_id));
+                outln!("{}", escaped(&group.group_id));
             }
             return Ok(());
         }
@@ -202,16 +202,16 @@ impl ConsumerGroups {
             .with_context(|| format!("Consumer group '{}' does not exist.", escaped(name)))?;
         match group.state.as_str() {
             "Stable" => {}
-            "Empty" => remark!(
+            "Empty" => errln!(
                 "\nConsumer group '{}' has no active members.",
                 escaped(name)
             ),
-            _ => remark!(
+            _ => errln!(
                 "\nWarning: Consumer group '{}' is rebalancing.",
                 escaped(name)
             ),
         }
-        say!("");
+        outln!("");
         match (self.offsets, self.members, &self.state) {
             (false, true, _) => group_tables::members(name, &group, self.verbose),
             (false, _, Some(_)) => group_tables::state(cluster, name, &group, self.verbose),
@@ -221,7 +221,7 @@ impl ConsumerGroups {
 
     fn reset(&self, cluster: &mut Cluster) -> Result<()> {
         if !self.execute && !self.dry_run {
-            remark!("Nothing is changed without --execute.");
+            errln!("Nothing is changed without --execute.");
         }
         let mut rows = Vec::new();
         for group in &self.group {
@@ -242,9 +242,9 @@ impl ConsumerGroups {
                     ",",
                 )
             };
-            say!("{}\n", join(rows.iter().map(line), "\n"));
+            outln!("{}\n", join(rows.iter().map(line), "\n"));
         } else {
-            say!(
+            outln!(
                 "\n{}",
                 columns(
                     &[
@@ -301,9 +301,9 @@ impl ConsumerGroups {
         Ok(plan)
     }
 
-    fn forget_offsets(&self, cluster: &mut Cluster, group: &str) -> Result<()> {
-        let places = cluster.named_places(&self.topic)?;
-        let entries = places.iter().map(|(topic, index)| {
+    fn delete_group_offsets(&self, cluster: &mut Cluster, group: &str) -> Result<()> {
+        let topic_partitions = cluster.expand_partitions(&self.topic)?;
+        let entries = topic_partitions.iter().map(|(topic, index)| {
             (
                 topic,
                 OffsetDeleteRequestPartition {
@@ -334,12 +334,12 @@ impl ConsumerGroups {
                 .flat_map(|topic| iter::repeat(&topic.name).zip(&topic.partitions))
         };
         if all().all(|(_, partition)| partition.error_code == 0) {
-            say!(
+            outln!(
                 "Request succeeded for deleting offsets from group {}.",
                 escaped(group)
             );
         } else {
-            say!("\nError: some offsets stay.");
+            outln!("\nError: some offsets stay.");
         }
         let rows: Vec<_> = all()
             .map(|(name, partition)| {
@@ -350,7 +350,7 @@ impl ConsumerGroups {
                 ]
             })
             .collect();
-        say!(
+        outln!(
             "\n{}",
             columns(
                 &[("TOPIC", 15), ("PARTITION", 10), ("STATUS", 0)],
@@ -380,7 +380,7 @@ impl Script for Groups {
             self.protocol
                 .iter()
                 .all(|name| *name == group.protocol_type)
-                && (!self.consumer || is_of_consumers(group))
+                && (!self.consumer || is_consumer_group(group))
         });
         let width = groups
             .iter()
@@ -401,7 +401,7 @@ impl Script for Groups {
     }
 }
 
-fn is_of_consumers(group: &ListedGroup) -> bool {
+fn is_consumer_group(group: &ListedGroup) -> bool {
     ["consumer", ""].contains(&group.protocol_type.as_str())
 }
 

@@ -9,12 +9,16 @@ use protocol::messages::api_versions_response::ApiVersionsResponse;
 use protocol::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 use protocol::releases::{level_of, name_of};
 
-use crate::cluster::refused::{check, check_with_message};
+use crate::cluster::error::{check, check_with_message};
 use crate::cluster::{ANY, Cluster, TIMEOUT_MS};
 use crate::scripts::Script;
 use crate::text::{join, number, pair};
 
 const METADATA_VERSION: &str = "metadata.version";
+/// The upgrade types of `UpdateFeatures`.
+const UPGRADE: i8 = 1;
+const SAFE_DOWNGRADE: i8 = 2;
+const UNSAFE_DOWNGRADE: i8 = 3;
 
 #[derive(Args, Debug)]
 pub(super) struct Features {
@@ -65,9 +69,9 @@ impl Script for Features {
                 .map(|level| (METADATA_VERSION.into(), level)),
         );
         let upgrade_type = match (verb, update.r#unsafe) {
-            ("upgrade", _) => 1,
-            (_, false) => 2,
-            (_, true) => 3,
+            ("upgrade", _) => UPGRADE,
+            (_, false) => SAFE_DOWNGRADE,
+            (_, true) => UNSAFE_DOWNGRADE,
         };
         let updates = levels.iter().map(|(name, level)| FeatureUpdateKey {
             feature: name.clone(),
@@ -83,12 +87,12 @@ impl Script for Features {
                 validate_only: update.dry_run,
             },
         )?;
-        let of_each = response
+        let feature_results = response
             .results
             .into_iter()
             .try_for_each(|result| check_with_message(result.error_code, result.error_message));
         check_with_message(response.error_code, response.error_message)
-            .and(of_each)
+            .and(feature_results)
             .with_context(|| format!("Could not {verb} {}", join(levels.keys(), ", ")))?;
         for (name, level) in levels {
             let to = if verb == "disable" {
@@ -96,7 +100,7 @@ impl Script for Features {
             } else {
                 format!(" to {level}")
             };
-            say!(
+            outln!(
                 "{name} {} {verb}d{to}.",
                 if update.dry_run { "can be" } else { "was" }
             );
@@ -120,7 +124,8 @@ fn describe(cluster: &mut Cluster) -> Result<()> {
         .supported_features
         .sort_by(|one, other| one.name.cmp(&other.name));
     for feature in &response.supported_features {
-        let (name, epoch) = (&feature.name, response.finalized_features_epoch);
+        let name = &feature.name;
+        let epoch = response.finalized_features_epoch;
         let level = response
             .finalized_features
             .iter()
@@ -133,7 +138,7 @@ fn describe(cluster: &mut Cluster) -> Result<()> {
                 version.to_string()
             }
         });
-        say!(
+        outln!(
             "Feature: {name:40}  SupportedMinVersion: {min:15}  SupportedMaxVersion: {max:15}  FinalizedVersionLevel: {level:15}  Epoch: {epoch}"
         );
     }

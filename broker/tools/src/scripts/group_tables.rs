@@ -10,26 +10,26 @@ use crate::cluster::groups::Group;
 use crate::cluster::limits::check_repetition;
 use crate::text::{columns, join, or_dash};
 
-/// Prints a table without the columns for which `left_out` is true.
+/// Prints a table without the columns for which `is_omitted` is true.
 pub(super) fn print(
     head: &[(&str, usize)],
     rows: impl Iterator<Item = Vec<String>>,
-    left_out: impl Fn(&str) -> bool,
+    is_omitted: impl Fn(&str) -> bool,
 ) -> Result<()> {
-    let kept = |row: Vec<String>| {
+    let visible_cells = |row: Vec<String>| {
         row.into_iter()
             .zip(head)
-            .filter(|(_, (name, _))| !left_out(name))
+            .filter(|(_, (name, _))| !is_omitted(name))
             .map(|(cell, _)| cell)
             .collect()
     };
-    let rows: Vec<_> = rows.map(kept).collect();
+    let rows: Vec<_> = rows.map(visible_cells).collect();
     let head: Vec<_> = head
         .iter()
         .copied()
-        .filter(|(name, _)| !left_out(name))
+        .filter(|(name, _)| !is_omitted(name))
         .collect();
-    say!("{}", columns(&head, &rows, " "));
+    outln!("{}", columns(&head, &rows, " "));
     Ok(())
 }
 
@@ -92,7 +92,7 @@ pub(super) fn members(name: &str, group: &Group, is_verbose: bool) -> Result<()>
         ("TARGET-ASSIGNMENT", 20),
     ];
     check_repetition([(group.members.len(), name.len())])?;
-    let places = |assignment: &Assignment| {
+    let format_assignment = |assignment: &Assignment| {
         let topics = assignment
             .topics()
             .map(|(topic, indexes)| format!("{topic}:{}", join(indexes, ",")));
@@ -107,9 +107,9 @@ pub(super) fn members(name: &str, group: &Group, is_verbose: bool) -> Result<()>
             member.client_id.clone(),
             member.assigned.partition_count().to_string(),
             or_dash(member.epoch),
-            places(&member.assigned),
+            format_assignment(&member.assigned),
             or_dash(group.epochs.map(|(_, assignment_epoch)| assignment_epoch)),
-            places(&member.target),
+            format_assignment(&member.target),
         ]
     });
     let has_static = group

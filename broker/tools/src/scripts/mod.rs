@@ -29,7 +29,7 @@ use clap::{Args, FromArgMatches as _};
 use serde::de::DeserializeOwned;
 
 use crate::cluster::Cluster;
-use crate::cluster::refused::Refused;
+use crate::cluster::error::BrokerError;
 use crate::output::exit_code;
 use crate::target::Target;
 
@@ -114,9 +114,9 @@ fn run<S: Script>(name: &'static str, line: &[OsString]) -> ExitCode {
         cluster.and_then(|mut cluster| script.run(&mut cluster)),
         |error| {
             if let Some(words) = S::FAILURE {
-                say!("{words}{error:#}");
+                outln!("{words}{error:#}");
             }
-            remark!("{}", Refused::in_java(error));
+            errln!("{}", BrokerError::java_style(error));
             Ok(())
         },
     )

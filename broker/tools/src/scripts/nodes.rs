@@ -15,7 +15,7 @@ use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
 
 use super::features::api_versions;
 use super::voters::{AddController, RemoveController};
-use crate::cluster::refused::check_with_message;
+use crate::cluster::error::check_with_message;
 use crate::cluster::{ANY, Cluster};
 use crate::scripts::Script;
 use crate::text::{columns, join};
@@ -76,11 +76,9 @@ impl Script for ApiVersions {
                 };
                 Some(format!("\t{}({}): {range}", key.name(), key.code()))
             };
-            let (rack, lines) = (
-                escaped(broker.rack.as_deref().unwrap_or("null")),
-                join(ApiKey::ALL.iter().filter_map(line), ",\n"),
-            );
-            say!(
+            let rack = escaped(broker.rack.as_deref().unwrap_or("null"));
+            let lines = join(ApiKey::ALL.iter().filter_map(line), ",\n");
+            outln!(
                 "{}:{} (id: {id} rack: {rack} isFenced: false) -> (\n{lines}\n)",
                 escaped(&broker.host),
                 broker.port
@@ -100,11 +98,11 @@ fn cluster_id(cluster: &mut Cluster) -> Result<String> {
 impl Script for ClusterTool {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
         match self.action {
-            ClusterAction::ClusterId => say!("Cluster ID: {}", cluster_id(cluster)?),
+            ClusterAction::ClusterId => outln!("Cluster ID: {}", cluster_id(cluster)?),
             ClusterAction::Unregister { id } => {
                 let response = cluster.call(ANY, &UnregisterBrokerRequest { broker_id: id })?;
                 check_with_message(response.error_code, response.error_message)?;
-                say!("Broker {id} is no longer registered.");
+                outln!("Broker {id} is no longer registered.");
             }
             ClusterAction::ListEndpoints {
                 include_fenced_brokers,
@@ -140,7 +138,7 @@ impl Script for ClusterTool {
                     ("STATE", 10),
                     ("ENDPOINT_TYPE", 0),
                 ];
-                say!("{}", columns(&head, &rows.collect::<Vec<_>>(), " "));
+                outln!("{}", columns(&head, &rows.collect::<Vec<_>>(), " "));
             }
         }
         Ok(())
@@ -238,7 +236,7 @@ fn print_status(
         ("CurrentVoters:", list(&quorum.current_voters)),
         ("CurrentObservers:", list(&quorum.observers)),
     ] {
-        say!("{name:24}{}", escaped(&value));
+        outln!("{name:24}{}", escaped(&value));
     }
     Ok(())
 }
@@ -273,7 +271,7 @@ fn print_replication(quorum: &PartitionData, leader: &ReplicaState) -> Result<()
         "LastCaughtUpTimestamp",
         "Status",
     ];
-    say!(
+    outln!(
         "{}",
         columns(&head.map(|name| (name, 0)), &rows.collect::<Vec<_>>(), "\t")
     );

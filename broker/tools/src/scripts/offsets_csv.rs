@@ -97,7 +97,10 @@ mod tests {
             let line = format!("{},t,1,2", field(name));
             assert!(!line.contains(needs_escape), "{line:?}");
             let row = Row::parse(&line).unwrap();
-            let matching: Vec<_> = names.into_iter().filter(|it| row.applies_to(it)).collect();
+            let matching: Vec<_> = names
+                .into_iter()
+                .filter(|group| row.applies_to(group))
+                .collect();
             assert_eq!(matching, [name]);
         }
     }

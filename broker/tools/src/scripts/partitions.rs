@@ -18,8 +18,8 @@ use regex::Regex;
 use serde::Deserialize;
 use serde_json::json;
 
+use crate::cluster::error::{BrokerError, check, check_with_message};
 use crate::cluster::offsets::Offsets;
-use crate::cluster::refused::{Refused, check, check_with_message};
 use crate::cluster::{ANY, Cluster, TIMEOUT_MS, by_topic};
 use crate::scripts::{Script, read_json};
 use crate::text::{join, number, pattern};
@@ -70,7 +70,7 @@ pub(super) struct LogDirs {
 }
 
 #[derive(Deserialize)]
-struct Listed {
+struct PartitionsFile {
     partitions: Vec<ListedPartition>,
 }
 
@@ -104,17 +104,19 @@ impl Script for GetOffsets {
         let topics = cluster.all_topics()?.into_iter().filter(|(name, topic)| {
             wanted.is_match(name) && !(topic.is_internal && self.exclude_internal_topics)
         });
-        let mut places = cluster.named_places(&topics.map(|(name, _)| name).collect::<Vec<_>>())?;
-        places.retain(|(_, index)| self.partitions.is_empty() || self.partitions.contains(index));
-        places.retain(|(topic, index)| {
+        let mut topic_partitions =
+            cluster.expand_partitions(&topics.map(|(name, _)| name).collect::<Vec<_>>())?;
+        topic_partitions
+            .retain(|(_, index)| self.partitions.is_empty() || self.partitions.contains(index));
+        topic_partitions.retain(|(topic, index)| {
             ranges.is_empty()
                 || ranges
                     .iter()
                     .any(|(names, indexes)| names.is_match(topic) && indexes.contains(index))
         });
-        ensure!(!places.is_empty(), "no partition matches");
-        for ((topic, index), offset) in cluster.offsets_at(&places, time)? {
-            say!("{topic}:{index}:{offset}");
+        ensure!(!topic_partitions.is_empty(), "no partition matches");
+        for ((topic, index), offset) in cluster.offsets_at(&topic_partitions, time)? {
+            outln!("{topic}:{index}:{offset}");
         }
         Ok(())
     }
@@ -142,7 +144,7 @@ fn range(text: &str) -> Result<(Regex, Range<i32>)> {
 
 impl Script for DeleteRecords {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
-        let listed = read_json::<Listed>(&self.offset_json_file)?.partitions;
+        let listed = read_json::<PartitionsFile>(&self.offset_json_file)?.partitions;
         let offsets: Offsets = listed
             .iter()
             .filter_map(|entry| Some(((entry.topic.clone(), entry.partition), entry.offset?)))
@@ -151,11 +153,11 @@ impl Script for DeleteRecords {
             offsets.len() == listed.len(),
             "each partition must be listed once, with an offset"
         );
-        say!("Executing records delete operation\nRecords delete operation completed:");
-        for (place @ (topic, index), offset) in &offsets {
+        outln!("Executing records delete operation\nRecords delete operation completed:");
+        for (topic_partition @ (topic, index), offset) in &offsets {
             let deleted = cluster.retrying(|cluster| {
                 let entry = (
-                    place,
+                    topic_partition,
                     DeleteRecordsPartition {
                         partition_index: *index,
                         offset: *offset,
@@ -179,10 +181,10 @@ impl Script for DeleteRecords {
                 check(result.error_code).map(|()| result.low_watermark)
             });
             match deleted {
-                Ok(start) => say!("partition: {topic}-{index}\tlow_watermark: {start}"),
-                Err(error) => say!(
+                Ok(start) => outln!("partition: {topic}-{index}\tlow_watermark: {start}"),
+                Err(error) => outln!(
                     "partition: {topic}-{index}\terror: {}",
-                    Refused::in_java(&error)
+                    BrokerError::java_style(&error)
                 ),
             }
         }
@@ -195,7 +197,7 @@ impl Script for LeaderElection {
         let listed = self
             .path_to_json_file
             .as_deref()
-            .map(read_json::<Listed>)
+            .map(read_json::<PartitionsFile>)
             .transpose()?;
         let listed = listed
             .iter()
@@ -215,32 +217,34 @@ impl Script for LeaderElection {
             },
         )?;
         check(response.error_code)?;
-        let (mut elected, mut needless, mut failed) = (Vec::new(), Vec::new(), 0);
+        let mut elected = Vec::new();
+        let mut not_needed = Vec::new();
+        let mut failed = 0;
         for topic in response.replica_election_results {
             for result in topic.partition_result {
                 let name = format!("{}-{}", topic.topic, result.partition_id);
                 match check_with_message(result.error_code, result.error_message) {
                     Ok(()) => elected.push(name),
                     Err(_) if result.error_code == ErrorCode::ElectionNotNeeded.code() => {
-                        needless.push(name)
+                        not_needed.push(name)
                     }
                     Err(error) => {
                         failed += 1;
-                        remark!("{name}: {}", Refused::in_java(&error));
+                        errln!("{name}: {}", BrokerError::java_style(&error));
                     }
                 }
             }
         }
         if !elected.is_empty() {
-            say!(
+            outln!(
                 "Successfully completed leader election ({kind}) for partitions {}",
                 elected.join(", ")
             );
         }
-        if !needless.is_empty() {
-            say!(
+        if !not_needed.is_empty() {
+            outln!(
                 "Valid replica already elected for partitions {}",
-                needless.join(", ")
+                not_needed.join(", ")
             );
         }
         ensure!(failed == 0, "{failed} replica(s) could not be elected");
@@ -267,16 +271,19 @@ impl Script for LogDirs {
                 .flat_map(|topic| iter::repeat(&topic.name).zip(&topic.partitions))
                 .map(partition)
                 .collect();
-            let error = check(dir.error_code).err().as_ref().map(Refused::in_java);
+            let error = check(dir.error_code)
+                .err()
+                .as_ref()
+                .map(BrokerError::java_style);
             json!({"logDir": dir.log_dir, "error": error, "partitions": partitions})
         };
-        say!("Querying brokers for log directories information");
+        outln!("Querying brokers for log directories information");
         let mut brokers = Vec::new();
         for id in &ids {
             let directories: Vec<_> = cluster.log_dirs(*id)?.iter().map(directory).collect();
             brokers.push(json!({"broker": id, "logDirs": directories}));
         }
-        say!(
+        outln!(
             "Received log directory information from brokers {}\n{}",
             join(ids, ","),
             json!({"version": 1, "brokers": brokers})

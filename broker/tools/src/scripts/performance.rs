@@ -1,5 +1,5 @@
 //! `kafka-producer-perf-test`, `kafka-consumer-perf-test` and `kafka-e2e-latency`. They do one thing at a time, so use
-//! `millrace-bench` for comparable figures. Shell.
+//! `millrace-bench` for comparable results. Shell.
 
 use std::iter;
 use std::time::Duration;
@@ -59,14 +59,14 @@ pub(super) struct EndToEndLatency {
     record_size: usize,
 }
 
-/// How long to wait before sending record `index`, at `rate` records per second since `begun`.
-pub(super) fn until_due(begun: Duration, index: u64, rate: f64) -> Duration {
+/// How long to wait before sending record `index`, at `rate` records per second since `started`.
+pub(super) fn until_due(started: Duration, index: u64, rate: f64) -> Duration {
     Duration::try_from_secs_f64(index as f64 / rate)
         .unwrap_or_default()
-        .saturating_sub(clock::monotonic() - begun)
+        .saturating_sub(clock::monotonic() - started)
 }
 
-fn letters(count: usize) -> Vec<u8> {
+fn random_letters(count: usize) -> Vec<u8> {
     iter::repeat_with(|| fastrand::u8(b'A'..=b'Z'))
         .take(count)
         .collect()
@@ -78,32 +78,29 @@ fn record_latency(latencies: &mut Histogram<u64>, since: Duration) -> Result<()>
 
 impl Script for ProducerPerformance {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
-        let (mut producer, mut latencies, mut waiting) = (
-            Producer::new(cluster, &self.topic)?,
-            Histogram::new(3)?,
-            Vec::new(),
-        );
-        let (count, begun) = (self.num_records, clock::monotonic());
+        let mut producer = Producer::new(cluster, &self.topic)?;
+        let mut latencies = Histogram::new(3)?;
+        let mut waiting = Vec::new();
+        let count = self.num_records;
+        let started = clock::monotonic();
         for added in 1..=count {
-            producer.add(None, Some(&letters(self.record_size)), &[]);
+            producer.add(None, Some(&random_letters(self.record_size)), &[]);
             waiting.push(clock::monotonic());
             if producer.is_full()
                 || added == count
-                || !until_due(begun, added, self.throughput).is_zero()
+                || !until_due(started, added, self.throughput).is_zero()
             {
                 producer.flush(cluster)?;
                 waiting
                     .drain(..)
                     .try_for_each(|added_at| record_latency(&mut latencies, added_at))?;
-                cluster.pause(until_due(begun, added, self.throughput));
+                cluster.pause(until_due(started, added, self.throughput));
             }
         }
-        let rate = count as f64 / (clock::monotonic() - begun).as_secs_f64();
-        let (volume, mean, max) = (
-            rate * self.record_size as f64 / MEBIBYTE,
-            latencies.mean() / 1e3,
-            latencies.max() as f64 / 1e3,
-        );
+        let rate = count as f64 / (clock::monotonic() - started).as_secs_f64();
+        let volume = rate * self.record_size as f64 / MEBIBYTE;
+        let mean = latencies.mean() / 1e3;
+        let max = latencies.max() as f64 / 1e3;
         let percentiles = [50.0, 95.0, 99.0, 99.9]
             .map(|percentile| {
                 format!(
@@ -112,7 +109,7 @@ impl Script for ProducerPerformance {
                 )
             })
             .join(", ");
-        say!(
+        outln!(
             "{count} records sent, {rate:.6} records/sec ({volume:.2} MB/sec), {mean:.2} ms avg latency, {max:.2} ms max latency, {percentiles}."
         );
         Ok(())
@@ -126,11 +123,13 @@ impl Script for ConsumerPerformance {
             Source::Topic(self.topic),
             Position::Offset(if self.from_latest { i64::MAX } else { 0 }),
         );
-        (consumer.count_max, consumer.silence_max) = (
+        (consumer.count_max, consumer.idle_timeout) = (
             Some(self.num_records),
             Some(Duration::from_millis(self.timeout)),
         );
-        let (begun, mut joined, mut bytes) = (clock::now_ms(), None, 0);
+        let started = clock::now_ms();
+        let mut joined = None;
+        let mut bytes = 0;
         consumer.run(cluster, &mut |event| {
             joined.get_or_insert_with(clock::now_ms);
             if let Event::Record(consumed) = event {
@@ -139,33 +138,31 @@ impl Script for ConsumerPerformance {
             }
             Ok(())
         })?;
-        let (ended, joined, count, volume) = (
-            clock::now_ms(),
-            joined.unwrap_or(begun),
-            consumer.count,
-            bytes as f64 / MEBIBYTE,
-        );
+        let ended = clock::now_ms();
+        let joined = joined.unwrap_or(started);
+        let count = consumer.count;
+        let volume = bytes as f64 / MEBIBYTE;
         if count < self.num_records {
-            say!("WARNING: only {count} records came before the --timeout.");
+            outln!("WARNING: only {count} records came before the --timeout.");
         }
         if !self.hide_header {
-            say!(
+            outln!(
                 "start.time, end.time, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec"
             );
         }
-        let [from, to] = [begun, ended].map(|ms| {
+        let [from, to] = [started, ended].map(|ms| {
             DateTime::from_timestamp_millis(ms)
                 .unwrap_or_default()
                 .format("%F %T:%3f")
         });
-        let [whole, fetching] = [begun, joined].map(|since| {
+        let [whole, fetching] = [started, joined].map(|since| {
             [volume, count as f64].map(|amount| amount * 1e3 / (ended - since).max(1) as f64)
         });
-        say!(
+        outln!(
             "{from}, {to}, {volume:.4}, {:.4}, {count}, {:.4}, {}, {}, {:.4}, {:.4}",
             whole[0],
             whole[1],
-            joined - begun,
+            joined - started,
             ended - joined,
             fetching[0],
             fetching[1]
@@ -177,29 +174,28 @@ impl Script for ConsumerPerformance {
 impl Script for EndToEndLatency {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
         cluster.set_property("acks", Some(&self.producer_acks));
-        let (mut producer, places, mut latencies) = (
-            Producer::new(cluster, &self.topic)?,
-            cluster.places(&self.topic)?,
-            Histogram::new(3)?,
-        );
-        let mut reader = Reader::new(cluster.offsets_at(&places, LATEST)?);
+        let mut producer = Producer::new(cluster, &self.topic)?;
+        let topic_partitions = cluster.partitions_of(&self.topic)?;
+        let mut latencies = Histogram::new(3)?;
+        let mut reader = Reader::new(cluster.offsets_at(&topic_partitions, LATEST)?);
         for index in 0..self.num_records {
-            let (value, begun) = (letters(self.record_size), clock::monotonic());
+            let value = random_letters(self.record_size);
+            let started = clock::monotonic();
             producer.add(None, Some(&value), &[]);
             producer.flush(cluster)?;
             while reader.poll(cluster, 0, &mut |consumed| {
                 Ok(consumed.record.value != Some(&value))
             })? {
                 ensure!(
-                    clock::monotonic() < begun + cluster.retry_timeout,
+                    clock::monotonic() < started + cluster.retry_timeout,
                     "timed out waiting to consume record {index}"
                 );
             }
-            record_latency(&mut latencies, begun)?;
+            record_latency(&mut latencies, started)?;
             if index % 1000 == 0 {
-                say!(
+                outln!(
                     "{index}\t{:.6}",
-                    (clock::monotonic() - begun).as_secs_f64() * 1e3
+                    (clock::monotonic() - started).as_secs_f64() * 1e3
                 );
             }
         }
@@ -209,7 +205,7 @@ impl Script for EndToEndLatency {
                 latencies.value_at_percentile(percentile) / 1000
             )
         });
-        say!(
+        outln!(
             "Avg latency: {:.4} ms\nPercentiles: {}",
             latencies.mean() / 1e3,
             percentiles.join(", ")

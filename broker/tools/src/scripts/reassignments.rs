@@ -15,8 +15,8 @@ use protocol::messages::describe_log_dirs_response::DescribeLogDirsTopic;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::configs::Kind;
-use crate::cluster::refused::{check, check_with_message};
-use crate::cluster::{ANY, Cluster, Place, TIMEOUT_MS, by_topic};
+use crate::cluster::error::{check, check_with_message};
+use crate::cluster::{ANY, Cluster, TIMEOUT_MS, TopicPartition, by_topic};
 use crate::scripts::{Script, read_json};
 use crate::text::join;
 
@@ -91,7 +91,7 @@ struct WantedTopic {
 }
 
 impl PartitionPlan {
-    fn place(&self) -> Place {
+    fn topic_partition(&self) -> TopicPartition {
         (self.topic.clone(), self.partition)
     }
 
@@ -110,7 +110,7 @@ impl PartitionPlan {
 
     /// The log directory in which a broker currently has the replica.
     fn directory_at(&self, cluster: &mut Cluster, broker: i32) -> Result<Option<String>> {
-        let has_it = |topic: &DescribeLogDirsTopic| {
+        let has_replica = |topic: &DescribeLogDirsTopic| {
             topic.name == self.topic
                 && topic.partitions.iter().any(|partition| {
                     partition.partition_index == self.partition && !partition.is_future_key
@@ -119,7 +119,7 @@ impl PartitionPlan {
         Ok(cluster
             .log_dirs(broker)?
             .into_iter()
-            .find(|dir| dir.topics.iter().any(has_it))
+            .find(|dir| dir.topics.iter().any(has_replica))
             .map(|dir| dir.log_dir))
     }
 
@@ -151,7 +151,7 @@ impl Script for Reassign {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
         let moves = cluster.reassignments()?;
         if self.list {
-            say!(
+            outln!(
                 "{}",
                 if moves.is_empty() {
                     "No partition reassignments found."
@@ -169,7 +169,7 @@ impl Script for Reassign {
                     .iter()
                     .filter(|(_, ids)| !ids.is_empty())
                     .map(|(name, ids)| format!("{name}: {}.", join(ids, ",")));
-                say!("{topic}-{index}: {}", join(lists, " "));
+                outln!("{topic}-{index}: {}", join(lists, " "));
             }
             return Ok(());
         }
@@ -186,24 +186,22 @@ impl Script for Reassign {
                 .context("name a --reassignment-json-file")?,
         )?
         .partitions;
-        plan.sort_by_key(PartitionPlan::place);
+        plan.sort_by_key(PartitionPlan::topic_partition);
         if self.execute {
             ensure!(
                 self.additional || moves.is_empty(),
                 "another reassignment is under way: use --additional"
             );
-            return self.begin(cluster, &plan);
+            return self.execute_plan(cluster, &plan);
         }
-        let is_over = match self.cancel {
-            true => self
-                .cancel_moves(cluster, &plan, |partition| moves.contains_key(partition))
-                .map(|()| true)?,
-            false => {
-                print_status(cluster, &plan, |partition| moves.contains_key(partition))?
-                    && moves.is_empty()
-            }
+        let is_moving = |partition: &TopicPartition| moves.contains_key(partition);
+        let is_complete = if self.cancel {
+            self.cancel_moves(cluster, &plan, is_moving)?;
+            true
+        } else {
+            print_status(cluster, &plan, is_moving)? && moves.is_empty()
         };
-        if is_over && !self.preserve_throttles {
+        if is_complete && !self.preserve_throttles {
             clear_throttles(cluster, &plan)?;
         }
         Ok(())
@@ -212,14 +210,15 @@ impl Script for Reassign {
 
 impl Reassign {
     fn propose(&self, cluster: &mut Cluster, wanted: Wanted) -> Result<()> {
-        let places = cluster.named_places(
+        let topic_partitions = cluster.expand_partitions(
             &wanted
                 .topics
                 .into_iter()
                 .map(|entry| entry.topic)
                 .collect::<Vec<_>>(),
         )?;
-        let (mut plan, known) = (print_present(cluster, places, "\n")?, cluster.brokers()?);
+        let mut plan = print_current(cluster, topic_partitions, "\n")?;
+        let known = cluster.brokers()?;
         let broker = |id: i32| {
             let rack = known.get(&id).and_then(|broker| broker.rack.as_deref());
             placement::Broker {
@@ -243,14 +242,14 @@ impl Reassign {
                 partition.replicas = replicas;
             }
         }
-        say!(
+        outln!(
             "Proposed partition reassignment configuration\n{}",
             serde_json::to_string(&plan)?
         );
         Ok(())
     }
 
-    fn begin(&self, cluster: &mut Cluster, plan: &[PartitionPlan]) -> Result<()> {
+    fn execute_plan(&self, cluster: &mut Cluster, plan: &[PartitionPlan]) -> Result<()> {
         let known = cluster.brokers()?;
         if let Some(id) = plan
             .iter()
@@ -259,12 +258,12 @@ impl Reassign {
         {
             bail!("Unknown broker id {id}");
         }
-        let present = print_present(
+        let current = print_current(
             cluster,
-            plan.iter().map(PartitionPlan::place).collect(),
+            plan.iter().map(PartitionPlan::topic_partition).collect(),
             "\n\n",
         )?;
-        say!("Save this to use as the --reassignment-json-file option during rollback");
+        outln!("Save this to use as the --reassignment-json-file option during rollback");
         let rates = RATES.iter().zip([
             self.throttle,
             self.throttle,
@@ -277,11 +276,11 @@ impl Reassign {
             cluster.alter_configs(Kind::Broker, &id.to_string(), rates.clone())?;
         }
         if let Some(rate) = self.throttle {
-            mark_throttled(cluster, &present.partitions, plan)?;
-            say!("The inter-broker throttle limit was set to {rate} B/s");
+            mark_throttled(cluster, &current.partitions, plan)?;
+            outln!("The inter-broker throttle limit was set to {rate} B/s");
         }
         self.submit(cluster, plan.iter())?;
-        say!(
+        outln!(
             "Successfully started partition reassignment{} for {}",
             plural(plan),
             join(plan.iter().map(PartitionPlan::name), ",")
@@ -289,7 +288,7 @@ impl Reassign {
         for planned in plan {
             for (broker, path) in planned.directories() {
                 planned.move_to(cluster, broker, path)?;
-                say!(
+                outln!(
                     "Successfully started moving log directory to {path} for replica {} with broker {broker} ",
                     planned.name()
                 );
@@ -302,25 +301,25 @@ impl Reassign {
         &self,
         cluster: &mut Cluster,
         plan: &[PartitionPlan],
-        is_moving: impl Fn(&Place) -> bool,
+        is_moving: impl Fn(&TopicPartition) -> bool,
     ) -> Result<()> {
         for planned in plan {
             for (broker, _) in planned.directories() {
-                if let Some(present) = planned.directory_at(cluster, broker)? {
-                    planned.move_to(cluster, broker, &present)?;
+                if let Some(current) = planned.directory_at(cluster, broker)? {
+                    planned.move_to(cluster, broker, &current)?;
                 }
             }
         }
         let moving: Vec<_> = plan
             .iter()
-            .filter(|planned| is_moving(&planned.place()))
+            .filter(|planned| is_moving(&planned.topic_partition()))
             .collect();
         if moving.is_empty() {
-            say!("None of the specified partition reassignments are active.");
+            outln!("None of the specified partition reassignments are active.");
             return Ok(());
         }
         self.submit(cluster, moving.iter().copied())?;
-        say!(
+        outln!(
             "Successfully cancelled partition reassignment{} for: {}",
             plural(&moving),
             join(moving.iter().map(|planned| planned.name()), ",")
@@ -366,11 +365,11 @@ impl Reassign {
 /// throttled.
 fn mark_throttled(
     cluster: &mut Cluster,
-    present: &[PartitionPlan],
+    current: &[PartitionPlan],
     plan: &[PartitionPlan],
 ) -> Result<()> {
     for (topic, moves) in by_topic(
-        present.iter().zip(plan).map(|pair| (&pair.0.topic, pair)),
+        current.iter().zip(plan).map(|pair| (&pair.0.topic, pair)),
         |topic, moves| (topic, moves),
     ) {
         let configs = cluster.configs(Kind::Topic, &topic)?;
@@ -403,21 +402,25 @@ fn mark_throttled(
     Ok(())
 }
 
-fn print_present(cluster: &mut Cluster, places: Vec<Place>, gap: &str) -> Result<Plan> {
+fn print_current(
+    cluster: &mut Cluster,
+    topic_partitions: Vec<TopicPartition>,
+    gap: &str,
+) -> Result<Plan> {
     let mut plan = Plan {
         version: 1,
         partitions: Vec::new(),
     };
-    for place in places {
-        let replicas = cluster.partition(&place)?.replica_nodes;
+    for topic_partition in topic_partitions {
+        let replicas = cluster.partition(&topic_partition)?.replica_nodes;
         plan.partitions.push(PartitionPlan {
-            topic: place.0,
-            partition: place.1,
+            topic: topic_partition.0,
+            partition: topic_partition.1,
             log_dirs: vec![ANY_DIRECTORY.into(); replicas.len()],
             replicas,
         });
     }
-    say!(
+    outln!(
         "Current partition replica assignment{gap}{}\n",
         serde_json::to_string(&plan)?
     );
@@ -428,46 +431,38 @@ fn print_present(cluster: &mut Cluster, places: Vec<Place>, gap: &str) -> Result
 fn print_status(
     cluster: &mut Cluster,
     plan: &[PartitionPlan],
-    is_moving: impl Fn(&Place) -> bool,
+    is_moving: impl Fn(&TopicPartition) -> bool,
 ) -> Result<bool> {
-    let (word, mut are_there) = (
-        |is_done| {
-            if is_done {
-                "is completed"
-            } else {
-                "is still in progress"
-            }
-        },
-        true,
-    );
-    say!("Status of partition reassignment:");
+    let mut are_all_moved = true;
+    outln!("Status of partition reassignment:");
     for planned in plan {
-        let (name, replicas) = (
-            planned.name(),
-            cluster.partition(&planned.place())?.replica_nodes,
-        );
-        match is_moving(&planned.place()) {
-            false if replicas != planned.replicas => say!(
+        let name = planned.name();
+        let replicas = cluster.partition(&planned.topic_partition())?.replica_nodes;
+        if is_moving(&planned.topic_partition()) {
+            outln!("Reassignment of partition {name} is still in progress.");
+        } else if replicas == planned.replicas {
+            outln!("Reassignment of partition {name} is completed.");
+        } else {
+            outln!(
                 "There is no active reassignment of partition {name}: its replicas are {}.",
                 join(replicas, ",")
-            ),
-            is_moving => say!("Reassignment of partition {name} {}.", word(!is_moving)),
+            );
         }
         for (broker, path) in planned.directories() {
-            let is_there = planned.directory_at(cluster, broker)?.as_ref() == Some(path);
-            say!(
+            let is_moved = planned.directory_at(cluster, broker)?.as_ref() == Some(path);
+            outln!(
                 "Reassignment of replica {name}-{broker} {}.",
-                if is_there {
+                if is_moved {
                     "completed successfully"
                 } else {
-                    word(false)
+                    "is still in progress"
                 }
             );
-            are_there &= is_there;
+            are_all_moved &= is_moved;
         }
     }
-    say!("");
-    Ok(are_there)
+    outln!("");
+    Ok(are_all_moved)
 }
 
 fn plural<T>(items: &[T]) -> &'static str {
@@ -488,7 +483,7 @@ fn clear_throttles(cluster: &mut Cluster, plan: &[PartitionPlan]) -> Result<()> 
         ),
         (Kind::Topic, "topic", topics, &THROTTLED),
     ] {
-        say!(
+        outln!(
             "Clearing {word}-level throttles on {word}{} {}",
             plural(&names),
             names.join(",")

@@ -13,8 +13,8 @@ use protocol::messages::metadata_response::MetadataResponseTopic;
 use protocol::types::Uuid;
 
 use crate::cluster::configs::{DEFAULT_SOURCE, Kind};
-use crate::cluster::refused::Refused;
-use crate::cluster::{ANY, Cluster, Place};
+use crate::cluster::error::BrokerError;
+use crate::cluster::{ANY, Cluster, TopicPartition};
 use crate::scripts::Script;
 use crate::text::{join, number, numbers, pair, pattern};
 
@@ -64,7 +64,7 @@ pub(super) struct Topics {
 }
 
 type Partition = DescribeTopicPartitionsResponsePartition;
-type Moves = BTreeMap<Place, OngoingPartitionReassignment>;
+type Reassignments = BTreeMap<TopicPartition, OngoingPartitionReassignment>;
 
 impl Script for Topics {
     const FAILURE: Option<&str> = Some("Error while executing topic command : ");
@@ -84,22 +84,23 @@ impl Script for Topics {
                 assignment,
                 &self.config,
             ) {
-                Ok(()) => say!("Created topic {name}."),
+                Ok(()) => outln!("Created topic {name}."),
                 Err(error)
                     if self.if_not_exists
-                        && Refused::code_of(&error) == Some(ErrorCode::TopicAlreadyExists) => {}
+                        && BrokerError::code_of(&error) == Some(ErrorCode::TopicAlreadyExists) => {}
                 failed => return failed,
             }
             return Ok(());
         }
-        let (wanted, mut topics) = (pattern(name)?, cluster.all_topics()?);
+        let wanted = pattern(name)?;
+        let mut topics = cluster.all_topics()?;
         topics.retain(|name, topic| {
             wanted.is_match(name)
                 && !(self.exclude_internal && topic.is_internal)
                 && self.topic_id.is_none_or(|id| id == topic.topic_id)
         });
         if self.list {
-            say!("{}", join(topics.keys(), "\n"));
+            outln!("{}", join(topics.keys(), "\n"));
             return Ok(());
         }
         if topics.is_empty() {
@@ -118,7 +119,7 @@ impl Script for Topics {
         let moves = cluster.reassignments().unwrap_or_default(); // the client may not be authorized to list them
         topics.iter().try_for_each(
             |(name, topic)| match self.partitions.filter(|_| self.alter) {
-                Some(count) => cluster.grow_topic(
+                Some(count) => cluster.add_partitions(
                     name,
                     count,
                     assignment.get(topic.partitions.len()..).unwrap_or_default(),
@@ -135,22 +136,20 @@ impl Topics {
         cluster: &mut Cluster,
         name: &str,
         topic: &MetadataResponseTopic,
-        moves: &Moves,
+        moves: &Reassignments,
     ) -> Result<()> {
-        let (mut configs, partitions) = (
-            cluster.configs(Kind::Topic, name)?,
-            self.partitions_of(cluster, name, topic)?,
-        );
-        let in_sync_min = configs
+        let mut configs = cluster.configs(Kind::Topic, name)?;
+        let partitions = self.partitions_of(cluster, name, topic)?;
+        let min_isr = configs
             .iter()
             .find(|config| config.name == "min.insync.replicas")
             .and_then(|config| config.value.as_deref());
-        let in_sync_min: usize = in_sync_min.map_or(Ok(1), number)?;
+        let min_isr: usize = min_isr.map_or(Ok(1), number)?;
         configs.retain(|config| config.config_source != DEFAULT_SOURCE);
-        let move_of =
+        let reassignment_of =
             |partition: &Partition| moves.get(&(name.to_owned(), partition.partition_index));
         let factor = |partition: &Partition| {
-            move_of(partition).map_or(partition.replica_nodes.len(), |ongoing| {
+            reassignment_of(partition).map_or(partition.replica_nodes.len(), |ongoing| {
                 ongoing.replicas.len() - ongoing.adding_replicas.len()
             })
         };
@@ -172,33 +171,32 @@ impl Topics {
                 }),
                 ",",
             );
-            let (id, count, factor) = (
-                topic.topic_id,
-                partitions.len(),
-                partitions.first().map_or(0, factor),
-            );
-            say!(
+            let id = topic.topic_id;
+            let count = partitions.len();
+            let factor = partitions.first().map_or(0, factor);
+            outln!(
                 "Topic: {name}\tTopicId: {id}\tPartitionCount: {count}\tReplicationFactor: {factor}\tConfigs: {}",
                 escaped(&configs)
             );
         }
         for partition in partitions.iter().filter(|_| !self.topics_with_overrides) {
-            let (in_sync, is_offline) = (partition.isr_nodes.len(), partition.leader_id < 0);
-            let holds = [
-                in_sync < factor(partition),
+            let isr_size = partition.isr_nodes.len();
+            let is_offline = partition.leader_id < 0;
+            let conditions = [
+                isr_size < factor(partition),
                 is_offline,
-                is_offline || in_sync < in_sync_min,
-                in_sync == in_sync_min,
+                is_offline || isr_size < min_isr,
+                isr_size == min_isr,
             ];
             if shows_all
                 || filters
                     .into_iter()
-                    .zip(holds)
-                    .any(|both| both == (true, true))
+                    .zip(conditions)
+                    .any(|(is_selected, is_met)| is_selected && is_met)
             {
-                say!(
+                outln!(
                     "\tTopic: {name}\t{}",
-                    partition_line(partition, move_of(partition))
+                    partition_line(partition, reassignment_of(partition))
                 );
             }
         }

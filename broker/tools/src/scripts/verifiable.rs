@@ -53,18 +53,16 @@ pub(super) struct VerifiableConsumer {
 fn print_event(name: &str, mut event: Value) -> Result<()> {
     event["name"] = name.into();
     event["timestamp"] = clock::now_ms().into();
-    say!("{event}");
+    outln!("{event}");
     Ok(())
 }
 
 impl Script for VerifiableProducer {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
         cluster.set_property("acks", self.acks.as_deref());
-        let (mut producer, is_interrupted, begun) = (
-            Producer::new(cluster, &self.topic)?,
-            interruption()?,
-            clock::monotonic(),
-        );
+        let mut producer = Producer::new(cluster, &self.topic)?;
+        let is_interrupted = interruption()?;
+        let started = clock::monotonic();
         print_event("startup_complete", json!({}))?;
         let mut sent = 0;
         while u64::try_from(self.max_messages) != Ok(sent) && !is_interrupted() {
@@ -86,10 +84,10 @@ impl Script for VerifiableProducer {
                 json!({"key": key, "value": value, "topic": self.topic, "partition": partition, "offset": offset}),
             )?;
             sent += 1;
-            cluster.pause(until_due(begun, sent, self.throughput.into()));
+            cluster.pause(until_due(started, sent, self.throughput.into()));
         }
         print_event("shutdown_complete", json!({}))?;
-        let rate = sent as f64 / (clock::monotonic() - begun).as_secs_f64();
+        let rate = sent as f64 / (clock::monotonic() - started).as_secs_f64();
         print_event(
             "tool_data",
             json!({"sent": sent, "acked": sent, "target_throughput": self.throughput, "avg_throughput": rate}),
@@ -110,7 +108,8 @@ impl Script for VerifiableConsumer {
                 .collect::<Value>()
         };
         let summed = |(index, offsets): (i32, Vec<i64>)| {
-            let (first, last) = (offsets.first(), offsets.last());
+            let first = offsets.first();
+            let last = offsets.last();
             json!({"topic": self.topic, "partition": index, "count": offsets.len(), "minOffset": first, "maxOffset": last})
         };
         let mut fetched: BTreeMap<i32, Vec<i64>> = BTreeMap::new();
@@ -128,7 +127,7 @@ impl Script for VerifiableConsumer {
             ),
             Event::Record(consumed) => {
                 fetched
-                    .entry(consumed.place.1)
+                    .entry(consumed.topic_partition.1)
                     .or_default()
                     .push(consumed.offset);
                 if self.verbose {

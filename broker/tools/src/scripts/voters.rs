@@ -4,12 +4,12 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
-use config::of_tool::read_properties;
+use config::client_properties::read_properties;
 use protocol::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use protocol::types::Uuid;
 
-use crate::cluster::refused::check_with_message;
+use crate::cluster::error::check_with_message;
 use crate::cluster::{ANY, Cluster};
 use crate::text::{address, join, number};
 
@@ -62,7 +62,7 @@ impl AddController {
         } else {
             "Added"
         };
-        say!(
+        outln!(
             "{action} controller {voter_id} with directory id {voter_directory_id} and endpoints: {endpoints}"
         );
         Ok(())
@@ -88,7 +88,7 @@ impl RemoveController {
             "Removed"
         };
         // Kafka's tool prints two spaces here.
-        say!("{action}  KRaft controller {voter_id} with directory id {voter_directory_id}");
+        outln!("{action}  KRaft controller {voter_id} with directory id {voter_directory_id}");
         Ok(())
     }
 }

@@ -22,7 +22,7 @@ use super::state::ClusterState;
 use crate::cluster::Cluster;
 
 /// Maximum concurrent reassignments. Each one copies a whole partition.
-const MOVING_MAX: usize = 50;
+const REASSIGNMENTS_MAX: usize = 50;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const CHANGE_TIMEOUT_MS: i32 = 30_000;
 /// A controller with auto-join enabled rejoins the voters within this time.
@@ -48,7 +48,7 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &DecommissionArguments) -> a
         let was_voter = remove_voter(cluster, id)?;
         unregister(cluster, id)?;
         if !was_voter || !is_running {
-            say(&format!(
+            print_progress(&format!(
                 "node {id} is out of the cluster; a start would bring it back"
             ));
             return Ok(());
@@ -92,7 +92,8 @@ fn move_partitions(
     mut state: ClusterState,
 ) -> anyhow::Result<()> {
     let id = arguments.id;
-    let (mut reported, mut stuck_polls) = (0, 0);
+    let mut reported = 0;
+    let mut stuck_polls = 0;
     loop {
         let left: Vec<_> = state
             .partitions
@@ -101,27 +102,26 @@ fn move_partitions(
             .collect();
         if left.len() != reported {
             reported = left.len();
-            say(&format!("node {id} has {reported} partitions"));
+            print_progress(&format!("node {id} has {reported} partitions"));
         }
         if left.is_empty() {
             return Ok(());
         }
         let in_progress = left
             .iter()
-            .filter(|partition| partition.is_moving())
+            .filter(|partition| partition.is_reassigning())
             .count();
         let mut next = plan(&state, id, arguments.allow_fewer_replicas);
         if next.stuck.is_empty() {
             stuck_polls = 0;
-            next.moves.truncate(MOVING_MAX.saturating_sub(in_progress));
+            next.moves
+                .truncate(REASSIGNMENTS_MAX.saturating_sub(in_progress));
             reassign(cluster, next.moves)?;
         } else if stuck_polls < STUCK_POLLS_MAX {
             stuck_polls += 1;
         } else {
-            let (count, names) = (
-                next.stuck.len(),
-                &next.stuck[..next.stuck.len().min(NAMED_MAX)],
-            );
+            let count = next.stuck.len();
+            let names = &next.stuck[..next.stuck.len().min(NAMED_MAX)];
             bail!(
                 "{count} partitions have a replica on every unfenced broker ({}): add a broker, or run this command with \
                  --allow-fewer-replicas",
@@ -192,7 +192,7 @@ fn remove_voter(cluster: &mut Cluster, id: i32) -> anyhow::Result<bool> {
             let response = cluster.call_with_failover(&request)?;
             match check_response(response.error_code, response.error_message) {
                 Ok(()) => {
-                    say(&format!("node {id} is no voter any more"));
+                    print_progress(&format!("node {id} is no voter any more"));
                     return Ok(true);
                 }
                 Err(error) => last_error = error,
@@ -227,6 +227,6 @@ fn check_response(code: i16, message: Option<String>) -> anyhow::Result<()> {
 }
 
 /// Prints a line. A write error does not stop the decommissioning.
-fn say(text: &str) {
+fn print_progress(text: &str) {
     drop(writeln!(io::stdout().lock(), "{text}"));
 }

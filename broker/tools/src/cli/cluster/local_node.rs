@@ -21,8 +21,9 @@ pub(super) struct LocalNode {
 
 impl LocalNode {
     /// Formats the node as an entry of `storage format --initial-controllers`.
-    pub(super) fn as_first_controller(self, directory_id: Uuid) -> String {
-        let (id, port) = (self.id, self.controller_port);
+    pub(super) fn as_initial_controller(self, directory_id: Uuid) -> String {
+        let id = self.id;
+        let port = self.controller_port;
         format!("{id}@{HOST}:{port}:{directory_id}")
     }
 
@@ -36,18 +37,17 @@ impl LocalNode {
         let controllers = controllers.map(|node| format!("{HOST}:{}", node.controller_port));
         let controllers = controllers.collect::<Vec<_>>().join(",");
         let clients = format!("PLAINTEXT://{HOST}:{}", self.port);
-        let (roles, listeners) = match self.is_controller() {
-            true => {
-                let port = self.controller_port;
-                (
-                    "broker,controller",
-                    format!("{clients},CONTROLLER://{HOST}:{port}"),
-                )
-            }
-            false => ("broker", clients),
+        let (roles, listeners) = if self.is_controller() {
+            let port = self.controller_port;
+            (
+                "broker,controller",
+                format!("{clients},CONTROLLER://{HOST}:{port}"),
+            )
+        } else {
+            ("broker", clients)
         };
         let replicas = all.len().min(REPLICAS);
-        let in_sync = replicas.div_ceil(2);
+        let min_isr = replicas.div_ceil(2);
         let shards = (cores / all.len()).max(1);
         let mut text = String::new();
         for (name, value) in [
@@ -58,18 +58,18 @@ impl LocalNode {
             ("controller.quorum.bootstrap.servers", controllers),
             ("controller.quorum.auto.join.enable", "true".to_owned()),
             ("default.replication.factor", replicas.to_string()),
-            ("min.insync.replicas", in_sync.to_string()),
+            ("min.insync.replicas", min_isr.to_string()),
             ("offsets.topic.replication.factor", replicas.to_string()),
             (
                 "transaction.state.log.replication.factor",
                 replicas.to_string(),
             ),
-            ("transaction.state.log.min.isr", in_sync.to_string()),
+            ("transaction.state.log.min.isr", min_isr.to_string()),
             (
                 "share.coordinator.state.topic.replication.factor",
                 replicas.to_string(),
             ),
-            ("share.coordinator.state.topic.min.isr", in_sync.to_string()),
+            ("share.coordinator.state.topic.min.isr", min_isr.to_string()),
             ("millrace.shards", shards.to_string()),
             ("millrace.pin.cores", (all.len() == 1).to_string()),
         ] {
@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_node_knows_the_controllers_and_what_can_be_replicated() {
+    fn each_node_gets_the_controllers_and_feasible_replication_factors() {
         let nodes = new_nodes(&[1, 2, 3], &[9092, 9094, 9095, 9096, 9097, 9098]);
         let text = nodes[1].properties(&nodes, 2);
         let has = |line: &str| text.lines().any(|actual| actual == line);

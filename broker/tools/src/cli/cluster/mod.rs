@@ -18,7 +18,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use client::Security;
 use config::address::RawAddress;
-use config::of_tool::{read_properties, to_layers};
+use config::client_properties::{read_properties, to_layers};
 use security::outbound;
 
 use self::arguments::{ClusterArguments, ClusterCommand};

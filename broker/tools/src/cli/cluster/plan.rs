@@ -24,9 +24,9 @@ pub(super) struct Plan {
 
 /// Skips partitions that are already being reassigned. With `may_shrink`, a partition without a
 /// target broker loses a replica.
-pub(super) fn plan(picture: &ClusterState, leaving: i32, may_shrink: bool) -> Plan {
+pub(super) fn plan(state: &ClusterState, leaving: i32, may_shrink: bool) -> Plan {
     let mut load: BTreeMap<i32, usize> = BTreeMap::new();
-    for id in picture
+    for id in state
         .partitions
         .iter()
         .flat_map(|partition| &partition.replicas)
@@ -34,21 +34,21 @@ pub(super) fn plan(picture: &ClusterState, leaving: i32, may_shrink: bool) -> Pl
         *load.entry(*id).or_default() += 1;
     }
     let mut plan = Plan::default();
-    for partition in &picture.partitions {
-        if !partition.replicas.contains(&leaving) || partition.is_moving() {
+    for partition in &state.partitions {
+        if !partition.replicas.contains(&leaving) || partition.is_reassigning() {
             continue;
         }
-        let replacement = replacement(picture, partition, leaving, &load);
+        let replacement = replacement(state, partition, leaving, &load);
         if let Some(replacement) = replacement {
             *load.entry(replacement).or_default() += 1;
         }
-        let replicas = partition
-            .replicas
-            .iter()
-            .filter_map(|id| match *id == leaving {
-                true => replacement,
-                false => Some(*id),
-            });
+        let replicas = partition.replicas.iter().filter_map(|id| {
+            if *id == leaving {
+                replacement
+            } else {
+                Some(*id)
+            }
+        });
         let replicas: Vec<i32> = replicas.collect();
         if replicas.is_empty() || (replacement.is_none() && !may_shrink) {
             plan.stuck.push(partition.name());
@@ -64,20 +64,20 @@ pub(super) fn plan(picture: &ClusterState, leaving: i32, may_shrink: bool) -> Pl
 }
 
 fn replacement(
-    picture: &ClusterState,
+    state: &ClusterState,
     partition: &Partition,
     leaving: i32,
     load: &BTreeMap<i32, usize>,
 ) -> Option<i32> {
     let rack_of = |id: &i32| {
-        picture
+        state
             .brokers
             .get(id)
             .and_then(|broker| broker.rack.as_deref())
     };
     let staying = partition.replicas.iter().filter(|id| **id != leaving);
     let racks: Vec<_> = staying.filter_map(rack_of).collect();
-    let brokers = picture.brokers.iter();
+    let brokers = state.brokers.iter();
     let candidates =
         brokers.filter(|(id, broker)| !broker.is_fenced && !partition.replicas.contains(id));
     let best = candidates.min_by_key(|(id, broker)| {
@@ -95,7 +95,7 @@ mod tests {
     use super::super::state::Broker;
     use super::*;
 
-    fn picture(racks: &[Option<&str>], replicas: &[&[i32]]) -> ClusterState {
+    fn state(racks: &[Option<&str>], replicas: &[&[i32]]) -> ClusterState {
         let broker = |rack: &Option<&str>| Broker {
             address: String::new(),
             rack: rack.map(str::to_owned),
@@ -122,44 +122,44 @@ mod tests {
     }
 
     #[test]
-    fn what_leaves_is_spread_over_those_that_have_least() {
-        let picture = picture(&[None; 4], &[&[1, 2], &[2, 1], &[1, 3], &[2, 3], &[1, 2]]);
-        let plan = plan(&picture, 1, false);
+    fn replicas_move_to_the_least_loaded_brokers() {
+        let state = state(&[None; 4], &[&[1, 2], &[2, 1], &[1, 3], &[2, 3], &[1, 2]]);
+        let plan = plan(&state, 1, false);
         assert_eq!(replicas(&plan), [&[4, 2], &[2, 4], &[4, 3], &[3, 2]]);
     }
 
     #[test]
-    fn racks_go_before_balance() {
+    fn rack_diversity_takes_precedence_over_balance() {
         let racks = [Some("a"), Some("b"), Some("a"), Some("b")];
-        let picture = picture(&racks, &[&[1, 2], &[1, 2], &[3, 2]]);
-        let plan = plan(&picture, 1, false);
+        let state = state(&racks, &[&[1, 2], &[1, 2], &[3, 2]]);
+        let plan = plan(&state, 1, false);
         assert_eq!(replicas(&plan), [&[3, 2], &[3, 2]]);
     }
 
     #[test]
-    fn what_can_go_nowhere_is_named_or_shrinks() {
-        let mut picture = picture(&[None; 2], &[&[1, 2], &[1]]);
-        let refused = plan(&picture, 1, false);
+    fn a_partition_without_a_target_is_stuck_or_shrinks() {
+        let mut state = state(&[None; 2], &[&[1, 2], &[1]]);
+        let refused = plan(&state, 1, false);
         assert_eq!(
             (refused.stuck.as_slice(), replicas(&refused)),
             (&["t-0".to_owned()][..], vec![&[2][..]])
         );
-        let shrunk = plan(&picture, 1, true);
+        let shrunk = plan(&state, 1, true);
         assert_eq!(
             (shrunk.stuck.len(), replicas(&shrunk)),
             (0, vec![&[2][..], &[2]])
         );
-        picture.brokers.remove(&2);
-        assert_eq!(plan(&picture, 1, true).stuck, ["t-1"]);
+        state.brokers.remove(&2);
+        assert_eq!(plan(&state, 1, true).stuck, ["t-1"]);
     }
 
     #[test]
-    fn what_moves_already_and_who_is_down_are_left_alone() {
-        let mut picture = picture(&[None; 3], &[&[1], &[1]]);
-        picture.partitions[0].adding = vec![2];
-        if let Some(broker) = picture.brokers.get_mut(&2) {
+    fn reassigning_partitions_and_fenced_brokers_are_skipped() {
+        let mut state = state(&[None; 3], &[&[1], &[1]]);
+        state.partitions[0].adding = vec![2];
+        if let Some(broker) = state.brokers.get_mut(&2) {
             broker.is_fenced = true;
         }
-        assert_eq!(replicas(&plan(&picture, 1, false)), [&[3]]);
+        assert_eq!(replicas(&plan(&state, 1, false)), [&[3]]);
     }
 }

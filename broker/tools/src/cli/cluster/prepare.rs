@@ -23,8 +23,8 @@ use crate::cli::{Environment, configure};
 
 /// Default number of nodes in a new cluster.
 const NODES: u16 = 3;
-const FOLDER: &str = "nodes";
-const UNFINISHED: &str = "nodes.unfinished";
+const NODES_DIRECTORY: &str = "nodes";
+const STAGING_DIRECTORY: &str = "nodes.unfinished";
 const SETTINGS: &str = "server.properties";
 
 /// A directory of a node.
@@ -35,8 +35,8 @@ pub(super) struct NodeDirectory {
 }
 
 impl NodeDirectory {
-    fn new(folder: &Path, id: u16) -> Self {
-        let path = folder.join(id.to_string());
+    fn new(parent: &Path, id: u16) -> Self {
+        let path = parent.join(id.to_string());
         Self { id, path }
     }
 
@@ -91,30 +91,30 @@ impl NodeDirectory {
 
 /// Returns the existing nodes, after creating new ones up to the requested number.
 pub(super) fn nodes(arguments: &UpArguments) -> anyhow::Result<Vec<NodeDirectory>> {
-    let folder = arguments.data.join(FOLDER);
-    let there = directories(&folder).with_context(|| folder.display().to_string())?;
-    let count = there.len();
+    let parent = arguments.data.join(NODES_DIRECTORY);
+    let existing = directories(&parent).with_context(|| parent.display().to_string())?;
+    let count = existing.len();
     let wanted = match arguments.nodes {
         Some(wanted) => usize::from(wanted),
-        None if there.is_empty() => usize::from(NODES),
+        None if existing.is_empty() => usize::from(NODES),
         None => count,
     };
     if wanted < count {
         bail!(
             "there are {count} nodes in {}: remove a node with `millrace cluster decommission`, then delete its directory",
-            folder.display()
+            parent.display()
         );
     }
-    let ids = (1..).filter(|id| there.iter().all(|node| node.id != *id));
+    let ids = (1..).filter(|id| existing.iter().all(|node| node.id != *id));
     let ids: Vec<u16> = ids.take(wanted - count).collect();
     if !ids.is_empty() {
-        add(arguments, &there, &ids)?;
+        add(arguments, &existing, &ids)?;
     }
-    Ok(directories(&folder)?)
+    Ok(directories(&parent)?)
 }
 
-fn directories(folder: &Path) -> io::Result<Vec<NodeDirectory>> {
-    let entries = match fs::read_dir(folder) {
+fn directories(parent: &Path) -> io::Result<Vec<NodeDirectory>> {
+    let entries = match fs::read_dir(parent) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         entries => entries?,
     };
@@ -124,20 +124,21 @@ fn directories(folder: &Path) -> io::Result<Vec<NodeDirectory>> {
             .file_name()
             .to_str()
             .and_then(|name| name.parse().ok());
-        found.extend(id.map(|id| NodeDirectory::new(folder, id)));
+        found.extend(id.map(|id| NodeDirectory::new(parent, id)));
     }
     found.sort_unstable_by_key(|node| node.id);
     Ok(found)
 }
 
 /// Creates the initial nodes of a cluster, or additional nodes that join it.
-fn add(arguments: &UpArguments, there: &[NodeDirectory], ids: &[u16]) -> anyhow::Result<()> {
-    let (folder, unfinished) = (arguments.data.join(FOLDER), arguments.data.join(UNFINISHED));
-    match fs::remove_dir_all(&unfinished) {
+fn add(arguments: &UpArguments, existing: &[NodeDirectory], ids: &[u16]) -> anyhow::Result<()> {
+    let parent = arguments.data.join(NODES_DIRECTORY);
+    let staging = arguments.data.join(STAGING_DIRECTORY);
+    match fs::remove_dir_all(&staging) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
-        _ => fs::create_dir_all(&unfinished)?,
+        _ => fs::create_dir_all(&staging)?,
     }
-    let mut all = there
+    let mut all = existing
         .iter()
         .map(NodeDirectory::node)
         .collect::<anyhow::Result<Vec<_>>>()?;
@@ -148,37 +149,36 @@ fn add(arguments: &UpArguments, there: &[NodeDirectory], ids: &[u16]) -> anyhow:
     let new = new_nodes(ids, &free_ports(arguments.port, &taken, 2 * ids.len())?);
     all.extend(&new);
     let mut random = random_source();
-    let cluster_id = match there.first() {
+    let cluster_id = match existing.first() {
         Some(node) => {
             MetaProperties::load(&node.settings()?.metadata_dir)?.map(|meta| meta.cluster_id)
         }
         None => Some(random_id(&mut random).to_string()),
     };
-    let first = new
+    let initial = new
         .iter()
         .filter(|node| node.is_controller())
-        .map(|node| node.as_first_controller(random_id(&mut random)));
-    let first: Vec<_> = first.collect();
-    let is_new = there.is_empty();
+        .map(|node| node.as_initial_controller(random_id(&mut random)));
+    let initial: Vec<_> = initial.collect();
+    let is_new = existing.is_empty();
     let formatting = FormatArguments {
         cluster_id,
-        initial_controllers: is_new.then(|| first.join(",")),
+        initial_controllers: is_new.then(|| initial.join(",")),
         no_initial_controllers: !is_new,
         ..FormatArguments::default()
     };
     for node in &new {
-        let directory = NodeDirectory::new(&unfinished, node.id);
+        let directory = NodeDirectory::new(&staging, node.id);
         directory.write(&node.properties(&all, cores::count() as usize))?;
         format(&directory.settings()?, &formatting)?;
     }
-    match is_new {
-        true => fs::rename(&unfinished, &folder)?,
-        false => {
-            for id in ids {
-                fs::rename(unfinished.join(id.to_string()), folder.join(id.to_string()))?;
-            }
-            fs::remove_dir(&unfinished)?;
+    if is_new {
+        fs::rename(&staging, &parent)?;
+    } else {
+        for id in ids {
+            fs::rename(staging.join(id.to_string()), parent.join(id.to_string()))?;
         }
+        fs::remove_dir(&staging)?;
     }
     Ok(durable_file::sync_directory(&arguments.data)?)
 }
@@ -187,8 +187,9 @@ fn free_ports(first: u16, taken: &[u16], count: usize) -> anyhow::Result<Vec<u16
     let is_free =
         |port: &u16| !taken.contains(port) && TcpListener::bind(("127.0.0.1", *port)).is_ok();
     let free: Vec<u16> = (first..=u16::MAX).filter(is_free).take(count).collect();
-    match free.len() == count {
-        true => Ok(free),
-        false => bail!("cannot find {count} free ports from {first} upwards"),
+    if free.len() == count {
+        Ok(free)
+    } else {
+        bail!("cannot find {count} free ports from {first} upwards")
     }
 }

@@ -14,9 +14,9 @@ use crate::cli::arguments::StartArguments;
 use crate::cli::node_options::control_options;
 use crate::cli::{Environment, configure, print};
 
-const COST: &str = "What the others have decided after that is lost: topics, settings, users, who leads a partition and who is in \
+const DATA_LOSS_WARNING: &str = "What the others have decided after that is lost: topics, settings, users, who leads a partition and who is in \
                     sync.\nTheir brokers count as dead: replicas lead that are in sync here.\n";
-const NEXT: &str = "This node will lead alone. Start it, then let others join with empty directories (millrace storage format \
+const NEXT_STEPS: &str = "This node will lead alone. Start it, then let others join with empty directories (millrace storage format \
                     --no-initial-controllers).\nStart brokers again that run: those that knew more keep to it.\nNever start another controller with its old directory again, nor with \
                     controller.quorum.voters: they would go on as a cluster of their own.\n";
 
@@ -27,7 +27,7 @@ pub(super) fn run(arguments: &RecoverQuorumArguments) -> anyhow::Result<()> {
         data: arguments.data.clone(),
         ..StartArguments::default()
     };
-    let (settings, _) = configure(&start, Environment::Counts)?;
+    let (settings, _) = configure(&start, Environment::Included)?;
     let options = control_options(&settings);
     if !settings.cluster.has_controller || options.controllers.is_empty() {
         bail!(
@@ -37,31 +37,31 @@ pub(super) fn run(arguments: &RecoverQuorumArguments) -> anyhow::Result<()> {
     data_dirs::check(&settings.data_dir, &settings.metadata_dir)?;
     let _lock = DirectoryLock::take(&settings.metadata_dir)?;
     let survivor = Survivor::find(options)?;
-    print(&findings(&survivor));
+    print(&describe_survivor(&survivor));
     if survivor.is_alone() {
         print("It decides alone already: nothing to recover.\n");
         return Ok(());
     }
-    print(COST);
+    print(DATA_LOSS_WARNING);
     if arguments.execute {
         survivor.lead_alone()?;
-        print(NEXT);
+        print(NEXT_STEPS);
     } else {
         print("Nothing was changed; --execute does it.\n");
     }
     Ok(())
 }
 
-fn findings(survivor: &Survivor) -> String {
+fn describe_survivor(survivor: &Survivor) -> String {
     let own = survivor.identity.node_id;
     let mut text = format!("cluster {}\nvoters:\n", survivor.identity.cluster_id);
     for voter in survivor.voters.iter() {
         let id = voter.key.id;
-        let place = voter.endpoints.first();
-        let place = place.map(|endpoint| format!("{}:{}", endpoint.host, endpoint.port));
-        let place = place.unwrap_or_default();
+        let address = voter.endpoints.first();
+        let address = address.map(|endpoint| format!("{}:{}", endpoint.host, endpoint.port));
+        let address = address.unwrap_or_default();
         let note = if id == own { ", this node" } else { "" };
-        let _ = writeln!(text, "  {id} at {place}{note}"); // writing to a String cannot fail, here and below
+        let _ = writeln!(text, "  {id} at {address}{note}"); // writing to a String cannot fail, here and below
     }
     let end = survivor.end;
     let _ = writeln!(

@@ -11,7 +11,7 @@ use protocol::types::Uuid;
 
 /// A replica that has not fetched for this long is not following. A voter fetches at least twice
 /// per second.
-const SILENCE_MAX_MS: i64 = 10_000;
+const FETCH_AGE_MAX_MS: i64 = 10_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Broker {
@@ -28,13 +28,13 @@ pub(super) struct Controller {
     pub(super) is_voter: bool,
     /// Lag behind the leader in records, or `None` if the node has never fetched.
     pub(super) lag: Option<i64>,
-    pub(super) silent_ms: Option<i64>,
+    pub(super) last_fetch_age_ms: Option<i64>,
 }
 
 impl Controller {
-    pub(super) fn follows(&self) -> bool {
-        self.silent_ms
-            .is_some_and(|silent| silent <= SILENCE_MAX_MS)
+    pub(super) fn is_fetching(&self) -> bool {
+        self.last_fetch_age_ms
+            .is_some_and(|silent| silent <= FETCH_AGE_MAX_MS)
     }
 }
 
@@ -46,26 +46,30 @@ pub(super) struct Quorum {
 
 impl Quorum {
     pub(super) fn new(described: &PartitionData) -> Self {
-        let voters = described.current_voters.iter().map(|state| (true, state));
-        let observers = described.observers.iter().map(|state| (false, state));
+        let voters = described
+            .current_voters
+            .iter()
+            .map(|replica| (true, replica));
+        let observers = described.observers.iter().map(|replica| (false, replica));
         let leader = voters
             .clone()
-            .find(|(_, state)| state.replica_id == described.leader_id);
-        let (end, now) = leader.map_or((0, 0), |(_, state)| {
-            (state.log_end_offset, state.last_fetch_timestamp)
+            .find(|(_, replica)| replica.replica_id == described.leader_id);
+        let (end, now) = leader.map_or((0, 0), |(_, replica)| {
+            (replica.log_end_offset, replica.last_fetch_timestamp)
         });
         let controllers = voters.chain(observers);
-        let controllers = controllers.map(|(is_voter, state)| Controller {
-            id: state.replica_id,
-            directory_id: state.replica_directory_id,
+        let controllers = controllers.map(|(is_voter, replica)| Controller {
+            id: replica.replica_id,
+            directory_id: replica.replica_directory_id,
             is_voter,
-            lag: (state.log_end_offset >= 0).then(|| end - state.log_end_offset),
-            silent_ms: (state.last_fetch_timestamp >= 0).then(|| now - state.last_fetch_timestamp),
+            lag: (replica.log_end_offset >= 0).then(|| end - replica.log_end_offset),
+            last_fetch_age_ms: (replica.last_fetch_timestamp >= 0)
+                .then(|| now - replica.last_fetch_timestamp),
         });
         // An observer that stopped fetching is either gone or the old identity of a node that lost
         // its disk.
         let controllers =
-            controllers.filter(|controller| controller.is_voter || controller.follows());
+            controllers.filter(|controller| controller.is_voter || controller.is_fetching());
         Self {
             leader: described.leader_id,
             controllers: controllers.collect(),
@@ -87,7 +91,7 @@ pub(super) struct Partition {
     pub(super) index: i32,
     pub(super) leader: Option<i32>,
     pub(super) replicas: Vec<i32>,
-    pub(super) in_sync: Vec<i32>,
+    pub(super) isr: Vec<i32>,
     /// The replicas that a reassignment is adding; `removing` has those that it is removing.
     pub(super) adding: Vec<i32>,
     pub(super) removing: Vec<i32>,
@@ -98,14 +102,14 @@ impl Partition {
         format!("{}-{}", self.topic, self.index)
     }
 
-    pub(super) fn is_moving(&self) -> bool {
+    pub(super) fn is_reassigning(&self) -> bool {
         !self.adding.is_empty() || !self.removing.is_empty()
     }
 
     /// Whether a replica is outside the ISR, ignoring those that a reassignment is adding.
     pub(super) fn is_under_replicated(&self) -> bool {
         let mut settled = self.replicas.iter().filter(|id| !self.adding.contains(id));
-        settled.any(|id| !self.in_sync.contains(id))
+        settled.any(|id| !self.isr.contains(id))
     }
 }
 
@@ -150,7 +154,7 @@ impl ClusterState {
                     index,
                     leader: Some(partition.leader_id).filter(|leader| *leader >= 0),
                     replicas: partition.replica_nodes.clone(),
-                    in_sync: partition.isr_nodes.clone(),
+                    isr: partition.isr_nodes.clone(),
                     adding: moving
                         .map(|reassignment| reassignment.adding_replicas.clone())
                         .unwrap_or_default(),
@@ -177,7 +181,7 @@ impl ClusterState {
                 .controllers
                 .iter()
                 .filter(|controller| controller.is_voter);
-            voters.all(Controller::follows)
+            voters.all(Controller::is_fetching)
         };
         let mut partitions = self.partitions.iter();
         self.quorum.as_ref().is_some_and(follow)
@@ -193,7 +197,7 @@ mod tests {
 
     use super::*;
 
-    fn state(replica_id: i32, log_end_offset: i64, last_fetch_timestamp: i64) -> ReplicaState {
+    fn replica(replica_id: i32, log_end_offset: i64, last_fetch_timestamp: i64) -> ReplicaState {
         ReplicaState {
             replica_id,
             log_end_offset,
@@ -203,15 +207,15 @@ mod tests {
     }
 
     #[test]
-    fn a_controller_that_fell_silent_or_never_came_is_seen() {
+    fn a_voter_that_does_not_fetch_makes_the_cluster_unhealthy() {
         let described = PartitionData {
             leader_id: 1,
             current_voters: vec![
-                state(1, 100, 50_000),
-                state(2, 90, 49_900),
-                state(3, 10, 9_000),
+                replica(1, 100, 50_000),
+                replica(2, 90, 49_900),
+                replica(3, 10, 9_000),
             ],
-            observers: vec![state(4, 100, 50_000), state(5, 90, 20_000)],
+            observers: vec![replica(4, 100, 50_000), replica(5, 90, 20_000)],
             ..Default::default()
         };
         let quorum = Quorum::new(&described);
@@ -220,7 +224,7 @@ mod tests {
                 controller.id,
                 controller.is_voter,
                 controller.lag,
-                controller.follows(),
+                controller.is_fetching(),
             )
         };
         let seen: Vec<_> = quorum.controllers.iter().map(seen).collect();
@@ -232,24 +236,24 @@ mod tests {
         ];
         assert_eq!(seen, expected);
         assert!(quorum.voter(4).is_none());
-        let mut picture = ClusterState {
+        let mut state = ClusterState {
             quorum: Some(quorum),
             ..ClusterState::default()
         };
-        assert!(!picture.is_healthy());
-        picture.quorum.as_mut().unwrap().controllers.truncate(2);
-        assert!(picture.is_healthy());
+        assert!(!state.is_healthy());
+        state.quorum.as_mut().unwrap().controllers.truncate(2);
+        assert!(state.is_healthy());
     }
 
     #[test]
-    fn a_partition_that_moves_is_not_short_of_what_it_waits_for() {
+    fn an_adding_replica_is_not_under_replication() {
         let mut partition = Partition {
             replicas: vec![1, 2, 3],
-            in_sync: vec![2, 3],
+            isr: vec![2, 3],
             ..Partition::default()
         };
-        assert!(partition.is_under_replicated() && !partition.is_moving());
+        assert!(partition.is_under_replicated() && !partition.is_reassigning());
         partition.adding = vec![1];
-        assert!(!partition.is_under_replicated() && partition.is_moving());
+        assert!(!partition.is_under_replicated() && partition.is_reassigning());
     }
 }

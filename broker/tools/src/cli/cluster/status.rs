@@ -2,36 +2,37 @@
 //! for [`run`].
 
 use super::describe::describe_cluster;
-use super::state::{ClusterState, Partition, Quorum};
+use super::state::{Broker, ClusterState, Controller, Partition, Quorum};
 use crate::cli::print;
 use crate::cli::row::{Row, table};
 use crate::cluster::Cluster;
+use crate::text::join;
 
 /// Maximum number of partitions listed in text output.
 const LISTED_MAX: usize = 20;
 
 /// Prints the state and returns whether the cluster is healthy.
 pub(super) fn run(cluster: &mut Cluster, json: bool) -> anyhow::Result<bool> {
-    let picture = describe_cluster(cluster)?;
-    print(&text(&picture, json));
-    Ok(picture.is_healthy())
+    let state = describe_cluster(cluster)?;
+    print(&text(&state, json));
+    Ok(state.is_healthy())
 }
 
-fn text(picture: &ClusterState, json: bool) -> String {
-    let troubled: Vec<Row> = picture
+fn text(state: &ClusterState, json: bool) -> String {
+    let unhealthy: Vec<Row> = state
         .partitions
         .iter()
-        .filter(|partition| is_troubled(partition))
+        .filter(|partition| is_unhealthy(partition))
         .map(partition)
         .collect();
-    let quorum = picture.quorum.as_ref();
+    let quorum = state.quorum.as_ref();
     let groups = [
-        vec![summary(picture)],
-        brokers(picture),
+        vec![summary(state)],
+        brokers(state),
         quorum.map(controllers).unwrap_or_default(),
     ];
     if json {
-        let rows = groups.iter().flatten().chain(&troubled);
+        let rows = groups.iter().flatten().chain(&unhealthy);
         return rows.map(|row| row.render(true)).collect();
     }
     let mut text = groups.map(|rows| table(&rows)).join("\n");
@@ -40,41 +41,41 @@ fn text(picture: &ClusterState, json: bool) -> String {
             "no controller leads: nothing can change until a majority of the voters is back\n",
         );
     }
-    if !troubled.is_empty() {
+    if !unhealthy.is_empty() {
         text.push('\n');
-        text.push_str(&table(&troubled[..troubled.len().min(LISTED_MAX)]));
+        text.push_str(&table(&unhealthy[..unhealthy.len().min(LISTED_MAX)]));
     }
-    if troubled.len() > LISTED_MAX {
-        text.push_str(&format!("and {} more\n", troubled.len() - LISTED_MAX));
+    if unhealthy.len() > LISTED_MAX {
+        text.push_str(&format!("and {} more\n", unhealthy.len() - LISTED_MAX));
     }
     text
 }
 
-fn is_troubled(partition: &Partition) -> bool {
+fn is_unhealthy(partition: &Partition) -> bool {
     partition.leader.is_none() || partition.is_under_replicated()
 }
 
-fn summary(picture: &ClusterState) -> Row {
+fn summary(state: &ClusterState) -> Row {
     let count = |is: fn(&Partition) -> bool| {
-        picture
+        state
             .partitions
             .iter()
             .filter(|partition| is(partition))
             .count()
     };
     Row::new("cluster")
-        .with("id", picture.cluster_id.as_str())
-        .with("healthy", picture.is_healthy())
-        .with("partitions", picture.partitions.len())
+        .with("id", state.cluster_id.as_str())
+        .with("healthy", state.is_healthy())
+        .with("partitions", state.partitions.len())
         .with("leaderless", count(|partition| partition.leader.is_none()))
         .with("under_replicated", count(Partition::is_under_replicated))
-        .with("moving", count(Partition::is_moving))
+        .with("moving", count(Partition::is_reassigning))
 }
 
-fn brokers(picture: &ClusterState) -> Vec<Row> {
-    let row = |(id, broker): (&i32, &super::state::Broker)| {
+fn brokers(state: &ClusterState) -> Vec<Row> {
+    let row = |(id, broker): (&i32, &Broker)| {
         let count = |has: &dyn Fn(&Partition) -> bool| {
-            picture
+            state
                 .partitions
                 .iter()
                 .filter(|partition| has(partition))
@@ -98,37 +99,34 @@ fn brokers(picture: &ClusterState) -> Vec<Row> {
                 count(&|partition| partition.replicas.contains(id)),
             )
     };
-    picture.brokers.iter().map(row).collect()
+    state.brokers.iter().map(row).collect()
 }
 
 fn controllers(quorum: &Quorum) -> Vec<Row> {
-    let row = |controller: &super::state::Controller| {
-        let state = match controller.is_voter {
-            _ if controller.id == quorum.leader => "leader",
-            true if controller.follows() => "follower",
-            true => "missing",
-            false => "observer",
+    let row = |controller: &Controller| {
+        let role = if controller.id == quorum.leader {
+            "leader"
+        } else if !controller.is_voter {
+            "observer"
+        } else if controller.is_fetching() {
+            "follower"
+        } else {
+            "missing"
         };
         Row::new("controller")
             .with("id", controller.id)
-            .with("state", state)
+            .with("state", role)
             .with("lag", controller.lag)
-            .with("silent_ms", controller.silent_ms)
+            .with("silent_ms", controller.last_fetch_age_ms)
             .with("directory_id", controller.directory_id.to_string())
     };
     quorum.controllers.iter().map(row).collect()
 }
 
 fn partition(partition: &Partition) -> Row {
-    let list = |ids: &[i32]| {
-        ids.iter()
-            .map(ToString::to_string)
-            .collect::<Vec<_>>()
-            .join(",")
-    };
     Row::new("partition")
         .with("name", partition.name())
         .with("leader", partition.leader)
-        .with("replicas", list(&partition.replicas))
-        .with("in_sync", list(&partition.in_sync))
+        .with("replicas", join(&partition.replicas, ","))
+        .with("in_sync", join(&partition.isr, ","))
 }

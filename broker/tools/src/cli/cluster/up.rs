@@ -40,8 +40,10 @@ pub(super) fn run(arguments: &UpArguments) -> anyhow::Result<()> {
         nodes.push(Node::start(directory, &arguments.overrides)?);
     }
     if wait_until_ready(&mut nodes, &mut signals)? {
-        say(&banner(&nodes, &arguments.data));
-        while nodes.iter().any(|node| node.ended.is_none()) && !has_stop_signal(signals.wait()) {
+        print_progress(&banner(&nodes, &arguments.data));
+        while nodes.iter().any(|node| node.exit_status.is_none())
+            && !has_stop_signal(signals.wait())
+        {
             nodes.iter_mut().for_each(Node::report_exit);
         }
     }
@@ -50,10 +52,10 @@ pub(super) fn run(arguments: &UpArguments) -> anyhow::Result<()> {
 
 /// The nodes of a former `cluster up` that was killed may still be stopping.
 fn wait_until_free(data: &Path) -> Result<(), DirectoryError> {
-    let begun = clock::monotonic();
+    let started = clock::monotonic();
     loop {
         match DirectoryLock::take(data) {
-            Err(DirectoryError::InUse { .. }) if clock::monotonic() - begun < LOCK_TIMEOUT => {}
+            Err(DirectoryError::InUse { .. }) if clock::monotonic() - started < LOCK_TIMEOUT => {}
             taken => return taken.map(drop),
         }
         thread::sleep(POLL_INTERVAL);
@@ -65,7 +67,7 @@ struct Node {
     /// Address of the client listener.
     address: String,
     process: Child,
-    ended: Option<ExitStatus>,
+    exit_status: Option<ExitStatus>,
 }
 
 impl Node {
@@ -93,31 +95,31 @@ impl Node {
             directory,
             address,
             process,
-            ended: None,
+            exit_status: None,
         })
     }
 
     /// Returns whether the process has exited, and records its status.
-    fn has_ended(&mut self) -> bool {
-        if self.ended.is_none() {
-            self.ended = self.process.try_wait().ok().flatten();
+    fn has_exited(&mut self) -> bool {
+        if self.exit_status.is_none() {
+            self.exit_status = self.process.try_wait().ok().flatten();
         }
-        self.ended.is_some()
+        self.exit_status.is_some()
     }
 
     fn report_exit(&mut self) {
-        if self.ended.is_none() && self.has_ended() {
+        if self.exit_status.is_none() && self.has_exited() {
             let command = self.directory.command().join(" ");
-            say(&format!(
+            print_progress(&format!(
                 "{}; it starts again with: millrace {command}\n",
-                self.end()
+                self.exit_message()
             ));
         }
     }
 
-    fn end(&self) -> String {
+    fn exit_message(&self) -> String {
         let status = self
-            .ended
+            .exit_status
             .map_or_else(String::new, |status| format!(" ({status})"));
         format!("node {} has ended{status}", self.directory.id)
     }
@@ -129,11 +131,11 @@ fn wait_until_ready(nodes: &mut [Node], signals: &mut Signals) -> anyhow::Result
     let mut cluster = new_client(&addresses.join(","), client::Security::default())?;
     while !has_stop_signal(signals.pending()) {
         let mut nodes = nodes.iter_mut();
-        if let Some(node) = nodes.find_map(|node| node.has_ended().then_some(node)) {
+        if let Some(node) = nodes.find_map(|node| node.has_exited().then_some(node)) {
             let log = node.directory.log();
             bail!(
                 "{}; {} ends with\n{}",
-                node.end(),
+                node.exit_message(),
                 log.display(),
                 last_lines(&log)
             );
@@ -155,30 +157,34 @@ fn has_stop_signal(mut signals: impl Iterator<Item = i32>) -> bool {
 /// the controllers is running.
 fn stop(mut nodes: Vec<Node>) -> anyhow::Result<()> {
     for node in &mut nodes {
-        if !node.has_ended() {
+        if !node.has_exited() {
             child::send_sigterm(&node.process);
         }
     }
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     for node in &mut nodes {
-        let was_there = node.ended.is_none();
+        let was_running = node.exit_status.is_none();
         let status = node.process.wait()?;
-        node.ended = Some(status);
-        if was_there && !status.success() {
-            wrong.push(node.end());
+        node.exit_status = Some(status);
+        if was_running && !status.success() {
+            failures.push(node.exit_message());
         }
     }
-    match wrong.is_empty() {
-        true => say("stopped\n"),
-        false => bail!("{}", wrong.join("\n")),
+    if failures.is_empty() {
+        print_progress("stopped\n");
+    } else {
+        bail!("{}", failures.join("\n"))
     }
     Ok(())
 }
 
 fn banner(nodes: &[Node], data: &Path) -> String {
     let addresses: Vec<_> = nodes.iter().map(|node| node.address.as_str()).collect();
-    let (count, took) = (nodes.len(), clock::monotonic().as_millis());
-    let (bootstrap, first, data) = (addresses.join(","), addresses[0], data.display());
+    let count = nodes.len();
+    let took = clock::monotonic().as_millis();
+    let bootstrap = addresses.join(",");
+    let first = addresses[0];
+    let data = data.display();
     format!(
         "a cluster of {count} is ready after {took} ms\n  bootstrap   {bootstrap}\n  data        {data}\n  \
          try         kcat -b {first} -L\nCtrl-C stops it.\n"
@@ -193,6 +199,6 @@ fn last_lines(path: &Path) -> String {
 }
 
 /// Prints text. A write error does not stop the cluster.
-fn say(text: &str) {
+fn print_progress(text: &str) {
     drop(io::stdout().lock().write_all(text.as_bytes()));
 }

@@ -36,11 +36,11 @@ impl Decoder {
         let value = value.map(Bytes::copy_from_slice);
         match self {
             Self::Auto | Self::Raw => None,
-            Self::Offsets => words(GroupRecord::decode(&key, value.as_ref())),
-            Self::Transactions => words(TransactionRecord::decode(&key, value.as_ref())),
-            Self::Shares => words(States::decode(&key, value.as_ref())),
+            Self::Offsets => describe(GroupRecord::decode(&key, value.as_ref())),
+            Self::Transactions => describe(TransactionRecord::decode(&key, value.as_ref())),
+            Self::Shares => describe(States::decode(&key, value.as_ref())),
             Self::Metadata => {
-                words(MetadataRecord::decode(value?).map(|record| Some(without_secrets(record))))
+                describe(MetadataRecord::decode(value?).map(|record| Some(without_secrets(record))))
             }
         }
     }
@@ -66,7 +66,7 @@ fn without_secrets(mut record: MetadataRecord) -> MetadataRecord {
     record
 }
 
-fn words<T: std::fmt::Debug, E: std::fmt::Display>(
+fn describe<T: std::fmt::Debug, E: std::fmt::Display>(
     decoded: Result<Option<T>, E>,
 ) -> Option<String> {
     match decoded {
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_is_shown_as_digits() {
+    fn unprintable_bytes_are_shown_in_hexadecimal() {
         assert_eq!(readable("caf\u{e9}".as_bytes()), "caf\u{e9}");
         assert_eq!(readable(&[0, 255]), "0x00ff");
         assert_eq!(readable(b"a\nb"), "0x610a62");

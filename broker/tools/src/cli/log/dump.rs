@@ -128,7 +128,7 @@ impl<'a> Segment<'a> {
                         .with("size", hole.bytes)
                         .with("expectedOffset", hole.first_offset)
                         .with("reason", hole.reason.to_string());
-                    self.output.row(&row.below(1))?;
+                    self.output.row(&row.at_depth(1))?;
                 }
                 Piece::Batch { header, .. } if header.base_offset >= self.arguments.to_offset => {
                     break;
@@ -152,7 +152,7 @@ impl<'a> Segment<'a> {
             Ok(payload) => payload,
             Err(error) => {
                 let row = Row::new("unreadable").with("reason", error.to_string());
-                return self.output.row(&row.below(2));
+                return self.output.row(&row.at_depth(2));
             }
         };
         for record in RecordIter::new(&payload) {
@@ -161,7 +161,7 @@ impl<'a> Segment<'a> {
                 Ok(_) => continue,
                 Err(error) => Row::new("unreadable").with("reason", error.to_string()),
             };
-            self.output.row(&row.below(2))?;
+            self.output.row(&row.at_depth(2))?;
         }
         Ok(())
     }
@@ -194,8 +194,8 @@ impl<'a> Segment<'a> {
         if !self.arguments.print_data {
             return row;
         }
-        if let Some(words) = self.decoder.record(record.key, record.value) {
-            return row.with("says", words);
+        if let Some(description) = self.decoder.record(record.key, record.value) {
+            return row.with("says", description);
         }
         let headers = record.headers.into_iter();
         let headers = headers.map(|header| {
@@ -217,7 +217,7 @@ impl<'a> Segment<'a> {
 fn batch_row(position: u64, header: &BatchHeader) -> Row {
     let codec = header.compression().map_or("unknown", |codec| codec.name());
     Row::new("batch")
-        .below(1)
+        .at_depth(1)
         .with("baseOffset", header.base_offset)
         .with("lastOffset", header.last_offset())
         .with("count", header.records_count)
@@ -244,12 +244,12 @@ fn dump_index(path: &Path, output: &mut Output) -> anyhow::Result<()> {
             .with("offset", base + i64::from(entry.offset_delta))
             .with("position", entry.position)
             .with("maxTimestampBefore", entry.max_timestamp);
-        output.row(&row.below(1))?;
+        output.row(&row.at_depth(1))?;
     }
     let valid = index.bytes();
     if valid < stored.len() as u64 {
         let row = Row::new("rest").with("position", valid);
-        output.row(&row.with("size", stored.len() as u64 - valid).below(1))?;
+        output.row(&row.with("size", stored.len() as u64 - valid).at_depth(1))?;
     }
     Ok(())
 }
@@ -263,7 +263,7 @@ fn dump_aborted(path: &Path, output: &mut Output) -> anyhow::Result<()> {
             .with("firstOffset", entry.first_offset)
             .with("lastOffset", entry.last_offset)
             .with("lastStableOffset", entry.last_stable_offset);
-        output.row(&row.below(1))?;
+        output.row(&row.at_depth(1))?;
     }
     Ok(())
 }
@@ -274,7 +274,7 @@ fn dump_snapshot(path: &Path, output: &mut Output) -> anyhow::Result<()> {
         .with("endOffset", point.end_offset)
         .with("segment", point.segment_base)
         .with("position", point.position);
-    output.row(&row.below(1))?;
+    output.row(&row.at_depth(1))?;
     for (producer_id, producer) in producers.iter() {
         let last = producer.marks().last();
         let row = Row::new("producer")
@@ -287,7 +287,7 @@ fn dump_snapshot(path: &Path, output: &mut Output) -> anyhow::Result<()> {
             .with("lastSequence", last.map(|mark| mark.last_sequence))
             .with("lastOffset", last.map(|mark| mark.last_offset))
             .with("batches", producer.marks().len());
-        output.row(&row.below(1))?;
+        output.row(&row.at_depth(1))?;
     }
     Ok(())
 }
@@ -298,14 +298,14 @@ fn dump_offsets(path: &Path, output: &mut Output) -> anyhow::Result<()> {
         .with("logStartOffset", offsets.log_start)
         .with("firstDirtyOffset", offsets.first_dirty)
         .with("gapsBelowOffset", offsets.gaps_below);
-    Ok(output.row(&row.below(1))?)
+    Ok(output.row(&row.at_depth(1))?)
 }
 
 fn dump_epochs(path: &Path, output: &mut Output) -> anyhow::Result<()> {
     let epochs = LeaderEpochs::from_text(&fs::read_to_string(path)?)?;
     for start in epochs.starts() {
         let row = Row::new("leaderEpoch").with("epoch", start.epoch);
-        output.row(&row.with("startOffset", start.start_offset).below(1))?;
+        output.row(&row.with("startOffset", start.start_offset).at_depth(1))?;
     }
     Ok(())
 }
@@ -316,7 +316,7 @@ fn dump_text(path: &Path, output: &mut Output) -> anyhow::Result<()> {
         bail!("is not a log file of a known type");
     }
     for line in String::from_utf8_lossy(&text).lines() {
-        output.row(&Row::new("line").with("text", line).below(1))?;
+        output.row(&Row::new("line").with("text", line).at_depth(1))?;
     }
     Ok(())
 }
@@ -332,13 +332,13 @@ fn dump_journal(path: &Path, arguments: &DumpArguments, output: &mut Output) -> 
         .with("nextSequence", superblock.next_sequence)
         .with("relaxed", superblock.relaxed)
         .with("prewritten", superblock.prewritten);
-    output.row(&row.below(1))?;
+    output.row(&row.at_depth(1))?;
     for damage in &journal.damage {
         let row = Row::new("damage")
             .with("position", damage.position)
             .with("sequence", damage.sequence)
             .with("nextWholeSequence", damage.later);
-        output.row(&row.below(1))?;
+        output.row(&row.at_depth(1))?;
     }
     for commit in &journal.commits {
         let row = Row::new("commit")
@@ -346,7 +346,7 @@ fn dump_journal(path: &Path, arguments: &DumpArguments, output: &mut Output) -> 
             .with("position", commit.position)
             .with("size", commit.header.bytes)
             .with("entries", commit.entries.len());
-        output.row(&row.below(1))?;
+        output.row(&row.at_depth(1))?;
         if !arguments.deep && !arguments.print_data {
             continue;
         }
@@ -363,7 +363,7 @@ fn dump_journal(path: &Path, arguments: &DumpArguments, output: &mut Output) -> 
                 .with("durableOffset", header.durable_offset)
                 .with("size", header.bytes)
                 .with("position", entry.position);
-            output.row(&row.below(2))?;
+            output.row(&row.at_depth(2))?;
         }
     }
     Ok(())

@@ -30,7 +30,7 @@ pub(super) fn run(command: &LogCommand) -> ExitCode {
                 .first()
                 .and_then(|path| target::in_use(path))
             {
-                super::complain(&note, 0);
+                super::print_error(&note);
             }
             let mut output = Output::new(arguments.json);
             let dumped = dump::run(arguments, &mut output);
@@ -45,7 +45,7 @@ pub(super) fn run(command: &LogCommand) -> ExitCode {
         Ok(code) => ExitCode::from(code),
         // A reader that closes the pipe early (`| head`) is not a failure.
         Err(error) if is_broken_pipe(&error) => ExitCode::SUCCESS,
-        Err(error) => super::complain(&format!("{error:#}"), super::FAILED),
+        Err(error) => super::fail(&format!("{error:#}"), super::FAILED),
     }
 }
 

@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use runtime::clock;
 
-const STEP_ON_TERMINAL: Duration = Duration::from_millis(200);
-const STEP_ELSEWHERE: Duration = Duration::from_secs(10);
+const INTERVAL_ON_TERMINAL: Duration = Duration::from_millis(200);
+const INTERVAL_WITHOUT_TERMINAL: Duration = Duration::from_secs(10);
 
 /// Tracks the bytes read and limits how often progress is printed.
 #[derive(Debug)]
 pub(super) struct Progress {
     total: u64,
     done: u64,
-    began: Duration,
+    started: Duration,
     reported_at: Duration,
-    step: Duration,
+    interval: Duration,
     is_terminal: bool,
     is_quiet: bool,
 }
@@ -28,12 +28,12 @@ impl Progress {
         Self {
             total,
             done: 0,
-            began: now,
+            started: now,
             reported_at: now,
-            step: if is_terminal {
-                STEP_ON_TERMINAL
+            interval: if is_terminal {
+                INTERVAL_ON_TERMINAL
             } else {
-                STEP_ELSEWHERE
+                INTERVAL_WITHOUT_TERMINAL
             },
             is_terminal,
             is_quiet,
@@ -44,7 +44,7 @@ impl Progress {
     pub(super) fn add(&mut self, bytes: u64, partition: &str) {
         self.done += bytes;
         let now = clock::monotonic();
-        if self.is_quiet || now - self.reported_at < self.step {
+        if self.is_quiet || now - self.reported_at < self.interval {
             return;
         }
         self.reported_at = now;
@@ -60,7 +60,7 @@ impl Progress {
 
     fn text(&self, now: Duration, partition: &str) -> String {
         let mib = |bytes: u64| bytes >> 20;
-        let seconds = (now - self.began).as_secs().max(1);
+        let seconds = (now - self.started).as_secs().max(1);
         format!(
             "{} of {} MiB, {} MiB/s, at {partition}",
             mib(self.done),
@@ -74,6 +74,6 @@ impl Progress {
         if self.is_terminal && !self.is_quiet {
             drop(io::stderr().write_all(b"\r\x1b[K"));
         }
-        (self.done, clock::monotonic() - self.began)
+        (self.done, clock::monotonic() - self.started)
     }
 }

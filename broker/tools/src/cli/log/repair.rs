@@ -28,14 +28,14 @@ pub(super) fn run(arguments: &RepairArguments) -> anyhow::Result<u8> {
     // Take the same lock as a broker, which records this process's id.
     let _lock = DirectoryLock::take(data_dir)?;
     let mut output = Output::new(arguments.what.json);
-    let mut work = Work {
+    let mut repairer = Repairer {
         execute: arguments.execute,
         steps: 0,
         refused: 0,
         leaves_incomplete: false,
     };
     let mut journals = Journals::read(data_dir)?;
-    if target.is_whole && work.journals(data_dir, &journals, &mut output)? {
+    if target.is_whole && repairer.journals(data_dir, &journals, &mut output)? {
         journals = Journals::read(data_dir)?;
     }
     let options = RepairOptions {
@@ -46,19 +46,19 @@ pub(super) fn run(arguments: &RepairArguments) -> anyhow::Result<u8> {
         let listed = target.listed.topic_of(dir);
         let report = check_partition(dir, listed, &journals, &mut |_| {});
         let report = report.with_context(|| dir.display().to_string())?;
-        work.partition(&report, &journals, options, &mut output)?;
+        repairer.partition(&report, &journals, options, &mut output)?;
     }
-    if work.leaves_incomplete {
+    if repairer.leaves_incomplete {
         output.line(INCOMPLETE)?;
     }
-    if work.steps == 0 && work.refused == 0 {
+    if repairer.steps == 0 && repairer.refused == 0 {
         output.line("nothing to repair")?;
-    } else if !work.execute && work.steps > 0 {
+    } else if !repairer.execute && repairer.steps > 0 {
         output.line("nothing was changed; --execute does it")?;
     }
     output.finish()?;
-    let open = work.refused > 0 || (work.steps > 0 && !work.execute);
-    Ok(if open { CORRUPT } else { 0 })
+    let needs_repair = repairer.refused > 0 || (repairer.steps > 0 && !repairer.execute);
+    Ok(if needs_repair { CORRUPT } else { 0 })
 }
 
 fn topic_id(text: &str) -> anyhow::Result<Uuid> {
@@ -67,14 +67,14 @@ fn topic_id(text: &str) -> anyhow::Result<Uuid> {
 }
 
 /// What has been planned so far.
-struct Work {
+struct Repairer {
     execute: bool,
     steps: usize,
     refused: usize,
     leaves_incomplete: bool,
 }
 
-impl Work {
+impl Repairer {
     fn marking_step(&mut self, partition: &str) -> Row {
         self.leaves_incomplete = true;
         let what = format!("mark the replica of {partition} as incomplete");
@@ -101,8 +101,8 @@ impl Work {
             }
             output.row(&Row::new("step").with("what", repair.to_string()))?;
             if self.execute {
-                let kept = repair.apply(data_dir, journals, clock::now_ms())?;
-                output.row(&Row::new("done").with("kept", kept.display().to_string()))?;
+                let backup = repair.apply(data_dir, journals, clock::now_ms())?;
+                output.row(&Row::new("done").with("kept", backup.display().to_string()))?;
                 repaired = true;
             }
         }
@@ -132,19 +132,19 @@ impl Work {
             .iter()
             .filter(|finding| finding.effect.is_damage())
         {
-            output.row(&row_of(finding).below(1))?;
+            output.row(&row_of(finding).at_depth(1))?;
         }
         if plan.leaves_incomplete {
-            output.row(&self.marking_step(&report.files.name).below(1))?;
+            output.row(&self.marking_step(&report.files.name).at_depth(1))?;
         }
         for step in &plan.steps {
             self.steps += 1;
-            output.row(&Row::new("step").with("what", step.to_string()).below(1))?;
+            output.row(&Row::new("step").with("what", step.to_string()).at_depth(1))?;
         }
         if self.execute {
-            let kept = plan.apply(journals, report, clock::now_ms())?;
-            let row = Row::new("done").with("kept", kept.display().to_string());
-            output.row(&row.below(1))?;
+            let backup = plan.apply(journals, report, clock::now_ms())?;
+            let row = Row::new("done").with("kept", backup.display().to_string());
+            output.row(&row.at_depth(1))?;
         }
         Ok(())
     }

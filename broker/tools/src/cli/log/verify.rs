@@ -21,7 +21,7 @@ use crate::cli::row::Row;
 /// Checks what the arguments name; returns the exit code.
 pub(super) fn run(target: &Target, arguments: &VerifyArguments) -> anyhow::Result<u8> {
     let mut output = Output::new(arguments.json);
-    let mut count = Count::default();
+    let mut count = Totals::default();
     let journals = Journals::read(&target.data_dir)?;
     if target.is_whole {
         let listed = target.listed.findings.iter().cloned();
@@ -43,13 +43,13 @@ pub(super) fn run(target: &Target, arguments: &VerifyArguments) -> anyhow::Resul
         let mut read = |bytes| progress.add(bytes, &name);
         match check_partition(dir, target.listed.topic_of(dir), &journals, &mut read) {
             Ok(report) => {
-                count.damaged_partitions += u64::from(report.is_damaged());
+                count.corrupt_partitions += u64::from(report.is_damaged());
                 for finding in &report.findings {
                     print_finding(&mut output, &mut count, finding)?;
                 }
             }
             Err(error) => {
-                count.damaged_partitions += 1;
+                count.corrupt_partitions += 1;
                 let finding = unusable(dir, error.to_string());
                 print_finding(&mut output, &mut count, &finding)?;
             }
@@ -65,24 +65,24 @@ pub(super) fn run(target: &Target, arguments: &VerifyArguments) -> anyhow::Resul
                 "milliseconds",
                 u64::try_from(took.as_millis()).unwrap_or(u64::MAX),
             )
-            .with("damagedPartitions", count.damaged_partitions)
+            .with("damagedPartitions", count.corrupt_partitions)
             .with("findings", count.findings)
-            .with("damage", count.damage),
+            .with("damage", count.corruptions),
     )?;
     output.finish()?;
-    Ok(if count.damage > 0 { CORRUPT } else { 0 })
+    Ok(if count.corruptions > 0 { CORRUPT } else { 0 })
 }
 
 #[derive(Debug, Default)]
-struct Count {
+struct Totals {
     findings: u64,
-    damage: u64,
-    damaged_partitions: u64,
+    corruptions: u64,
+    corrupt_partitions: u64,
 }
 
-fn print_finding(output: &mut Output, count: &mut Count, finding: &Finding) -> anyhow::Result<()> {
+fn print_finding(output: &mut Output, count: &mut Totals, finding: &Finding) -> anyhow::Result<()> {
     count.findings += 1;
-    count.damage += u64::from(finding.effect.is_damage());
+    count.corruptions += u64::from(finding.effect.is_damage());
     output.row(&row_of(finding))?;
     Ok(())
 }
@@ -119,7 +119,7 @@ pub(super) fn journal_findings(journals: &Journals) -> Vec<Finding> {
                 "commits {} to {} are damaged, the one behind them is not{}",
                 damage.sequence,
                 damage.later - 1,
-                held(damage)
+                describe_contents(damage)
             );
             findings.push(Finding {
                 file: journal.path.clone(),
@@ -133,13 +133,15 @@ pub(super) fn journal_findings(journals: &Journals) -> Vec<Finding> {
 }
 
 /// Describes the contents of a corrupt commit. Its checksum is wrong, so this is only a hint.
-fn held(damage: &storage::offline::JournalDamage) -> String {
+fn describe_contents(damage: &storage::offline::JournalDamage) -> String {
     if damage.held.is_empty() {
         return "; which partitions they were of cannot be read".to_owned();
     }
     let partitions = damage.held.iter().map(|entry| {
-        let (topic, partition) = (entry.topic_id, entry.partition);
-        let (from, to) = (entry.append_offset, entry.end_offset - 1);
+        let topic = entry.topic_id;
+        let partition = entry.partition;
+        let from = entry.append_offset;
+        let to = entry.end_offset - 1;
         format!("topic {topic} partition {partition} offsets {from} to {to}")
     });
     let partitions: Vec<String> = partitions.collect();
@@ -166,14 +168,14 @@ fn metadata_findings(target: &Target) -> Vec<Finding> {
     let mut paths: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
     paths.sort();
     for path in paths {
-        if let Some(what) = metadata_damage(&path) {
+        if let Some(what) = metadata_corruption(&path) {
             findings.push(unusable(&path, what));
         }
     }
     findings
 }
 
-fn metadata_damage(path: &Path) -> Option<String> {
+fn metadata_corruption(path: &Path) -> Option<String> {
     let name = path.file_name()?.to_str()?;
     let bytes = || fs::read(path).map(Bytes::from);
     if let Some(base) = name.strip_suffix(".log") {

@@ -31,20 +31,22 @@ const SCRAM_LEVEL: i16 = 11;
 
 /// Formats the unformatted directories and returns the text to print.
 pub(crate) fn format(settings: &Settings, arguments: &FormatArguments) -> anyhow::Result<String> {
-    match settings.cluster.has_controller {
-        true => data_dirs::check(&settings.data_dir, &settings.metadata_dir)?,
-        false => data_dirs::check_joining(&settings.data_dir)?,
+    if settings.cluster.has_controller {
+        data_dirs::check(&settings.data_dir, &settings.metadata_dir)?
+    } else {
+        data_dirs::check_joining(&settings.data_dir)?
     }
-    let first = Bootstrap::new(settings, arguments)?;
-    let (mut cluster_id, mut fresh) = (arguments.cluster_id.clone(), Vec::new());
+    let bootstrap = Bootstrap::new(settings, arguments)?;
+    let mut cluster_id = arguments.cluster_id.clone();
+    let mut unformatted = Vec::new();
     for directory in directories(settings) {
         match MetaProperties::load(&directory)? {
-            None => fresh.push(directory),
+            None => unformatted.push(directory),
             Some(found) => {
                 found.check(settings.node_id, cluster_id.as_deref())?;
                 let is_other = directory == settings.metadata_dir
-                    && first.is_chosen
-                    && found.directory_id != first.directory_id;
+                    && bootstrap.has_explicit_quorum
+                    && found.directory_id != bootstrap.directory_id;
                 if is_other && !arguments.ignore_formatted {
                     let directory = directory.display();
                     bail!(
@@ -56,12 +58,12 @@ pub(crate) fn format(settings: &Settings, arguments: &FormatArguments) -> anyhow
             }
         }
     }
-    if fresh.is_empty() {
+    if unformatted.is_empty() {
         return Ok(String::from(
             "All of the log directories are already formatted.\n",
         ));
     }
-    let has_others = first.is_chosen || !settings.cluster.has_controller;
+    let has_others = bootstrap.has_explicit_quorum || !settings.cluster.has_controller;
     let cluster_id = match cluster_id.or_else(|| settings.cluster_id.clone()) {
         Some(id) => id,
         None if has_others => {
@@ -70,9 +72,10 @@ pub(crate) fn format(settings: &Settings, arguments: &FormatArguments) -> anyhow
         None => random_id(&mut random_source()).to_string(),
     };
     let mut text = String::new();
-    for directory in fresh {
-        let kind = first.write(&directory, settings, &cluster_id)?;
-        let (name, version) = (directory.display(), first.version);
+    for directory in unformatted {
+        let kind = bootstrap.write(&directory, settings, &cluster_id)?;
+        let name = directory.display();
+        let version = bootstrap.version;
         writeln!(
             text,
             "Formatting {kind} {name} with metadata.version {version}."
@@ -90,7 +93,7 @@ struct Bootstrap {
     /// The name of its `metadata.version`.
     version: &'static str,
     /// Whether this controller was given `--initial-controllers` or `--no-initial-controllers`.
-    is_chosen: bool,
+    has_explicit_quorum: bool,
 }
 
 impl Bootstrap {
@@ -102,16 +105,17 @@ impl Bootstrap {
             &endpoints,
         );
         let is_static = settings.cluster.has_static_voters();
-        let quorum = first_voters(settings, arguments, &own)?;
+        let quorum = initial_voters(settings, arguments, &own)?;
         let voters = quorum.as_ref().map(|quorum| &quorum.voters);
         let listed = voters.and_then(|voters| voters.get(own.key.id));
-        let is_chosen = arguments.initial_controllers.is_some() || arguments.no_initial_controllers;
-        let (level, records) = first_records(arguments, !is_static)?;
+        let has_explicit_quorum =
+            arguments.initial_controllers.is_some() || arguments.no_initial_controllers;
+        let (level, records) = initial_records(arguments, !is_static)?;
         Ok(Self {
             directory_id: uuid_of(listed.unwrap_or(&own).key),
             records,
             version: name_of(level),
-            is_chosen: is_chosen && settings.cluster.has_controller,
+            has_explicit_quorum: has_explicit_quorum && settings.cluster.has_controller,
             quorum,
         })
     }
@@ -136,9 +140,10 @@ impl Bootstrap {
         let identity = MetaProperties {
             cluster_id: cluster_id.to_owned(),
             node_id: settings.node_id,
-            directory_id: match is_metadata {
-                true => self.directory_id,
-                false => random_id(&mut random_source()),
+            directory_id: if is_metadata {
+                self.directory_id
+            } else {
+                random_id(&mut random_source())
             },
         };
         let records = self.records.clone();
@@ -151,7 +156,7 @@ impl Bootstrap {
 }
 
 /// Returns the initial voters, or `None` if the node joins a cluster or has static voters.
-fn first_voters(
+fn initial_voters(
     settings: &Settings,
     arguments: &FormatArguments,
     own: &Voter,
@@ -196,7 +201,7 @@ fn first_voters(
 }
 
 /// The level of `metadata.version`, and the records of all levels and users.
-fn first_records(
+fn initial_records(
     arguments: &FormatArguments,
     has_dynamic_quorum: bool,
 ) -> anyhow::Result<(i16, Vec<MetadataRecord>)> {

@@ -25,9 +25,10 @@ pub(super) fn parse(text: &str, listener: &str) -> Result<VoterSet, String> {
         }
         voters.push(voter);
     }
-    match voters.is_empty() {
-        true => Err(String::from("No voters given.")),
-        false => Ok(VoterSet::new(voters)),
+    if voters.is_empty() {
+        Err(String::from("No voters given."))
+    } else {
+        Ok(VoterSet::new(voters))
     }
 }
 
@@ -81,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_list_of_controllers_is_named() {
+    fn a_malformed_list_is_rejected() {
         let id = Uuid::from_u128(7);
         for wrong in [
             "1@a:9093".to_owned(),

@@ -17,7 +17,7 @@ use quorum::format::meta_properties::MetaProperties;
 
 pub(super) use self::format::format;
 use super::arguments::{StartArguments, StorageCommand};
-use super::{Environment, FAILED, complain, configure, print, refuse};
+use super::{Environment, FAILED, configure, fail, fail_invalid_config, print};
 
 /// Scripts written for Kafka run `format` at every startup, some before they write the
 /// configuration file.
@@ -44,9 +44,9 @@ pub(super) fn run(command: &StorageCommand) -> ExitCode {
         file: config.clone(),
         ..StartArguments::default()
     };
-    let settings = match configure(&start, Environment::Counts) {
+    let settings = match configure(&start, Environment::Included) {
         Ok((settings, _)) => settings,
-        Err(error) => return refuse(&error),
+        Err(error) => return fail_invalid_config(&error),
     };
     match work(&settings) {
         Ok(Report { text, is_ok: true }) => print(&text),
@@ -54,7 +54,7 @@ pub(super) fn run(command: &StorageCommand) -> ExitCode {
             print(&text);
             ExitCode::from(FAILED)
         }
-        Err(error) => complain(&format!("{error:#}"), FAILED),
+        Err(error) => fail(&format!("{error:#}"), FAILED),
     }
 }
 
@@ -78,23 +78,25 @@ fn directories(settings: &Settings) -> Vec<PathBuf> {
 }
 
 fn info(directories: &[PathBuf]) -> anyhow::Result<Report> {
-    let (mut text, mut problems, mut found) = (String::new(), String::new(), None);
+    let mut text = String::new();
+    let mut problems = String::new();
+    let mut found = None;
     for directory in directories {
         match read_meta_properties(directory) {
             Ok(identity) => found = found.or(Some(identity)),
             Err(problem) => writeln!(problems, "  {problem}")?,
         }
     }
-    let there: Vec<_> = directories
+    let existing: Vec<_> = directories
         .iter()
         .filter(|directory| directory.is_dir())
         .collect();
-    if !there.is_empty() {
-        text.push_str(match there.len() {
+    if !existing.is_empty() {
+        text.push_str(match existing.len() {
             1 => "Found log directory:\n",
             _ => "Found log directories:\n",
         });
-        for directory in there {
+        for directory in existing {
             writeln!(text, "  {}", directory.display())?;
         }
         text.push('\n');
@@ -136,22 +138,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_formatted_is_a_problem() {
+    fn an_unformatted_directory_is_reported() {
         let folder = tempfile::tempdir().unwrap();
         let directories = [folder.path().to_owned()];
-        let told = info(&directories).unwrap();
-        assert!(!told.is_ok && told.text.contains("is not formatted."));
+        let report = info(&directories).unwrap();
+        assert!(!report.is_ok && report.text.contains("is not formatted."));
         let identity = MetaProperties {
             cluster_id: String::from("c"),
             node_id: 1,
             directory_id: Uuid::from_u128(7),
         };
         identity.store(folder.path()).unwrap();
-        let told = info(&directories).unwrap();
+        let report = info(&directories).unwrap();
         assert!(
-            told.is_ok && told.text.contains("cluster.id=c"),
+            report.is_ok && report.text.contains("cluster.id=c"),
             "{}",
-            told.text
+            report.text
         );
     }
 }

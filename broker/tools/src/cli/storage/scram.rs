@@ -38,10 +38,8 @@ pub(super) fn credential(text: &str, fresh_salt: Bytes) -> Result<Vec<MetadataRe
         .remove("iterations")
         .map_or(Ok(ITERATIONS), str::parse);
     let iterations: i32 = iterations.map_err(|_| "Failed to parse iterations count")?;
-    let (password, salted) = (
-        settings.remove("password"),
-        settings.remove("saltedpassword"),
-    );
+    let password = settings.remove("password");
+    let salted = settings.remove("saltedpassword");
     if let Some(name) = settings.keys().next() {
         return Err(format!("Unknown SCRAM configurations: {name}"));
     }
@@ -132,8 +130,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named() {
-        for (settings, told) in [
+    fn an_invalid_credential_is_explained() {
+        for (settings, expected) in [
             ("name=alice", "one of 'password'"),
             ("password=b", "supply 'name'"),
             ("name=a,password=b,foo=3", "configurations: foo"),
@@ -144,7 +142,7 @@ mod tests {
             ("name=a,password", "No equals sign"),
         ] {
             let text = record(&format!("SCRAM-SHA-256=[{settings}]")).unwrap_err();
-            assert!(text.contains(told), "{text}");
+            assert!(text.contains(expected), "{text}");
         }
         assert!(
             record("SCRAM-SHA-1=[name=a,password=b]")

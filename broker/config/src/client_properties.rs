@@ -44,7 +44,7 @@ pub fn complete(
     let sources = provider_sources(variables);
     providers::resolve(&mut layers, &sources).map_err(|mut problems| {
         for problem in &mut problems {
-            problem.place = None;
+            problem.origin = None;
         }
         anyhow!("{}", ConfigError::Invalid(problems))
     })?;

@@ -6,7 +6,7 @@ use protocol::error_code::ErrorCode;
 
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
-pub(crate) struct Refused {
+pub(crate) struct BrokerError {
     code: ErrorCode,
     message: String,
 }
@@ -23,16 +23,16 @@ pub(crate) fn check_with_message(code: i16, message: Option<String>) -> Result<(
     let message = message
         .filter(|text| !text.is_empty())
         .map_or_else(|| code.message().to_owned(), |text| escaped(&text));
-    Err(Refused { code, message }.into())
+    Err(BrokerError { code, message }.into())
 }
 
-impl Refused {
+impl BrokerError {
     pub(crate) fn code_of(error: &anyhow::Error) -> Option<ErrorCode> {
         error.downcast_ref::<Self>().map(|refused| refused.code)
     }
 
     /// Formats an error with the name of the Java exception, which users' scripts search for.
-    pub(crate) fn in_java(error: &anyhow::Error) -> String {
+    pub(crate) fn java_style(error: &anyhow::Error) -> String {
         let Some(code) = Self::code_of(error) else {
             return format!("{error:#}");
         };
